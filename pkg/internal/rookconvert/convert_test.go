@@ -184,6 +184,10 @@ func TestInputsThatWouldWeakenTheClusterAreRefused(t *testing.T) {
 		{"{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: b}, provisioner: rook-ceph.rbd.csi.ceph.com, " +
 			"allowedTopologies: [{matchLabelExpressions: [{key: topology.rook-ceph.rbd.csi.ceph.com/zone}]}]}", "only Rook's driver"},
 		{"toolbox: {}\n" + argo + "{path: infra/rook-ceph, helm: {valueFiles: [a.yaml, b.yaml]}}]}}", "cannot determine whether"},
+		{"toolbox: {}\n" + argoWith("path: infra/storage, helm: {valueFiles: [a.yaml, disks.yaml]}"), "cannot determine whether"},
+		{"toolbox: {}\n---\n{apiVersion: argoproj.io/v1alpha1, kind: ApplicationSet, spec: {generators: [{list: {elements: " +
+			"[{chart: rook-ceph}, {chart: storage}]}}], template: {spec: {source: {chart: '{{chart}}', helm: {}}}}}}", "cannot determine whether"},
+		{"toolbox: {}\n" + flux + "{chartRef: {name: ceph}, values: {chart: rook-ceph}}}", "cannot determine whether"},
 		{"toolbox: {}\n" + flux + "{chartRef: {name: ceph}, valuesFrom: [{name: a}, {name: b}]}}", "cannot determine whether"},
 		{flux + "{chart: {spec: {chart: ./rook-ceph}}, values: {rook-ceph-cluster: {}}, valuesFrom: [{name: a}]}}", "not in the input"},
 		{pool + "\n---\n{apiVersion: helm.cattle.io/v1, kind: HelmChart, spec: {chart: rook-ceph-cluster}}", "HelmChart are not read"},

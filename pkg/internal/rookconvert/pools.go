@@ -48,7 +48,8 @@ func (c *conversion) convertStorageObject(o *object) {
 	case "CephObjectStoreUser":
 		c.drop(spec, "clusterNamespace", "the user and its Secret move to the store's namespace")
 		c.warn(spec.get("keys"), "copy these Secrets to the namespace %s", c.Namespace)
-		c.warn(o.metadata.get("name"), "applications need the user's new Secret, CLUSTER-object-user-STORE-USER in the namespace %s", c.Namespace)
+		c.warn(o.metadata.get("name"), "applications need the user's new Secret, ceph-object-user-%s-%s in the namespace %s",
+			spec.get("store").str(), o.name(), c.Namespace)
 	case "CephClient":
 		c.drop(spec, "security", "Holdfast does not rotate keys automatically (docs/ceph-upgrades.md)")
 		if spec.get("name").str() == o.name() {

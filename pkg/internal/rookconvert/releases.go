@@ -77,18 +77,30 @@ func isUnreadRelease(document *node) bool {
 func (c *conversion) refuseUnknownReleases(in *inputs) {
 	unread := slices.DeleteFunc(slices.Clone(in.others), func(n *node) bool { return !isUnreadRelease(n) })
 	for _, document := range slices.Concat(in.releases, unread) {
-		spec := document.get("spec")
-		hasValues, isOperator := false, spec.get("chartRef") != nil && chartOf(document, in) == operatorChart
-		spec.walk(func(n *node) {
-			hasValues = hasValues || hasAny(n, "helm values valuesFrom valuesFiles valuesContent")
-			// A directory of that name may be an umbrella chart.
-			isOperator = isOperator || n.get("chart").str() == operatorChart && !isDirectory(n)
-		})
-		if hasValues && !isOperator {
+		if hasValuesOfAnotherChart(document, in) {
 			in.used[document] = true
 			c.refuse(document, "cannot determine whether this %s installs %s: %s", document.get("kind").str(), clusterChart, passValues)
 		}
 	}
+}
+
+// hasValuesOfAnotherChart reports whether a release passes values to any chart other than that of Rook's operator. A directory of that
+// name counts as another chart, because it may be an umbrella chart.
+func hasValuesOfAnotherChart(document *node, in *inputs) bool {
+	spec := document.get("spec")
+	if spec.get("chartRef") != nil && chartOf(document, in) == operatorChart {
+		return false
+	}
+	var search func(*node) bool
+	search = func(n *node) bool {
+		chart := cmp.Or(n.get("chart", "spec"), n) // Flux has the name one level deeper
+		if chart.get("chart").str() == operatorChart && !isDirectory(chart) {
+			return false
+		}
+		return hasAny(n, "helm values valuesFrom valuesFiles valuesContent") || slices.ContainsFunc(n.list(), search) ||
+			slices.ContainsFunc(n.keys(), func(key string) bool { return search(n.get(key)) })
+	}
+	return search(spec)
 }
 
 // isDirectory reports whether the spec of a HelmRelease's chart names a directory, and not a published chart.
