@@ -75,6 +75,10 @@ func Clients(ctx context.Context, c ClientCluster) ([]localapi.ClientInfo, error
 	if err != nil {
 		return nil, err
 	}
+	blocked, err := blocklisted(ctx, c)
+	if err != nil {
+		return nil, err
+	}
 	checking, cancel := context.WithTimeout(ctx, revocationCheckTimeout)
 	defer cancel()
 	var list []localapi.ClientInfo
@@ -82,7 +86,7 @@ func Clients(ctx context.Context, c ClientCluster) ([]localapi.ClientInfo, error
 		info := localapi.ClientInfo{Name: string(name), Namespace: name.Namespace()}
 		connections := connectionsOf(name, sessions)
 		if info.Revoked = !slices.ContainsFunc(users, func(u cephadmin.User) bool { return isUserOf(name, u.Name) }); info.Revoked {
-			connections, info.Unconfirmed, err = notBlocklisted(checking, c, name, connections)
+			connections, info.Unconfirmed, err = notBlocklisted(checking, c, name, connections, blocked)
 			info.Unchecked = err != nil
 		}
 		info.Machines = hostsOf(connections)
@@ -91,14 +95,11 @@ func Clients(ctx context.Context, c ClientCluster) ([]localapi.ClientInfo, error
 	return list, nil
 }
 
-// notBlocklisted returns the open connections, and those of the client's attached volumes, that an interrupted revocation has left. It
-// also returns the nodes that have a mount whose connection is unknown. With an error, it returns those that it could check.
-func notBlocklisted(
-	ctx context.Context, c ceph.Cluster, name daemon.Client, open []ceph.ClientAddress,
-) (left []ceph.ClientAddress, unknown []string, err error) {
-	osdMap, err := cephadmin.OSDDump(ctx, c) // first, because it needs no working OSD
+// blocklisted returns the connections in the blocklist. It needs no working OSD.
+func blocklisted(ctx context.Context, c ceph.Cluster) (map[ceph.ClientAddress]bool, error) {
+	osdMap, err := cephadmin.OSDDump(ctx, c)
 	if err != nil {
-		return nil, nil, err
+		return nil, fmt.Errorf("read the blocklist: %w", err)
 	}
 	blocked := map[ceph.ClientAddress]bool{}
 	for entry := range osdMap.Blocklist {
@@ -106,6 +107,14 @@ func notBlocklisted(
 			blocked[address] = true
 		}
 	}
+	return blocked, nil
+}
+
+// notBlocklisted returns the open connections, and those of the client's attached volumes, that an interrupted revocation has left. It
+// also returns the nodes that have a mount whose connection is unknown. With an error, it returns those that it could check.
+func notBlocklisted(
+	ctx context.Context, c ceph.Cluster, name daemon.Client, open []ceph.ClientAddress, blocked map[ceph.ClientAddress]bool,
+) (left []ceph.ClientAddress, unknown []string, err error) {
 	attached, unknown, err := attachmentsOf(ctx, c, name)
 	return slices.DeleteFunc(slices.Concat(open, attached), func(a ceph.ClientAddress) bool { return blocked[a] }), sortedSet(unknown), err
 }
