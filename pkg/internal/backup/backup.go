@@ -241,6 +241,17 @@ func (s Selector) Rival(list []Backup, chosen Backup) (rival Backup, found bool)
 	return rival, found
 }
 
+// Alternative returns the newest matching backup that another cluster took of a volume of the same name, or nil. After retention has
+// removed old backups, two clusters that shared a target look like a cluster and its successor, so only the user can tell them apart.
+func (s Selector) Alternative(list []Backup, chosen Backup, now time.Time) *Backup {
+	s.Name, s.Type = chosen.Volume.Name, chosen.Volume.Type
+	others := slices.DeleteFunc(slices.Clone(list), func(b Backup) bool { return b.Volume.Same(chosen.Volume) })
+	if newest := s.Newest(others, now); len(newest) > 0 {
+		return &newest[0]
+	}
+	return nil
+}
+
 // Result describes a backup that was just saved.
 type Result struct {
 	Backup

@@ -111,6 +111,13 @@ func TestARestoreDoesNotGuessBetweenClustersOfMachines(t *testing.T) {
 	if _, err := choose(list[:2], backup.Selector{Name: "data"}, "a", now); err != nil {
 		t.Errorf("one cluster has replaced the other: %v", err)
 	}
+	if warning := alternativeWarning(list[:2], backup.Selector{Name: "data"}, list[1], now); !strings.Contains(warning, "cluster lost also") {
+		t.Errorf("the warning does not name the older cluster: %q", warning)
+	}
+	list[1].ID = "1"
+	if warning := alternativeWarning(list, backup.Selector{ID: "1"}, list[1], now); warning != "" {
+		t.Errorf("a backup that was chosen by its ID has the warning %q", warning)
+	}
 	if b, err := choose(list, backup.Selector{Name: "data"}, "a", now); err == nil {
 		t.Errorf("both clusters ran at the same time, but the restore chose %s", b.Volume.Cluster)
 	}

@@ -42,7 +42,7 @@ func choose(list []backup.Backup, s backup.Selector, namespace string, now time.
 	switch len(found) {
 	case 1:
 		rival, ambiguous := s.Rival(byOrigin[""], found[0])
-		if !ambiguous || strings.Contains(found[0].Volume.Cluster, "/") {
+		if !ambiguous || isOfClaim(found[0]) {
 			return found[0], nil
 		}
 		found = append(found, rival)
@@ -59,12 +59,32 @@ func choose(list []backup.Backup, s backup.Selector, namespace string, now time.
 		strings.Join(choices, ", "))
 }
 
+// alternativeWarning names the backup of another cluster that the user may have meant instead of a machine's backup. It is empty if there
+// is none.
+func alternativeWarning(list []backup.Backup, s backup.Selector, chosen backup.Backup, now time.Time) string {
+	other := s.Alternative(list, chosen, now)
+	if other == nil || isOfClaim(chosen) {
+		return ""
+	}
+	return fmt.Sprintf("this backup is from cluster %s, but cluster %s also backed up a volume %s, last on %s: "+
+		"if you need that one, create a VolumeRestore with spec.backup.id %s",
+		chosen.Volume.Cluster, other.Volume.Cluster, other.Volume.Name, other.Time.UTC().Format(time.RFC3339), other.ShortID())
+}
+
+// isOfClaim reports whether a backup is of a claim, and not of a machine's volume. See Writer.
+func isOfClaim(b backup.Backup) bool { return strings.Contains(b.Volume.Cluster, "/") }
+
+// selected returns the requested backup, and adds a warning to the report if the choice is in doubt.
 func (j *job) selected(ctx context.Context) (backup.Backup, error) {
 	list, err := backup.List(ctx, j.repo)
 	if err != nil {
 		return backup.Backup{}, err
 	}
-	return choose(list, j.Selector, j.Namespace, time.Now())
+	b, err := choose(list, j.Selector, j.Namespace, time.Now())
+	if err == nil {
+		j.report.Message = alternativeWarning(list, j.Selector, b, time.Now())
+	}
+	return b, err
 }
 
 func (j *job) find(ctx context.Context) error {

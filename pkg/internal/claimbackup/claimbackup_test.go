@@ -44,6 +44,7 @@ func TestOnAnAPIServer(t *testing.T) {
 		{"a-restore-overwrites-nothing", "baseline", testRestoreOverwritesNothing},
 		{"a-failed-restore-leaves-nothing", "baseline", testFailedRestore},
 		{"encrypted-stays-encrypted", "baseline", testEncryptedRestore},
+		{"restore-warning", "baseline", testRestoreWarning},
 		{"permissions-are-limited", "privileged", testPermissions},
 		{"bad-specs-are-refused", "baseline", testBadSpecs},
 		{"an-undecodable-object-stops-nothing", "baseline", testUndecodable},
@@ -342,6 +343,21 @@ func testFailedRestore(b *bed) {
 	b.wantReady(r.Status.Conditions, v1alpha1.ReasonRestoreFailed, "out of space")
 	if b.wantNothingTemporary(); b.restoredClaim() != nil {
 		b.t.Error("a failed restore has created its claim")
+	}
+}
+
+func testRestoreWarning(b *bed) {
+	r := b.restore(rbdClass)
+	b.program = func(request backupjob.Request) (string, int32) {
+		if request.Action == backupjob.Find {
+			return message(backupjob.Report{Done: true, ID: "0123456789", Time: b.now, Bytes: 1 << 30, Message: "another cluster"}), 0
+		}
+		return succeed(request)
+	}
+	b.settle(r, untilIdle)
+	b.wantReady(r.Status.Conditions, v1alpha1.ReasonRestored, "01234567")
+	if !slices.Contains(b.events, "OtherBackupMatches") {
+		b.t.Errorf("the Job's warning is not among the events %q", b.events)
 	}
 }
 

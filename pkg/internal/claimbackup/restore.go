@@ -220,6 +220,9 @@ func (s *restore) record(ctx context.Context, r run, report *backupjob.Report) e
 			ID: report.ID, Time: metav1.NewTime(report.Time), Volume: report.Volume, Bytes: int64(report.Bytes), Block: report.Raw,
 			Encrypted: report.Encrypted,
 		}
+		if report.Message != "" {
+			s.events = append(s.events, event{corev1.EventTypeWarning, "OtherBackupMatches", report.Message})
+		}
 	default:
 		claim, err := r.temporaryClaim(ctx)
 		if err != nil && !isFinal(err) {

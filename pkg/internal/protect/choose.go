@@ -63,20 +63,16 @@ func choose(found []backupapi.Backup, selector backup.Selector, now time.Time) (
 	return chosen, err
 }
 
-// alternativeTo returns the newest matching backup of a third cluster, if the chosen one is not this cluster's. After retention has
-// removed old backups, two clusters that shared a target look like a cluster and its successor, so only the user can tell them apart.
+// alternativeTo returns the newest matching backup of a third cluster, if the chosen one is not this cluster's.
 func alternativeTo(chosen backupapi.Backup, found []backupapi.Backup, selector backup.Selector, now time.Time) *backup.Backup {
-	var others []backup.Backup
+	if !chosen.OtherCluster {
+		return nil
+	}
+	var all []backup.Backup
 	for _, b := range found {
-		if chosen.OtherCluster && b.Volume.Cluster != chosen.Volume.Cluster {
-			others = append(others, b.Backup)
-		}
+		all = append(all, b.Backup)
 	}
-	selector.Name, selector.Type = chosen.Volume.Name, chosen.Volume.Type
-	if newest := selector.Newest(others, now); len(newest) > 0 {
-		return &newest[0]
-	}
-	return nil
+	return selector.Alternative(all, chosen.Backup, now)
 }
 
 func describe(b backup.Backup) string {
