@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
@@ -51,7 +52,7 @@ type Departure struct {
 	changes   []poolChange
 	overHosts map[string]int // the number of copies of each pool that will have one copy per host
 	hosts     map[int]string // the host of each OSD
-	blocker   string         // an OSD of another host that is down
+	blocker   string         // why the data must not move now
 }
 
 type poolChange struct {
@@ -70,6 +71,9 @@ func (d Departure) Reductions() (list []string) {
 			text = fmt.Sprintf("a single copy instead of %d", c.from.Size)
 		case c.from.Size:
 			text = "all copies on one machine"
+		}
+		if c.to.Size > 1 && c.to.MinSize == 1 && c.from.MinSize > 1 {
+			text += ", and will accept writes with a single copy while an OSD is down"
 		}
 		pools[text] = append(pools[text], c.pool.Name)
 	}
@@ -129,11 +133,19 @@ func (d Departure) checkSpace(usage []cephadmin.OSDUsage, pools []ceph.PoolInfo,
 			byHost[d.hosts[u.ID]] += storage.Bytes(u.KB) * storage.KiB
 		}
 	}
+	var logical, dropped storage.Bytes
+	for _, p := range pools {
+		logical += p.Stored * storage.Bytes(p.Size)
+	}
 	for _, change := range d.changes {
 		if i := slices.IndexFunc(pools, func(p ceph.PoolInfo) bool { return p.Name == change.pool.Name }); i >= 0 {
-			needed -= pools[i].Stored * storage.Bytes(change.from.Size-change.to.Size)
+			dropped += pools[i].Stored * storage.Bytes(change.from.Size-change.to.Size)
 		}
 	}
+	if logical > needed { // a compressed copy frees less than its size
+		dropped = storage.Bytes(float64(dropped) * float64(needed) / float64(logical))
+	}
+	needed -= dropped
 	if float64(needed) > maxFillAfterDeparture*float64(capacity) {
 		return fault.New(fault.Precondition,
 			"the other machines have %s, which is too little for %s of copies: add disks or delete volumes first", capacity, needed)
@@ -185,8 +197,23 @@ func planDeparture(ctx context.Context, c ceph.Cluster, host string) (d Departur
 		return d, nil, fault.New(fault.Precondition, "no other machine has an OSD that accepts data: add one, and run `holdfast pool raise`")
 	}
 	d.hosts, d.overHosts = hosts, map[string]int{}
-	err = d.planPools(ctx, c, len(others), len(remaining))
+	if err = d.planPools(ctx, c, len(others), len(remaining)); err == nil && d.blocker == "" {
+		d.blocker, err = d.whyAllCopiesAreNeeded(ctx, c)
+	}
 	return d, remaining, err
+}
+
+// whyAllCopiesAreNeeded returns "" unless the departure would reduce copies while some are damaged. Ceph could delete the good one.
+func (d Departure) whyAllCopiesAreNeeded(ctx context.Context, c cephadmin.Conn) (string, error) {
+	if len(d.changes) == 0 {
+		return "", nil
+	}
+	status, err := cephadmin.GetStatus(ctx, c)
+	if err != nil || status.PGMap.Count(pgstate.State.Damaged) == 0 {
+		return "", err
+	}
+	return "some data is damaged, and its only good copy could be deleted: repair it first, see `holdfast explain " +
+		string(codes.DataDamaged) + "`", nil
 }
 
 // planPools finds the changes that make all pools fit onto this many hosts and OSDs.

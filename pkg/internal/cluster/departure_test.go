@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -78,6 +79,55 @@ func TestADepartureReducesCopiesOnlyAsConfirmed(t *testing.T) {
 	} {
 		if got := c.now.isConfirmed(c.layouts); got != c.want {
 			t.Errorf("%s: confirmed is %t", name, got)
+		}
+	}
+}
+
+// threeToTwo is the departure of host c from three hosts with one OSD each.
+func threeToTwo() Departure {
+	return Departure{
+		hosts: map[int]string{0: "a", 1: "b", 2: "c"}, overHosts: map[string]int{"rbd": 2},
+		changes: []poolChange{{
+			pool: osdmap.Pool{Name: "rbd"}, from: placement.Copies{Size: 3, MinSize: 2}, to: placement.CopiesFor([]int{2}), domain: "host",
+		}},
+	}
+}
+
+func TestADroppedCopyFreesOnlyItsCompressedSize(t *testing.T) {
+	pools := []ceph.PoolInfo{{Name: "rbd", Stored: 900 * storage.GiB, Size: 3}}
+	usage := []cephadmin.OSDUsage{
+		{ID: 0, KB: 350 << 20, UsedKB: 300 << 20}, {ID: 1, KB: 350 << 20, UsedKB: 300 << 20}, {ID: 2, UsedKB: 300 << 20},
+	}
+	if err := threeToTwo().checkSpace(usage, pools, []int{0, 1}); !errors.Is(err, fault.Precondition) {
+		t.Errorf("600 GiB on 700 GiB: %v", err)
+	}
+	usage[0].KB, usage[1].KB = 400<<20, 400<<20
+	if err := threeToTwo().checkSpace(usage, pools, []int{0, 1}); err != nil {
+		t.Errorf("600 GiB on 800 GiB: %v", err)
+	}
+}
+
+func TestADepartureShowsALowerMinSize(t *testing.T) {
+	if got := threeToTwo().Reductions(); len(got) != 1 || !strings.Contains(got[0], "writes with a single copy") {
+		t.Errorf("the reductions are %q", got)
+	}
+}
+
+func TestCopiesOfDamagedDataAreNotReduced(t *testing.T) {
+	for _, c := range []struct {
+		state     string
+		departure Departure
+		blocked   bool
+	}{
+		{"active+clean", threeToTwo(), false},
+		{"active+clean+inconsistent", threeToTwo(), true},
+		{"active+clean+inconsistent", Departure{}, false},
+	} {
+		status := `{"fsid": "a", "health": {"status": "HEALTH_OK"}, "pgmap": {"num_pgs": 1, "pgs_by_state": [{"count": 1, "state_name": "` +
+			c.state + `"}]}}`
+		why, err := c.departure.whyAllCopiesAreNeeded(t.Context(), newMonitors(map[string]string{"status": status}))
+		if err != nil || (why != "") != c.blocked {
+			t.Errorf("%s, %d changes: %q, %v", c.state, len(c.departure.changes), why, err)
 		}
 	}
 }
