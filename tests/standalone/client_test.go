@@ -164,6 +164,9 @@ func TestClient(t *testing.T) {
 		}
 	}
 	s.requireRevoked(clientAddress)
+	if _, err := localapi.NewClient(s.dir).RevokeClient(t.Context(), "labtop"); err == nil || !strings.Contains(err.Error(), "labtop") {
+		t.Errorf("the revocation of a mistyped name: %v", err)
+	}
 	s.must("client", "revoke", "laptop", "--yes")
 	s.requireRevoked()
 	for _, kind := range kinds {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -169,6 +170,9 @@ func RevokeClient(ctx context.Context, c ClientCluster, name daemon.Client) (inf
 	attached = slices.DeleteFunc(attached, func(a ceph.ClientAddress) bool { return slices.Contains(open, a) })
 	if err := errors.Join(err, blocklist(ctx, c, attached)); err != nil {
 		return info, err
+	}
+	if names, err := clientNames(ctx, c); err != nil || !slices.Contains(names, name) { // last, because it needs working OSDs too
+		return info, cmp.Or(err, fault.New(fault.NotFound, "there is no client %s: `holdfast client list` shows the clients", name))
 	}
 	return localapi.ClientInfo{
 		Name: string(name), Namespace: name.Namespace(), Revoked: true, Machines: hostsOf(append(open, attached...)),
