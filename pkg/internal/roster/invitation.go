@@ -22,12 +22,10 @@ type Invitation struct {
 // keepExpired is how long an invitation stays listed after it has expired, so that its holder learns the reason for the refusal.
 const keepExpired = 24 * time.Hour
 
-// Invite stores an invitation. It also forgets old invitations, and the machines that used one and never started.
+// Invite stores an invitation. It also forgets old invitations. A machine that used one and never started stays listed, because it may
+// have the cluster's keys.
 func (r *Roster) Invite(t Token, now, expires time.Time) {
 	r.Invitations = slices.DeleteFunc(r.Invitations, func(i Invitation) bool { return now.Sub(i.Expires) > keepExpired })
-	r.Machines = slices.DeleteFunc(r.Machines, func(m Machine) bool {
-		return m.Stage == Joining && !slices.ContainsFunc(r.Invitations, func(i Invitation) bool { return i.Key == m.Key })
-	})
 	r.Invitations = append(r.Invitations, Invitation{Hash: certs.HashOf(t.Secret), Expires: expires.UTC()})
 }
 

@@ -108,7 +108,7 @@ func TestAdmit(t *testing.T) {
 		t.Error("the roster has a secret")
 	}
 	r.Invite(token, now.Add(48*time.Hour), now.Add(49*time.Hour))
-	if len(r.Machines) != 3 || len(r.Invitations) != 1 {
+	if len(r.Machines) != 4 || len(r.Invitations) != 1 {
 		t.Errorf("two days later: %s", r.Encode())
 	}
 }
