@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
 )
 
 func TestCoordinatorsStayInTheClustersOwnWindow(t *testing.T) {
@@ -83,6 +84,31 @@ func TestCertificatesAreRenewedBeforeTheyExpireAndAfterAWrongClock(t *testing.T)
 		}
 		if want := start.Add(step.issued + certs.Life); !store.Expires().Equal(want) {
 			t.Errorf("%s: the certificate expires at %v, want %v", step.name, store.Expires(), want)
+		}
+	}
+}
+
+// The other machines know a member by its key.
+func TestAMemberRenewsItsCertificatesForTheSameKey(t *testing.T) {
+	s, start := &Supervisor{dir: t.TempDir(), state: &State{NodeName: "m1"}}, time.Now().Truncate(time.Second)
+	if err := s.certify(start); err != nil { // creates the CA
+		t.Fatal(err)
+	}
+	s.state.Member = "m1"
+	s.member.roster.Store(&roster.Roster{})
+	keys := map[string]bool{}
+	for _, now := range []time.Time{start, start.Add(certs.Life - time.Hour)} {
+		if err := s.certify(now); err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range []string{memberDir, adminDir, agentDir} {
+			store, err := certs.Open(s.coordinatorDir(name))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if keys[store.KeyHash()] = true; len(keys) > 1 || !store.Expires().Equal(now.Add(certs.Life)) {
+				t.Errorf("at %v, the certificate in %s expires at %v, and the member has had %d keys", now, name, store.Expires(), len(keys))
+			}
 		}
 	}
 }

@@ -27,6 +27,8 @@ func TestMain(m *testing.M) {
 		err = writeRecords(os.Args[1])
 	case "listener":
 		err = acceptConnections(os.Args[1])
+	case "webhook":
+		err = receiveWebhooks(os.Args[1])
 	default:
 		err = fmt.Errorf("%s: unknown role %q", roleVariable, role)
 	}

@@ -101,7 +101,8 @@ func TestTake(t *testing.T) {
 	fourth.stop()
 }
 
-// TestCommandsOnOtherMachines uses volumes, disks and buckets from a machine that does not have them.
+// TestCommandsOnOtherMachines uses volumes, disks and buckets from a machine that does not have them. A machine that joined later
+// reports the failure of another one on its page and in a message.
 func TestCommandsOnOtherMachines(t *testing.T) {
 	l := longLab(t, 3)
 	l.grow(3)
@@ -109,10 +110,13 @@ func TestCommandsOnOtherMachines(t *testing.T) {
 	checkVolumesOfOthers(m1, m2, m3)
 	checkGateways(m2, m3)
 	checkDisksOfOthers(m1, m2)
+	messages := m2.receiveMessages()
 	m3.off()
 	m1.refused("machine m3 does not respond", "osd", "list", "--node", "m3")
 	m1.await("m3 is down", func(s localapi.Status) bool { return s.Machines.Find("m3").State == localapi.MachineDown })
 	m1.refused("machine m3 does not respond", "disks", "wipe", "any", "--node", "m3")
+	m2.awaitCode("a message reports m3", codes.MachineDown, "cat", messages)
+	m2.awaitCode("the web page reports m3", codes.MachineDown, m2.logIn()...)
 }
 
 func checkVolumesOfOthers(m1, m2, m3 *machine) {
