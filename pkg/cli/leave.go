@@ -96,7 +96,7 @@ func rescueQuorum(cmd *cobra.Command) error {
 		return all.Find(change.Machine).State == localapi.MachineUp && all.Quorum
 	})
 	if err == nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "the cluster has a quorum again\nnext: %s status\n", self(cmd))
+		fmt.Fprintf(cmd.ErrOrStderr(), "the cluster has a quorum, and will accept writes with a single copy\nnext: %s status\n", self(cmd))
 	}
 	return err
 }

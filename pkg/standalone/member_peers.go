@@ -32,6 +32,7 @@ const (
 	callStop        peer.Method[stopRequest, stopResponse]    = "/v1/stop"
 	callRestart     peer.Method[[]daemon.Ref, peer.None]      = "/v1/restart"
 	callStores      peer.Method[peer.None, []fleet.Store]     = "/v1/stores"
+	callDetach      peer.Method[string, peer.None]            = "/v1/detach"
 )
 
 const (

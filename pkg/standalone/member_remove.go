@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -15,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
@@ -180,6 +182,10 @@ func (s *Supervisor) removeMachine(ctx context.Context, request machineapi.Chang
 	}
 	if risk != "" {
 		change.Warnings = []string{"DATA WILL BE LOST unless the machine's disks are recovered first: " + risk}
+		if blocked, _ := s.needsSingleCopyWrites(ctx); blocked { // after an error, the stronger warning stays
+			change.Warnings[0] = fmt.Sprintf("DATA MAY BE LOST: %s. Some of them only have too few copies to be used: run `%s` first, and "+
+				"then repeat this command", risk, facts{dir: s.dir}.command("rescue"))
+		}
 	}
 	change.Warnings = append(change.Warnings, fmt.Sprintf(keysRemain, m.Name))
 	if confirmed, err := s.confirmChange(&change, request, "remove", m.Key, strconv.FormatBool(risk == "")); !confirmed {
@@ -210,15 +216,39 @@ func (p *pass) deleteRemains(ctx context.Context, m roster.Machine) error {
 	})
 }
 
-// detachVolumesOf fences a machine from all volumes that it had attached.
+// detachVolumesOf fences a machine from all volumes that it had attached. It uses the CSI services of any machine that responds.
 func (s *Supervisor) detachVolumesOf(ctx context.Context, machine string) error {
-	if !s.state.CSI {
-		s.tools.Log.Warn("this machine has no CSI services, so the volumes of the removed machine need `holdfast volume mount --take`",
-			obs.KeyName, machine)
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, leadTimeout/4)
 	defer cancel()
+	if s.state.CSI {
+		return s.unpublishFrom(ctx, machine)
+	}
+	silent := s.silentMachines(ctx)
+	for _, m := range s.otherMembers() {
+		if slices.Contains(silent, m.Name) {
+			continue
+		}
+		if _, err := callDetach.Call(ctx, s.clientOf(m), machine); !errors.Is(err, fault.Unsupported) {
+			return err
+		}
+	}
+	s.tools.Log.Warn("no running machine has CSI services, so the volumes of the removed machine need `holdfast volume mount --take`",
+		obs.KeyName, machine)
+	return nil
+}
+
+// detachOnRequest serves a leader that has no CSI services.
+func (s *Supervisor) detachOnRequest(ctx context.Context, machine string) (peer.None, error) {
+	if !s.state.CSI {
+		return peer.None{}, fault.New(fault.Unsupported, "%s has no CSI services", s.state.Member)
+	}
+	if m := s.roster().Machine(machine); m == nil || m.Stage != roster.Removed {
+		return peer.None{}, busy("%s does not list %s as removed", s.state.Member, machine)
+	}
+	return peer.None{}, s.unpublishFrom(ctx, machine)
+}
+
+func (s *Supervisor) unpublishFrom(ctx context.Context, machine string) error {
 	volumes := volumeapi.NewClient(volumeapi.Socket(s.dir))
 	inventory, err := volumes.Records(ctx)
 	if err != nil {

@@ -16,12 +16,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
 )
 
-// This file has the rescue of a cluster that has lost most of its monitors: one surviving monitor becomes the only one.
+// This file has the rescue of a cluster that has lost too many machines: writes continue with a single copy, and if the quorum is lost,
+// one surviving monitor becomes the only one.
 
 // rescuedFile is in a monitor's store, and names the last rescue that has been applied to it.
 const rescuedFile = "holdfast-rescued"
@@ -46,6 +49,12 @@ func (s *Supervisor) rescueQuorum(ctx context.Context, request machineapi.Change
 	r, silent := s.roster(), s.silentMachines(ctx)
 	var plan fleet.Rescue
 	if quorum {
+		switch led, err := s.coordinatorsHaveLeader(ctx); {
+		case err != nil:
+			return change, err
+		case led:
+			return s.rescueWrites(ctx, request, silent)
+		}
 		plan, err = s.planCoordinatorRescue(ctx)
 		change.Warnings = []string{"the monitors work, but most coordinators are lost; volumes pause while the other monitors are replaced"}
 	} else {
@@ -56,7 +65,7 @@ func (s *Supervisor) rescueQuorum(ctx context.Context, request machineapi.Change
 	}
 	change.Steps = []string{
 		fmt.Sprintf("make mon.%s on this machine the only monitor, and its coordinator the only coordinator", plan.From.ID),
-		"allow writes that reach only one copy, until all machines are back or removed and the copies are complete",
+		allowSingleCopy,
 	}
 	if len(silent) > 0 {
 		change.Warnings = append(change.Warnings, fmt.Sprintf("make sure that these machines are off, and not merely unreachable: %s. If they "+
@@ -80,6 +89,42 @@ func (s *Supervisor) rescueQuorum(ctx context.Context, request machineapi.Change
 	}
 	change.Started = true
 	return change, s.converge(ctx, true)
+}
+
+const allowSingleCopy = "allow writes that reach only one copy, until all machines are back or removed and the copies are complete"
+
+// rescueWrites is the rescue of a cluster that has its quorum, but too few copies, as when one of two machines with disks is down.
+func (s *Supervisor) rescueWrites(ctx context.Context, request machineapi.ChangeRequest, silent []string) (machineapi.Change, error) {
+	needed, err := s.needsSingleCopyWrites(ctx)
+	if err != nil {
+		return machineapi.Change{}, err
+	}
+	if len(silent) == 0 || !needed {
+		return machineapi.Change{}, fault.New(fault.Precondition, "the monitors have a quorum, so there is nothing to rescue. "+
+			"To remove a dead machine, run `holdfast nodes remove NAME`")
+	}
+	change := machineapi.Change{
+		Machine: s.state.Member, Steps: []string{allowSingleCopy},
+		Warnings: []string{"data that is written meanwhile is lost if its one disk fails: if you can, start " + strings.Join(silent, ", ")},
+	}
+	if confirmed, err := s.confirmChange(&change, request, append(silent, "single copy")...); !confirmed {
+		return change, err
+	}
+	change.Started = true
+	return change, s.changeRoster(ctx, "allowed writes with a single copy", func(r *roster.Roster) error {
+		r.SingleCopyWrites = true
+		return nil
+	})
+}
+
+// needsSingleCopyWrites reports whether Ceph blocks data that has a copy, and the user has not yet allowed writes to it.
+func (s *Supervisor) needsSingleCopyWrites(ctx context.Context) (bool, error) {
+	c, err := s.connect(ctx)
+	if err != nil || s.roster().SingleCopyWrites {
+		return false, err
+	}
+	status, err := cephadmin.GetStatus(ctx, c)
+	return err == nil && status.PGMap.Count(pgstate.State.BelowMinSize) > 0, err
 }
 
 // skippedMonitorIDs is the number of IDs that a rescue leaves out. A machine that is off may have a monitor that this one has not heard
@@ -107,22 +152,26 @@ func (s *Supervisor) adoptRescue(ctx context.Context, next *roster.Roster, quoru
 	})
 }
 
-// planCoordinatorRescue keeps this machine's monitor if the coordinators cannot elect a leader although the monitors have a quorum.
-func (s *Supervisor) planCoordinatorRescue(ctx context.Context) (plan fleet.Rescue, err error) {
+// coordinatorsHaveLeader waits for an election if necessary.
+func (s *Supervisor) coordinatorsHaveLeader(ctx context.Context) (bool, error) {
 	api, err := s.dialCoordinators()
 	if err != nil {
-		return plan, err
+		return false, err
 	}
 	defer api.Close()
 	asking, cancel := context.WithTimeout(ctx, rosterTimeout)
 	defer cancel()
 	for asking.Err() == nil {
 		if _, err := api.Roster(asking); err == nil {
-			return plan, fault.New(fault.Precondition, "the monitors have a quorum, so there is nothing to rescue. To remove a dead machine, "+
-				"run `holdfast nodes remove NAME`")
+			return true, nil
 		}
 		sleep(asking, time.Second)
 	}
+	return false, ctx.Err()
+}
+
+// planCoordinatorRescue keeps this machine's monitor if the coordinators cannot elect a leader although the monitors have a quorum.
+func (s *Supervisor) planCoordinatorRescue(ctx context.Context) (plan fleet.Rescue, err error) {
 	for _, m := range s.roster().MonitorsOn(s.self()) {
 		if cephd.Ready(ctx, s.paths, m.Daemon().Ref) == nil {
 			return fleet.Rescue{From: fleet.Store{ID: m.ID, Node: m.Node}, Whole: true}, nil

@@ -57,6 +57,7 @@ func (s *Supervisor) peerHandler() http.Handler {
 	callStop.Handle(mux, s.stopOnRequest)
 	callRestart.Handle(mux, s.restartDaemons)
 	callStores.Handle(mux, s.examineStores)
+	callDetach.Handle(mux, s.detachOnRequest)
 	machineapi.WipeDisk.Handle(mux, s.wipeOwnDisk)
 	mux.Handle(peerAgentPath+"/", http.StripPrefix(peerAgentPath, s.agentProxy()))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

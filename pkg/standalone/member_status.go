@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -145,6 +146,9 @@ func (f facts) memberChecks() (list []localapi.Check) {
 			if f.err != nil {
 				action = fmt.Sprintf("start %s and run `holdfast up` there, or check the network. If the monitors still have no quorum after a "+
 					"minute, and the machines that are down are lost, run `%s`", m.Name, f.command("rescue"))
+			} else if f.observed.Status.PGMap.Count(pgstate.State.BelowMinSize) > 0 {
+				action = fmt.Sprintf("start %s and run `holdfast up` there, or check its network. To continue without it with a single copy, "+
+					"run `%s`", m.Name, f.command("rescue"))
 			}
 			list = append(list, localapi.Check{
 				Code: string(codes.MachineDown), Severity: localapi.HealthWarn, Action: action,
@@ -178,7 +182,9 @@ func (f facts) memberChecks() (list []localapi.Check) {
 
 // memberAction returns the advice for a fault that a machine explains, or "".
 func (f facts) memberAction(code codes.Code) string {
-	if f.machines == nil || !slices.Contains([]codes.Code{codes.MonUnreachable, codes.MonDown, codes.OSDDown, codes.DataDegraded}, code) {
+	explained := slices.Contains([]codes.Code{codes.MonUnreachable, codes.MonDown, codes.OSDDown, codes.DataDegraded}, code) ||
+		code == codes.DataUnavailable && f.observed.Status.PGMap.Count(pgstate.State.BelowMinSize) > 0
+	if f.machines == nil || !explained {
 		return ""
 	}
 	if checks := f.memberChecks(); len(checks) > 0 && checks[0].Code == string(codes.MachineDown) && f.lostAddress == "" {

@@ -72,6 +72,34 @@ func TestTwoMachines(t *testing.T) {
 	m2.prints("warning: m1: stopping can lose the data of osd.0", "down", "--all", "--force")
 }
 
+// TestOneOfTwoMachinesWithDisksIsLost has a third machine that keeps the quorum. The first machine leads, and has no CSI services.
+func TestOneOfTwoMachinesWithDisksIsLost(t *testing.T) {
+	l := longLab(t, 3)
+	m1, m2, m3 := l.m(1), l.m(2), l.m(3)
+	m1.up("--osds", "2", "--osd-size", "1GiB", "--ceph-addr", m1.address, "--no-csi")
+	m2.join(m1.invite(), "--osds", "2", "--osd-size", "1GiB")
+	m3.join(m1.invite())
+	m3.raise()
+	m3.awaitSettled(3, 3, 0)
+	lost := m2.write(m2.mount("data", "rbd"))
+	m2.off()
+	m3.await("a rescue lets writes continue", func(s localapi.Status) bool {
+		return s.Machines.Quorum && s.OSDs.Up == 2 && strings.Contains(s.Verdict.Next, "rescue")
+	})
+	m3.prints("rescue", "nodes", "remove", "m2", "--dry-run")
+	if plan := m3.confirmed("rescue"); strings.Contains(plan, "monitor") {
+		t.Errorf("the rescue changes monitors that have a quorum:\n%s", plan)
+	}
+	m3.awaitMinSize(1)
+	l.eventually(settleLimit, "the removal loses no data", func() (bool, string) {
+		stdout, stderr, err := m3.run("holdfast", "nodes", "remove", "m2", "--dry-run")
+		return err == nil && !strings.Contains(stdout+stderr, "LOST"), stdout + stderr
+	})
+	m3.confirmed("nodes", "remove", "m2")
+	m3.verify(m3.mount("data", ""), lost)
+	m3.write("/mnt/data").stop()
+}
+
 // TestSecondFailures ends a maintenance after another machine has died, and rescues a cluster whose monitors work but whose coordinators
 // have damaged logs. Then it cancels a departure.
 func TestSecondFailures(t *testing.T) {

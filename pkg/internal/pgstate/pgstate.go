@@ -34,6 +34,9 @@ func (s State) Damaged() bool {
 // Down reports whether the PG waits for an OSD that has the only copy of some writes.
 func (s State) Down() bool { return s.has("down") }
 
+// BelowMinSize reports whether the PG has a copy, but does not serve because it has fewer than its pool's min_size.
+func (s State) BelowMinSize() bool { return !s.Unknown() && s.has("peered") && s.has("undersized") }
+
 // Laggy reports whether the PG's read lease has expired. Its requests wait until the lease is renewed.
 func (s State) Laggy() bool { return !s.Unknown() && s.has("laggy") }
 
