@@ -91,6 +91,17 @@ type Backup struct {
 // ShortID returns the ID as restic shows it.
 func (b Backup) ShortID() string { return b.ID[:min(8, len(b.ID))] }
 
+// LastWithFiles returns the last earlier backup of the volume that has files, if b has none. The volume may then have been wiped, or
+// deleted and created again.
+func (b Backup) LastWithFiles(list []Backup) (last *Backup) {
+	for _, old := range list {
+		if b.empty && !old.empty && old.Volume.Same(b.Volume) && old.Time.Before(b.Time) && (last == nil || old.Time.After(last.Time)) {
+			last = &old
+		}
+	}
+	return last
+}
+
 func tag(name, value string) string { return name + "=" + url.QueryEscape(value) }
 
 // ruleTag avoids the escaping of a rule's commas, for people who read the tags.
@@ -262,6 +273,8 @@ type Result struct {
 	Added     storage.Bytes `json:"added"`     // before compression
 	// Removed is the number of snapshots that were removed because they expired or were incomplete. Repository.Prune frees their space.
 	Removed int `json:"removed"`
+	// Emptied is set if the backup has no files, although an earlier one has.
+	Emptied bool `json:"emptied,omitempty"`
 }
 
 // Save backs up a volume, and then removes the scheduled backups that Volume.Backups does not keep, and the remains of failed runs. The
@@ -306,6 +319,7 @@ func Save(ctx context.Context, repo restic.Repository, b Backup, source string, 
 		return Result{}, cmp.Or(err, fault.New(fault.Aborted, "the backup could not be marked as complete; the storage may be full"))
 	}
 	result := Result{Backup: all[i], Files: summary.Files, Unchanged: summary.FilesUnmodified, Size: summary.Bytes, Added: summary.Added}
+	result.Emptied = result.LastWithFiles(before) != nil
 	saved := result.Backup
 	if b.Keep != nil {
 		saved.Volume.Backups = b.Keep()

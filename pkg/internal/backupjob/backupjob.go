@@ -50,6 +50,7 @@ type Request struct {
 	RepositoryID string `json:"repositoryID,omitempty"`
 
 	Backup    backup.Backup     `json:"backup,omitzero"`     // to save
+	KeepAll   bool              `json:"keepAll,omitempty"`   // no older backup expires
 	Tested    map[string]string `json:"tested,omitempty"`    // the IDs of the backups to test, by claim
 	Full      bool              `json:"full,omitempty"`      // the test reads all data
 	Selector  backup.Selector   `json:"selector,omitzero"`   // of the backup to find or restore
@@ -79,6 +80,7 @@ type Report struct {
 
 	Files     int64 `json:"files,omitempty"`
 	Unchanged int64 `json:"unchanged,omitempty"`
+	Emptied   bool  `json:"emptied,omitempty"` // see backup.Result
 }
 
 // EncryptedParameter is the parameter of an encrypted volume, in a StorageClass and in a backup.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/backup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/retention"
 )
 
 func must(t *testing.T, err error) {
@@ -61,6 +62,33 @@ func TestARepositoryIsCreatedOnceAndNeverReplaced(t *testing.T) {
 	wantFailure(t, runIn(t, root, Request{Action: Test, HasDirectory: true, Tested: map[string]string{"data": "gone"}}), "missing from")
 }
 
+func TestBackupsAreKeptOnRequestAndAnEmptyOneIsReported(t *testing.T) {
+	root := t.TempDir()
+	file := filepath.Join(root, VolumeDir, backup.DataDir, "a")
+	must(t, os.MkdirAll(filepath.Dir(file), 0o755))
+	must(t, os.WriteFile(file, []byte("a"), 0o644))
+	t.Setenv("RESTIC_REPOSITORY", filepath.Join(root, RepositoryDir))
+	t.Setenv("RESTIC_PASSWORD", "password")
+	volume := backup.Volume{Name: "data", Type: "cephfs", Bytes: 1, Backups: retention.Rule{Daily: 1}}
+	var saved []Report
+	for day := range 3 {
+		if day == 2 {
+			must(t, os.Remove(file))
+		}
+		b := backup.Backup{Time: time.Now().AddDate(0, 0, day-3), Scheduled: true, Volume: volume}
+		saved = append(saved, runIn(t, root, Request{Action: Backup, HasDirectory: true, KeepAll: true, Backup: b}))
+		if !saved[day].Done || saved[day].Emptied != (day == 2) {
+			t.Fatalf("day %d: %+v", day, saved[day])
+		}
+	}
+	if found := runIn(t, root, Request{Action: Find, HasDirectory: true, Selector: backup.Selector{ID: saved[0].ID}}); !found.Done {
+		t.Errorf("the first backup has expired: %+v", found)
+	}
+	if found := runIn(t, root, Request{Action: Find, HasDirectory: true}); !found.Done || !strings.Contains(found.Message, saved[1].ID[:8]) {
+		t.Errorf("the restore does not name the last backup with files: %+v", found)
+	}
+}
+
 func TestALocationInThePodIsRefused(t *testing.T) {
 	for _, c := range []struct {
 		location  string
@@ -93,11 +121,17 @@ func TestARestoreDoesNotGuessBetweenNamespaces(t *testing.T) {
 		{"a", backup.Selector{Name: "data"}, "id-a/q/new"},
 		{"a", backup.Selector{Name: "data", At: list[0].Time}, "id-a/p/old"},
 		{"a", backup.Selector{ID: "id-m"}, "id-machine"},
+		{"b", backup.Selector{Name: "data", At: list[0].Time}, ""},
 		{"c", backup.Selector{Name: "data"}, ""},
 		{"a", backup.Selector{Name: "other"}, ""},
 	} {
 		if b, err := choose(list, c.selector, c.namespace, now); b.ID != c.want || (err == nil) != (c.want != "") {
 			t.Errorf("%+v: got %q, %v", c, b.ID, err)
+		}
+	}
+	for i, want := range map[int]bool{1: true, 2: false} { // only namespace a exists in two clusters
+		if warning := alternativeWarning(list, backup.Selector{Name: "data"}, list[i], now); (warning != "") != want {
+			t.Errorf("%s has the warning %q", list[i].ID, warning)
 		}
 	}
 }

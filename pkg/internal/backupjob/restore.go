@@ -27,13 +27,15 @@ const maxNamed = 20
 func choose(list []backup.Backup, s backup.Selector, namespace string, now time.Time) (backup.Backup, error) {
 	byOrigin, names := map[string][]backup.Backup{}, map[string]bool{}
 	for _, b := range list {
-		origin, _, isClaim := strings.Cut(b.Volume.Cluster, "/") // see Writer
-		if !isClaim {
-			origin = ""
-		}
+		origin := namespaceOf(b)
 		byOrigin[origin], names[b.Volume.Name] = append(byOrigin[origin], b), true
 	}
 	found := s.Newest(byOrigin[namespace], now)
+	anyTime := s
+	anyTime.At = time.Time{}
+	if len(found) == 0 && slices.ContainsFunc(byOrigin[namespace], anyTime.Matches) {
+		return backup.Backup{}, fault.New(fault.NotFound, "this namespace has only backups of that volume after spec.backup.at")
+	}
 	if len(found) == 0 {
 		for _, origin := range slices.Sorted(maps.Keys(byOrigin)) {
 			found = append(found, s.Newest(byOrigin[origin], now)...)
@@ -42,7 +44,7 @@ func choose(list []backup.Backup, s backup.Selector, namespace string, now time.
 	switch len(found) {
 	case 1:
 		rival, ambiguous := s.Rival(byOrigin[""], found[0])
-		if !ambiguous || isOfClaim(found[0]) {
+		if !ambiguous || namespaceOf(found[0]) != "" {
 			return found[0], nil
 		}
 		found = append(found, rival)
@@ -59,11 +61,17 @@ func choose(list []backup.Backup, s backup.Selector, namespace string, now time.
 		strings.Join(choices, ", "))
 }
 
-// alternativeWarning names the backup of another cluster that the user may have meant instead of a machine's backup. It is empty if there
-// is none.
+// alternativeWarning names another backup that the user may have meant. It is empty if there is none.
 func alternativeWarning(list []backup.Backup, s backup.Selector, chosen backup.Backup, now time.Time) string {
-	other := s.Alternative(list, chosen, now)
-	if other == nil || isOfClaim(chosen) {
+	if older := chosen.LastWithFiles(list); older != nil && s.ID == "" {
+		return fmt.Sprintf("this backup has no files, but that of %s has: if you need that one, create a VolumeRestore with spec.backup.id %s",
+			older.Time.UTC().Format(time.RFC3339), older.ShortID())
+	}
+	other := s.Alternative(slices.DeleteFunc(slices.Clone(list), func(b backup.Backup) bool {
+		isSameClaim := b.Volume.Lineage != "" && b.Volume.Lineage == chosen.Volume.Lineage // through another VolumeProtection
+		return isSameClaim || namespaceOf(b) != namespaceOf(chosen)
+	}), chosen, now)
+	if other == nil {
 		return ""
 	}
 	return fmt.Sprintf("this backup is from cluster %s, but cluster %s also backed up a volume %s, last on %s: "+
@@ -71,8 +79,13 @@ func alternativeWarning(list []backup.Backup, s backup.Selector, chosen backup.B
 		chosen.Volume.Cluster, other.Volume.Cluster, other.Volume.Name, other.Time.UTC().Format(time.RFC3339), other.ShortID())
 }
 
-// isOfClaim reports whether a backup is of a claim, and not of a machine's volume. See Writer.
-func isOfClaim(b backup.Backup) bool { return strings.Contains(b.Volume.Cluster, "/") }
+// namespaceOf returns the namespace of a backup's claim, or "" for a machine's volume. See Writer.
+func namespaceOf(b backup.Backup) string {
+	if namespace, _, isClaim := strings.Cut(b.Volume.Cluster, "/"); isClaim {
+		return namespace
+	}
+	return ""
+}
 
 // selected returns the requested backup, and adds a warning to the report if the choice is in doubt.
 func (j *job) selected(ctx context.Context) (backup.Backup, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/restic"
+	"github.com/holdfast-storage/holdfast/pkg/internal/retention"
 )
 
 func (j *job) save(ctx context.Context) (err error) {
@@ -23,6 +24,9 @@ func (j *job) save(ctx context.Context) (err error) {
 	} else if b.Volume.Type == backup.TypeRBD {
 		b.Volume.Filesystem = backup.FilesystemOf(j.path(VolumeDir, backup.DataDir))
 	}
+	if j.KeepAll {
+		b.Keep = func() retention.Rule { return retention.Rule{} }
+	}
 	result, err := backup.Save(ctx, j.repo, b, source, j.logProgress)
 	if errors.Is(err, restic.ErrUnreadable) && os.Geteuid() != 0 {
 		return fmt.Errorf("as user %d (spec.job.runAs), %w", os.Geteuid(), err)
@@ -33,7 +37,7 @@ func (j *job) save(ctx context.Context) (err error) {
 	if err != nil {
 		j.report.Message = "expired backups could not be removed: " + err.Error()
 	}
-	j.report.ID, j.report.Files, j.report.Unchanged = result.ID, result.Files, result.Unchanged
+	j.report.ID, j.report.Files, j.report.Unchanged, j.report.Emptied = result.ID, result.Files, result.Unchanged, result.Emptied
 	j.log.Info("backup is complete", "id", result.ShortID(), "files", result.Files, "added", result.Added.String())
 	return nil
 }

@@ -82,6 +82,7 @@ func (p *protection) step(ctx context.Context, r run) (*backupjob.Report, error)
 	if snapshot == nil {
 		return nil, err
 	}
+	request.KeepAll = p.Status.Repository.Damaged // the older backups may be the only intact ones
 	request.Backup = backup.Backup{Time: r.Started.UTC(), Scheduled: r.Scheduled, Volume: backup.Volume{
 		Cluster: backupjob.Writer(p.Namespace, string(namespace.UID), p.Name), Name: status.Name, Type: status.Type,
 		Lineage: string(status.UID), Snapshots: ruleOf(p.Spec.Snapshots), Backups: ruleOf(p.Spec.Backups),
@@ -180,6 +181,11 @@ func (p *protection) record(r run, report *backupjob.Report) {
 	}
 	p.events = append(p.events, event{corev1.EventTypeNormal, "BackedUp", fmt.Sprintf("claim %s: backup %.8s has %s, %d of them unchanged",
 		claim.Name, report.ID, plural.Count(int(report.Files), "file"), report.Unchanged)})
+	if report.Emptied {
+		p.events = append(p.events, event{
+			corev1.EventTypeWarning, "BackupEmpty", "claim " + claim.Name + " has no files, although an earlier backup has: check the volume",
+		})
+	}
 	if report.Message != "" {
 		p.events = append(p.events, event{corev1.EventTypeWarning, "BackupsNotExpired", "claim " + claim.Name + ": " + report.Message})
 	}
