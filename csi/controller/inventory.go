@@ -145,6 +145,9 @@ func (s *Server) describe(ctx context.Context, k storedRecord, names map[string]
 	if r.Origin != nil {
 		d.Origin = &volumeapi.Origin{Kind: r.Origin.Kind, ID: r.Origin.Handle, Name: names[r.Origin.Handle]}
 	}
+	if r.Rollback != nil {
+		d.RollbackTo = r.Rollback.Snapshot
+	}
 	if r.Encryption != nil {
 		d.Encryption = r.Encryption.KMS
 	}

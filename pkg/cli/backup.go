@@ -96,7 +96,7 @@ func backupRun() *cobra.Command {
 			t := &Table{Header: []string{"ID", "VOLUME", "TARGET", "FILES", "UNCHANGED", "SIZE", "ADDED"}}
 			for _, s := range saved {
 				if s.TargetDamaged {
-					fmt.Fprintf(cmd.ErrOrStderr(), "warning: a test has found damage on target %s, and backup %s may share the damaged data: see "+
+					fmt.Fprintf(cmd.ErrOrStderr(), "warning: damage was found on target %s, and backup %s may share the damaged data: see "+
 						"`%s explain %s`\n", s.Target, s.ShortID(), self(cmd), codes.BackupTestFailed)
 				}
 				t.Rows = append(t.Rows, []string{

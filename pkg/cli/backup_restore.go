@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
@@ -123,6 +124,10 @@ func printRestored(cmd *cobra.Command, w io.Writer, results []backupapi.Restored
 		default:
 			fmt.Fprintf(w, "restored %s from %s\n", what, from)
 		}
+		if older := r.WithFiles; older != nil && !r.Skipped {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: this backup of volume %s has no files, but that of %s has: if you need that one, "+
+				"restore it by its name with --id %s\n", older.Volume.Name, localTime(older.Time), older.ShortID())
+		}
 		if other := r.Alternative; other != nil && !r.Skipped {
 			fmt.Fprintf(cmd.ErrOrStderr(), "warning: this backup is from cluster %s, but cluster %s also backed up a volume %s, last on %s: "+
 				"if you need that one, restore it by its name with --id %s\n",
@@ -136,4 +141,23 @@ func printRestored(cmd *cobra.Command, w io.Writer, results []backupapi.Restored
 		}
 		fmt.Fprintf(cmd.ErrOrStderr(), "next: %s volume mount %s\n", self(cmd), shell.Join(words...))
 	}
+}
+
+// requireRestored refuses a volume whose restore has not finished, because it is deleted if the restore fails. Volumes must stay usable
+// without the supervisor, so an unknown state is only a warning.
+func requireRestored(cmd *cobra.Command, v csiclient.Volume) error {
+	marked := backupapi.Marked{Volume: v.Name, Driver: v.Driver, Mark: v.Context[backupapi.RestoreMark]}
+	if marked.Mark == "" {
+		return nil
+	}
+	incomplete, err := callSupervisor(cmd, backupapi.Incomplete, marked)
+	if err != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: cannot check that the restore of volume %s has finished; if it has not, the volume will be "+
+			"deleted: %v\n", v.Name, err)
+	}
+	if incomplete {
+		return fault.New(fault.Busy, "volume %s is incomplete: wait for `%s backup restore`, or repeat that command if it was interrupted",
+			v.Name, self(cmd))
+	}
+	return nil
 }

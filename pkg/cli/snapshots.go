@@ -121,6 +121,9 @@ func snapshotCreate() *cobra.Command {
 		Args: cobra.ExactArgs(2), ValidArgsFunction: completeFirst(completeVolumes),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withVolume(cmd, args[0], func(ctx context.Context, c *csiclient.Client, v csiclient.Volume) error {
+				if err := requireRestored(cmd, v); err != nil {
+					return err
+				}
 				if dryRun {
 					fmt.Fprintf(cmd.ErrOrStderr(), "+ snapshot %q of volume %s (dry run: nothing was created)\n", args[1], v.Name)
 					return nil
@@ -251,7 +254,7 @@ func volumeClone() *cobra.Command {
 				}
 			}
 			return withClient(cmd, func(ctx context.Context, c *csiclient.Client, driver storage.Driver) error {
-				request, has, err := cloneRequest(ctx, c, driver, args[0], fromSnapshot)
+				request, has, err := cloneRequest(ctx, cmd, c, driver, args[0], fromSnapshot)
 				if err != nil {
 					return err
 				}
@@ -288,7 +291,7 @@ func volumeClone() *cobra.Command {
 
 // cloneRequest builds the request for a clone of a volume or snapshot, using the source's settings. It also returns the source's size.
 func cloneRequest(
-	ctx context.Context, c *csiclient.Client, driver storage.Driver, source string, snapshot bool,
+	ctx context.Context, cmd *cobra.Command, c *csiclient.Client, driver storage.Driver, source string, snapshot bool,
 ) (csiclient.Request, storage.Bytes, error) {
 	var request csiclient.Request
 	var id string
@@ -302,6 +305,9 @@ func cloneRequest(
 		request.FromSnapshot, request.Driver, id, bytes, kind = s.ID, s.Driver, s.ID, s.Bytes, "snapshot"
 	} else {
 		v, err := c.Find(ctx, source, driver)
+		if err == nil {
+			err = requireRestored(cmd, v)
+		}
 		if err != nil {
 			return request, 0, err
 		}

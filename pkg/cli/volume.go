@@ -329,6 +329,9 @@ func volumeMount() *cobra.Command {
 				return err
 			}
 			return withVolume(cmd, args[0], func(ctx context.Context, c *csiclient.Client, v csiclient.Volume) error {
+				if err := requireRestored(cmd, v); err != nil {
+					return err
+				}
 				if take.dryRun {
 					return previewTake(ctx, cmd, c, v, o.ReadOnly)
 				}

@@ -32,8 +32,11 @@ func TestBrokenTargets(t *testing.T) {
 		m.awaitNoRemains()
 	}
 
+	messages := m.receiveMessages()
 	m.must("umount", "/mnt/usb")
 	fails("check that its disk is mounted")
+	m.awaitCode("a message reports the failure", codes.BackupFailed, "cat", messages)
+	m.awaitShell(`curl -s --noproxy '*' ` + m.status().MetricsURL + ` | grep -q '^holdfast_backup_failed{.*volume="data".*} 1'`)
 	m.must("sh", "-c", `test -z "$(ls /mnt/usb)"`)
 	m.must("restic", "--no-cache", "-r", "/mnt/usb/holdfast", "-p", password, "init")
 	fails("has another repository")
@@ -56,6 +59,10 @@ func TestBrokenTargets(t *testing.T) {
 	m.prints("passed: read 100 %", "backup", "test", "--full")
 
 	m.must("sh", "-c", `dd if=/dev/urandom of="$(ls -S /mnt/usb/holdfast/data/*/* | head -1)" bs=1k seek=9 count=9 conv=notrunc`)
+	m.refused("found damaged data", "backup", "restore", "data", "--as", "copy")
+	if s := m.status(); !reports(s, codes.BackupTestFailed, "restic restore") {
+		t.Errorf("after the restore, the checks are %+v", s.Checks)
+	}
 	m.refused("the test has failed", "backup", "test", "usb", "--full")
 	if s := m.status(); !reports(s, codes.BackupTestFailed, "usb") {
 		t.Errorf("the checks are %+v", s.Checks)
@@ -98,6 +105,7 @@ func checkLaterVolumes(m *machine) {
 	m.holdfast(protect...)
 	m.awaitBackups("the second volume's backup", 2, isTested)
 	m.holdfast("backup", "run", "short") // it still has no file system
+	m.prints("has no files, but", "backup", "restore", "short", "--as", "old", "--dry-run")
 	if list := m.backups("short"); len(list) != 3 {
 		m.lab.t.Errorf("the backups are %v", list)
 	}
@@ -107,10 +115,16 @@ func checkLaterVolumes(m *machine) {
 func (m *machine) interruptWhen(condition string, interrupt func(), args ...string) {
 	m.lab.t.Helper()
 	j := m.start("", append([]string{"holdfast"}, args...)...)
-	m.must("timeout", "100", "sh", "-c", "until "+condition+"; do sleep 0.02; done", m.dir)
+	m.awaitShell(condition)
 	interrupt()
 	j.kill()
 	_, _, _ = j.wait() // it was interrupted
+}
+
+// awaitShell waits for a shell condition, in which $0 is the data directory.
+func (m *machine) awaitShell(condition string) {
+	m.lab.t.Helper()
+	m.must("timeout", "100", "sh", "-c", "until "+condition+"; do sleep 0.02; done", m.dir)
 }
 
 // resticRuns is the condition that restic is running one of its commands.
@@ -161,7 +175,8 @@ func TestKilledBackups(t *testing.T) {
 			return !strings.Contains(list, "copy"), list
 		})
 	}
-	m.holdfast("backup", "restore", "data", "--as", "copy")
+	m.interruptWhen(resticRuns("restore"), kill, "backup", "restore", "data", "--as", "copy")
+	restoreSlowly(m) // without waiting for the cleanup
 	if got, want := m.describe(m.mount("copy", "")), m.describe("/mnt/data"); got != want {
 		t.Errorf("the copy has\n%s\ninstead of\n%s", got, want)
 	}
@@ -171,6 +186,21 @@ func TestKilledBackups(t *testing.T) {
 	m.up()
 	m.awaitNoRemains()
 	m.prints(`^\s*(\[\]|\{\s*"orphans": \[\]\s*\})`, "volume", "orphans", "-o", "json")
+}
+
+// restoreSlowly stops restic during a restore, for long enough that the lease is renewed. The new volume cannot be used meanwhile.
+func restoreSlowly(m *machine) {
+	signal := func(name string) string { return strings.Replace(resticRuns("restore"), "pgrep", "pkill -"+name, 1) }
+	m.awaitShell("! " + resticRuns("restore"))
+	restore := m.start("", "holdfast", "backup", "restore", "data", "--as", "copy")
+	m.awaitShell(signal("STOP"))
+	m.refused("is incomplete", "volume", "mount", "copy", "/mnt/copy")
+	m.refused("is incomplete", "volume", "snapshot", "create", "copy", "early")
+	m.refused("is incomplete", "volume", "clone", "copy", "early")
+	m.must("sh", "-c", "sleep 12; "+signal("CONT"))
+	if _, stderr, err := restore.wait(); err != nil {
+		m.lab.t.Fatal(err, stderr)
+	}
 }
 
 // TestKilledRollbacks kills the CSI services at many moments of a rollback. The volume always has its old or its new content.

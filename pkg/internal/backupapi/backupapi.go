@@ -24,7 +24,21 @@ const (
 	Restore peer.Stream[RestoreRequest, []Restored] = "/v1/backup/restore"
 	Test    peer.Stream[TestRequest, Tested]        = "/v1/backup/test"
 	Delete  peer.Stream[Query, peer.None]           = "/v1/backup/delete"
+
+	// Incomplete reports whether the restore of a volume is running or has failed.
+	Incomplete peer.Method[Marked, bool] = "/v1/backup/incomplete"
 )
+
+// RestoreMark is a parameter that the controller copies to the volume's context. It proves that a restore has created the volume, so that
+// nothing else is ever filled or removed.
+const RestoreMark = "csi.storage.k8s.io/holdfast/restore"
+
+// Marked identifies a volume that a restore has created.
+type Marked struct {
+	Volume string         `json:"volume"`
+	Driver storage.Driver `json:"driver"`
+	Mark   string         `json:"mark"` // the value of RestoreMark
+}
 
 // ProtectRequest changes a volume's rules. A rule that is nil stays as it is.
 type ProtectRequest struct {
@@ -125,6 +139,8 @@ type Restored struct {
 	Skipped bool   `json:"skipped,omitempty"` // a volume of that name exists
 	// Alternative is an older backup of a volume of the same name, which neither this cluster nor that of From has taken.
 	Alternative *backup.Backup `json:"alternative,omitempty"`
+	// WithFiles is the last backup that has files, if From has none.
+	WithFiles *backup.Backup `json:"with_files,omitempty"`
 }
 
 // TestRequest tests a target.

@@ -68,11 +68,14 @@ func alternativeTo(chosen backupapi.Backup, found []backupapi.Backup, selector b
 	if !chosen.OtherCluster {
 		return nil
 	}
-	var all []backup.Backup
+	return selector.Alternative(withoutTargets(found), chosen.Backup, now)
+}
+
+func withoutTargets(found []backupapi.Backup) (all []backup.Backup) {
 	for _, b := range found {
 		all = append(all, b.Backup)
 	}
-	return selector.Alternative(all, chosen.Backup, now)
+	return all
 }
 
 func describe(b backup.Backup) string {

@@ -12,12 +12,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/restic"
 	"github.com/holdfast-storage/holdfast/pkg/internal/retention"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
@@ -97,5 +102,85 @@ func TestTheClockJumps(t *testing.T) {
 		if _, checks := s.Status(); len(checks) > 0 {
 			t.Errorf("at %s: %+v", step.at, checks)
 		}
+	}
+}
+
+// TestWhatARecoveryNeedsDoesNotExpire has a rule that keeps one day. On the second day, the target is damaged, and a rollback is
+// unfinished.
+func TestWhatARecoveryNeedsDoesNotExpire(t *testing.T) {
+	long.Only(t)
+	now := noon
+	s := takeOver(t, &now)
+	day := func(want int, prepare func(context.Context, *session) error) {
+		t.Helper()
+		now = now.AddDate(0, 0, 1)
+		err := s.withSession(t.Context(), func(ctx context.Context, x *session) error {
+			if err := prepare(ctx, x); err != nil {
+				return err
+			}
+			var jobs sync.WaitGroup
+			s.pass(ctx, &jobs)
+			jobs.Wait()
+			backups, err := x.list(ctx, backupapi.Query{})
+			all, failed := x.csi.Admin().Records(ctx)
+			snapshots := slices.DeleteFunc(all.Records, func(r volumeapi.Record) bool { return !strings.HasPrefix(r.Name, "data-auto-") })
+			if len(backups) != want || len(snapshots) != want {
+				t.Errorf("on %v: %d backups and %d snapshots, want %d of each", now, len(backups), len(snapshots), want)
+			}
+			return errors.Join(err, failed)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	day(1, func(ctx context.Context, x *session) error {
+		_, created := x.csi.Create(ctx, csiclient.Request{Name: "data", Driver: storage.RBD, Block: true, Bytes: 8 * storage.MiB})
+		_, added := x.addTarget(ctx, backupapi.AddRequest{Name: "usb", Location: filepath.Join(t.TempDir(), "usb")})
+		rule := &retention.Rule{Daily: 1}
+		_, set := x.protect(ctx, backupapi.ProtectRequest{Volume: "data", Snapshots: rule, Backups: rule})
+		return errors.Join(created, added, set)
+	})
+	day(2, func(ctx context.Context, x *session) error {
+		v, err := load[volumeState](ctx, x.store, volumeKey("rbd", "data"))
+		if err != nil {
+			return err
+		}
+		return errors.Join(setRollback(ctx, x, &record.Rollback{Snapshot: v.Taken[0].ID}),
+			x.editTarget(ctx, "usb", func(s *targetState) { s.recordTest(restic.ErrDamaged, 100, now, now) }))
+	})
+	day(1, func(ctx context.Context, x *session) error {
+		_, err := x.testByHand(ctx, backupapi.TestRequest{})
+		return errors.Join(err, setRollback(ctx, x, nil))
+	})
+}
+
+// setRollback changes the record of the volume "data" as the start or the end of a rollback does.
+func setRollback(ctx context.Context, x *session, rollback *record.Rollback) error {
+	records := record.NewStore(x.ceph.Objects(record.Pool, "rbd"), "test")
+	work, held, err := records.Hold(ctx, volumeid.Hash(storage.RBD, record.KindVolume, "data"))
+	if err != nil {
+		return err
+	}
+	defer held.Release(ctx)
+	held.Record.Rollback = rollback
+	return held.Finish(work)
+}
+
+// The CLI checks this too, but another machine can attach the volume after that check.
+func TestTheControllerRefusesToRollBackAnAttachedVolume(t *testing.T) {
+	long.Only(t)
+	err := takeOver(t, new(noon)).withSession(t.Context(), func(ctx context.Context, x *session) error {
+		v, created := x.csi.Create(ctx, csiclient.Request{Name: "data", Driver: storage.RBD, Block: true, Bytes: 8 * storage.MiB})
+		snapshot, taken := x.csi.Snapshot(ctx, v, "before")
+		held, request := x.csi.Hold(ctx, v), volumeapi.RollbackRequest{ID: v.ID, Snapshot: snapshot.ID}
+		if _, err := x.csi.Admin().Rollback(ctx, request); !errors.Is(err, fault.Busy) {
+			t.Errorf("the rollback of the attached volume: %v", err)
+		}
+		released := x.csi.Unmount(ctx, v, "")
+		_, rolledBack := x.csi.Admin().Rollback(ctx, request)
+		return errors.Join(created, taken, held, released, rolledBack)
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }

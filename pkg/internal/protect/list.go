@@ -81,7 +81,7 @@ func (x *session) forgetBackup(ctx context.Context, t target, doomed backup.Back
 	if err != nil || !x.wrote(doomed, v) || !v.History[t.Name].Last.Equal(doomed.Time) {
 		return err
 	}
-	others = slices.DeleteFunc(others, func(b backup.Backup) bool { return !x.wrote(b, v) })
+	others = slices.DeleteFunc(others, func(b backup.Backup) bool { return !x.wrote(b, v) || b.Volume.Lineage != v.ID })
 	return x.editVolume(ctx, v, func(v *volumeState) {
 		v.record(t.Name, func(h *history) {
 			*h = history{Error: h.Error, Failed: h.Failed, Formatted: h.Formatted}

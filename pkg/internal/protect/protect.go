@@ -240,6 +240,7 @@ func (s *Service) Register(mux *http.ServeMux) {
 	backupapi.Run.Handle(mux, serve(s, (*session).runByHand))
 	backupapi.List.Handle(mux, serve(s, (*session).list))
 	backupapi.Restore.Handle(mux, serve(s, (*session).restore))
+	backupapi.Incomplete.Handle(mux, s.isIncomplete)
 	backupapi.Test.Handle(mux, serve(s, (*session).testByHand))
 	backupapi.Delete.Handle(mux, serve(s, (*session).deleteBackup))
 }

@@ -24,33 +24,42 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// restoreMarkKey is a parameter that the controller copies to the volume's context. It proves that a restore has created the volume, so
-// that nothing else is ever filled or removed.
-const restoreMarkKey = "csi.storage.k8s.io/holdfast/restore"
-
 func (x *session) restore(ctx context.Context, request backupapi.RestoreRequest) (results []backupapi.Restored, err error) {
 	found, err := x.candidates(ctx, request.Query)
 	if err != nil {
 		return nil, err
 	}
 	chosen, err := choose(found, request.Selector, x.Now())
+	if len(chosen) == 0 && err == nil && len(found) > 0 {
+		return nil, fault.New(fault.NotFound, "no backup matches, because the oldest one is after that time: %s", describe(found[0].Backup))
+	}
 	if len(chosen) == 0 && err == nil {
 		return nil, fault.New(fault.NotFound, "no backup matches: `%s` shows all backups", x.Command("backup", "list"))
 	}
 	for _, b := range chosen {
 		result, failed := x.restoreOne(ctx, b, request)
 		if errors.Is(failed, restic.ErrDamaged) {
-			failed = fmt.Errorf("%w; nothing was restored. Try another backup from `%s`, or restore intact files with --path and --into. "+
-				"docs/backups.md shows how restic restores all intact files of %s", failed, x.Command("backup", "list", b.Volume.Name), b.ShortID())
+			failed = x.reportDamage(ctx, b, failed)
 		}
 		if failed != nil {
 			err = errors.Join(err, fmt.Errorf("restore volume %s: %w", b.Volume.Name, failed))
 			continue
 		}
 		result.Alternative = alternativeTo(b, found, request.Selector, x.Now())
+		result.WithFiles = b.LastWithFiles(withoutTargets(found))
 		results = append(results, result)
 	}
 	return results, err
+}
+
+// reportDamage records the damage that a restore has found like a failed test, and adds the next steps to the error.
+func (x *session) reportDamage(ctx context.Context, b backupapi.Backup, damage error) error {
+	now := x.Now().UTC()
+	return errors.Join(
+		fmt.Errorf("%w; nothing was restored from backup %s. Choose another one from `%s` with --id or --from, or restore intact files with "+
+			"--path and --into. docs/backups.md shows how restic restores all intact files",
+			damage, b.ShortID(), x.Command("backup", "list", b.Volume.Name)),
+		x.editTarget(ctx, b.Target, func(s *targetState) { s.recordTest(damage, 0, now, now) }))
 }
 
 func (x *session) restoreOne(
@@ -89,7 +98,7 @@ func (x *session) restoreOne(
 	}
 	waiting := sync.OnceFunc(func() { x.say("%s: waiting for other work on this volume", volume.Name) })
 	err = x.hold(ctx, volumeKey(b.Volume.Type, volume.Name), waiting, func(held context.Context) error {
-		if err := x.undoRestore(held, b.Volume.Type, volume.Name); err != nil {
+		if err := x.removeIncomplete(held, b.Volume.Type, volume.Name); err != nil {
 			return err
 		}
 		if found, err := exists(held); found || err != nil {
@@ -139,14 +148,14 @@ func (x *session) restoreVolume(ctx context.Context, repo restic.Repository, b b
 		return err
 	}
 	x.say("%s: restoring the backup of %s", request.Name, b.Time.Local().Format("2006-01-02 15:04 MST"))
-	request.Parameters[restoreMarkKey] = mark.Token
+	request.Parameters[backupapi.RestoreMark] = mark.Token
 	volume, err := x.csi.Create(ctx, request)
 	switch {
 	case errors.Is(err, fault.Invalid):
 		return fmt.Errorf("%w; --parameter NAME=VALUE replaces a parameter of the backup, and NAME= removes it", err)
 	case err != nil:
 		return err
-	case volume.Context[restoreMarkKey] != mark.Token:
+	case volume.Context[backupapi.RestoreMark] != mark.Token:
 		return fault.New(fault.Exists, "another command has just created volume %s", request.Name)
 	}
 	if err := x.withMountPoint(ctx, func(m mountPoint) error { return x.fill(ctx, repo, b.Backup, volume, request, m) }); err != nil {
@@ -204,8 +213,31 @@ func (x *session) fill(
 	return err
 }
 
-// undoRestore removes the incomplete volume of a restore that has ended. The caller holds the volume's lease.
+func (s *Service) isIncomplete(ctx context.Context, volume backupapi.Marked) (bool, error) {
+	st, err := s.openStore(ctx)
+	if err != nil {
+		return false, err
+	}
+	v, err := load[volumeState](ctx, st, volumeKey(backup.TypeOf(volume.Driver), volume.Volume))
+	return v.Restoring != nil && v.Restoring.Token == volume.Mark, err
+}
+
+// undoRestore removes the volume and the state of a restore that has ended. The caller holds the volume's lease, and loses it with the
+// state, because they are in one object.
 func (x *session) undoRestore(ctx context.Context, volumeType, name string) error {
+	if err := x.removeIncomplete(ctx, volumeType, name); err != nil {
+		return err
+	}
+	return x.updateVolume(ctx, volumeType, name, func(now *volumeState) error {
+		if now.Restoring == nil && now.ID != "" { // a new volume has taken the name
+			return nil
+		}
+		return errRemove
+	})
+}
+
+// removeIncomplete removes the volume of a restore that has ended. The caller holds the volume's lease.
+func (x *session) removeIncomplete(ctx context.Context, volumeType, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	v, err := load[volumeState](ctx, x.store, volumeKey(volumeType, name))
@@ -219,7 +251,7 @@ func (x *session) undoRestore(ctx context.Context, volumeType, name string) erro
 	if err != nil {
 		return err
 	}
-	if r != nil && r.Context[restoreMarkKey] == v.Restoring.Token {
+	if r != nil && r.Context[backupapi.RestoreMark] == v.Restoring.Token {
 		own, err := x.csi.NodeID(ctx)
 		if err != nil {
 			return err
@@ -238,10 +270,5 @@ func (x *session) undoRestore(ctx context.Context, volumeType, name string) erro
 			}))
 		}
 	}
-	return x.updateVolume(ctx, volumeType, name, func(now *volumeState) error {
-		if now.Restoring == nil { // a new volume has taken the name
-			return nil
-		}
-		return errRemove
-	})
+	return nil
 }

@@ -39,7 +39,7 @@ func lineageOf(r *volumeapi.Record) string { return strconv.FormatInt(r.Created.
 
 // claim makes a state describe this volume. It forgets what belongs to a deleted volume of the same name.
 func (v *volumeState) claim(r *volumeapi.Record) error {
-	if v.Restoring != nil && r.Context[restoreMarkKey] == v.Restoring.Token {
+	if v.Restoring != nil && r.Context[backupapi.RestoreMark] == v.Restoring.Token {
 		return fault.New(fault.Busy, "volume %s is being restored", r.Name)
 	}
 	if v.ID != lineageOf(r) {

@@ -53,9 +53,10 @@ func (v view) testDue(name string, now time.Time) bool {
 		(state.TestTried.Equal(state.Tested) || elapsed(state.TestTried, now, retryAfter))
 }
 
-// pruneDue waits for restores, which take no lock in the repository.
+// pruneDue waits for restores, which take no lock in the repository. It leaves a damaged repository unchanged.
 func (v view) pruneDue(name string, now time.Time) bool {
-	return !v.restores() && v.states[name].NeedsPrune && elapsed(v.states[name].Pruned, now, pruneInterval)
+	state := v.states[name]
+	return !v.restores() && state.NeedsPrune && !state.Damaged && elapsed(state.Pruned, now, pruneInterval)
 }
 
 func (v view) restores() bool {
@@ -198,12 +199,7 @@ func (x *session) save(ctx context.Context, t target, v volumeState, scheduled b
 		Cluster: x.FSID, Lineage: v.ID, Backups: v.Backups, Name: r.Name, Type: v.Type, Bytes: r.Bytes, Raw: r.Block,
 		Parameters: r.Parameters, Snapshots: v.Snapshots,
 	}}
-	b.Keep = func() retention.Rule {
-		if now, err := load[volumeState](ctx, x.store, v.key()); err == nil && now.ID == v.ID && now.Target == t.Name {
-			return now.Backups
-		}
-		return retention.Rule{}
-	}
+	b.Keep = func() retention.Rule { return x.currentRule(ctx, t, v) }
 	formatted := slices.ContainsFunc(slices.Collect(maps.Values(v.History)), func(h history) bool { return h.Formatted })
 	x.say("%s: taking a snapshot", v.Name)
 	err = x.withMountPoint(ctx, func(m mountPoint) (err error) {
@@ -223,6 +219,18 @@ func (x *session) save(ctx context.Context, t target, v volumeState, scheduled b
 		return err
 	})
 	return result, blank, err
+}
+
+// currentRule returns the rule by which a volume's backups expire now. Nothing expires on a damaged target, because new backups may share
+// the damaged data while older ones are intact.
+func (x *session) currentRule(ctx context.Context, t target, v volumeState) retention.Rule {
+	if state, err := load[targetState](ctx, x.store, targetKey(t.Name)); err != nil || state.Damaged {
+		return retention.Rule{}
+	}
+	if now, err := load[volumeState](ctx, x.store, v.key()); err == nil && now.ID == v.ID && now.Target == t.Name {
+		return now.Backups
+	}
+	return retention.Rule{}
 }
 
 // watchProgress returns a context that is cancelled if the number passed to advance has not changed within the timeout.
@@ -271,7 +279,10 @@ func (x *session) runByHand(ctx context.Context, request backupapi.RunRequest) (
 				if result.ID != "" {
 					saved = append(saved, backupapi.Saved{Result: result, Target: t.Name, TargetDamaged: state.Damaged})
 				}
-				return err
+				if err != nil || state.PruneError == "" {
+					return err
+				}
+				return x.editTarget(ctx, t.Name, func(s *targetState) { s.Pruned = time.Time{} }) // the user may have fixed the cause
 			})
 		}
 		err = errors.Join(err, failed)

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/internal/retention"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
 // tendVolumes takes and expires the scheduled snapshots, and cleans up after deleted volumes and killed work.
@@ -52,7 +53,7 @@ func (x *session) tendVolume(ctx context.Context, v volumeState) error {
 		if err != nil || v.ID != lineageOf(r) {
 			return err
 		}
-		err = x.rotateSnapshots(ctx, v, volumeOf(r))
+		err = x.rotateSnapshots(ctx, v, r)
 		return errors.Join(err, x.editVolume(ctx, v, func(v *volumeState) { v.SnapshotError = errorText(err) }))
 	})
 }
@@ -83,8 +84,9 @@ func (v volumeState) snapshotsNeedWork(now time.Time) bool {
 		slices.ContainsFunc(v.Taken, func(s scheduledSnapshot) bool { return s.ID == "" })
 }
 
-// rotateSnapshots takes the snapshot that is due. It expires older ones only after that has succeeded.
-func (x *session) rotateSnapshots(ctx context.Context, v volumeState, volume csiclient.Volume) (err error) {
+// rotateSnapshots takes the snapshot that is due. It expires older ones only after that has succeeded, and keeps the one
+// that an unfinished rollback needs.
+func (x *session) rotateSnapshots(ctx context.Context, v volumeState, volume *volumeapi.Record) (err error) {
 	now := x.Now()
 	save := func() error { return x.editVolume(ctx, v, func(stored *volumeState) { stored.Taken = v.Taken }) }
 	if v.Taken, err = x.existingSnapshots(ctx, v); err != nil {
@@ -96,13 +98,16 @@ func (x *session) rotateSnapshots(ctx context.Context, v volumeState, volume csi
 		if err := save(); err != nil {
 			return err
 		}
-		taken, err := x.csi.Snapshot(ctx, volume, entry.Name)
+		taken, err := x.csi.Snapshot(ctx, volumeOf(volume), entry.Name)
 		if err != nil {
 			return err
 		}
 		v.Taken[len(v.Taken)-1].ID = taken.ID
 	}
 	for _, s := range v.expiredSnapshots(now) {
+		if s.ID == volume.RollbackTo {
+			continue
+		}
 		if failed := x.csi.DeleteSnapshot(ctx, csiclient.Snapshot{ID: s.ID, Driver: v.driver()}); failed != nil {
 			err = errors.Join(err, fmt.Errorf("expire snapshot %s: %w", s.Name, failed))
 			continue

@@ -68,7 +68,7 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []localapi.Protected) {
 		if name == s.Target && name != "" {
 			row.Backups, row.Late = s.Backups.String(), s.Backups.Late(latest(h.Last, s.BackupsSince, now), now)
 			if row.Error = cmp.Or(state.CleanupError, row.Error); row.Error == "" && state.PruneError != "" {
-				row.Error = "the space of expired backups could not be freed: " + state.PruneError
+				row.Error = "unused space could not be freed (retried daily, and after `holdfast backup run`): " + state.PruneError
 			}
 			if !slices.ContainsFunc(v.targets, func(t target) bool { return t.Name == name }) {
 				row.Error = "the target is missing: add it again"
@@ -89,6 +89,8 @@ func latest(last, since, now time.Time) time.Time {
 
 // unreadableAfter is how long the state may be unreadable before that is a fault of its own.
 const unreadableAfter = 10 * time.Minute
+
+const testFailed = "the test of backup target %s has failed: %s"
 
 // Status returns the last known state and its problems. It does not wait for the cluster.
 func (s *Service) Status() (rows []localapi.Protected, checks []localapi.Check) {
@@ -114,7 +116,7 @@ func (s *Service) Status() (rows []localapi.Protected, checks []localapi.Check) 
 			note(codes.SnapshotFailed, "scheduled snapshots of volume %s: %s", r.Volume, r.SnapshotError)
 		}
 		if r.TestError != "" {
-			note(codes.BackupTestFailed, "the test of backup target %s has failed: %s", r.Target, r.TestError)
+			note(codes.BackupTestFailed, testFailed, r.Target, r.TestError)
 		}
 		if r.Backups == (retention.Rule{}).String() {
 			continue
@@ -127,6 +129,11 @@ func (s *Service) Status() (rows []localapi.Protected, checks []localapi.Check) 
 		}
 		if slices.ContainsFunc(v.targets, func(t target) bool { return t.Name == r.Target && t.Local }) {
 			note(codes.BackupLocal, "backup target %s is stored in this cluster, and would be lost with it", r.Target)
+		}
+	}
+	for _, t := range v.targets {
+		if state := v.states[t.Name]; state.Damaged { // also if none of its volumes exists
+			note(codes.BackupTestFailed, testFailed, t.Name, state.TestError)
 		}
 	}
 	for _, state := range v.volumes {

@@ -98,7 +98,7 @@ type targetState struct {
 	TestTried    time.Time            `json:"test_tried,omitzero"`
 	Tested       time.Time            `json:"tested,omitzero"`
 	TestError    string               `json:"test_error,omitempty"`
-	Damaged      bool                 `json:"damaged,omitempty"`    // a test has found damage, and none has read all data since
+	Damaged      bool                 `json:"damaged,omitempty"`    // damage was found, and no test has read all data since
 	OpenError    string               `json:"open_error,omitempty"` // see recordUnopened
 	CleanupError string               `json:"cleanup_error,omitempty"`
 	PruneError   string               `json:"prune_error,omitempty"`

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/restic"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 )
 
 // test reads a part of a target's data, and restores the sample files of each volume's newest backup. The caller holds the lease.
@@ -30,7 +31,7 @@ func (x *session) test(ctx context.Context, t target, percent int, limit time.Du
 	defer cancel()
 	tested, err := x.examine(examining, t, repo, all.volumes, &result)
 	if err == nil && percent < 100 && all.states[t.Name].Damaged { // another random part would probably miss the damage
-		x.say("reading all data, because an earlier test has found damage")
+		x.say("reading all data, because damage was found earlier")
 		result.Percent, err = 100, repo.Check(examining, 100)
 	}
 	if err != nil {
@@ -39,9 +40,9 @@ func (x *session) test(ctx context.Context, t target, percent int, limit time.Du
 	if ctx.Err() != nil {
 		return result, context.Cause(ctx)
 	}
-	errs := []error{err, x.editTarget(ctx, t.Name, func(s *targetState) { s.recordTest(err, now, x.Now().UTC()) })}
+	errs := []error{err, x.editTarget(ctx, t.Name, func(s *targetState) { s.recordTest(err, result.Percent, now, x.Now().UTC()) })}
 	if err != nil {
-		errs[0] = fmt.Errorf("the test has failed: %w", err)
+		errs[0] = fmt.Errorf("the test has failed: %w; see `%s`", err, x.Command("explain", string(codes.BackupTestFailed)))
 	}
 	for _, v := range tested {
 		errs = append(errs, x.editVolume(ctx, v, func(v *volumeState) { v.record(t.Name, func(h *history) { h.Tested = now }) }))
@@ -50,7 +51,10 @@ func (x *session) test(ctx context.Context, t target, percent int, limit time.Du
 }
 
 // recordTest counts the pause after a failed test from its end, so that backups can run between tests that reach their time limit.
-func (s *targetState) recordTest(err error, start, end time.Time) {
+func (s *targetState) recordTest(err error, percent int, start, end time.Time) {
+	if err == nil && s.Damaged && percent < 100 { // a restore has found the damage during the test
+		return
+	}
 	s.TestError, s.OpenError = errorText(err), ""
 	if err == nil {
 		s.TestTried, s.Tested, s.Damaged = start, start, false

@@ -57,6 +57,8 @@ type Record struct {
 	Condition  *Condition        `json:"condition,omitempty"` // only if a Query requested it
 	Parameters map[string]string `json:"parameters,omitempty"`
 	Earlier    []string          `json:"earlier,omitempty"` // the IDs that the volume had before rollbacks
+	// RollbackTo is the ID of the snapshot that an unfinished rollback returns to.
+	RollbackTo string `json:"rollback_to,omitempty"`
 }
 
 // Adoptables lists the volumes in ceph-csi's journals.
