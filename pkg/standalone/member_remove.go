@@ -182,7 +182,7 @@ func (s *Supervisor) removeMachine(ctx context.Context, request machineapi.Chang
 	}
 	if risk != "" {
 		change.Warnings = []string{"DATA WILL BE LOST unless the machine's disks are recovered first: " + risk}
-		if blocked, _ := s.needsSingleCopyWrites(ctx); blocked { // after an error, the stronger warning stays
+		if blocked, _ := cluster.NeedsSingleCopyWrites(ctx, c); blocked { // after an error, the stronger warning stays
 			change.Warnings[0] = fmt.Sprintf("DATA MAY BE LOST: %s. Some of them only have too few copies to be used: run `%s` first, and "+
 				"then repeat this command", risk, facts{dir: s.dir}.command("rescue"))
 		}

@@ -16,10 +16,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
-	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
 )
 
@@ -95,17 +94,21 @@ const allowSingleCopy = "allow writes that reach only one copy, until all machin
 
 // rescueWrites is the rescue of a cluster that has its quorum, but too few copies, as when one of two machines with disks is down.
 func (s *Supervisor) rescueWrites(ctx context.Context, request machineapi.ChangeRequest, silent []string) (machineapi.Change, error) {
-	needed, err := s.needsSingleCopyWrites(ctx)
+	c, err := s.connect(ctx)
 	if err != nil {
 		return machineapi.Change{}, err
 	}
-	if len(silent) == 0 || !needed {
+	needed, err := cluster.NeedsSingleCopyWrites(ctx, c)
+	if err != nil {
+		return machineapi.Change{}, err
+	}
+	if !needed {
 		return machineapi.Change{}, fault.New(fault.Precondition, "the monitors have a quorum, so there is nothing to rescue. "+
 			"To remove a dead machine, run `holdfast nodes remove NAME`")
 	}
 	change := machineapi.Change{
 		Machine: s.state.Member, Steps: []string{allowSingleCopy},
-		Warnings: []string{"data that is written meanwhile is lost if its one disk fails: if you can, start " + strings.Join(silent, ", ")},
+		Warnings: []string{"data that is written meanwhile is lost if its one disk fails: if you can, start the missing OSDs instead"},
 	}
 	if confirmed, err := s.confirmChange(&change, request, append(silent, "single copy")...); !confirmed {
 		return change, err
@@ -115,16 +118,6 @@ func (s *Supervisor) rescueWrites(ctx context.Context, request machineapi.Change
 		r.SingleCopyWrites = true
 		return nil
 	})
-}
-
-// needsSingleCopyWrites reports whether Ceph blocks data that has a copy, and the user has not yet allowed writes to it.
-func (s *Supervisor) needsSingleCopyWrites(ctx context.Context) (bool, error) {
-	c, err := s.connect(ctx)
-	if err != nil || s.roster().SingleCopyWrites {
-		return false, err
-	}
-	status, err := cephadmin.GetStatus(ctx, c)
-	return err == nil && status.PGMap.Count(pgstate.State.BelowMinSize) > 0, err
 }
 
 // skippedMonitorIDs is the number of IDs that a rescue leaves out. A machine that is off may have a monitor that this one has not heard

@@ -8,8 +8,10 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
@@ -146,7 +148,7 @@ func (f facts) memberChecks() (list []localapi.Check) {
 			if f.err != nil {
 				action = fmt.Sprintf("start %s and run `holdfast up` there, or check the network. If the monitors still have no quorum after a "+
 					"minute, and the machines that are down are lost, run `%s`", m.Name, f.command("rescue"))
-			} else if f.observed.Status.PGMap.Count(pgstate.State.BelowMinSize) > 0 {
+			} else if f.singleCopyHelps() {
 				action = fmt.Sprintf("start %s and run `holdfast up` there, or check its network. To continue without it with a single copy, "+
 					"run `%s`", m.Name, f.command("rescue"))
 			}
@@ -180,10 +182,18 @@ func (f facts) memberChecks() (list []localapi.Check) {
 	return append(list, check)
 }
 
+// singleCopyHelps reports whether data is blocked that `holdfast rescue` would make available. The status counts the PGs of all pools
+// together, so that is unknown if a pool is erasure-coded.
+func (f facts) singleCopyHelps() bool {
+	pools := f.observed.OSDMap.Pools
+	return f.observed.Status.PGMap.Count(pgstate.State.BelowMinSize) > 0 && slices.ContainsFunc(pools, cluster.CanLowerMinSize) &&
+		!slices.ContainsFunc(pools, func(p cephadmin.Pool) bool { return p.Type == crush.Erasure })
+}
+
 // memberAction returns the advice for a fault that a machine explains, or "".
 func (f facts) memberAction(code codes.Code) string {
 	explained := slices.Contains([]codes.Code{codes.MonUnreachable, codes.MonDown, codes.OSDDown, codes.DataDegraded}, code) ||
-		code == codes.DataUnavailable && f.observed.Status.PGMap.Count(pgstate.State.BelowMinSize) > 0
+		code == codes.DataUnavailable && f.singleCopyHelps()
 	if f.machines == nil || !explained {
 		return ""
 	}
@@ -195,6 +205,8 @@ func (f facts) memberAction(code codes.Code) string {
 		if host := f.observed.Copies.Hosts[f.observed.OSDMap.OSDs[i].ID]; host != "" && host != f.machines.This {
 			return "run `holdfast status` on " + host + ", which checks its disks"
 		}
+	case code == codes.DataUnavailable && i < 0:
+		return fmt.Sprintf("add a machine with disks, or run `%s` to continue with a single copy", f.command("rescue"))
 	case code == codes.MonUnreachable && f.lostAddress == "":
 		return "wait for the monitors to come up; " + f.logHint("mon.*.log") + " on the machines that have one"
 	}

@@ -14,13 +14,37 @@ import (
 // minSizesKey stores, by pool ID, the min_size that AllowSingleCopyWrites has lowered.
 const minSizesKey = "holdfast/min-sizes"
 
+// CanLowerMinSize reports whether AllowSingleCopyWrites would change a pool.
+func CanLowerMinSize(p cephadmin.Pool) bool { return p.Type != crush.Erasure && p.MinSize > 1 }
+
+// NeedsSingleCopyWrites reports whether Ceph blocks data that AllowSingleCopyWrites would make available.
+func NeedsSingleCopyWrites(ctx context.Context, c cephadmin.Conn) (bool, error) {
+	m, err := cephadmin.OSDDump(ctx, c)
+	if err != nil {
+		return false, fmt.Errorf("list the pools: %w", err)
+	}
+	for _, p := range m.Pools {
+		if !CanLowerMinSize(p) {
+			continue
+		}
+		pgs, err := cephadmin.PoolPGs(ctx, c, p.Name)
+		if err != nil {
+			return false, fmt.Errorf("list the placement groups of pool %s: %w", p.Name, err)
+		}
+		if slices.ContainsFunc(pgs, func(pg cephadmin.PG) bool { return pg.State.BelowMinSize() }) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
 // AllowSingleCopyWrites lowers the min_size of all replicated pools to 1, until RestoreMinSizes.
 func AllowSingleCopyWrites(ctx context.Context, c cephadmin.Conn) error {
 	pools, former, err := readMinSizes(ctx, c)
 	if err != nil {
 		return err
 	}
-	pools = slices.DeleteFunc(pools, func(p cephadmin.Pool) bool { return p.Type == crush.Erasure || p.MinSize == 1 })
+	pools = slices.DeleteFunc(pools, func(p cephadmin.Pool) bool { return !CanLowerMinSize(p) })
 	if len(pools) == 0 {
 		return nil
 	}
