@@ -150,14 +150,13 @@ func requireRestored(cmd *cobra.Command, v csiclient.Volume) error {
 	if marked.Mark == "" {
 		return nil
 	}
-	incomplete, err := callSupervisor(cmd, backupapi.Incomplete, marked)
+	_, err := callSupervisor(cmd, backupapi.CheckRestored, marked)
+	if errors.Is(err, fault.Aborted) {
+		return err
+	}
 	if err != nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: cannot check that the restore of volume %s has finished; if it has not, the volume will be "+
 			"deleted: %v\n", v.Name, err)
-	}
-	if incomplete {
-		return fault.New(fault.Busy, "volume %s is incomplete: wait for `%s backup restore`, or repeat that command if it was interrupted",
-			v.Name, self(cmd))
 	}
 	return nil
 }

@@ -47,6 +47,9 @@ func findExportSource(cmd *cobra.Command, from string) (s exportSource, err erro
 		err = fault.New(fault.Unsupported, "volume %s is encrypted, and its key stays in this cluster, so an export could not be restored: "+
 			"mount the volume or a clone of it, and copy from there", s.volume.Name)
 	}
+	if err == nil && s.volume != nil {
+		err = requireRestored(cmd, *s.volume)
+	}
 	return s, err
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/protect"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
@@ -23,6 +24,7 @@ type protection interface {
 	Status() ([]localapi.Protected, []localapi.Check)
 	Interrupt(ctx context.Context, pause time.Duration)
 	RemoveStaleMounts(ctx context.Context) error
+	CheckRestored(ctx context.Context, volume backupapi.Marked) error
 }
 
 func (s *Supervisor) newProtection() *protect.Service {

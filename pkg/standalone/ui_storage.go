@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -113,6 +114,9 @@ func (s *Supervisor) changeVolume(ctx context.Context, a overview.Action) error 
 		return err
 	}
 	v, err := client.Find(ctx, a.Volume, "")
+	if err == nil {
+		err = s.protection.CheckRestored(ctx, backupapi.Marked{Volume: v.Name, Driver: v.Driver, Mark: v.Context[backupapi.RestoreMark]})
+	}
 	switch {
 	case err != nil:
 	case a.Verb == overview.SnapshotVolume:

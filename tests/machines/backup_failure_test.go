@@ -197,6 +197,7 @@ func restoreSlowly(m *machine) {
 	m.refused("is incomplete", "volume", "mount", "copy", "/mnt/copy")
 	m.refused("is incomplete", "volume", "snapshot", "create", "copy", "early")
 	m.refused("is incomplete", "volume", "clone", "copy", "early")
+	m.refused("is incomplete", "image", "export", "copy", "/mnt/copy.raw")
 	m.must("sh", "-c", "sleep 12; "+signal("CONT"))
 	if _, stderr, err := restore.wait(); err != nil {
 		m.lab.t.Fatal(err, stderr)

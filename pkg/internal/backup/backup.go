@@ -91,11 +91,12 @@ type Backup struct {
 // ShortID returns the ID as restic shows it.
 func (b Backup) ShortID() string { return b.ID[:min(8, len(b.ID))] }
 
-// LastWithFiles returns the last earlier backup of the volume that has files, if b has none. The volume may then have been wiped, or
-// deleted and created again.
+// LastWithFiles returns the last earlier backup of a volume of this name that has files, if b has none. The volume may then have been
+// wiped, or created again in this or another cluster.
 func (b Backup) LastWithFiles(list []Backup) (last *Backup) {
+	earlier := Selector{Name: b.Volume.Name, Type: b.Volume.Type, At: b.Time}
 	for _, old := range list {
-		if b.empty && !old.empty && old.Volume.Same(b.Volume) && old.Time.Before(b.Time) && (last == nil || old.Time.After(last.Time)) {
+		if b.empty && !old.empty && earlier.Matches(old) && (last == nil || old.Time.After(last.Time)) {
 			last = &old
 		}
 	}

@@ -25,8 +25,8 @@ const (
 	Test    peer.Stream[TestRequest, Tested]        = "/v1/backup/test"
 	Delete  peer.Stream[Query, peer.None]           = "/v1/backup/delete"
 
-	// Incomplete reports whether the restore of a volume is running or has failed.
-	Incomplete peer.Method[Marked, bool] = "/v1/backup/incomplete"
+	// CheckRestored returns fault.Aborted if the restore of a volume is running or has failed.
+	CheckRestored peer.Method[Marked, peer.None] = "/v1/backup/check-restored"
 )
 
 // RestoreMark is a parameter that the controller copies to the volume's context. It proves that a restore has created the volume, so that

@@ -63,13 +63,13 @@ func choose(list []backup.Backup, s backup.Selector, namespace string, now time.
 
 // alternativeWarning names another backup that the user may have meant. It is empty if there is none.
 func alternativeWarning(list []backup.Backup, s backup.Selector, chosen backup.Backup, now time.Time) string {
+	list = slices.DeleteFunc(slices.Clone(list), func(b backup.Backup) bool { return namespaceOf(b) != namespaceOf(chosen) })
 	if older := chosen.LastWithFiles(list); older != nil && s.ID == "" {
 		return fmt.Sprintf("this backup has no files, but that of %s has: if you need that one, create a VolumeRestore with spec.backup.id %s",
 			older.Time.UTC().Format(time.RFC3339), older.ShortID())
 	}
-	other := s.Alternative(slices.DeleteFunc(slices.Clone(list), func(b backup.Backup) bool {
-		isSameClaim := b.Volume.Lineage != "" && b.Volume.Lineage == chosen.Volume.Lineage // through another VolumeProtection
-		return isSameClaim || namespaceOf(b) != namespaceOf(chosen)
+	other := s.Alternative(slices.DeleteFunc(list, func(b backup.Backup) bool {
+		return b.Volume.Lineage != "" && b.Volume.Lineage == chosen.Volume.Lineage // the same claim, through another VolumeProtection
 	}), chosen, now)
 	if other == nil {
 		return ""

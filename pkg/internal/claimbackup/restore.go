@@ -210,6 +210,8 @@ func (s *restore) record(ctx context.Context, r run, report *backupjob.Report) e
 		r.Finished = true
 		s.Status.Interruptions++
 		s.events = append(s.events, event{corev1.EventTypeWarning, "RestoreInterrupted", report.Message + "; the restore starts again"})
+	case report.Damaged:
+		s.fail(r, "the repository is damaged, so set spec.suspend in its VolumeProtections to keep the older backups: "+report.Message)
 	case !report.Done:
 		s.fail(r, report.Message)
 	case r.Action == backupjob.Find && report.ID == "":

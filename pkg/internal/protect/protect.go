@@ -240,7 +240,9 @@ func (s *Service) Register(mux *http.ServeMux) {
 	backupapi.Run.Handle(mux, serve(s, (*session).runByHand))
 	backupapi.List.Handle(mux, serve(s, (*session).list))
 	backupapi.Restore.Handle(mux, serve(s, (*session).restore))
-	backupapi.Incomplete.Handle(mux, s.isIncomplete)
+	backupapi.CheckRestored.Handle(mux, func(ctx context.Context, v backupapi.Marked) (peer.None, error) {
+		return peer.None{}, s.CheckRestored(ctx, v)
+	})
 	backupapi.Test.Handle(mux, serve(s, (*session).testByHand))
 	backupapi.Delete.Handle(mux, serve(s, (*session).deleteBackup))
 }

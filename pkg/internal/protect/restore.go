@@ -213,13 +213,21 @@ func (x *session) fill(
 	return err
 }
 
-func (s *Service) isIncomplete(ctx context.Context, volume backupapi.Marked) (bool, error) {
+// CheckRestored returns fault.Aborted if the restore of a volume is running or has failed.
+func (s *Service) CheckRestored(ctx context.Context, volume backupapi.Marked) error {
+	if volume.Mark == "" {
+		return nil
+	}
 	st, err := s.openStore(ctx)
 	if err != nil {
-		return false, err
+		return err
 	}
 	v, err := load[volumeState](ctx, st, volumeKey(backup.TypeOf(volume.Driver), volume.Volume))
-	return v.Restoring != nil && v.Restoring.Token == volume.Mark, err
+	if v.Restoring != nil && v.Restoring.Token == volume.Mark {
+		return fault.New(fault.Aborted, "volume %s is incomplete: wait for `%s`, or repeat that command if it was interrupted",
+			volume.Volume, s.Command("backup", "restore"))
+	}
+	return err
 }
 
 // undoRestore removes the volume and the state of a restore that has ended. The caller holds the volume's lease, and loses it with the

@@ -67,7 +67,7 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []localapi.Protected) {
 		}
 		if name == s.Target && name != "" {
 			row.Backups, row.Late = s.Backups.String(), s.Backups.Late(latest(h.Last, s.BackupsSince, now), now)
-			if row.Error = cmp.Or(state.CleanupError, row.Error); row.Error == "" && state.PruneError != "" {
+			if row.Error = cmp.Or(state.CleanupError, row.Error); row.Error == "" && state.PruneError != "" && !state.Damaged {
 				row.Error = "unused space could not be freed (retried daily, and after `holdfast backup run`): " + state.PruneError
 			}
 			if !slices.ContainsFunc(v.targets, func(t target) bool { return t.Name == name }) {
