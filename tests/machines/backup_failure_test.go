@@ -59,7 +59,7 @@ func TestBrokenTargets(t *testing.T) {
 	m.prints("passed: read 100 %", "backup", "test", "--full")
 
 	m.must("sh", "-c", `dd if=/dev/urandom of="$(ls -S /mnt/usb/holdfast/data/*/* | head -1)" bs=1k seek=9 count=9 conv=notrunc`)
-	m.refused("found damaged data", "backup", "restore", "data", "--as", "copy")
+	m.refused("damaged data", "backup", "restore", "data", "--as", "copy")
 	if s := m.status(); !reports(s, codes.BackupTestFailed, "restic restore") {
 		t.Errorf("after the restore, the checks are %+v", s.Checks)
 	}
