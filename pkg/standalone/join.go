@@ -121,7 +121,7 @@ func (j *joiner) run(ctx context.Context, o Options) error {
 	if err := j.checkNetwork(ctx); err != nil {
 		return err
 	}
-	joining := fmt.Sprintf("joining as %s at %s; clock, ports and versions fit", m.Name, m.Address)
+	joining := fmt.Sprintf("joining as %s at %s with the TCP ports %s; clock, ports and versions fit", m.Name, m.Address, m.Ports.Range())
 	j.publish(localapi.Event{State: localapi.EventNote, Text: joining})
 	if skew > warnClockSkew {
 		j.notify(fmt.Sprintf("this machine's clock differs from the cluster's by %s, and Ceph warns from %s on: install chrony on all machines",

@@ -174,7 +174,7 @@ func TestTheVerdictDoesNotCountOnAnAbsentMachine(t *testing.T) {
 		{2, "active+undersized+degraded", localapi.MachineDown, "present", "1 more"},
 	} {
 		v := onMachines(look(t, c.osdsUp, `{"status":"HEALTH_OK"}`, map[string]int{c.pgs: 1}), up, up, c.third).report().Verdict
-		if !strings.HasPrefix(v.Data, c.data) || !strings.HasPrefix(v.Spare, c.spare) {
+		if !strings.HasPrefix(v.Data, c.data) || !strings.HasPrefix(v.Spare, c.spare) || (v.Writes == "work") != (c.spare != "unknown") {
 			t.Errorf("%+v: %+v", c, v)
 		}
 	}

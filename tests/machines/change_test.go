@@ -97,6 +97,10 @@ func TestReplaceTheFirst(t *testing.T) {
 	m1.on()
 	m1.refused("is revoked", "plan", "list", "--endpoints", m2.coordinator(), "--timeout", "5s")
 	m1.refused("no longer a member", "up")
+	l.eventually(settleLimit, "m1 proposes to delete its files", func() (bool, string) {
+		next := m1.status().Verdict.Next
+		return strings.Contains(next, "down --wipe"), next
+	})
 	m1.wipe()
 	m1.join(m3.invite(), "--disk", m1.disk("2GiB"))
 	m3.followAdvice()

@@ -85,6 +85,9 @@ func withoutAbsentHosts(v health.Verdict, osds []health.OSD, absent []string) he
 		if v.Data.Key == health.DataSafe {
 			v.Data = health.Finding{Key: health.DataUnknown, Text: "unknown: Ceph reports no missing copies, but " + osd.Host + " is unavailable"}
 		}
+		if osd.Up && (v.Writes.Key == health.WritesWork || v.Writes.Key == health.WritesRBDOnly) {
+			v.Writes = health.Finding{Key: health.WritesUnknown, Text: "unknown: they may wait for " + osd.Host}
+		}
 		if osd.Up && v.Spare.Key == health.SpareOSDs {
 			v.Spare = health.Finding{Key: health.SpareUnknown, Text: "unknown"}
 		}
@@ -176,8 +179,7 @@ func (s Snapshot) whyNoRecovery() string {
 	switch {
 	case s.UpOSDs() < needed:
 		return fmt.Sprintf(
-			"Ceph cannot restore the missing copies: %d copies need %d OSDs, but only %d are up; bring the missing OSD back up or add a disk",
-			needed, needed, s.UpOSDs())
+			"Ceph cannot restore the missing copies: %d copies need %d OSDs, but only %d are up; %s", needed, needed, s.UpOSDs(), remedy)
 	case mayReturn, !s.hasStoppedRecovering():
 		return s.whyRecoveryIsTurnedOff()
 	case len(s.Copies.Weightless) > 0:

@@ -52,6 +52,10 @@ func Offline(dir string) (*Status, error) {
 	switch unknown := VerdictOf(health.Unwatched(), up); { // the cluster may well be running
 	case s.Client != "":
 		s.Checks[0].Message, s.Verdict = "the client is not running", unknown
+	case id.Removed:
+		wipe := "holdfast down --wipe --data-dir " + shell.Quote(dir)
+		s.Checks[0].Message, s.Checks[0].Action = "machine "+id.Member+" is no longer a member of the cluster", wipe
+		s.Verdict = VerdictOf(health.Unwatched(), wipe)
 	case id.Member != "":
 		s.Checks[0].Message, s.Verdict = "machine "+id.Member+" is stopped; the cluster may be running on other machines", unknown
 	}
