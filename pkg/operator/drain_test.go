@@ -1,7 +1,10 @@
 package operator
 
 import (
+	"encoding/json"
+	"errors"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,19 +15,37 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// eventuallyUp waits until all OSDs are up and no PG is peering, so that a host can be stopped.
-func eventuallyUp(t *testing.T, b *realBed) {
+// awaitReturn waits until an OSD is up and all PGs have settled, so that Ceph can tell whether a host may stop. Reports from before the
+// OSD's return do not count, because the manager keeps showing them while the PGs peer.
+func (b *realBed) awaitReturn(t *testing.T, id int) {
 	t.Helper()
-	for range 600 {
-		if text := b.ceph.Tool(t, "ceph", "status"); strings.Contains(text, "3 up") && !strings.Contains(text, "peering") {
+	type pg struct {
+		cephadmin.PG
+
+		Epoch json.Number `json:"reported_epoch"`
+	}
+	var waiting []pg
+	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
+		var list struct {
+			PGs []pg `json:"pg_stats"`
+		}
+		m, err := cephadmin.OSDDump(t.Context(), b.site.Cluster)
+		if err := errors.Join(err, json.Unmarshal([]byte(b.ceph.Tool(t, "ceph", "pg", "ls", "--format=json")), &list)); err != nil {
+			t.Fatal(err)
+		}
+		waiting = slices.DeleteFunc(slices.Clone(list.PGs), func(p pg) bool {
+			epoch, _ := p.Epoch.Int64() // 0 counts as old
+			return p.State.Settled() && (epoch >= int64(m.OSDs[id].UpFrom) || p.State.Clean() && !slices.Contains(p.Acting, id))
+		})
+		if m.OSDs[id].Up == 1 && len(list.PGs) > 0 && len(waiting) == 0 {
 			return
 		}
-		time.Sleep(100 * time.Millisecond)
 	}
-	t.Fatal("the OSDs are not up")
+	t.Fatalf("osd.%d is down, or these PGs have not settled: %+v", id, waiting)
 }
 
 // testDrains first drains the host that has one of the three OSDs. It then tries to drain the host that has the other two OSDs and the only
@@ -90,7 +111,7 @@ func (b *realBed) testDrains(t *testing.T) {
 	look(2*time.Hour, "other")
 	is("a host that does not come back", "other", false)
 	b.ceph.Commands(t, "osd unset noup")
-	eventuallyUp(t, b)
+	b.awaitReturn(t, 2)
 	if message := look(time.Second); message != "" {
 		t.Error(message)
 	}
