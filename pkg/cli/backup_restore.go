@@ -146,7 +146,7 @@ func printRestored(cmd *cobra.Command, w io.Writer, results []backupapi.Restored
 // requireRestored refuses a volume whose restore has not finished, because it is deleted if the restore fails. Volumes must stay usable
 // without the supervisor, so an unknown state is only a warning.
 func requireRestored(cmd *cobra.Command, v csiclient.Volume) error {
-	marked := backupapi.Marked{Volume: v.Name, Driver: v.Driver, Mark: v.Context[backupapi.RestoreMark]}
+	marked := backupapi.MarkOf(v.Name, v.Driver, v.Context)
 	if marked.Mark == "" {
 		return nil
 	}

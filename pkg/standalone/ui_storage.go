@@ -115,7 +115,7 @@ func (s *Supervisor) changeVolume(ctx context.Context, a overview.Action) error 
 	}
 	v, err := client.Find(ctx, a.Volume, "")
 	if err == nil {
-		err = s.protection.CheckRestored(ctx, backupapi.Marked{Volume: v.Name, Driver: v.Driver, Mark: v.Context[backupapi.RestoreMark]})
+		err = s.protection.CheckRestored(ctx, backupapi.MarkOf(v.Name, v.Driver, v.Context))
 	}
 	switch {
 	case err != nil:

@@ -40,6 +40,11 @@ type Marked struct {
 	Mark   string         `json:"mark"` // the value of RestoreMark
 }
 
+// MarkOf reads the mark from a volume's context. Mark is "" if no restore has created the volume.
+func MarkOf(volume string, driver storage.Driver, volumeContext map[string]string) Marked {
+	return Marked{Volume: volume, Driver: driver, Mark: volumeContext[RestoreMark]}
+}
+
 // ProtectRequest changes a volume's rules. A rule that is nil stays as it is.
 type ProtectRequest struct {
 	Volume    string          `json:"volume"`

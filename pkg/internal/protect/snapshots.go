@@ -105,7 +105,9 @@ func (x *session) rotateSnapshots(ctx context.Context, v volumeState, volume *vo
 		v.Taken[len(v.Taken)-1].ID = taken.ID
 	}
 	for _, s := range v.expiredSnapshots(now) {
-		if s.ID == volume.RollbackTo {
+		current, failed := x.lookUp(ctx, record.KindVolume, v.driver(), v.Name) // a rollback may have begun meanwhile
+		if failed != nil || current == nil || s.ID == current.RollbackTo {
+			err = errors.Join(err, failed)
 			continue
 		}
 		if failed := x.csi.DeleteSnapshot(ctx, csiclient.Snapshot{ID: s.ID, Driver: v.driver()}); failed != nil {

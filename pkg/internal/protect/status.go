@@ -152,8 +152,11 @@ func (s *Service) check(code codes.Code, problems []string) localapi.Check {
 	if len(problems) > 1 {
 		c.Message += fmt.Sprintf(" (and %d more)", len(problems)-1)
 	}
+	if code == codes.BackupLocal || code == codes.BackupTestFailed { // `backup status` has no row for a target without volumes
+		c.Action = s.Command("explain", string(code))
+	}
 	if code == codes.BackupLocal {
-		c.Severity, c.Action = localapi.SeverityInfo, s.Command("explain", string(code))
+		c.Severity = localapi.SeverityInfo
 	}
 	return c
 }

@@ -34,16 +34,22 @@ func (x *session) test(ctx context.Context, t target, percent int, limit time.Du
 		x.say("reading all data, because damage was found earlier")
 		result.Percent, err = 100, repo.Check(examining, 100)
 	}
-	if err != nil {
-		tested = nil
-	}
 	if ctx.Err() != nil {
 		return result, context.Cause(ctx)
 	}
-	errs := []error{err, x.editTarget(ctx, t.Name, func(s *targetState) { s.recordTest(err, result.Percent, now, x.Now().UTC()) })}
-	if err != nil {
-		errs[0] = fmt.Errorf("the test has failed: %w; see `%s`", err, x.Command("explain", string(codes.BackupTestFailed)))
+	var damaged bool
+	saved := x.editTarget(ctx, t.Name, func(s *targetState) {
+		s.recordTest(err, result.Percent, now, x.Now().UTC())
+		damaged = s.Damaged
+	})
+	if err == nil && damaged {
+		err = fmt.Errorf("a restore has failed meanwhile: %w", restic.ErrDamaged)
 	}
+	if err != nil {
+		return result, errors.Join(
+			fmt.Errorf("the test has failed: %w; see `%s`", err, x.Command("explain", string(codes.BackupTestFailed))), saved)
+	}
+	errs := []error{saved}
 	for _, v := range tested {
 		errs = append(errs, x.editVolume(ctx, v, func(v *volumeState) { v.record(t.Name, func(h *history) { h.Tested = now }) }))
 	}
