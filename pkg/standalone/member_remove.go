@@ -170,22 +170,19 @@ func (s *Supervisor) removeMachine(ctx context.Context, request machineapi.Chang
 	if err != nil {
 		return change, err
 	}
-	osds, risk, err := cluster.CheckHostLoss(ctx, c, m.Name)
+	loss, err := cluster.CheckHostLoss(ctx, c, m.Name)
 	if err != nil {
 		return change, err
 	}
 	change.Steps = []string{"revoke the certificates of " + m.Name, "remove its monitor and coordinator, if it has them",
-		"detach its volumes, so that other machines can mount them"}
-	if len(osds) > 0 {
+		"detach its volumes, so that other machines can mount them (if no machine with CSI services is up, they will need --take)"}
+	if len(loss.OSDs) > 0 {
 		change.Steps = append(change.Steps, fmt.Sprintf("delete %s from the cluster; their disks cannot be used again without being wiped",
-			osdNames(osds)))
+			osdNames(loss.OSDs)))
 	}
+	risk := loss.Warning(facts{dir: s.dir}.command("rescue"))
 	if risk != "" {
-		change.Warnings = []string{"DATA WILL BE LOST unless the machine's disks are recovered first: " + risk}
-		if blocked, _ := cluster.NeedsSingleCopyWrites(ctx, c); blocked { // after an error, the stronger warning stays
-			change.Warnings[0] = fmt.Sprintf("DATA MAY BE LOST: %s. Some of them only have too few copies to be used: run `%s` first, and "+
-				"then repeat this command", risk, facts{dir: s.dir}.command("rescue"))
-		}
+		change.Warnings = []string{risk}
 	}
 	change.Warnings = append(change.Warnings, fmt.Sprintf(keysRemain, m.Name))
 	if confirmed, err := s.confirmChange(&change, request, "remove", m.Key, strconv.FormatBool(risk == "")); !confirmed {

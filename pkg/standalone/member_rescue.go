@@ -114,10 +114,18 @@ func (s *Supervisor) rescueWrites(ctx context.Context, request machineapi.Change
 		return change, err
 	}
 	change.Started = true
-	return change, s.changeRoster(ctx, "allowed writes with a single copy", func(r *roster.Roster) error {
+	err = s.changeRoster(ctx, "allowed writes with a single copy", func(r *roster.Roster) error {
 		r.SingleCopyWrites = true
 		return nil
 	})
+	if err != nil {
+		return change, err
+	}
+	return change, pollWithTimeout(ctx, leadTimeout, "writes with a single copy are allowed, but Ceph still blocks some data", s.paths.Log(),
+		func(ctx context.Context) (bool, error) {
+			blocked, err := cluster.NeedsSingleCopyWrites(ctx, c)
+			return err == nil && !blocked, err
+		})
 }
 
 // skippedMonitorIDs is the number of IDs that a rescue leaves out. A machine that is off may have a monitor that this one has not heard

@@ -76,10 +76,7 @@ func Clients(ctx context.Context, c ClientCluster) ([]localapi.ClientInfo, error
 	if err != nil {
 		return nil, err
 	}
-	blocked, err := blocklisted(ctx, c)
-	if err != nil {
-		return nil, err
-	}
+	blocked, unreadable := blocklisted(ctx, c)
 	checking, cancel := context.WithTimeout(ctx, revocationCheckTimeout)
 	defer cancel()
 	var list []localapi.ClientInfo
@@ -87,6 +84,11 @@ func Clients(ctx context.Context, c ClientCluster) ([]localapi.ClientInfo, error
 		info := localapi.ClientInfo{Name: string(name), Namespace: name.Namespace()}
 		connections := connectionsOf(name, sessions)
 		if info.Revoked = !slices.ContainsFunc(users, func(u cephadmin.User) bool { return isUserOf(name, u.Name) }); info.Revoked {
+			if unreadable != nil {
+				info.Unchecked = true
+				list = append(list, info)
+				continue
+			}
 			connections, info.Unconfirmed, err = notBlocklisted(checking, c, name, connections, blocked)
 			info.Unchecked = err != nil
 		}

@@ -51,6 +51,7 @@ type Departure struct {
 	weighted  []int // those that still attract data
 	changes   []poolChange
 	overHosts map[string]int // the number of copies of each pool that will have one copy per host
+	shards    map[string]int // the number of data shards of each pool
 	hosts     map[int]string // the host of each OSD
 	blocker   string         // why the data must not move now
 }
@@ -135,7 +136,7 @@ func (d Departure) checkSpace(usage []cephadmin.OSDUsage, pools []ceph.PoolInfo,
 	}
 	var logical, dropped storage.Bytes
 	for _, p := range pools {
-		logical += p.Stored * storage.Bytes(p.Size)
+		logical += p.Stored * storage.Bytes(p.Size) / storage.Bytes(max(d.shards[p.Name], 1))
 	}
 	for _, change := range d.changes {
 		if i := slices.IndexFunc(pools, func(p ceph.PoolInfo) bool { return p.Name == change.pool.Name }); i >= 0 {
@@ -196,7 +197,7 @@ func planDeparture(ctx context.Context, c ceph.Cluster, host string) (d Departur
 	if len(remaining) == 0 {
 		return d, nil, fault.New(fault.Precondition, "no other machine has an OSD that accepts data: add one, and run `holdfast pool raise`")
 	}
-	d.hosts, d.overHosts = hosts, map[string]int{}
+	d.hosts, d.overHosts, d.shards = hosts, map[string]int{}, map[string]int{}
 	if err = d.planPools(ctx, c, len(others), len(remaining)); err == nil && d.blocker == "" {
 		d.blocker, err = d.whyAllCopiesAreNeeded(ctx, c)
 	}
@@ -228,6 +229,7 @@ func (d *Departure) planPools(ctx context.Context, c ceph.Cluster, hosts, osds i
 		return fmt.Errorf("list the pools: %w", err)
 	}
 	for _, p := range m.Pools {
+		d.shards[p.Name] = m.DataShards(&p)
 		i := slices.IndexFunc(known, func(k *coordinatorv1.Pool) bool { return k.GetName() == p.Name })
 		if i < 0 {
 			continue

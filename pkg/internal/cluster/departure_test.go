@@ -107,6 +107,18 @@ func TestADroppedCopyFreesOnlyItsCompressedSize(t *testing.T) {
 	}
 }
 
+func TestAnErasureCodedPoolDoesNotLookCompressed(t *testing.T) {
+	d := threeToTwo()
+	d.shards = map[string]int{"archive": 4}
+	pools := []ceph.PoolInfo{{Name: "rbd", Stored: 100 * storage.GiB, Size: 3}, {Name: "archive", Stored: 200 * storage.GiB, Size: 6}}
+	usage := []cephadmin.OSDUsage{
+		{ID: 0, KB: 320 << 20, UsedKB: 200 << 20}, {ID: 1, KB: 320 << 20, UsedKB: 200 << 20}, {ID: 2, UsedKB: 200 << 20},
+	}
+	if err := d.checkSpace(usage, pools, []int{0, 1}); err != nil {
+		t.Errorf("500 GiB on 640 GiB: %v", err)
+	}
+}
+
 func TestADepartureShowsALowerMinSize(t *testing.T) {
 	if got := threeToTwo().Reductions(); len(got) != 1 || !strings.Contains(got[0], "writes with a single copy") {
 		t.Errorf("the reductions are %q", got)

@@ -12,40 +12,65 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
 )
 
-// CheckHostLoss returns the OSDs of a dead host, and the reason why deleting them may lose data. That is "" only if every PG is known to
-// work without them.
-func CheckHostLoss(ctx context.Context, c cephadmin.Conn, host string) (osds []int, risk string, err error) {
+// HostLoss describes what depends on a dead host.
+type HostLoss struct {
+	OSDs []int
+	// Of all PGs, needed are not known to work without the host. Of those, blocked have a copy elsewhere, but fewer than min_size.
+	all, needed, blocked int
+}
+
+// Warning explains why deleting the OSDs may lose data. It is "" only if every PG is known to work without them. The parameter rescue is
+// the command that allows writes with a single copy.
+func (l HostLoss) Warning(rescue string) string {
+	if l.needed == 0 {
+		return ""
+	}
+	text := "DATA WILL BE LOST unless the machine's disks are recovered first"
+	if l.blocked >= l.needed {
+		text = "DATA MAY BE LOST"
+	}
+	text += fmt.Sprintf(": %d of %d placement groups do not work without the machine, or are still being recovered", l.needed, l.all)
+	if l.blocked > 0 {
+		text += fmt.Sprintf(". %d of them only have too few copies to be used: run `%s` first, and then repeat this command",
+			min(l.blocked, l.needed), rescue)
+	}
+	return text
+}
+
+// CheckHostLoss returns fault.Precondition while one of the host's OSDs is up.
+func CheckHostLoss(ctx context.Context, c cephadmin.Conn, host string) (loss HostLoss, err error) {
 	hosts, err := OSDHosts(ctx, c)
 	if err != nil {
-		return nil, "", err
+		return loss, err
 	}
 	m, err := cephadmin.OSDDump(ctx, c)
 	if err != nil {
-		return nil, "", err
+		return loss, err
 	}
 	for _, osd := range m.OSDs {
 		if hosts[osd.ID] != host {
 			continue
 		}
-		if osds = append(osds, osd.ID); osd.Up == 1 {
-			return nil, "", fault.New(fault.Precondition, "osd.%d on %s is still up. If the machine has just died, wait a minute; if it runs, "+
+		if loss.OSDs = append(loss.OSDs, osd.ID); osd.Up == 1 {
+			return loss, fault.New(fault.Precondition, "osd.%d on %s is still up. If the machine has just died, wait a minute; if it runs, "+
 				"run `holdfast up` and `holdfast leave` there", osd.ID, host)
 		}
 	}
-	if len(osds) == 0 {
-		return nil, "", nil
+	if len(loss.OSDs) == 0 {
+		return loss, nil
 	}
 	status, err := cephadmin.GetStatus(ctx, c)
 	if err != nil {
-		return nil, "", err
+		return loss, err
 	}
 	if !status.MgrMap.Available {
-		return nil, "", fault.New(fault.Unavailable, "no manager is active, so it is unknown whether the data has other copies: try again soon")
+		return loss, fault.New(fault.Unavailable, "no manager is active, so it is unknown whether the data has other copies: try again soon")
 	}
-	if bad := status.PGMap.Count(func(s pgstate.State) bool { return !s.SelfSufficient() }); bad > 0 {
-		risk = fmt.Sprintf("%d of %d placement groups do not work without it, or are still being recovered", bad, status.PGMap.PGs)
+	loss.all, loss.needed = status.PGMap.PGs, status.PGMap.Count(func(s pgstate.State) bool { return !s.SelfSufficient() })
+	if loss.needed > 0 {
+		loss.blocked, _ = countBelowMinSize(ctx, c, m.Pools) // after an error, the stronger warning stays
 	}
-	return osds, risk, nil
+	return loss, nil
 }
 
 // RemoveHost deletes a host with its OSDs, whatever they store, and the keys of its other daemons.

@@ -23,19 +23,27 @@ func NeedsSingleCopyWrites(ctx context.Context, c cephadmin.Conn) (bool, error) 
 	if err != nil {
 		return false, fmt.Errorf("list the pools: %w", err)
 	}
-	for _, p := range m.Pools {
+	blocked, err := countBelowMinSize(ctx, c, m.Pools)
+	return blocked > 0, err
+}
+
+// countBelowMinSize counts the PGs that AllowSingleCopyWrites would make available.
+func countBelowMinSize(ctx context.Context, c cephadmin.Conn, pools []cephadmin.Pool) (n int, _ error) {
+	for _, p := range pools {
 		if !CanLowerMinSize(p) {
 			continue
 		}
 		pgs, err := cephadmin.PoolPGs(ctx, c, p.Name)
 		if err != nil {
-			return false, fmt.Errorf("list the placement groups of pool %s: %w", p.Name, err)
+			return 0, fmt.Errorf("list the placement groups of pool %s: %w", p.Name, err)
 		}
-		if slices.ContainsFunc(pgs, func(pg cephadmin.PG) bool { return pg.State.BelowMinSize() }) {
-			return true, nil
+		for _, pg := range pgs {
+			if pg.State.BelowMinSize() {
+				n++
+			}
 		}
 	}
-	return false, nil
+	return n, nil
 }
 
 // AllowSingleCopyWrites lowers the min_size of all replicated pools to 1, until RestoreMinSizes.
