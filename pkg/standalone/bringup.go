@@ -212,15 +212,7 @@ func (s *Supervisor) startDaemon(r daemon.Ref) (started bool, err error) {
 	if err := os.MkdirAll(s.paths.Data(r), 0o750); err != nil {
 		return false, fmt.Errorf("create a directory for daemon %s: %w", r.Name(), err)
 	}
-	cmd := s.config.Command(r)
-	if r.Kind == daemon.Mgr {
-		python, err := s.paths.ManagerEnvironment("/")
-		if err != nil {
-			return false, fmt.Errorf("prepare the manager's Python environment: %w", err)
-		}
-		cmd.Env = append(cmd.Env, python...)
-	}
-	return s.supervise(r.Name(), cmd)
+	return s.supervise(r.Name(), s.config.Command(r))
 }
 
 // awaitOSDs waits until the OSDs that this supervisor started are up. It skips OSDs that cannot start, and OSDs that the agent runs and

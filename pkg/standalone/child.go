@@ -35,6 +35,7 @@ const (
 type child struct {
 	name   string
 	cmd    command.Cmd
+	paths  daemon.Paths
 	grace  time.Duration // the time between SIGTERM and SIGKILL
 	record string        // the file that records the child's process
 	output string        // the file for the child's stdout and stderr
@@ -58,7 +59,7 @@ func newChild(p daemon.Paths, name string, cmd command.Cmd, log *slog.Logger) *c
 		grace = mdsGrace
 	}
 	return &child{
-		name: name, cmd: cmd, grace: grace, log: log.With(obs.KeyDaemon, name), state: localapi.DaemonStopped,
+		name: name, cmd: cmd, paths: p, grace: grace, log: log.With(obs.KeyDaemon, name), state: localapi.DaemonStopped,
 		record: filepath.Join(p.Run(), name+".pid"), output: filepath.Join(p.Log(), name+".out"),
 	}
 }
@@ -144,7 +145,7 @@ func (c *child) obtain(ctx context.Context) (*process.Handle, *os.Process, error
 		return nil, nil, fmt.Errorf("open log of %s: %w", c.name, err)
 	}
 	defer out.Close()
-	proc, err := command.Start(c.cmd, out)
+	proc, err := c.start(out)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -165,6 +166,19 @@ func (c *child) obtain(ctx context.Context) (*process.Handle, *os.Process, error
 	}
 	c.log.Info("started daemon", "pid", p.PID)
 	return h, proc, p.Record(c.record)
+}
+
+// start starts the program. A manager's environment depends on the installed packages, which may have been upgraded since its last start.
+func (c *child) start(out *os.File) (*os.Process, error) {
+	cmd := c.cmd
+	if cmd.Name == (daemon.Ref{Kind: daemon.Mgr}).Program() {
+		python, err := c.paths.ManagerEnvironment("/")
+		if err != nil {
+			return nil, fmt.Errorf("prepare the manager's Python environment: %w", err)
+		}
+		cmd.Env = slices.Concat(cmd.Env, python)
+	}
+	return command.Start(cmd, out)
 }
 
 // identifyStarted identifies a process that was just started. Its command line is empty for a moment, because the parent learns of a
