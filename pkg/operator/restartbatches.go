@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -91,12 +91,11 @@ func (c *clusterReconciler) chooseRestartBatch(
 		if err != nil {
 			return err
 		}
-		batch := fleet.NextOSDs(pending, all)
-		next.host = batch[0].Place()
+		batch, waits := reconcile.NextRestart(pending, all, image, state)
+		next.host, next.why = batch[0].Place(), waits
 		for _, d := range batch {
 			next.osds = append(next.osds, d.Name)
 		}
-		next.why = fleet.WhyNotRestart(batch[0], image, all, state)
 		if next.why == "" && time.Since(c.applied.lastRestart()) < restartGap {
 			next.why = restartTooRecent
 		}
@@ -133,11 +132,11 @@ func (c *clusterReconciler) canStopTogether(
 		if err != nil {
 			return err
 		}
-		answer, err := cephadmin.OSDsOKToStop(ctx, reached, osds)
+		together, err := reconcile.MayRestartTogether(ctx, reached, osds)
 		if err != nil { // during an upgrade, the manager has just restarted
 			return err
 		}
-		now := okToStopResult{osds: requested, ok: answer.Given, at: time.Now()}
+		now := okToStopResult{osds: requested, ok: together, at: time.Now()}
 		c.applied.mu.Lock()
 		defer c.applied.mu.Unlock()
 		c.applied.okToStop = now

@@ -47,19 +47,42 @@ func (s *Supervisor) upgrade(ctx context.Context, request machineapi.UpgradeRequ
 		if step.Waits = fleet.WhyNotRestart(fleet.Daemon{}, "", nil, seen.State()); step.Waits != "" {
 			return step, nil
 		}
-		_, err := s.finishUpgrade(ctx)
+		err := s.finishRollingUpgrade(ctx)
 		step.Done = err == nil
 		return step, err
 	}
-	next := pending[:1]
-	if next[0].Kind == fleet.OSD {
-		next = fleet.NextOSDs(slices.DeleteFunc(pending, func(d fleet.Daemon) bool { return d.Kind != fleet.OSD }), all)
-	}
-	if step.Waits = fleet.WhyNotRestart(next[0], step.Ceph, all, seen.State()); step.Waits != "" {
+	next, waits := reconcile.NextRestart(pending, all, step.Ceph, seen.State())
+	if step.Waits = waits; waits != "" {
 		return step, nil
 	}
 	step.Restarted, err = s.restartForUpgrade(ctx, next, request.Pause)
 	return step, err
+}
+
+// finishRollingUpgrade does what the start of a single machine does after an upgrade. It fails if the new manager cannot run its modules.
+func (s *Supervisor) finishRollingUpgrade(ctx context.Context) error {
+	if _, err := s.finishUpgrade(ctx); err != nil {
+		return err
+	}
+	c, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	if err := checkVolumesModule(ctx, c); err != nil {
+		return err
+	}
+	return cluster.EnsureSerialClones(ctx, c)
+}
+
+func checkVolumesModule(ctx context.Context, c cephadmin.Conn) error {
+	modules, err := cephadmin.MgrModules(ctx, c)
+	for _, m := range modules.Available {
+		if m.Name == "volumes" && !m.CanRun {
+			return fault.New(fault.Precondition, "all daemons were restarted, but CephFS volumes cannot be created or changed, because the "+
+				"manager cannot run its module: %s. Check Ceph's packages, run `holdfast ceph mgr fail`, and repeat this command", m.Error)
+		}
+	}
+	return err
 }
 
 // commonCeph returns the version of Ceph that is installed on all machines.
@@ -107,23 +130,43 @@ func (s *Supervisor) upgradeCandidates(ctx context.Context, seen observation, in
 
 // restartForUpgrade restarts daemons of one kind on one machine. Unless the user accepts a pause, it first waits for Ceph's consent.
 func (s *Supervisor) restartForUpgrade(ctx context.Context, daemons []fleet.Daemon, pause bool) (names []string, err error) {
-	ids := map[fleet.Kind][]string{}
-	for _, d := range daemons {
-		ids[d.Kind], names = append(ids[d.Kind], refOf(d).ID), append(names, d.Name+" on "+d.Host)
-	}
 	if !pause {
 		c, err := s.connect(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if err := awaitConsent(ctx, c, healthTimeout/2, ids[fleet.OSD], ids[fleet.Mon]); err != nil {
+		if daemons, err = restartableWithoutPause(ctx, c, daemons); err != nil {
 			return nil, err
 		}
 	}
 	if err := s.restartOn(ctx, daemons); err != nil {
 		return nil, err
 	}
+	for _, d := range daemons {
+		names = append(names, d.Name+" on "+d.Host)
+	}
 	return names, nil
+}
+
+// restartableWithoutPause returns the whole batch, or else its first daemon, once Ceph agrees.
+func restartableWithoutPause(ctx context.Context, c cephadmin.Conn, batch []fleet.Daemon) ([]fleet.Daemon, error) {
+	ids := func(kind fleet.Kind) (list []string) {
+		for _, d := range batch {
+			if d.Kind == kind {
+				list = append(list, refOf(d).ID)
+			}
+		}
+		return list
+	}
+	if len(batch) > 1 {
+		asking, cancel := context.WithTimeout(ctx, observeTimeout)
+		defer cancel()
+		if together, _ := reconcile.MayRestartTogether(asking, c, ids(fleet.OSD)); together { // awaitConsent reports a lasting error
+			return batch, nil
+		}
+		batch = batch[:1]
+	}
+	return batch, awaitConsent(ctx, c, healthTimeout/2, ids(fleet.OSD), ids(fleet.Mon))
 }
 
 func refOf(d fleet.Daemon) daemon.Ref {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
@@ -47,6 +48,18 @@ func TestAnUpgradeOffersAPauseOnlyAfterARefusal(t *testing.T) {
 			if c.want == nil || !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), c.want.Error()) ||
 				strings.Contains(err.Error(), "--allow-pause") != c.offersPause {
 				t.Errorf("%s: got %v", name, err)
+			}
+		})
+	}
+}
+
+func TestOSDsThatCannotStopTogetherRestartOneByOne(t *testing.T) {
+	batch := []fleet.Daemon{{Kind: fleet.OSD, Name: "osd.0"}, {Kind: fleet.OSD, Name: "osd.1"}}
+	for want, errs := range map[int][]error{2: {nil}, 1: {fault.Busy, nil}, 0: {fault.Busy}} {
+		bubble.Test(t, func(t *testing.T) {
+			got, err := restartableWithoutPause(t.Context(), &scriptedManager{errs}, batch)
+			if (err != nil) != (want == 0) || err == nil && len(got) != want {
+				t.Errorf("after %v: got %v, %v", errs, got, err)
 			}
 		})
 	}
