@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -141,46 +140,4 @@ func (m *machine) followAdvice() {
 		}
 		return found != nil, status
 	})
-}
-
-// installCeph gives a machine new copies of Ceph's daemons, as an upgrade of the packages does.
-func (m *machine) installCeph() {
-	m.lab.t.Helper()
-	for _, name := range []string{"ceph-mon", "ceph-mgr", "ceph-osd", "ceph-mds"} {
-		m.must("cp", "--remove-destination", "/usr/bin/"+name, m.bin)
-	}
-}
-
-// TestRollingUpgrade replaces Ceph's programs, and restarts the daemons under writes, with a reboot in the middle.
-func TestRollingUpgrade(t *testing.T) {
-	l := longLab(t, 3)
-	for _, m := range l.all() {
-		m.installCeph()
-	}
-	l.grow(3)
-	m1, m2, m3 := l.m(1), l.m(2), l.m(3)
-	block, files := m3.write(m3.mount("data", "rbd")), m3.write(m3.mount("shared", "cephfs"))
-	for _, m := range l.all() {
-		m.installCeph()
-	}
-	m3.await("an upgrade is pending", func(s localapi.Status) bool { return hasCheck(s, codes.UpgradePending) })
-	if plan := m3.holdfast("upgrade", "--dry-run"); strings.Count(plan, "\n") != 10 || !strings.HasPrefix(plan, "~ restart mon.") {
-		t.Errorf("the plan:\n%s", plan)
-	}
-	interrupted := m2.start("", "holdfast", "upgrade")
-	m3.await("the upgrade has begun", func(s localapi.Status) bool { return !slices.Contains(s.Machines.Find("m1").Outdated, "mon.a") })
-	interrupted.kill()
-	m1.await("the monitors are complete", func(s localapi.Status) bool { return s.Machines.MayFail == 1 })
-	m2.off()
-	m3.refused("every machine must be up", "upgrade")
-	m2.on()
-	m2.up()
-	m1.holdfast("upgrade")
-	m1.awaitSettled(3, 3, 1)
-	l.continues("RBD", block, rbdPause)
-	l.continues("CephFS", files, cephfsPause)
-	block.stop()
-	files.stop()
-	m3.verify("/mnt/data", block)
-	m3.verify("/mnt/shared", files)
 }

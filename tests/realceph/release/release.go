@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -24,6 +25,21 @@ type Machine struct {
 	within []string // command prefix that enters the root; empty for the installed release
 }
 
+const script = "tests/realceph/release/root.sh"
+
+// Root returns the directory with the packages of a release. It downloads them if necessary.
+func Root(t testing.TB, release int) string {
+	t.Helper()
+	if out, err := exec.CommandContext(t.Context(), checkout.Path(script), "make", strconv.Itoa(release)).CombinedOutput(); err != nil {
+		t.Fatalf("fetch Ceph %d: %v\n%s", release, err, out)
+	}
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return filepath.Join(cache, "holdfast", "ceph", strconv.Itoa(release))
+}
+
 // With returns an environment with the given release, valid until the test finishes.
 func With(t testing.TB, release int) Machine {
 	t.Helper()
@@ -35,12 +51,9 @@ func With(t testing.TB, release int) Machine {
 		m.Ceph = here
 		return m
 	}
-	script := checkout.Path("tests/realceph/release/root.sh")
-	if out, err := exec.CommandContext(t.Context(), script, "make", strconv.Itoa(release)).CombinedOutput(); err != nil {
-		t.Fatalf("fetch Ceph %d: %v\n%s", release, err, out)
-	}
+	Root(t, release)
 	// The root's mounts last only as long as a process uses them, so keep one running until the test finishes.
-	waits := exec.Command(script, "enter", strconv.Itoa(release), "sleep", "infinity")
+	waits := exec.Command(checkout.Path(script), "enter", strconv.Itoa(release), "sleep", "infinity")
 	if err := waits.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,94 @@
+package machines
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/tests/realceph/release"
+)
+
+// usePackages replaces the machine's programs and libraries by those of another Debian release, until the machine loses power.
+func (m *machine) usePackages(root string) {
+	m.lab.t.Helper()
+	for _, path := range []string{"/usr", "/etc/ld.so.cache", "/etc/alternatives"} {
+		m.must("mount", "--bind", "--read-only", root+path, path)
+	}
+}
+
+// requireRelease checks that all daemons run a release, and that the cluster accepts no older OSD.
+func (m *machine) requireRelease(number int) {
+	m.lab.t.Helper()
+	var versions struct {
+		Overall map[string]int `json:"overall"`
+	}
+	m.lab.must(json.Unmarshal([]byte(m.ceph("versions")), &versions))
+	name := daemon.Release(number)
+	for version := range versions.Overall {
+		if !strings.Contains(version, name) {
+			m.lab.t.Errorf("not all daemons run %s: %s", name, m.ceph("versions"))
+		}
+	}
+	if dump := m.ceph("osd", "dump"); len(versions.Overall) == 0 || !strings.Contains(dump, "require_osd_release "+name) {
+		m.lab.t.Errorf("the upgrade to %s has not finished: %v\n%s", name, versions, dump)
+	}
+}
+
+// installCeph gives a machine new copies of Ceph's daemons, as an upgrade of the packages does.
+func (m *machine) installCeph() {
+	m.lab.t.Helper()
+	for _, name := range []string{"ceph-mon", "ceph-mgr", "ceph-osd", "ceph-mds"} {
+		m.must("cp", "--remove-destination", "/usr/bin/"+name, m.bin)
+	}
+}
+
+// TestRollingUpgrade installs the Ceph of the next Debian release, and restarts the daemons under writes, with a reboot in the middle.
+func TestRollingUpgrade(t *testing.T) {
+	l := longLab(t, 3)
+	installed, err := daemon.Installed(t.Context(), command.System{})
+	l.must(err)
+	next := min(installed.Major+daemon.UpgradeReach, daemon.NewestRelease)
+	packages := release.Root(t, next)
+	for _, m := range l.all() {
+		m.installCeph()
+	}
+	l.grow(3)
+	m1, m2, m3 := l.m(1), l.m(2), l.m(3)
+	block, files := m3.write(m3.mount("data", "rbd")), m3.write(m3.mount("shared", "cephfs"))
+	for _, m := range l.all() {
+		m.usePackages(packages)
+		m.installCeph()
+	}
+	m3.await("an upgrade is pending", func(s localapi.Status) bool { return hasCheck(s, codes.UpgradePending) })
+	if plan := m3.holdfast("upgrade", "--dry-run"); strings.Count(plan, "\n") != 10 || !strings.HasPrefix(plan, "~ restart mon.") {
+		t.Errorf("the plan:\n%s", plan)
+	}
+	interrupted := m2.start("", "holdfast", "upgrade")
+	m3.await("the upgrade has begun", func(s localapi.Status) bool { return !slices.Contains(s.Machines.Find("m1").Outdated, "mon.a") })
+	interrupted.kill()
+	m1.await("the monitors are complete", func(s localapi.Status) bool { return s.Machines.MayFail == 1 })
+	m2.off()
+	m3.refused("every machine must be up", "upgrade")
+	m2.on()
+	m2.usePackages(packages)
+	m2.up()
+	m1.holdfast("upgrade")
+	m1.awaitSettled(3, 3, 1)
+	m1.requireRelease(next)
+	if got := m1.ceph("config", "get", "mgr", "mgr/volumes/snapshot_clone_no_wait"); strings.TrimSpace(got) != "false" {
+		t.Errorf("the option of the new release is %q", got)
+	}
+	l.continues("RBD", block, rbdPause)
+	l.continues("CephFS", files, cephfsPause)
+	block.stop()
+	files.stop()
+	m3.verify("/mnt/data", block)
+	m3.verify("/mnt/shared", files)
+	m1.write(m1.mount("new", "rbd")).stop()
+	m1.write(m1.mount("new-shared", "cephfs")).stop()
+}
