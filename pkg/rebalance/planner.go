@@ -19,6 +19,7 @@ type Planner struct {
 	cluster  atomic.Pointer[ceph.Cluster]
 	balancer atomic.Value // holds a string
 	balance  atomic.Pointer[balance]
+	unpinned atomic.Pointer[unpinned]
 }
 
 // Connected sets the cluster.

@@ -301,8 +301,9 @@ func TestAPlanSaysWhichClassItGivesToOSDsOfNone(t *testing.T) {
 func TestAPlanIsSuggestedOnlyForPinnedPools(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFake(t)
+		adviser := planner(f)
 		suggested := func() plan.Plan {
-			p, _, err := planner(f).Suggest(t.Context(), 8)
+			p, _, err := adviser.Suggest(t.Context(), 8)
 			if err != nil || p.Parent == "" {
 				t.Fatalf("%+v, %v", p, err)
 			}
@@ -311,9 +312,12 @@ func TestAPlanIsSuggestedOnlyForPinnedPools(t *testing.T) {
 		if p := suggested(); len(p.Steps) > 0 {
 			t.Errorf("without upmaps: %v", p.Notes)
 		}
-		for seed := range fakePGs {
-			f.upmaps[fmt.Sprintf("1.%x", seed)] = []osdmap.Pair{{From: 1, To: 0}}
+		pin := func() {
+			for seed := range fakePGs {
+				f.upmaps[fmt.Sprintf("1.%x", seed)] = []osdmap.Pair{{From: 1, To: 0}}
+			}
 		}
+		pin()
 		p := suggested()
 		if len(p.Steps) == 0 || !strings.Contains(p.Notes[0], "upmaps keep") {
 			t.Fatalf("with all PGs of h1 on osd.0: %v", p.Notes)
@@ -321,8 +325,18 @@ func TestAPlanIsSuggestedOnlyForPinnedPools(t *testing.T) {
 		if err := run(t, f, p, &journal{}, free); err != nil {
 			t.Fatal(err)
 		}
-		if p := suggested(); len(p.Steps) > 0 {
-			t.Errorf("after the plan: %v", p.Notes)
+		before := f.count("pg dump")
+		for range 100 {
+			if p := suggested(); len(p.Steps) > 0 {
+				t.Fatalf("after the plan: %v", p.Notes)
+			}
+			time.Sleep(time.Minute)
+		}
+		if n := f.count("pg dump") - before; n != 2 {
+			t.Errorf("%d searches of an unchanged cluster in 100 minutes", n)
+		}
+		if pin(); len(suggested().Steps) == 0 {
+			t.Error("the result of the last search hides a change")
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/dumps"
@@ -37,16 +38,23 @@ func (p *Planner) Suggest(ctx context.Context, backfills int) (plan.Plan, json.R
 		return nothing, nil, err
 	}
 	o := How{}.options(backfills)
-	if o.Edits, err = newOSDEdits(ctx, cluster, now); err != nil || len(o.Edits) == 0 && len(state.Upmaps) == 0 {
+	if o.Edits, err = newOSDEdits(ctx, cluster, now); err != nil {
 		return nothing, nil, err
+	}
+	if len(o.Edits) == 0 && (len(state.Upmaps) == 0 || p.unpinned.Load().holdsFor(nothing.Parent)) {
+		return nothing, nil, nil
 	}
 	if err := dumps.PGs(ctx, cluster, &now); err != nil || now.UnknownPGs() > 0 {
 		return nothing, nil, err
 	}
 	if len(o.Edits) > 0 {
 		o.why = "new OSDs store no data until this plan gives them their weights"
-	} else if o.why, err = whyPinned(now); err != nil || o.why == "" {
+	} else if o.why, err = whyPinned(now); err != nil {
 		return nothing, nil, err
+	}
+	if o.why == "" {
+		p.unpinned.Store(&unpinned{nothing.Parent, time.Now()})
+		return nothing, nil, nil
 	}
 	created, err := Plan(now, state, o)
 	if errors.Is(err, ErrNothing) {
@@ -76,6 +84,19 @@ func newOSDEdits(ctx context.Context, c ceph.Cluster, now placement.Cluster) (ed
 		edits = append(edits, Edit{Do: Place, Item: osd.ID, Weight: osd.Weight})
 	}
 	return edits, nil
+}
+
+// unpinned records that whyPinned, which runs the whole search, has found nothing in a state.
+type unpinned struct {
+	state string // its hash
+	at    time.Time
+}
+
+// unpinnedLifetime limits how long that result is used, because the state does not include the sizes of the PGs.
+const unpinnedLifetime = time.Hour
+
+func (u *unpinned) holdsFor(state string) bool {
+	return u != nil && u.state == state && time.Since(u.at) < unpinnedLifetime
 }
 
 // whyPinned names the pools whose capacity is wasted by upmaps, or returns "".
