@@ -43,8 +43,8 @@ func ParseQuery(v url.Values) (Query, error) {
 	return q, nil
 }
 
-// Lookup returns the records that match the query. Its cost does not depend on the number of volumes. It fails if it finds nothing and a
-// cluster could not be read, because the record may exist there.
+// Lookup returns the records that match the query. Its cost does not depend on the number of volumes. If a cluster could not be read,
+// Lookup fails unless it has found a record by its ID, or by its name and driver: the intended record may be one that could not be read.
 func (c *Client) Lookup(ctx context.Context, q Query) ([]Record, error) {
 	parameters := url.Values{
 		"kind": {q.Kind}, "name": {q.Name}, "driver": {string(q.Driver)},
@@ -54,8 +54,13 @@ func (c *Client) Lookup(ctx context.Context, q Query) ([]Record, error) {
 	found := slices.DeleteFunc(all.Records, func(r Record) bool { // an older service ignores the query
 		return r.Kind != q.Kind || r.Name != q.Name && r.ID != q.Name || q.Driver != "" && r.Driver != q.Driver
 	})
-	if err == nil && len(found) == 0 && len(all.Problems) > 0 {
-		err = fault.New(fault.Unavailable, "look up %s %q: %s", q.Kind, q.Name, strings.Join(all.Problems, "; "))
+	switch problems := strings.Join(all.Problems, "; "); {
+	case err != nil || problems == "":
+	case len(found) == 0:
+		err = fault.New(fault.Unavailable, "look up %s %q: %s", q.Kind, q.Name, problems)
+	case q.Driver == "" && found[0].ID != q.Name:
+		err = fault.New(fault.Unavailable, "cannot check whether another %s is named %q: %s. To select the one that was found, add --type %s",
+			q.Kind, q.Name, problems, found[0].Driver)
 	}
 	return found, err
 }
