@@ -122,6 +122,11 @@ func adoptSnapshot(
 
 // Adoptable lists the volumes in the journals of all file systems.
 func (b *Backend) Adoptable(ctx context.Context, site clustermap.Site) ([]volumeid.Handle, error) {
+	return b.AdoptableOfKind(ctx, site, record.KindVolume)
+}
+
+// AdoptableOfKind is like Adoptable, for volumes or snapshots.
+func (b *Backend) AdoptableOfKind(ctx context.Context, site clustermap.Site, kind string) ([]volumeid.Handle, error) {
 	list, err := site.Cluster.Filesystems(ctx)
 	if err != nil {
 		return nil, err
@@ -132,7 +137,7 @@ func (b *Backend) Adoptable(ctx context.Context, site clustermap.Site) ([]volume
 		if err != nil {
 			return nil, err
 		}
-		places, err := j.List(ctx, journal.Volumes)
+		places, err := j.List(ctx, kindOf(kind))
 		if err != nil {
 			return nil, fmt.Errorf("file system %s: %w", fs.Name, err)
 		}

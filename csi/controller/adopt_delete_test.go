@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -82,6 +83,20 @@ func TestAForeignSnapshotWhoseDeletionBeganIsNotRestored(t *testing.T) {
 	left := slices.DeleteFunc(b.things(t), func(object string) bool { return strings.Contains(object, "csi.snaps.default") })
 	if len(left) != 0 {
 		t.Errorf("left %v", left)
+	}
+}
+
+func TestAnAdoptedSnapshotIsFoundByNameWithoutAnyForeignVolume(t *testing.T) {
+	b := newBench(t, storage.RBD, cephtest.NewFake())
+	v := b.legacy(t, nil)
+	id := b.legacySnapshot(t, v)
+	b.must(t, b.remove(t, v.id))
+	device := b.fake.Open(t, "rbd", "", "csi-snap-"+oldSnapshot)
+	defer device.Close(t)
+	wantClass(t, b.dropSnapshot(t, id), fault.Busy) // this creates its record
+	found, err := b.Lookup(t.Context(), volumeapi.Query{Kind: "snapshot", Name: "snapshot-1", Adopted: true})
+	if err != nil || len(found.Records) != 1 {
+		t.Errorf("found %+v, %v", found, err)
 	}
 }
 

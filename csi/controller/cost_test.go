@@ -112,7 +112,11 @@ func TestPagesShareOneListing(t *testing.T) {
 		n := b.calls(func() {
 			for r := page(b, ""); ; r = page(b, r.GetNextToken()) {
 				for _, e := range r.GetEntries() {
-					seen[e.GetVolume().GetVolumeId()] = !e.GetStatus().GetVolumeCondition().GetAbnormal()
+					id := e.GetVolume().GetVolumeId()
+					if seen[id] || e.GetStatus().GetVolumeCondition().GetAbnormal() {
+						t.Errorf("repeated or abnormal: %v", e)
+					}
+					seen[id] = true
 				}
 				if r.GetNextToken() == "" {
 					return

@@ -180,11 +180,16 @@ func checkNotMirrored(ctx context.Context, objects ceph.Omaps, image, id string)
 
 // Adoptable lists the volumes in ceph-csi's journal.
 func (b *Backend) Adoptable(ctx context.Context, site clustermap.Site) ([]volumeid.Handle, error) {
+	return b.AdoptableOfKind(ctx, site, record.KindVolume)
+}
+
+// AdoptableOfKind is like Adoptable, for volumes or snapshots.
+func (b *Backend) AdoptableOfKind(ctx context.Context, site clustermap.Site, kind string) ([]volumeid.Handle, error) {
 	j, err := journalOf(ctx, site)
 	if err != nil {
 		return nil, err
 	}
-	places, err := j.List(ctx, journal.Volumes)
+	places, err := j.List(ctx, kindOf(kind))
 	var handles []volumeid.Handle
 	for _, p := range places {
 		f := volumeid.Foreign{Cluster: site.Entry.CephCSIName(), Location: p.Pool, UUID: p.UUID}
