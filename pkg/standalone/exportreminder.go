@@ -37,12 +37,12 @@ func (w *exportWatch) noteExport(coversVolumes bool) {
 }
 
 // unexportedKeys counts the keys that have not been exported. If the cluster does not respond, it returns the last count.
-func (s *Supervisor) unexportedKeys(ctx context.Context, responds bool) unexported {
+func (s *Supervisor) unexportedKeys(ctx context.Context, responds bool, extraAge time.Duration) unexported {
 	w := &s.exports
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	started := time.Now()
-	if !responds || started.Before(w.until) {
+	if !responds || started.Before(w.until.Add(extraAge)) {
 		return w.count
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusPollTimeout)

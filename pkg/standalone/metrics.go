@@ -83,7 +83,7 @@ const coordinatorScrapeTimeout = 7 * time.Second
 // sources lists all of the cluster's processes that have metrics. The role label is holdfastd's name for the service.
 func (s *Supervisor) sources() []metrics.Source {
 	list := []metrics.Source{{Labels: map[string]string{"role": "standalone"}, Read: metrics.Own(func(ctx context.Context, v metrics.Values) {
-		st := s.Status(ctx)
+		st := s.polledStatus(ctx)
 		s.figures(st).Tell(v)
 		setHostMetrics(v, st)
 		setBackupMetrics(v, st)
@@ -135,7 +135,7 @@ func (s *Supervisor) handleMetrics(w http.ResponseWriter, r *http.Request) {
 
 // handleHealthz responds with 200 if the cluster is usable, otherwise with 503 and the reason.
 func (s *Supervisor) handleHealthz(w http.ResponseWriter, r *http.Request) {
-	st := s.Status(r.Context())
+	st := s.polledStatus(r.Context())
 	if st.State != localapi.StateUp || st.Health == localapi.HealthErr || st.Health == localapi.HealthUnknown {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}

@@ -36,7 +36,7 @@ func (s *Supervisor) notifySources(ctx context.Context) []notify.Source {
 	if s.isInTransition() {
 		return nil
 	}
-	status := s.Status(ctx)
+	status := s.polledStatus(ctx)
 	seen, _, _ := s.watch.snapshot()
 	own := []notify.Source{{
 		Name: notify.ClusterSource, Partial: status.State != localapi.StateUp, FailedOSDs: seen.FailedOSDs(),

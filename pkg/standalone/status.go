@@ -15,6 +15,22 @@ import (
 // Status returns the cluster's current status.
 func (s *Supervisor) Status(ctx context.Context) *localapi.Status {
 	s.watch.refresh(ctx)
+	return s.observedStatus(ctx, 0)
+}
+
+// polledStatus is Status for notifications, metrics and probes. They never stop polling, so they do not make a large cluster count its
+// volumes more often than an idle one.
+func (s *Supervisor) polledStatus(ctx context.Context) *localapi.Status {
+	_, volumes, _ := s.watch.snapshot()
+	if idlePause(volumes) <= countInterval {
+		return s.Status(ctx)
+	}
+	s.watch.refreshObservation(ctx)
+	return s.observedStatus(ctx, idlePause(volumes))
+}
+
+// observedStatus builds the status from the last observation. The number of unexported keys may be older than usual by extraAge.
+func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration) *localapi.Status {
 	if s.isUp() && s.probeResult() == health.ProbeMissing { // no recent probe: the cluster was full or the machine suspended
 		s.awaitProbe(ctx, statusPollTimeout)
 	}
@@ -66,7 +82,7 @@ func (s *Supervisor) Status(ctx context.Context) *localapi.Status {
 		f.orphans, f.mounts = s.watch.orphanCount(), s.mounts.snapshot()
 	}
 	untested := s.areKeysUntested()
-	f.unexported = s.unexportedKeys(ctx, err == nil && st.State == localapi.StateUp)
+	f.unexported = s.unexportedKeys(ctx, err == nil && st.State == localapi.StateUp, extraAge)
 	f.locked, f.lockedErr = s.locked.snapshot(), s.locked.lastError()
 	if untested && f.unexported.volumes > 0 { // these volumes may need an import instead of an export
 		f.unexported.volumes, f.lockedErr = 0, cmp.Or(f.lockedErr, errKeysUntested)

@@ -15,6 +15,11 @@ const (
 
 var uncounted = localapi.Volumes{RBD: -1, CephFS: -1}
 
+// idlePause returns how long a count is reused while no user requests the status.
+func idlePause(v localapi.Volumes) time.Duration {
+	return time.Duration(v.RBD+v.CephFS) * idlePausePerVolume
+}
+
 // volumeTally holds the numbers of volumes for the status, and decides when they are counted again.
 type volumeTally struct {
 	volumes            localapi.Volumes
@@ -24,7 +29,7 @@ type volumeTally struct {
 
 // due reports whether it is time to count again. requested is false while no client requests the status.
 func (t *volumeTally) due(now time.Time, requested bool) bool {
-	wait := max(countInterval, time.Duration(t.volumes.RBD+t.volumes.CephFS)*idlePausePerVolume)
+	wait := max(countInterval, idlePause(t.volumes))
 	if failed := t.attempted.After(t.counted); requested || failed {
 		wait = max(maxObservationAge, t.pause)
 	}
