@@ -3,7 +3,8 @@
 //
 //	go test -timeout 30m ./tests/kube
 //
-// HOLDFAST_KUBE_KEEP=1 leaves the cluster running afterwards, for inspection.
+// HOLDFAST_KUBE_KEEP=1 leaves the cluster running afterwards, for inspection. HOLDFAST_KUBE_CLIENT=NAME installs the driver with the
+// keys of a client, for TestKubernetesAsAClient.
 package kube
 
 import (
@@ -66,7 +67,9 @@ func runAll(m *testing.M) int {
 			}
 		}()
 	}
-	if err = c.Up(ctx); err == nil {
+	if err = c.Up(ctx); err == nil && clientName != "" {
+		err = c.DeployAsClient(ctx, clientName)
+	} else if err == nil {
 		err = c.Deploy(ctx)
 	}
 	if err != nil {

@@ -49,6 +49,9 @@ func testSnapshot(t *testing.T, s *suite) {
 	sp.apply(t, fmt.Sprint(restored[0], restored[1], restored[2], restored[3], pod{name: "reader", claims: restored}))
 	sp.waitReady(t, "reader")
 	for _, c := range restored {
+		if c.class == shownClass && clientName != "" {
+			continue // a client's keys cannot read a snapshot's files once they are deleted from the volume (docs/clients.md)
+		}
 		eventually(t, "the snapshot's text on "+c.name, func() (bool, string) {
 			got := sp.sh(t, "reader", fmt.Sprintf("cat /%s/data 2>&1 || true", c.name))
 			return got == text, got
@@ -139,7 +142,7 @@ func (sp space) assertEncrypted(t *testing.T, claim string, want bool) {
 	volume := sp.kubectl(t, "get", "persistentvolumeclaim", claim, "--output", "jsonpath={.spec.volumeName}")
 	handle := sp.kubectl(t, "get", "persistentvolume", volume, "--output", "jsonpath={.spec.csi.volumeHandle}")
 	var images []string
-	sp.askCeph(t, &images, "rbd", "--pool", "rbd", "ls")
+	sp.askCeph(t, &images, "rbd", "--pool", "rbd", "--namespace", imageNamespace(), "ls")
 	for _, image := range images {
 		incarnation, ok := strings.CutPrefix(image, "hf-")
 		if !ok || !strings.Contains(handle, incarnation) {
@@ -148,8 +151,9 @@ func (sp space) assertEncrypted(t *testing.T, claim string, want bool) {
 		var info struct {
 			Prefix string `json:"block_name_prefix"`
 		}
-		sp.askCeph(t, &info, "rbd", "--pool", "rbd", "info", image)
-		first, err := sp.cluster.Ceph(t.Context(), "rados", "--pool", "rbd", "get", info.Prefix+".0000000000000000", "-")
+		sp.askCeph(t, &info, "rbd", "--pool", "rbd", "--namespace", imageNamespace(), "info", image)
+		first, err := sp.cluster.Ceph(t.Context(), "rados", "--pool", "rbd", "--namespace", imageNamespace(),
+			"get", info.Prefix+".0000000000000000", "-")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -253,6 +253,11 @@ func longParts() []part {
 			run:   []command{test("-timeout 1h", "./tests/kube")},
 		},
 		{
+			name: "kube-client", shows: "Kubernetes with the objects of `holdfast client import`: volumes, a revocation, and new keys",
+			minutes: 7, cores: 1, holds: "kubernetes", env: []string{"HOLDFAST_KUBE_CLIENT=lab"},
+			run: []command{test("-timeout 1h -run AsAClient", "./tests/kube")},
+		},
+		{
 			name: "kube-backup", minutes: 14, cores: 1, holds: "kubernetes",
 			shows: "claims that are backed up, deleted and restored; a machine's backup, a wrong password, a killed Job, a restricted namespace",
 			run:   []command{test("-timeout 1h", "./tests/kube/backup")},

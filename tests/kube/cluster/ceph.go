@@ -46,6 +46,11 @@ func (c *Cluster) Holdfast(ctx context.Context, arguments ...string) ([]byte, er
 	return result.Stdout, err
 }
 
+// Client runs a subcommand of `holdfast client` on the Ceph cluster.
+func (c *Cluster) Client(ctx context.Context, arguments ...string) ([]byte, error) {
+	return c.Holdfast(ctx, append([]string{"--data-dir", c.cephDir(), "client"}, arguments...)...)
+}
+
 // Ceph runs a ceph-common program (ceph, rados, rbd) as client.admin, bypassing Holdfast.
 func (c *Cluster) Ceph(ctx context.Context, program string, arguments ...string) ([]byte, error) {
 	argv := append([]string{program, "--conf", filepath.Join(c.cephDir(), "ceph.conf")}, arguments...)

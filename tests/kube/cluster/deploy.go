@@ -13,12 +13,38 @@ const SystemNamespace = "holdfast-system"
 // Deploy installs Kubernetes' snapshot components and then Holdfast: the namespace, the cluster map and keys that `holdfast up` wrote, and
 // all of deploy/ with its optional components. It returns when every pod is ready.
 func (c *Cluster) Deploy(ctx context.Context) error {
+	return c.deployWith(ctx, filepath.Join(c.cephDir(), "csi", "kubernetes.yaml"))
+}
+
+// DeployAsClient is like Deploy, but uses the cluster map and keys of `holdfast client import --kubernetes`.
+func (c *Cluster) DeployAsClient(ctx context.Context, name string) error {
+	dir, err := os.MkdirTemp("", "client")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	file, objects := filepath.Join(dir, "client.json"), filepath.Join(dir, "objects.yaml")
+	if _, err := c.Client(ctx, "export", name, "--file", file); err != nil {
+		return err
+	}
+	manifest, err := c.Holdfast(ctx, "client", "import", file, "--kubernetes")
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(objects, manifest, 0o600); err != nil {
+		return err
+	}
+	return c.deployWith(ctx, objects)
+}
+
+// deployWith takes the cluster map and the keys from a manifest.
+func (c *Cluster) deployWith(ctx context.Context, manifest string) error {
 	if err := c.install(ctx, [][]string{
 		{"apply", "--kustomize", filepath.Join(c.Repo, "deploy", "group-snapshots")},
 		{"apply", "--filename", filepath.Join(c.Repo, "deploy", "snapshots", "crd", "cbt.storage.k8s.io_snapshotmetadataservices.yaml")},
 		{"wait", "--for=condition=Established", "--timeout=60s", "customresourcedefinitions", "--all"},
 		{"apply", "--filename", filepath.Join(c.Repo, "deploy", "common.yaml")},
-		{"apply", "--filename", filepath.Join(c.cephDir(), "csi", "kubernetes.yaml")},
+		{"apply", "--filename", manifest},
 	}); err != nil {
 		return err
 	}
