@@ -90,6 +90,9 @@ func TestOneOfTwoMachinesWithDisksIsLost(t *testing.T) {
 	if plan := m3.confirmed("rescue"); strings.Contains(plan, "monitor") {
 		t.Errorf("the rescue changes monitors that have a quorum:\n%s", plan)
 	}
+	if pgs := m3.ceph("pg", "stat"); strings.Contains(pgs, "peered") {
+		t.Errorf("data is blocked after the rescue: %s", pgs)
+	}
 	m3.awaitMinSize(1)
 	l.eventually(settleLimit, "the removal loses no data", func() (bool, string) {
 		stdout, stderr, err := m3.run("holdfast", "nodes", "remove", "m2", "--dry-run")

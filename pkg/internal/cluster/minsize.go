@@ -27,6 +27,20 @@ func NeedsSingleCopyWrites(ctx context.Context, c cephadmin.Conn) (bool, error) 
 	return blocked > 0, err
 }
 
+// CountInactivePGs counts the PGs that do not serve, and those of them that AllowSingleCopyWrites would make available.
+func CountInactivePGs(ctx context.Context, c cephadmin.Conn) (inactive, belowMinSize int, err error) {
+	m, err := cephadmin.OSDDump(ctx, c)
+	if err != nil {
+		return 0, 0, fmt.Errorf("list the pools: %w", err)
+	}
+	status, err := cephadmin.GetStatus(ctx, c)
+	if err != nil {
+		return 0, 0, err
+	}
+	belowMinSize, err = countBelowMinSize(ctx, c, m.Pools)
+	return max(belowMinSize, status.PGMap.PGs-status.PGMap.Count(pgstate.State.Serving)), belowMinSize, err // the status may lag behind
+}
+
 // countBelowMinSize counts the PGs that AllowSingleCopyWrites would make available.
 func countBelowMinSize(ctx context.Context, c cephadmin.Conn, pools []cephadmin.Pool) (n int, _ error) {
 	for _, p := range pools {
