@@ -59,8 +59,8 @@ func (c *Client) Lookup(ctx context.Context, q Query) ([]Record, error) {
 	case len(found) == 0:
 		err = fault.New(fault.Unavailable, "look up %s %q: %s", q.Kind, q.Name, problems)
 	case q.Driver == "" && found[0].ID != q.Name:
-		err = fault.New(fault.Unavailable, "cannot check whether another %s is named %q: %s. To select the one that was found, add --type %s",
-			q.Kind, q.Name, problems, found[0].Driver)
+		err = fault.New(fault.Unavailable, "cannot check whether another %s is named %q: %s. Add --type rbd or --type cephfs",
+			q.Kind, q.Name, problems)
 	}
 	return found, err
 }
