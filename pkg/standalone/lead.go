@@ -47,10 +47,11 @@ type leaderState struct {
 	absences reconcile.Absences
 
 	// Only the lead loop uses these fields.
-	capsSet     bool
-	stuck       reconcile.StuckMonitor
-	stuckReason string               // why the last pass could not restart a stuck monitor
-	resumed     map[string]time.Time // when each machine was last seen in maintenance
+	capsSet      bool
+	finishedCeph string // the version of Ceph whose features have been enabled
+	stuck        reconcile.StuckMonitor
+	stuckReason  string               // why the last pass could not restart a stuck monitor
+	resumed      map[string]time.Time // when each machine was last seen in maintenance
 
 	mu   sync.Mutex
 	work []string
@@ -166,6 +167,7 @@ func (s *Supervisor) leadOnce(ctx context.Context) (work []string) {
 	}
 	if settled && len(work) == 0 {
 		note(p.restartStuckMonitor(ctx))
+		note(p.finishUpgradeOnce(ctx))
 	}
 	return work
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
@@ -62,5 +63,29 @@ func TestOSDsThatCannotStopTogetherRestartOneByOne(t *testing.T) {
 				t.Errorf("after %v: got %v, %v", errs, got, err)
 			}
 		})
+	}
+}
+
+// managerMap is a cluster whose monitors respond with this text.
+type managerMap struct {
+	cephadmin.Conn
+
+	text string
+}
+
+func (m managerMap) Mon(context.Context, map[string]any, []byte) ([]byte, error) {
+	return []byte(m.text), nil
+}
+
+func TestAnUpgradeStopsWithoutTheModuleForVolumes(t *testing.T) {
+	for module, want := range map[string]string{
+		`"name": "volumes", "can_run": true`:                                 "",
+		`"name": "volumes", "can_run": false, "error_string": "ImportError"`: "ImportError",
+		`"name": "status", "can_run": true`:                                  "not installed",
+	} {
+		err := checkVolumesModule(t.Context(), managerMap{text: `{"available_modules": [{` + module + `}]}`})
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v", module, err)
+		}
 	}
 }

@@ -42,11 +42,7 @@ func (s *Supervisor) renewKeys(ctx context.Context, c cephadmin.Conn, keys map[s
 		if _, err := process.Find(s.recordOf(r.Name()), s.config.Command(r)); !errors.Is(err, fault.NotFound) {
 			continue // the daemon is running and keeps its current key
 		}
-		renewedKey, err := cluster.RotateKey(ctx, c, r.Entity(), newest)
-		if err != nil {
-			return err
-		}
-		if _, err := s.updateKeyFile(r.Entity(), renewedKey.Reveal()); err != nil {
+		if err := s.renewKey(ctx, c, r, newest); err != nil {
 			return err
 		}
 		renewed = append(renewed, r.Name())
@@ -62,6 +58,46 @@ func (s *Supervisor) renewKeys(ctx context.Context, c cephadmin.Conn, keys map[s
 				strings.Join(users, ", "), codes.KeysOld))
 	}
 	return types.Prefer(ctx, c, newest)
+}
+
+func (s *Supervisor) renewKey(ctx context.Context, c cephadmin.Conn, r daemon.Ref, t daemon.KeyType) error {
+	key, err := cluster.RotateKey(ctx, c, r.Entity(), t)
+	if err == nil {
+		_, err = s.updateKeyFile(r.Entity(), key.Reveal())
+	}
+	return err
+}
+
+// needsNewKey reports whether a member's daemon has one of the outdated keys to itself. Monitors and gateways share theirs.
+func needsNewKey(r daemon.Ref, outdated []string) bool {
+	return r.Kind != daemon.Mon && r.Kind != daemon.RGW && slices.Contains(outdated, r.Entity())
+}
+
+// stopAndRenewKeys stops daemons of a member, and replaces those of their keys that have an outdated type.
+func (s *Supervisor) stopAndRenewKeys(ctx context.Context, refs []daemon.Ref) error {
+	reading, cancel := context.WithTimeout(ctx, monTimeout)
+	defer cancel()
+	c, err := s.connect(reading)
+	if err != nil {
+		return err
+	}
+	outdated, current, err := cluster.OutdatedKeys(reading, c)
+	if err != nil {
+		return err
+	}
+	renew := slices.DeleteFunc(slices.Clone(refs), func(r daemon.Ref) bool { return !needsNewKey(r, outdated) })
+	stopAgent := slices.ContainsFunc(renew, func(r daemon.Ref) bool { return slices.Contains(s.agentOSDs(), r) }) // it would start them
+	if err := s.stopGroups(ctx, func(name string) bool { return isNamed(refs, name) || stopAgent && name == childAgent }); err != nil {
+		return err
+	}
+	ctx, cancel = context.WithTimeout(ctx, monTimeout)
+	defer cancel()
+	for _, r := range slices.DeleteFunc(renew, s.isRunning) {
+		if err := s.renewKey(ctx, c, r, current); err != nil {
+			return fmt.Errorf("%w; if %s does not start, run `holdfast down` and `holdfast up` on %s", err, r.Name(), s.state.Member)
+		}
+	}
+	return nil
 }
 
 // remoteOSDs lists the OSDs that run on other machines. An OSD whose disk was moved still has a directory on this machine, but its key must

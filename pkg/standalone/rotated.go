@@ -39,6 +39,9 @@ func (s *Supervisor) fetchKeys(ctx context.Context) error {
 			s.notify("the key of " + e.Name + " was changed: its key file has been updated")
 		}
 	}
+	if s.isMember() { // its daemons are already starting, so `holdfast upgrade` renews their keys
+		return nil
+	}
 	return s.renewKeys(ctx, c, keys)
 }
 

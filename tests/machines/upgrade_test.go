@@ -13,6 +13,16 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph/release"
 )
 
+// nextRelease returns the newest release to which the installed Ceph can be upgraded.
+func nextRelease(t *testing.T) int {
+	t.Helper()
+	installed, err := daemon.Installed(t.Context(), command.System{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return min(installed.Major+daemon.UpgradeReach, daemon.NewestRelease)
+}
+
 // usePackages replaces the machine's programs and libraries by those of another Debian release, until the machine loses power.
 func (m *machine) usePackages(root string) {
 	m.lab.t.Helper()
@@ -50,9 +60,7 @@ func (m *machine) installCeph() {
 // TestRollingUpgrade installs the Ceph of the next Debian release, and restarts the daemons under writes, with a reboot in the middle.
 func TestRollingUpgrade(t *testing.T) {
 	l := longLab(t, 3)
-	installed, err := daemon.Installed(t.Context(), command.System{})
-	l.must(err)
-	next := min(installed.Major+daemon.UpgradeReach, daemon.NewestRelease)
+	next := nextRelease(t)
 	packages := release.Root(t, next)
 	for _, m := range l.all() {
 		m.installCeph()
@@ -82,6 +90,51 @@ func TestRollingUpgrade(t *testing.T) {
 	m1.requireRelease(next)
 	if got := m1.ceph("config", "get", "mgr", "mgr/volumes/snapshot_clone_no_wait"); strings.TrimSpace(got) != "false" {
 		t.Errorf("the option of the new release is %q", got)
+	}
+	l.continues("RBD", block, rbdPause)
+	l.continues("CephFS", files, cephfsPause)
+	block.stop()
+	files.stop()
+	m3.verify("/mnt/data", block)
+	m3.verify("/mnt/shared", files)
+	m1.write(m1.mount("new", "rbd")).stop()
+	m1.write(m1.mount("new-shared", "cephfs")).stop()
+}
+
+// TestUpgradeByRebootsAndNewKeys reaches the next release by a restart of all machines. The rolling upgrade to the newest one then renews
+// the keys under writes.
+func TestUpgradeByRebootsAndNewKeys(t *testing.T) {
+	l := longLab(t, 3)
+	l.grow(3)
+	m1, m3 := l.m(1), l.m(3)
+	next := nextRelease(t)
+	m1.holdfast("down", "--all")
+	var starts []*job
+	for _, m := range l.all() {
+		m.usePackages(release.Root(t, next))
+		m.installCeph()
+		starts = append(starts, m.start("", "holdfast", "up"))
+	}
+	for _, start := range starts {
+		if stdout, stderr, err := start.wait(); err != nil {
+			t.Fatalf("up: %v\n%s%s", err, stdout, stderr)
+		}
+	}
+	l.eventually(settleLimit, "the upgrade has finished", func() (bool, string) {
+		dump := m1.ceph("osd", "dump")
+		return strings.Contains(dump, "require_osd_release "+daemon.Release(next)), dump
+	})
+
+	block, files := m3.write(m3.mount("data", "rbd")), m3.write(m3.mount("shared", "cephfs"))
+	for _, m := range l.all() {
+		m.usePackages(release.Root(t, daemon.NewestRelease))
+		m.installCeph()
+	}
+	m1.holdfast("upgrade")
+	m1.awaitSettled(3, 3, 1)
+	m1.requireRelease(daemon.NewestRelease)
+	if detail := m1.ceph("health", "detail"); strings.Contains(detail, "AUTH_INSECURE_SERVICE") {
+		t.Errorf("daemons have old keys:\n%s", detail)
 	}
 	l.continues("RBD", block, rbdPause)
 	l.continues("CephFS", files, cephfsPause)

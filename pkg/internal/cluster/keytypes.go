@@ -82,3 +82,21 @@ func RotateKey(ctx context.Context, c cephadmin.Conn, entity string, t daemon.Ke
 	}
 	return key, nil
 }
+
+// OutdatedKeys lists the entities whose keys have an older type than the tickets. It also returns that type, which all daemons support.
+func OutdatedKeys(ctx context.Context, c cephadmin.Conn) (entities []string, current daemon.KeyType, err error) {
+	types, err := ReadKeyTypes(ctx, c)
+	if current = daemon.KeyType(types.Service.Type); err != nil || current <= daemon.AES {
+		return nil, current, err
+	}
+	users, err := cephadmin.AuthList(ctx, c)
+	if err != nil {
+		return nil, current, fmt.Errorf("read the keys: %w", err)
+	}
+	for _, u := range users {
+		if t, err := daemon.TypeOfKey(u.Key.Reveal()); err == nil && t < current {
+			entities = append(entities, u.Name)
+		}
+	}
+	return entities, current, nil
+}

@@ -1,0 +1,164 @@
+package standalone
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
+)
+
+// restartForUpgrade restarts daemons of one kind on one machine. Unless the user accepts a pause, it first waits for Ceph's consent.
+func (s *Supervisor) restartForUpgrade(ctx context.Context, c cephadmin.Conn, daemons []fleet.Daemon, pause bool) ([]string, error) {
+	renews, err := hasOutdatedKey(ctx, c, daemons)
+	if err == nil && !pause {
+		daemons, err = restartableWithoutPause(ctx, c, daemons)
+	}
+	if err == nil {
+		err = s.restartOn(ctx, daemons)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, d := range daemons {
+		names = append(names, d.Name+" on "+d.Host)
+	}
+	if renews {
+		if renews, err = hasOutdatedKey(ctx, c, daemons); renews { // the next call would restart them again
+			err = fault.New(fault.Precondition, "%s restarted without a new key: install this version of Holdfast there, and repeat the command",
+				strings.Join(names, ", "))
+		}
+	}
+	return names, err
+}
+
+// restartableWithoutPause returns the whole batch, or else its first daemon, once Ceph agrees.
+func restartableWithoutPause(ctx context.Context, c cephadmin.Conn, batch []fleet.Daemon) ([]fleet.Daemon, error) {
+	ids := func(kind fleet.Kind) (list []string) {
+		for _, d := range batch {
+			if d.Kind == kind {
+				list = append(list, refOf(d).ID)
+			}
+		}
+		return list
+	}
+	if len(batch) > 1 {
+		asking, cancel := context.WithTimeout(ctx, observeTimeout)
+		defer cancel()
+		if together, _ := reconcile.MayRestartTogether(asking, c, ids(fleet.OSD)); together { // awaitConsent reports a lasting error
+			return batch, nil
+		}
+		batch = batch[:1]
+	}
+	return batch, awaitConsent(ctx, c, healthTimeout/2, ids(fleet.OSD), ids(fleet.Mon))
+}
+
+func refOf(d fleet.Daemon) daemon.Ref {
+	_, id, _ := strings.Cut(d.Name, ".")
+	return daemon.Ref{Kind: daemon.Kind(d.Kind), ID: id}
+}
+
+// restartOn restarts daemons of one machine, and waits until they work again.
+func (s *Supervisor) restartOn(ctx context.Context, daemons []fleet.Daemon) (err error) {
+	var refs []daemon.Ref
+	var names []string
+	for _, d := range daemons {
+		refs, names = append(refs, refOf(d)), append(names, d.Name)
+	}
+	host := daemons[0].Host
+	switch m := s.roster().Machine(host); {
+	case m == nil:
+		err = unknownMachine(host)
+	case m.Name == s.state.Member:
+		_, err = s.restartDaemons(ctx, refs)
+	default:
+		_, err = callRestart.Call(ctx, s.clientOf(*m), refs)
+	}
+	if err != nil {
+		return fmt.Errorf("restart %s on %s: %w", strings.Join(names, ", "), host, err)
+	}
+	return nil
+}
+
+// awaitConsent waits until Ceph agrees that the daemons may stop, which takes a moment after a manager has started.
+func awaitConsent(ctx context.Context, c cephadmin.Conn, limit time.Duration, osds, monitors []string) error {
+	var need reconcile.Need
+	err := pollWithTimeout(ctx, limit, "", "", func(ctx context.Context) (bool, error) {
+		now := reconcile.WhyNeeded(ctx, c, osds, monitors)
+		if need.Reason == "" || ctx.Err() == nil { // the end of the wait must not replace Ceph's reason
+			need = now
+		}
+		return now.Reason == "", nil
+	})
+	switch {
+	case err == nil || need.Reason == "":
+		return err
+	case need.Refused:
+		return fault.New(fault.Precondition, "%s. Add --allow-pause to let volumes wait during the restarts", need.Reason)
+	default:
+		return fault.New(fault.Precondition, "%s. Check `holdfast status`, and then try again", need.Reason)
+	}
+}
+
+// restartDaemons restarts daemons of this machine, and waits until they work again. The agent restarts its own OSDs.
+func (s *Supervisor) restartDaemons(ctx context.Context, refs []daemon.Ref) (peer.None, error) {
+	own := slices.Concat(s.daemons(), s.agentOSDs(), []daemon.Ref{gatewayRef()})
+	if i := slices.IndexFunc(refs, func(r daemon.Ref) bool { return !slices.Contains(own, r) }); i >= 0 {
+		return peer.None{}, fault.New(fault.NotFound, "%s does not run on %s", refs[i].Name(), s.state.Member)
+	}
+	chosen := func(name string) bool { return isNamed(refs, name) }
+	if err := s.findStrayFiles(chosen).refusal(); err != nil {
+		return peer.None{}, err
+	}
+	before, err := s.osdDump(ctx)
+	if err != nil {
+		return peer.None{}, err
+	}
+	if slices.Contains(refs, s.self().Manager()) {
+		s.yieldManager(ctx)
+	}
+	stopping := context.WithoutCancel(ctx)
+	err = s.withDaemons(stopping, func() error { return s.stopAndRenewKeys(stopping, refs) })
+	if err == nil && slices.Contains(refs, gatewayRef()) {
+		return peer.None{}, s.bringUpGateway(stopping)
+	}
+	if err != nil {
+		return peer.None{}, err
+	}
+	return peer.None{}, pollWithTimeout(ctx, mgrTimeout, "the daemons did not return", s.paths.Log(), func(ctx context.Context) (bool, error) {
+		err := s.checkRestarted(ctx, refs, before.Epoch)
+		return err == nil, err
+	})
+}
+
+func (s *Supervisor) checkRestarted(ctx context.Context, refs []daemon.Ref, epoch int) error {
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	c, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	for _, ref := range refs {
+		if err := cephd.Ready(ctx, s.paths, ref); err != nil {
+			return err
+		}
+		if err := cluster.CheckRegistered(ctx, c, ref, epoch); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func isNamed(refs []daemon.Ref, name string) bool {
+	return slices.ContainsFunc(refs, func(r daemon.Ref) bool { return r.Name() == name })
+}
