@@ -289,13 +289,29 @@ func (s *Server) stale(ctx context.Context, v *survey) ([]orphan, error) {
 			Why: reason, Effect: effect, Claim: claimOf(k.record), Touched: lease.Changed.UTC(), Bytes: k.record.Size,
 		}
 		o.ID = strings.Join([]string{string(o.Driver), o.Kind, string(o.Cluster), k.record.Kind, k.record.Incarnation}, "/")
-		if lease.Held || s.Now().Sub(lease.Changed) < orphanMinAge {
+		recent := s.Now().Sub(lease.Changed) < orphanMinAge
+		if lease.Held || recent && !isStillReady(ctx, k) {
 			continue // a controller is working on it, or its caller may retry
 		}
-		o.Kept = whyNotDelete(k.record)
+		if o.Kept = whyNotDelete(k.record); recent && o.Kept == "" {
+			o.Kept = "it was used within the last ten minutes: wait, or delete the volume"
+		}
 		list = append(list, orphan{Orphan: o, site: site, kept: &k})
 	}
 	return list, nil
+}
+
+// isStillReady reports whether a volume was ready with the same image or subvolume before and after that was found to be missing. Then
+// no deletion or rollback explains the loss.
+func isStillReady(ctx context.Context, k storedRecord) bool {
+	ready := func(r *record.Record) bool {
+		return r.Kind == record.KindVolume && r.State == record.Ready && r.Rollback == nil
+	}
+	if !ready(k.record) {
+		return false
+	}
+	now, err := k.store.Read(ctx, k.key)
+	return err == nil && ready(now) && now.BackendName() == k.record.BackendName()
 }
 
 // whyNotDelete returns why a record must not be deleted, or "".

@@ -154,6 +154,9 @@ func TestTheRecordOfALostVolumeIsAnOrphanUnlessANodeHasIt(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.make(t, "v")
 	b.must(t, b.fake.Connect().Images("rbd", "").Remove(t.Context(), v.GetVolumeContext()["image"]))
+	if found := b.orphans(t); len(found) != 1 || found[0].Kept == "" || !strings.Contains(found[0].Why, "missing") {
+		t.Fatalf("right after its last use: %+v", found)
+	}
 	publish := &csi.ControllerPublishVolumeRequest{
 		VolumeId: v.GetVolumeId(), NodeId: "hf1:n", VolumeCapability: mount(writer), Secrets: secrets,
 	}

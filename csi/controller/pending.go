@@ -187,7 +187,8 @@ func (s *Server) explainReady(ctx context.Context, k storedRecord, add func(what
 		add("the snapshot exists and can be restored", "")
 		return
 	}
-	if c, err := s.condition(ctx, k.site, r); err != nil {
+	c, err := s.condition(ctx, k.site, r)
+	if err != nil {
 		add("the volume's condition is unknown: "+err.Error(), unreachableAdvice(err))
 	} else if c.GetAbnormal() {
 		add(c.GetMessage(), "inspect it with `rbd info` or `ceph fs subvolume info`; restore lost data from a backup")
@@ -207,7 +208,7 @@ func (s *Server) explainReady(ctx context.Context, k storedRecord, add func(what
 	if r.Flatten {
 		add("the volume is being flattened in the background and can be used meanwhile", "")
 	}
-	if len(r.Published) == 0 {
+	if len(r.Published) == 0 && err == nil && !c.GetAbnormal() {
 		add("the volume exists and is not published to any node",
 			"if a pod is waiting for the volume, check kubectl describe pod and the log of the node service on the pod's node")
 	}

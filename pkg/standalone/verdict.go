@@ -88,7 +88,7 @@ func (f facts) machineChecks() (list []localapi.Check) {
 	}
 	if f.orphans > 0 {
 		add(codes.VolumeOrphans, localapi.SeverityInfo, "holdfast volume orphans",
-			"%d orphans were found: images, subvolumes or snapshots that no volume needs, or that are incomplete", f.orphans)
+			"%d orphans were found: unused or incomplete images, subvolumes or snapshots, or volumes whose data is missing", f.orphans)
 	}
 	list = slices.Concat(list, f.lockedChecks(), f.exportChecks(), f.certificates)
 	switch free := f.observed.hostFree; {

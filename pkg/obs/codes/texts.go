@@ -281,7 +281,8 @@ func storageTexts() map[Code]Text {
 		VolumeOrphans: {
 			Meaning: "The last search for orphans found images, subvolumes, snapshots or volume records that no volume needs, or whose creation " +
 				"or deletion was never finished.",
-			Impact: "Orphans use space. If the creation of a claim's volume is unfinished, the claim stays pending.",
+			Impact: "Orphans use space. If the creation of a claim's volume is unfinished, the claim stays pending. " +
+				"A volume whose image or subvolume is missing has lost its data, and must be restored from a backup.",
 			Diagnose: "`holdfast volume orphans` lists each orphan, the reason, and the effect of deleting it. " +
 				"`holdfast volume why-pending NAME` explains why a claim is pending.",
 			Fix: "`holdfast volume orphans --delete --dry-run` prints the confirmation token for deleting the orphans. Holdfast checks each " +
