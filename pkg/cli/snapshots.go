@@ -235,14 +235,17 @@ func completeFirst(complete cobra.CompletionFunc) cobra.CompletionFunc {
 	}
 }
 
+const cephfsCopyLimits = "Ceph's copy of a snapshot has no extended attributes, ACLs or special files, " +
+	"and turns hard links into separate files"
+
 func volumeClone() *cobra.Command {
 	var size string
 	var fromSnapshot, dryRun bool
 	cmd := &cobra.Command{
 		Use: "clone SOURCE NAME", Short: "Create a volume from another volume or a snapshot",
 		Long: "The new volume has the content that SOURCE has now, and does not depend on SOURCE afterwards. An rbd volume is ready at once, " +
-			"because it shares its data with SOURCE until one of the two is written to. A cephfs volume is copied completely, which takes longer. " +
-			"If the command is interrupted, repeat it with the same NAME to continue.",
+			"because it shares its data with SOURCE until one of the two is written to. A cephfs volume is copied, which takes longer. " +
+			cephfsCopyLimits + ". If the command is interrupted, repeat it with the same NAME to continue.",
 		Example: "  holdfast volume clone data data-copy --size 20GiB\n  holdfast volume clone --from-snapshot before-upgrade data-old",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -262,12 +265,18 @@ func volumeClone() *cobra.Command {
 					return fault.New(fault.Invalid, "--size: a clone cannot be smaller than its source %s (%s)", args[0], has)
 				}
 				request.Name, request.Bytes = args[1], max(bytes, has)
+				if request.Driver == storage.CephFS {
+					fmt.Fprintln(cmd.ErrOrStderr(), "warning:", cephfsCopyLimits)
+				}
 				if dryRun {
 					fmt.Fprintf(cmd.ErrOrStderr(), "+ %s volume %q of %s from %s (dry run: nothing was created)\n",
 						request.Driver, request.Name, request.Bytes, args[0])
 					return nil
 				}
 				v, err := c.Create(ctx, request)
+				if errors.Is(err, fault.Exists) {
+					return fmt.Errorf("%w: choose another name", err)
+				}
 				if err != nil {
 					return fmt.Errorf("%w (`%s volume why-pending %s` shows the progress)", err, self(cmd), shell.Quote(args[1]))
 				}

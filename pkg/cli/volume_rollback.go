@@ -45,8 +45,7 @@ func volumeRollback() *cobra.Command {
 				}
 				if v.Driver == storage.CephFS {
 					fmt.Fprintln(cmd.ErrOrStderr(),
-						"warning: Ceph's copy of a snapshot has no extended attributes, ACLs or special files, and turns hard links "+
-							"into separate files. Another rollback does not undo that. `holdfast backup restore` keeps all of these")
+						"warning: "+cephfsCopyLimits+". Another rollback does not undo that. `holdfast backup restore` keeps all of these")
 				}
 				if dryRun {
 					fmt.Fprintf(cmd.ErrOrStderr(), "~ volume %s returns to snapshot %s (dry run: nothing was changed)\n", v.Name, s.Name)

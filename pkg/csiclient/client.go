@@ -127,6 +127,8 @@ func wrapRPCError(what string, err error) error {
 	text := s.Message()
 	if s.Code() == codes.Unavailable && strings.Contains(text, "connection error") {
 		text = "the CSI services do not respond; `holdfast status` shows what is running (" + text + ")"
+	} else if s.Code() == codes.Unavailable && strings.Contains(text, "error reading from server") {
+		text = "the CSI services stopped during the call, so it may or may not have taken effect: check that before you repeat it (" + text + ")"
 	}
 	if class, known := classes[s.Code()]; known {
 		return fault.New(class, "%s: %s", what, text)

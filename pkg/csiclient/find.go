@@ -54,7 +54,11 @@ func (c *Client) findByID(ctx context.Context, id string, driver storage.Driver)
 	if refused != nil {
 		return Volume{}, refused
 	}
-	return Volume{}, fault.New(fault.NotFound, "there is no volume %q: `holdfast volume list` shows all volumes", id)
+	which := ""
+	if driver != "" {
+		which = " of this type"
+	}
+	return Volume{}, fault.New(fault.NotFound, "there is no volume %q%s: `holdfast volume list` shows all volumes", id, which)
 }
 
 // lookUp returns the volumes that List would return under the name or ID, with the names of their sources.
