@@ -20,7 +20,7 @@ func upgradeCommand() *cobra.Command {
 		Short: "Restart the daemons of all machines with the installed Ceph, one after another",
 		Long: "First install the same version of Ceph on every machine. The command then restarts the monitors, the managers, the OSDs of one " +
 			"machine at a time, the metadata servers and the gateways. Before each restart, it waits until all copies of the data are complete. " +
-			"If it is interrupted, repeat it.\n\nOn a single machine, use `holdfast down` and `holdfast up` instead.",
+			"If it is interrupted, repeat it.\n\nBefore the first `holdfast invite`, use `holdfast down` and `holdfast up` instead.",
 		Example: "  holdfast upgrade --dry-run\n  holdfast upgrade",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -45,10 +45,10 @@ func (s *Supervisor) upgrade(ctx context.Context, request machineapi.UpgradeRequ
 		return step, err
 	}
 	if len(pending) == 0 {
-		if step.Waits = fleet.WhyNotRestart(fleet.Daemon{}, "", nil, state); step.Waits != "" {
+		if step.Waits = whyNotFinish(state); step.Waits != "" {
 			return step, nil
 		}
-		if err := errors.Join(checkVolumesModule(ctx, c), s.finishRollingUpgrade(ctx, c)); err != nil {
+		if err := s.finishRollingUpgrade(ctx, c); err != nil {
 			return step, err
 		}
 		renew, err := hasOutdatedKey(ctx, c, all)
@@ -60,7 +60,10 @@ func (s *Supervisor) upgrade(ctx context.Context, request machineapi.UpgradeRequ
 		return step, nil
 	}
 	if next[0].Kind == fleet.OSD {
-		if err := errors.Join(checkVolumesModule(ctx, c), cluster.AdmitRelease(ctx, c, installed.Major)); err != nil {
+		if err := checkVolumesModule(ctx, c); err != nil {
+			return step, err
+		}
+		if err := cluster.AdmitRelease(ctx, c, installed.Major); err != nil {
 			return step, err
 		}
 	}
@@ -80,8 +83,16 @@ func hasOutdatedKey(ctx context.Context, c cephadmin.Conn, daemons []fleet.Daemo
 	return slices.ContainsFunc(daemons, func(d fleet.Daemon) bool { return needsNewKey(refOf(d), keys) }), err
 }
 
-// finishRollingUpgrade does what the start of a single machine does after an upgrade.
+// whyNotFinish returns "" if the cluster is healthy enough to finish an upgrade.
+func whyNotFinish(state fleet.State) string {
+	return fleet.WhyNotRestart(fleet.Daemon{}, "", nil, state)
+}
+
+// finishRollingUpgrade does what the start of a single machine does after an upgrade. It cannot be undone.
 func (s *Supervisor) finishRollingUpgrade(ctx context.Context, c cephadmin.Conn) error {
+	if err := checkVolumesModule(ctx, c); err != nil {
+		return err
+	}
 	if _, err := s.finishUpgrade(ctx); err != nil {
 		return err
 	}
@@ -98,11 +109,14 @@ func (p *pass) finishUpgradeOnce(ctx context.Context) error {
 		state := p.stateOf(ctx, m)
 		return !state.up() || m.InMaintenance() || state.report.Ceph != own || len(state.report.Outdated) > 0
 	})
-	if seen, _, _ := p.watch.snapshot(); behind || !p.isUp() || !seen.State().Manager {
+	if seen, _, _ := p.watch.snapshot(); behind || !p.isUp() || whyNotFinish(seen.State()) != "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
+	if running, err := cluster.RunningVersions(ctx, p.ceph); err != nil || running.Only("mon", "osd").String() != own {
+		return err
+	}
 	if err := p.finishRollingUpgrade(ctx, p.ceph); err != nil {
 		return fmt.Errorf("enable the features of Ceph %s: %w", own, err)
 	}
@@ -123,7 +137,7 @@ func checkVolumesModule(ctx context.Context, c cephadmin.Conn) error {
 		}
 	}
 	return fault.New(fault.Precondition, "the manager cannot run its module for CephFS volumes: %s. On each machine with a manager in turn, "+
-		"check Ceph's packages, and run `holdfast down` and `holdfast up`. Then repeat this command", reason)
+		"check Ceph's packages, and run `holdfast down` and `holdfast up`. Then run `holdfast upgrade`", reason)
 }
 
 // commonCeph returns the version of Ceph that is installed on all machines.

@@ -90,14 +90,29 @@ func (s *Supervisor) stopAndRenewKeys(ctx context.Context, refs []daemon.Ref) er
 	if err := s.stopGroups(ctx, func(name string) bool { return isNamed(refs, name) || stopAgent && name == childAgent }); err != nil {
 		return err
 	}
-	ctx, cancel = context.WithTimeout(ctx, monTimeout)
-	defer cancel()
-	for _, r := range slices.DeleteFunc(renew, s.isRunning) {
-		if err := s.renewKey(ctx, c, r, current); err != nil {
-			return fmt.Errorf("%w; if %s does not start, run `holdfast down` and `holdfast up` on %s", err, r.Name(), s.state.Member)
+	for _, r := range renew {
+		if err := s.renewMemberKey(ctx, c, r, current); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// renewMemberKey fetches the key after a failure, because the monitors may have changed it all the same.
+func (s *Supervisor) renewMemberKey(ctx context.Context, c cephadmin.Conn, r daemon.Ref, t daemon.KeyType) error {
+	if s.isRunning(r) {
+		return fault.New(fault.Precondition, "%s started again before it had a new key: repeat the command, and check whether a second "+
+			"agent runs on %s", r.Name(), s.state.Member)
+	}
+	ctx, cancel := context.WithTimeout(ctx, monTimeout)
+	defer cancel()
+	renewing, stop := context.WithTimeout(ctx, monTimeout/2)
+	defer stop()
+	err := s.renewKey(renewing, c, r, t)
+	if err != nil && throughElections(s.fetchKeys)(ctx) != nil {
+		return fmt.Errorf("%w; if %s does not start, run `holdfast down` and `holdfast up` on %s", err, r.Name(), s.state.Member)
+	}
+	return err
 }
 
 // remoteOSDs lists the OSDs that run on other machines. An OSD whose disk was moved still has a directory on this machine, but its key must

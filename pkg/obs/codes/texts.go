@@ -437,8 +437,8 @@ func storageTexts() map[Code]Text {
 			Impact: "The data is not affected. A new cluster deliberately has one key of the older type, that of client.hf-csi-node, so that " +
 				"nodes with older kernels can mount volumes.",
 			Diagnose: "`ceph health detail` names the keys. `uname -r` shows the kernel of a node.",
-			Fix: "To renew the keys of the daemons, run `holdfast down` and then `holdfast up`, or `holdfast upgrade` on several machines. " +
-				"To renew the key of a user, " +
+			Fix: "To renew the keys of the daemons, run `holdfast down` and then `holdfast up`. On a machine that has run `holdfast invite` " +
+				"or `holdfast join`, run `holdfast upgrade` instead. To renew the key of a user, " +
 				"run `ceph auth rotate --key-type aes256k client.NAME`, then `holdfast down` and `holdfast up`, and put the new key into the " +
 				"Secrets that contain the old one. Renew the key of client.hf-csi-node only when all nodes run Linux 7.0 or newer. " +
 				"The operator does not renew existing keys.",
