@@ -120,11 +120,8 @@ func Find(record string, cmd command.Cmd) (Process, error) {
 	data, err := os.ReadFile(record)
 	if err == nil {
 		var recorded Process
-		if json.Unmarshal(data, &recorded) == nil && recorded.PID > 0 {
-			now, err := Identify(recorded.PID)
-			if err == nil && now.Same(recorded) && seesSameDir(now.PID, dir) {
-				return now, nil
-			}
+		if json.Unmarshal(data, &recorded) == nil && recorded.PID > 0 && recorded.runsWith(dir) {
+			return recorded, nil
 		}
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return Process{}, fmt.Errorf("read process record: %w", err)
@@ -220,8 +217,7 @@ func Open(p Process) (*Handle, error) {
 	if err != nil { // such as too many open files; the process may still be running
 		return nil, fmt.Errorf("open process %d: %w", p.PID, err)
 	}
-	now, err := Identify(p.PID)
-	if err != nil || !now.Same(p) {
+	if !p.runs() {
 		unix.Close(fd)
 		return nil, fault.New(fault.NotFound, "process %d no longer exists", p.PID)
 	}
