@@ -1,11 +1,14 @@
 package process
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
 // Ceph's managers and metadata servers restart by executing themselves, for example after `ceph mgr fail`. During execve(2), /proc shows
@@ -15,27 +18,33 @@ import (
 const execTimeout = 2 * time.Second
 
 // runs reports whether the process still runs with its command line.
-func (p Process) runs() bool {
-	for deadline := time.Now().Add(execTimeout); ; time.Sleep(time.Millisecond) {
+func (p Process) runs() (runs bool) {
+	awaitExec(func() bool {
 		now, err := Identify(p.PID)
-		if err == nil && (now.Boot != p.Boot || now.Start != p.Start || !slices.Equal(now.Args, []string{""})) {
-			return now.Same(p)
-		}
-		if hasExited(p.PID) || time.Now().After(deadline) {
-			return false
-		}
-	}
+		runs = err == nil && now.Same(p)
+		return err == nil && (now.Boot != p.Boot || now.Start != p.Start || !slices.Equal(now.Args, []string{""})) || hasExited(p.PID)
+	})
+	return runs
 }
 
 // runsWith is like runs, but also requires seesSameDir. That fails if an execve(2) has just begun, so it is repeated.
-func (p Process) runsWith(dir string) bool {
-	for try := 0; try < 5 && p.runs(); try++ {
-		if seesSameDir(p.PID, dir) {
+func (p Process) runsWith(dir string) (same bool) {
+	tries := 0
+	awaitExec(func() bool {
+		if tries++; tries > 5 || !p.runs() {
 			return true
 		}
-		time.Sleep(time.Millisecond)
-	}
-	return false
+		same = seesSameDir(p.PID, dir)
+		return same
+	})
+	return same
+}
+
+// awaitExec polls until the result is known, or execTimeout has passed.
+func awaitExec(known func() bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), execTimeout)
+	defer cancel()
+	_ = poll.Until(ctx, time.Millisecond, func() (bool, error) { return known(), nil }) // after the timeout, the last result counts
 }
 
 // hasExited reports whether all threads of a process are known to have exited.
