@@ -78,7 +78,7 @@ func TestAConnectionThatWasCutOffIsReplacedAndEnds(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return threadsThat(t, func(name string) bool { return name != string(own) })
+		return len(threadsThat(t, func(name string) bool { return name != string(own) }))
 	}
 	c := dial()
 	before := threads()
@@ -144,8 +144,8 @@ func TestAConnectionToOldMonitorsIsClosed(t *testing.T) {
 	}
 }
 
-// threadsThat counts the process's threads, selected by name.
-func threadsThat(t *testing.T, match func(name string) bool) (n int) {
+// threadsThat lists the process's threads, selected by name.
+func threadsThat(t *testing.T, match func(name string) bool) (found []string) {
 	t.Helper()
 	list, err := filepath.Glob("/proc/self/task/*/comm")
 	if err != nil {
@@ -153,25 +153,19 @@ func threadsThat(t *testing.T, match func(name string) bool) (n int) {
 	}
 	for _, path := range list {
 		if name, err := os.ReadFile(path); err == nil && match(string(name)) {
-			n++
+			found = append(found, path)
 		}
 	}
-	return n
+	return found
 }
 
 // With two threads, librbd accessed images after they had been freed.
 func TestOneThreadOfAConnectionCompletesCalls(t *testing.T) {
 	cluster := realceph.Need(t)
-	callers := func() int {
+	callers := func() []string {
 		return threadsThat(t, func(name string) bool { return strings.HasPrefix(name, "io_context_pool") })
 	}
-	before := callers()
-	for same := 0; same < 5; same++ { // the previous test's threads may still be exiting
-		time.Sleep(100 * time.Millisecond)
-		if now := callers(); now != before {
-			before, same = now, 0
-		}
-	}
+	before := callers() // threads of earlier tests may exit at any time
 	dialer := native.NewDialer()
 	t.Cleanup(dialer.Close)
 	c, err := dialer.Dial(t.Context(), cluster.Entry.Endpoint(), cluster.Credentials)
@@ -181,7 +175,7 @@ func TestOneThreadOfAConnectionCompletesCalls(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n := callers() - before; n != 1 {
+	if n := len(slices.DeleteFunc(callers(), func(thread string) bool { return slices.Contains(before, thread) })); n != 1 {
 		t.Errorf("%d threads complete calls, not one", n)
 	}
 }
