@@ -3,7 +3,11 @@ package process
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -14,7 +18,7 @@ import (
 // Ceph's managers and metadata servers restart by executing themselves, for example after `ceph mgr fail`. During execve(2), /proc shows
 // a zombie or an empty command line, although the process has not exited.
 
-// execTimeout limits the wait for execve(2), because a killed process that hangs in the kernel looks the same.
+// execTimeout limits the wait for execve(2), because a process that hangs in the kernel while it exits looks the same.
 const execTimeout = 2 * time.Second
 
 // runs reports whether the process still runs with its command line.
@@ -22,12 +26,13 @@ func (p Process) runs() (runs bool) {
 	awaitExec(func() bool {
 		now, err := Identify(p.PID)
 		runs = err == nil && now.Same(p)
-		return err == nil && (now.Boot != p.Boot || now.Start != p.Start || !slices.Equal(now.Args, []string{""})) || hasExited(p.PID)
+		return err == nil && (now.Boot != p.Boot || now.Start != p.Start || !slices.Equal(now.Args, []string{""})) ||
+			hasExited(p.PID) || wasKilled(p.PID)
 	})
 	return runs
 }
 
-// runsWith is like runs, but also requires seesSameDir. That fails if an execve(2) has just begun, so it is repeated.
+// runsWith is like runs, but also requires seesSameDir. That fails if an execve(2) has just started, so it is repeated.
 func (p Process) runsWith(dir string) (same bool) {
 	tries := 0
 	awaitExec(func() bool {
@@ -56,4 +61,20 @@ func hasExited(pid int) bool {
 	defer unix.Close(fd)
 	ready, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
 	return err == nil && ready > 0
+}
+
+// wasKilled reports whether SIGKILL was sent to a process. The signal stays pending for the whole process (proc(5), ShdPnd) until its last
+// thread is gone. An execve(2) kills the other threads too, but signals each of them separately.
+func wasKilled(pid int) bool {
+	status, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "status"))
+	if err != nil {
+		return false
+	}
+	for line := range strings.Lines(string(status)) {
+		if mask, ok := strings.CutPrefix(line, "ShdPnd:"); ok {
+			pending, err := strconv.ParseUint(strings.TrimSpace(mask), 16, 64)
+			return err == nil && pending&(1<<(unix.SIGKILL-1)) != 0
+		}
+	}
+	return false
 }

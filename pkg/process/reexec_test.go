@@ -1,15 +1,24 @@
 package process
 
 import (
+	"errors"
+	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"syscall"
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
 const reexecVariable = "HOLDFAST_TEST_REEXEC"
@@ -43,5 +52,67 @@ func TestAProcessIsFoundWhileItExecutesItself(t *testing.T) {
 			t.Fatalf("open %d: %v", i, err)
 		}
 		h.Close()
+	}
+}
+
+// The test traces a thread of the child. After the kill, that thread remains until the test reaps it, like one that hangs on a dead disk.
+func TestAKilledProcessThatHangsIsNotWaitedFor(t *testing.T) {
+	if os.Getenv(reexecVariable) != "" {
+		fmt.Println("started")
+		_, _ = io.Copy(io.Discard, os.Stdin)
+		return
+	}
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	child.Env = append(os.Environ(), reexecVariable+"=1")
+	_, err := child.StdinPipe()
+	must(t, err)
+	output, err := child.StdoutPipe()
+	must(t, err)
+	must(t, child.Start())
+	t.Cleanup(func() { _ = child.Wait() })
+	_, err = output.Read(make([]byte, 1))
+	must(t, err)
+	p, err := Identify(child.Process.Pid)
+	must(t, err)
+
+	runtime.LockOSThread() // the tracer is a thread
+	defer runtime.UnlockOSThread()
+	thread := otherThread(t, p.PID)
+	must(t, unix.PtraceSeize(thread))
+	defer func() { _, _ = unix.Wait4(thread, nil, unix.WALL, nil) }()
+	must(t, child.Process.Kill())
+	must(t, poll.Until(t.Context(), time.Millisecond, func() (bool, error) {
+		_, state, err := State(p.PID)
+		return state == 'Z', err
+	}))
+	if hasExited(p.PID) {
+		t.Fatal("the traced thread has not kept the process")
+	}
+	bubble.Test(t, func(t *testing.T) {
+		start := time.Now()
+		if _, err := Open(p); !errors.Is(err, fault.NotFound) || time.Since(start) > 0 {
+			t.Errorf("got %v after %s on the simulated clock", err, time.Since(start))
+		}
+	})
+}
+
+// otherThread returns a thread of a process that is not its main thread.
+func otherThread(t *testing.T, pid int) int {
+	t.Helper()
+	tasks, err := os.ReadDir(filepath.Join("/proc", strconv.Itoa(pid), "task"))
+	must(t, err)
+	for _, task := range tasks {
+		if id, err := strconv.Atoi(task.Name()); err == nil && id != pid {
+			return id
+		}
+	}
+	t.Fatalf("process %d has one thread", pid)
+	return 0
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }
