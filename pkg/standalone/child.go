@@ -129,15 +129,23 @@ func (c *child) runOnce(ctx context.Context) (exit string, err error) {
 	return state.String(), nil
 }
 
+// open returns a handle for the child's process. Only fault.NotFound means that the child is not running.
+func (c *child) open() (*process.Handle, error) {
+	p, err := process.Find(c.record, c.cmd)
+	if err != nil {
+		return nil, err
+	}
+	return process.Open(p)
+}
+
 // obtain returns a handle for the running child. The returned os.Process is nil if an earlier supervisor started the child.
 func (c *child) obtain(ctx context.Context) (*process.Handle, *os.Process, error) {
-	p, err := process.Find(c.record, c.cmd)
+	h, err := c.open()
 	if err == nil {
-		if h, err := process.Open(p); err == nil {
-			c.log.Info("found running daemon", "pid", p.PID)
-			return h, nil, p.Record(c.record)
-		}
-	} else if !errors.Is(err, fault.NotFound) {
+		c.log.Info("found running daemon", "pid", h.PID)
+		return h, nil, h.Record(c.record)
+	}
+	if !errors.Is(err, fault.NotFound) {
 		return nil, nil, err
 	}
 	out, err := os.OpenFile(c.output, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o640)
@@ -149,8 +157,7 @@ func (c *child) obtain(ctx context.Context) (*process.Handle, *os.Process, error
 	if err != nil {
 		return nil, nil, err
 	}
-	p, err = identifyStarted(ctx, proc.Pid, append([]string{c.cmd.Name}, c.cmd.Args...))
-	var h *process.Handle
+	p, err := identifyStarted(ctx, proc.Pid, append([]string{c.cmd.Name}, c.cmd.Args...))
 	if err == nil {
 		h, err = process.Open(p)
 	}
@@ -215,16 +222,12 @@ func (c *child) recordExit(exit string) {
 // stop terminates the child's process with SIGTERM and then SIGKILL, even if an earlier supervisor started it. It must only be called after
 // the run method has returned.
 func (c *child) stop(ctx context.Context) error {
-	p, err := process.Find(c.record, c.cmd)
+	h, err := c.open()
 	if errors.Is(err, fault.NotFound) {
 		return c.forget()
 	}
 	if err != nil {
 		return err
-	}
-	h, err := process.Open(p)
-	if err != nil {
-		return c.forget()
 	}
 	defer h.Close()
 	if err := h.Signal(unix.SIGTERM); err != nil {
@@ -236,7 +239,7 @@ func (c *child) stop(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		c.log.Info("daemon did not exit after SIGTERM; killing it", "pid", p.PID)
+		c.log.Info("daemon did not exit after SIGTERM; killing it", "pid", h.PID)
 		if err := h.Signal(unix.SIGKILL); err != nil {
 			return err
 		}
@@ -244,8 +247,8 @@ func (c *child) stop(ctx context.Context) error {
 			return fmt.Errorf("wait for %s to exit: %w", c.name, err)
 		}
 	}
-	_, _ = unix.Wait4(p.PID, nil, unix.WNOHANG, nil) // reaps it if this process is its parent
-	c.log.Info("stopped daemon", "pid", p.PID)
+	_, _ = unix.Wait4(h.PID, nil, unix.WNOHANG, nil) // reaps it if this process is its parent
+	c.log.Info("stopped daemon", "pid", h.PID)
 	return c.forget()
 }
 

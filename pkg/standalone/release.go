@@ -161,8 +161,11 @@ func (s *Supervisor) stopHelpers(ctx context.Context, helpers []process.Process,
 // than timeout.
 func (s *Supervisor) stopHelper(ctx context.Context, p process.Process, timeout time.Duration, force bool) error {
 	h, err := process.Open(p)
-	if err != nil {
+	if errors.Is(err, fault.NotFound) {
 		return nil // the attacher has already exited
+	}
+	if err != nil {
+		return err
 	}
 	defer h.Close()
 	s.tools.Log.Info("stopping a volume's helper process", obs.KeyName, filepath.Base(p.Args[0]), "pid", p.PID)
