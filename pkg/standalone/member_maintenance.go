@@ -131,10 +131,10 @@ func (p *pass) limitCopies(ctx context.Context) error {
 	if slices.ContainsFunc(p.silentMachines(ctx), hasOSDs) || slices.ContainsFunc(p.roster().Machines, roster.Machine.InMaintenance) {
 		return cluster.AllowSingleCopyWrites(ctx, p.ceph)
 	}
-	switch needed, err := cluster.NeedsSingleCopyWrites(ctx, p.ceph); {
+	switch blocked, err := cluster.FindBlockedPGs(ctx, p.ceph); {
 	case err != nil:
 		return err
-	case needed: // the machine with the other copies was removed
+	case len(blocked) > 0: // the machine with the other copies was removed
 		return cluster.AllowSingleCopyWrites(ctx, p.ceph)
 	}
 	waits, err := cluster.RestoreMinSizes(ctx, p.ceph)

@@ -98,11 +98,11 @@ func (s *Supervisor) rescueWrites(ctx context.Context, request machineapi.Change
 	if err != nil {
 		return machineapi.Change{}, err
 	}
-	inactive, blocked, err := cluster.CountInactivePGs(ctx, c)
+	blocked, err := cluster.FindBlockedPGs(ctx, c)
 	if err != nil {
 		return machineapi.Change{}, err
 	}
-	if blocked == 0 {
+	if len(blocked) == 0 {
 		return machineapi.Change{}, fault.New(fault.Precondition, "the monitors have a quorum, so there is nothing to rescue. "+
 			"To remove a dead machine, run `holdfast nodes remove NAME`")
 	}
@@ -123,8 +123,8 @@ func (s *Supervisor) rescueWrites(ctx context.Context, request machineapi.Change
 	}
 	return change, pollWithTimeout(ctx, leadTimeout, "writes with a single copy are allowed, but Ceph still blocks some data", s.paths.Log(),
 		func(ctx context.Context) (bool, error) {
-			remaining, stillBlocked, err := cluster.CountInactivePGs(ctx, c)
-			return err == nil && stillBlocked == 0 && remaining <= inactive-blocked, err
+			err := blocked.CheckServing(ctx, c)
+			return err == nil, err
 		})
 }
 

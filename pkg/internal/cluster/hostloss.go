@@ -68,7 +68,10 @@ func CheckHostLoss(ctx context.Context, c cephadmin.Conn, host string) (loss Hos
 	}
 	loss.all, loss.needed = status.PGMap.PGs, status.PGMap.Count(func(s pgstate.State) bool { return !s.SelfSufficient() })
 	if loss.needed > 0 {
-		loss.blocked, _ = countBelowMinSize(ctx, c, m.Pools) // after an error, the stronger warning stays
+		blocked, _ := FindBlockedPGs(ctx, c) // after an error, the stronger warning stays
+		for _, ids := range blocked {
+			loss.blocked += len(ids)
+		}
 	}
 	return loss, nil
 }

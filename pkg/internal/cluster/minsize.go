@@ -1,12 +1,15 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
 )
@@ -17,47 +20,54 @@ const minSizesKey = "holdfast/min-sizes"
 // CanLowerMinSize reports whether AllowSingleCopyWrites would change a pool.
 func CanLowerMinSize(p cephadmin.Pool) bool { return p.Type != crush.Erasure && p.MinSize > 1 }
 
-// NeedsSingleCopyWrites reports whether Ceph blocks data that AllowSingleCopyWrites would make available.
-func NeedsSingleCopyWrites(ctx context.Context, c cephadmin.Conn) (bool, error) {
+// BlockedPGs holds the IDs of PGs that are below their pool's min_size, by the pool's name.
+type BlockedPGs map[string][]string
+
+// FindBlockedPGs returns the PGs that AllowSingleCopyWrites would make available.
+func FindBlockedPGs(ctx context.Context, c cephadmin.Conn) (BlockedPGs, error) {
 	m, err := cephadmin.OSDDump(ctx, c)
 	if err != nil {
-		return false, fmt.Errorf("list the pools: %w", err)
+		return nil, fmt.Errorf("list the pools: %w", err)
 	}
-	blocked, err := countBelowMinSize(ctx, c, m.Pools)
-	return blocked > 0, err
-}
-
-// CountInactivePGs counts the PGs that do not serve, and those of them that AllowSingleCopyWrites would make available.
-func CountInactivePGs(ctx context.Context, c cephadmin.Conn) (inactive, belowMinSize int, err error) {
-	m, err := cephadmin.OSDDump(ctx, c)
-	if err != nil {
-		return 0, 0, fmt.Errorf("list the pools: %w", err)
-	}
-	status, err := cephadmin.GetStatus(ctx, c)
-	if err != nil {
-		return 0, 0, err
-	}
-	belowMinSize, err = countBelowMinSize(ctx, c, m.Pools)
-	return max(belowMinSize, status.PGMap.PGs-status.PGMap.Count(pgstate.State.Serving)), belowMinSize, err // the status may lag behind
-}
-
-// countBelowMinSize counts the PGs that AllowSingleCopyWrites would make available.
-func countBelowMinSize(ctx context.Context, c cephadmin.Conn, pools []cephadmin.Pool) (n int, _ error) {
-	for _, p := range pools {
+	blocked := BlockedPGs{}
+	for _, p := range m.Pools {
 		if !CanLowerMinSize(p) {
 			continue
 		}
 		pgs, err := cephadmin.PoolPGs(ctx, c, p.Name)
 		if err != nil {
-			return 0, fmt.Errorf("list the placement groups of pool %s: %w", p.Name, err)
+			return nil, fmt.Errorf("list the placement groups of pool %s: %w", p.Name, err)
 		}
 		for _, pg := range pgs {
 			if pg.State.BelowMinSize() {
-				n++
+				blocked[p.Name] = append(blocked[p.Name], pg.ID)
 			}
 		}
 	}
-	return n, nil
+	return blocked, nil
+}
+
+// CheckServing returns fault.Busy until the manager reports all these PGs as active, and no other PG of their pools as below min_size.
+// PGs that are inactive for another reason do not count.
+func (b BlockedPGs) CheckServing(ctx context.Context, c cephadmin.Conn) error {
+	for _, pool := range slices.Sorted(maps.Keys(b)) {
+		pgs, err := cephadmin.PoolPGs(ctx, c, pool)
+		if err != nil {
+			return fmt.Errorf("list the placement groups of pool %s: %w", pool, err)
+		}
+		states := map[string]pgstate.State{}
+		for _, pg := range pgs {
+			if states[pg.ID] = pg.State; pg.State.BelowMinSize() {
+				return fault.New(fault.Busy, "PG %s of pool %s is %s", pg.ID, pool, pg.State)
+			}
+		}
+		for _, id := range b[pool] {
+			if !states[id].Serving() {
+				return fault.New(fault.Busy, "PG %s of pool %s is %s", id, pool, cmp.Or(states[id], "unknown"))
+			}
+		}
+	}
+	return nil
 }
 
 // AllowSingleCopyWrites lowers the min_size of all replicated pools to 1, until RestoreMinSizes.

@@ -2,19 +2,13 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"strings"
 	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
-
-// pgsIn is a cluster whose PGs all have one state.
-type pgsIn struct {
-	*monitors
-
-	state string
-}
-
-func (c pgsIn) Mgr(context.Context, map[string]any, []byte) ([]byte, error) {
-	return []byte(`{"pg_ready": true, "pg_stats": [{"pgid": "1.0", "state": "` + c.state + `"}]}`), nil
-}
 
 func TestSingleCopyWritesAreNeededOnlyWhereTheyHelp(t *testing.T) {
 	const replicated, peered = `"type": 1, "min_size": 2`, "undersized+degraded+peered"
@@ -30,8 +24,44 @@ func TestSingleCopyWritesAreNeededOnlyWhereTheyHelp(t *testing.T) {
 		{`"type": 3, "min_size": 3`, peered, false},
 	} {
 		m := newMonitors(map[string]string{"osd dump": `{"epoch": 1, "pools": [{"pool": 1, "pool_name": "a", "size": 3, ` + c.pool + `}]}`})
-		if got, err := NeedsSingleCopyWrites(t.Context(), pgsIn{m, c.state}); err != nil || got != c.want {
-			t.Errorf("%+v: got %t, %v", c, got, err)
+		if got, err := FindBlockedPGs(t.Context(), pgList{m, []string{c.state}}); err != nil || (len(got) > 0) != c.want {
+			t.Errorf("%+v: got %v, %v", c, got, err)
+		}
+	}
+}
+
+// pgList is a cluster whose manager lists PGs with these states, numbered from 1.0.
+type pgList struct {
+	*monitors
+
+	states []string
+}
+
+func (c pgList) Mgr(context.Context, map[string]any, []byte) ([]byte, error) {
+	var pgs []string
+	for i, state := range c.states {
+		pgs = append(pgs, fmt.Sprintf(`{"pgid": "1.%d", "state": %q}`, i, state))
+	}
+	return []byte(`{"pg_ready": true, "pg_stats": [` + strings.Join(pgs, ",") + `]}`), nil
+}
+
+func TestBlockedPGsServeOnlyWhenTheManagerReportsThemActive(t *testing.T) {
+	const peered, active = "undersized+degraded+peered", "active+undersized+degraded"
+	blocked := BlockedPGs{"a": {"1.0"}}
+	for name, c := range map[string]struct {
+		states []string
+		want   error
+	}{
+		"active":                       {[]string{active, active}, nil},
+		"another PG has no copy left":  {[]string{active, "down"}, nil},
+		"an outdated report":           {[]string{peered, active}, fault.Busy},
+		"peering":                      {[]string{"peering", active}, fault.Busy},
+		"another PG was reported late": {[]string{active, peered}, fault.Busy},
+		"the last OSD has died too":    {[]string{"stale+" + active, active}, fault.Busy},
+		"a new manager":                {nil, fault.Busy},
+	} {
+		if err := blocked.CheckServing(t.Context(), pgList{states: c.states}); !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
 	}
 }
