@@ -20,7 +20,9 @@ func upgradeCommand() *cobra.Command {
 		Short: "Restart the daemons of all machines with the installed Ceph, one after another",
 		Long: "First install the same version of Ceph on every machine. The command then restarts the monitors, the managers, the OSDs of one " +
 			"machine at a time, the metadata servers and the gateways. Before each restart, it waits until all copies of the data are complete. " +
-			"If it is interrupted, repeat it.\n\nBefore the first `holdfast invite`, use `holdfast down` and `holdfast up` instead.",
+			"Then it finalizes the upgrade, which cannot be undone. If the new version has a new type of keys, the managers, OSDs and " +
+			"metadata servers restart again, with new keys. " +
+			"If the command is interrupted, repeat it.\n\nBefore the first `holdfast invite`, use `holdfast down` and `holdfast up` instead.",
 		Example: "  holdfast upgrade --dry-run\n  holdfast upgrade",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -41,19 +43,27 @@ func upgradeCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return emit(cmd, step, nil, func(w io.Writer) {
-				for _, name := range step.Pending {
-					fmt.Fprintln(w, "~ restart", name)
-				}
-				if step.Done {
-					fmt.Fprintf(w, "all daemons run the installed Ceph %s\n", step.Ceph)
-				}
-			})
+			return emit(cmd, step, nil, func(w io.Writer) { printUpgrade(w, step) })
 		},
 	}
-	cmd.Flags().BoolVar(&request.DryRun, "dry-run", false, "only list the daemons that would be restarted")
+	cmd.Flags().BoolVar(&request.DryRun, "dry-run", false, "only list the steps")
 	cmd.Flags().BoolVar(&request.Pause, "allow-pause", false,
 		"also restart daemons that the cluster cannot spare, as with two machines or one copy; volumes wait meanwhile")
 	addOutputFlag(cmd)
 	return cmd
+}
+
+func printUpgrade(w io.Writer, step machineapi.UpgradeStep) {
+	for _, name := range step.Pending {
+		fmt.Fprintln(w, "~ restart", name)
+	}
+	if step.Finalizes {
+		fmt.Fprintf(w, "~ finalize the upgrade to Ceph %s, which cannot be undone\n", step.Ceph)
+	}
+	for _, name := range step.NewKeys {
+		fmt.Fprintln(w, "~ restart", name, "with a new key")
+	}
+	if step.Done {
+		fmt.Fprintf(w, "all daemons run the installed Ceph %s\n", step.Ceph)
+	}
 }

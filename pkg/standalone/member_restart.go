@@ -29,10 +29,7 @@ func (s *Supervisor) restartForUpgrade(ctx context.Context, c cephadmin.Conn, da
 	if err != nil {
 		return nil, err
 	}
-	var names []string
-	for _, d := range daemons {
-		names = append(names, d.Name+" on "+d.Host)
-	}
+	names := describeDaemons(daemons)
 	if renews {
 		if renews, err = hasOutdatedKey(ctx, c, daemons); renews { // the next call would restart them again
 			err = fault.New(fault.Precondition, "%s restarted without a new key: install this version of Holdfast there, and repeat the command",

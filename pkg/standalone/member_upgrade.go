@@ -31,18 +31,14 @@ func (s *Supervisor) upgrade(ctx context.Context, request machineapi.UpgradeRequ
 		step.Waits = "the monitors do not respond: " + err.Error()
 		return step, nil //nolint:nilerr // a restarted monitor causes an election
 	}
-	pending := outdatedDaemons(all)
-	step.Pending = []string{}
-	for _, d := range pending {
-		step.Pending = append(step.Pending, d.Name+" on "+d.Host)
-	}
-	if request.DryRun {
-		step.Done = len(pending) == 0
-		return step, nil
-	}
+	pending := inRestartOrder(all, func(d fleet.Daemon) bool { return d.Image == outdatedImage })
+	step.Pending = describeDaemons(pending)
 	c, err := s.connect(ctx)
 	if err != nil {
 		return step, err
+	}
+	if request.DryRun {
+		return previewUpgrade(ctx, c, step, installed, all)
 	}
 	if len(pending) == 0 {
 		if step.Waits = whyNotFinish(state); step.Waits != "" {
@@ -71,11 +67,36 @@ func (s *Supervisor) upgrade(ctx context.Context, request machineapi.UpgradeRequ
 	return step, err
 }
 
-// outdatedDaemons returns the daemons that must restart, in that order.
-func outdatedDaemons(all []fleet.Daemon) []fleet.Daemon {
-	pending := slices.DeleteFunc(slices.Clone(all), func(d fleet.Daemon) bool { return d.Image != outdatedImage })
-	slices.SortStableFunc(pending, func(a, b fleet.Daemon) int { return fleet.Order(a.Kind, b.Kind) })
-	return pending
+// previewUpgrade adds the steps that follow the pending restarts.
+func previewUpgrade(
+	ctx context.Context, c cephadmin.Conn, step machineapi.UpgradeStep, installed daemon.Version, all []fleet.Daemon,
+) (machineapi.UpgradeStep, error) {
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	preview, err := cluster.PreviewUpgrade(ctx, c, installed)
+	if err != nil {
+		return step, err
+	}
+	step.Finalizes = preview.Finalizes
+	step.NewKeys = describeDaemons(inRestartOrder(all, func(d fleet.Daemon) bool { return needsNewKey(refOf(d), preview.OldKeys) }))
+	step.Done = len(step.Pending) == 0 && !step.Finalizes
+	return step, nil
+}
+
+// inRestartOrder returns the chosen daemons in the order of their restarts.
+func inRestartOrder(all []fleet.Daemon, chosen func(fleet.Daemon) bool) []fleet.Daemon {
+	list := slices.DeleteFunc(slices.Clone(all), func(d fleet.Daemon) bool { return !chosen(d) })
+	slices.SortStableFunc(list, func(a, b fleet.Daemon) int { return fleet.Order(a.Kind, b.Kind) })
+	return list
+}
+
+// describeDaemons returns "NAME on MACHINE" for each daemon. The result is never nil, so it is a list in JSON.
+func describeDaemons(daemons []fleet.Daemon) []string {
+	names := []string{}
+	for _, d := range daemons {
+		names = append(names, d.Name+" on "+d.Host)
+	}
+	return names
 }
 
 func hasOutdatedKey(ctx context.Context, c cephadmin.Conn, daemons []fleet.Daemon) (bool, error) {

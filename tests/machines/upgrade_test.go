@@ -57,6 +57,36 @@ func (m *machine) installCeph() {
 	}
 }
 
+// requireUpgraded checks that no step of an upgrade is left, that the writers on m3 have lost nothing, and that new volumes work.
+func (l *lab) requireUpgraded(block, files *writer) {
+	l.t.Helper()
+	m1, m3 := l.m(1), l.m(3)
+	if left := m1.upgradePlan(); !left.Done || left.Finalizes || len(left.Pending)+len(left.NewKeys) > 0 {
+		l.t.Errorf("steps are left after the upgrade: %+v", left)
+	}
+	l.continues("RBD", block, rbdPause)
+	l.continues("CephFS", files, cephfsPause)
+	block.stop()
+	files.stop()
+	m3.verify("/mnt/data", block)
+	m3.verify("/mnt/shared", files)
+	m1.write(m1.mount("new", "rbd")).stop()
+	m1.write(m1.mount("new-shared", "cephfs")).stop()
+}
+
+type upgradePlan struct {
+	Pending   []string `json:"pending"`
+	Finalizes bool     `json:"finalizes"`
+	NewKeys   []string `json:"new_keys"`
+	Done      bool     `json:"done"`
+}
+
+func (m *machine) upgradePlan() (plan upgradePlan) {
+	m.lab.t.Helper()
+	m.lab.must(json.Unmarshal([]byte(m.holdfast("upgrade", "--dry-run", "-o", "json")), &plan))
+	return plan
+}
+
 // TestRollingUpgrade installs the Ceph of the next Debian release, and restarts the daemons under writes, with a reboot in the middle.
 func TestRollingUpgrade(t *testing.T) {
 	l := longLab(t, 3)
@@ -73,11 +103,11 @@ func TestRollingUpgrade(t *testing.T) {
 		m.installCeph()
 	}
 	m3.await("an upgrade is pending", func(s localapi.Status) bool { return hasCheck(s, codes.UpgradePending) })
-	if plan := m3.holdfast("upgrade", "--dry-run"); strings.Count(plan, "\n") != 10 || !strings.HasPrefix(plan, "~ restart mon.") {
-		t.Errorf("the plan:\n%s", plan)
+	if plan := m3.upgradePlan(); len(plan.Pending) != 10 || !strings.HasPrefix(plan.Pending[0], "mon.") || !plan.Finalizes || plan.Done {
+		t.Errorf("the plan: %+v", plan)
 	}
 	interrupted := m2.start("", "holdfast", "upgrade")
-	m3.await("the upgrade has begun", func(s localapi.Status) bool { return !slices.Contains(s.Machines.Find("m1").Outdated, "mon.a") })
+	m3.await("the upgrade has started", func(s localapi.Status) bool { return !slices.Contains(s.Machines.Find("m1").Outdated, "mon.a") })
 	interrupted.kill()
 	m1.await("the monitors are complete", func(s localapi.Status) bool { return s.Machines.MayFail == 1 })
 	m2.off()
@@ -91,14 +121,7 @@ func TestRollingUpgrade(t *testing.T) {
 	if got := m1.ceph("config", "get", "mgr", "mgr/volumes/snapshot_clone_no_wait"); strings.TrimSpace(got) != "false" {
 		t.Errorf("the option of the new release is %q", got)
 	}
-	l.continues("RBD", block, rbdPause)
-	l.continues("CephFS", files, cephfsPause)
-	block.stop()
-	files.stop()
-	m3.verify("/mnt/data", block)
-	m3.verify("/mnt/shared", files)
-	m1.write(m1.mount("new", "rbd")).stop()
-	m1.write(m1.mount("new-shared", "cephfs")).stop()
+	l.requireUpgraded(block, files)
 }
 
 // TestUpgradeByRebootsAndNewKeys reaches the next release by a restart of all machines. The rolling upgrade to the newest one then renews
@@ -130,18 +153,14 @@ func TestUpgradeByRebootsAndNewKeys(t *testing.T) {
 		m.usePackages(release.Root(t, daemon.NewestRelease))
 		m.installCeph()
 	}
+	if plan := m3.upgradePlan(); next < daemon.NewestRelease && (!plan.Finalizes || len(plan.NewKeys) != 7) { // all but the monitors
+		t.Errorf("the plan: %+v", plan)
+	}
 	m1.holdfast("upgrade")
 	m1.awaitSettled(3, 3, 1)
 	m1.requireRelease(daemon.NewestRelease)
 	if detail := m1.ceph("health", "detail"); strings.Contains(detail, "AUTH_INSECURE_SERVICE") {
 		t.Errorf("daemons have old keys:\n%s", detail)
 	}
-	l.continues("RBD", block, rbdPause)
-	l.continues("CephFS", files, cephfsPause)
-	block.stop()
-	files.stop()
-	m3.verify("/mnt/data", block)
-	m3.verify("/mnt/shared", files)
-	m1.write(m1.mount("new", "rbd")).stop()
-	m1.write(m1.mount("new-shared", "cephfs")).stop()
+	l.requireUpgraded(block, files)
 }

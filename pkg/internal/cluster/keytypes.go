@@ -89,14 +89,19 @@ func OutdatedKeys(ctx context.Context, c cephadmin.Conn) (entities []string, cur
 	if current = daemon.KeyType(types.Service.Type); err != nil || current <= daemon.AES {
 		return nil, current, err
 	}
+	entities, err = keysOlderThan(ctx, c, current)
+	return entities, current, err
+}
+
+func keysOlderThan(ctx context.Context, c cephadmin.Conn, newer daemon.KeyType) (entities []string, err error) {
 	users, err := cephadmin.AuthList(ctx, c)
 	if err != nil {
-		return nil, current, fmt.Errorf("read the keys: %w", err)
+		return nil, fmt.Errorf("read the keys: %w", err)
 	}
 	for _, u := range users {
-		if t, err := daemon.TypeOfKey(u.Key.Reveal()); err == nil && t < current {
+		if t, err := daemon.TypeOfKey(u.Key.Reveal()); err == nil && t < newer {
 			entities = append(entities, u.Name)
 		}
 	}
-	return entities, current, nil
+	return entities, nil
 }

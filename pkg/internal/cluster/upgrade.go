@@ -94,12 +94,17 @@ func requireRelease(ctx context.Context, c cephadmin.Conn, release int, force bo
 	return nil
 }
 
+// canRaiseRelease reports whether Holdfast knows both releases, and the second one is newer.
+func canRaiseRelease(required, release int) bool {
+	return required != 0 && release > required && daemon.Release(release) != ""
+}
+
 // RaiseRelease sets the minimum OSD release to the release that all daemons run. Otherwise OSDs could not join the cluster after a later
 // upgrade. The change cannot be undone. RaiseRelease returns the previously required release, or 0 if it changed nothing.
 func RaiseRelease(ctx context.Context, c cephadmin.Conn, running Versions) (previous int, err error) {
 	release := running.Release()
 	required, err := requiredRelease(ctx, c)
-	if err != nil || required == 0 || release <= required || daemon.Release(release) == "" {
+	if err != nil || !canRaiseRelease(required, release) {
 		return 0, err
 	}
 	if err := requireRelease(ctx, c, release, false); err != nil {
@@ -132,6 +137,31 @@ func FinishUpgrade(
 		return r, nil
 	}
 	return r, RaiseKeyType(ctx, c, keyType)
+}
+
+// UpgradePreview is what FinishUpgrade will do once all daemons run a version.
+type UpgradePreview struct {
+	Finalizes bool     // it will raise the required release or the key type
+	OldKeys   []string // the entities whose keys become outdated by that
+}
+
+// PreviewUpgrade changes nothing, and also works while the daemons run an older version.
+func PreviewUpgrade(ctx context.Context, c cephadmin.Conn, target daemon.Version) (p UpgradePreview, err error) {
+	required, err := requiredRelease(ctx, c)
+	if err != nil {
+		return p, err
+	}
+	p.Finalizes = canRaiseRelease(required, target.Major)
+	types, err := ReadKeyTypes(ctx, c)
+	if err != nil {
+		return p, err
+	}
+	// Monitors that know only one type list none, and allow both after their upgrade.
+	if t := target.KeyType(); types.canRaiseTo(t) || len(types.Allowed) == 0 && t > daemon.AES {
+		p.Finalizes = true
+		p.OldKeys, err = keysOlderThan(ctx, c, t)
+	}
+	return p, err
 }
 
 // AdmitRelease lets OSDs of the given release join a cluster that still requires a much older release. That happens if the upgrade to the

@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"crypto/rand"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph/answertest"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
@@ -61,4 +63,44 @@ func TestVersionsOfEachRelease(t *testing.T) {
 			t.Errorf("the cluster requires %d, %v", required, err)
 		}
 	})
+}
+
+func TestThePreviewOfAnUpgradeChangesNothing(t *testing.T) {
+	const (
+		oneType  = `{}`
+		oldType  = `{"auth_service_cipher": {"value": 1}, "auth_allowed_ciphers": [{"value": 1}, {"value": 2}]}`
+		newType  = `{"auth_service_cipher": {"value": 2}, "auth_allowed_ciphers": [{"value": 1}, {"value": 2}]}`
+		disabled = `{"auth_service_cipher": {"value": 1}, "auth_allowed_ciphers": [{"value": 1}]}`
+	)
+	var users []string
+	for name, keyType := range map[string]daemon.KeyType{"osd.0": daemon.AES, "osd.1": daemon.AES256K} {
+		key, err := daemon.NewKey(rand.Reader, time.Now(), keyType)
+		if err != nil {
+			t.Fatal(err)
+		}
+		users = append(users, fmt.Sprintf(`{"entity": %q, "key": %q}`, name, key.Reveal()))
+	}
+	reef, tentacle := daemon.Version{Major: 18, Minor: 2, Patch: 7}, daemon.Version{Major: 20, Minor: 2, Patch: 4}
+	for name, c := range map[string]struct {
+		required, ciphers string
+		target            daemon.Version
+		finalizes         bool
+		oldKeys           []string
+	}{
+		"the same release":         {"reef", oneType, reef, false, nil},
+		"a new release":            {"pacific", oneType, reef, true, nil},
+		"a new release and keys":   {"reef", oneType, tentacle, true, []string{"osd.0"}},
+		"only the keys are left":   {"tentacle", oldType, tentacle, true, []string{"osd.0"}},
+		"finalized":                {"tentacle", newType, tentacle, false, nil},
+		"the new type is disabled": {"tentacle", disabled, tentacle, false, nil},
+	} {
+		m := newMonitors(map[string]string{
+			"osd dump": fmt.Sprintf(`{"require_osd_release": %q}`, c.required), "mon dump": c.ciphers,
+			"auth ls": `{"auth_dump": [` + strings.Join(users, ",") + `]}`,
+		})
+		got, err := PreviewUpgrade(t.Context(), m, c.target)
+		if err != nil || got.Finalizes != c.finalizes || !slices.Equal(got.OldKeys, c.oldKeys) || len(m.sent) > 0 {
+			t.Errorf("%s: got %+v, %v, and sent %q", name, got, err, m.sent)
+		}
+	}
 }

@@ -96,4 +96,8 @@ type UpgradeStep struct {
 	Restarted []string `json:"restarted,omitempty"` // the daemons that this call has restarted
 	Waits     string   `json:"waits,omitempty"`
 	Done      bool     `json:"done"`
+
+	// Only a dry run sets the following fields.
+	Finalizes bool     `json:"finalizes,omitempty"` // after the restarts, the cluster enables the new version's features for good
+	NewKeys   []string `json:"new_keys,omitempty"`  // the daemons that then restart with new keys, in that order
 }

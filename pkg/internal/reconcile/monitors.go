@@ -1,6 +1,6 @@
 // Package reconcile has the decisions that the operator and the leading machine of a cluster without Kubernetes share: which monitors
-// and coordinators exist, and which daemons may stop or restart. It keeps no plan. Each pass observes Ceph, asks package fleet, and acts
-// through a runtime, so the caller may crash at any point.
+// and coordinators exist, and which daemons may stop or restart. It keeps no plan. Each pass observes Ceph, decides with package fleet,
+// and acts through a runtime, so the caller may crash at any point.
 //
 // It must not import Kubernetes or raft.
 package reconcile

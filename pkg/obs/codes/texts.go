@@ -163,7 +163,7 @@ func storageTexts() map[Code]Text {
 			Impact:   "None for now. A reboot would start the new version in an order that Ceph may not support.",
 			Diagnose: "`holdfast nodes list` shows each machine's version, and `holdfast upgrade --dry-run` the daemons to restart.",
 			Fix:      "Install the same version of Ceph on all machines, then run `holdfast upgrade` on one of them.",
-			Verify:   "`holdfast upgrade --dry-run` lists no daemons.",
+			Verify:   "`holdfast upgrade --dry-run` lists no steps.",
 		},
 		DaemonDown: {
 			Meaning:  "A daemon has exited and is about to be restarted, or the agent is running but does not respond.",
