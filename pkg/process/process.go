@@ -5,7 +5,6 @@ package process
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -34,20 +33,46 @@ type Process struct {
 // State returns a process's start time, as in Process.Start, and its state ('Z' for a zombie). It returns fault.NotFound if the process is
 // gone.
 func State(pid int) (start uint64, state byte, err error) {
-	stat, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "stat"))
+	fields, err := statFields(pid)
 	if err != nil {
-		return 0, 0, fault.New(fault.NotFound, "process %d no longer exists", pid)
-	}
-	// The second field is the name in parentheses, which may contain any character. So count the fields from the last closing parenthesis.
-	end := bytes.LastIndexByte(stat, ')')
-	fields := strings.Fields(string(stat[end+1:]))
-	if end < 0 || len(fields) < 20 {
-		return 0, 0, fmt.Errorf("read state of process %d: %q does not match proc(5)", pid, stat)
+		return 0, 0, err
 	}
 	if start, err = strconv.ParseUint(fields[19], 10, 64); err != nil {
 		return 0, 0, fmt.Errorf("read start time of process %d: %w", pid, err)
 	}
 	return start, fields[0][0], nil
+}
+
+// statFields returns at least 20 fields of /proc/PID/stat, starting with the third.
+func statFields(pid int) ([]string, error) {
+	stat, err := readProc(pid, "stat")
+	if err != nil {
+		return nil, err
+	}
+	// The second field is the name in parentheses, which may contain any character. So count the fields from the last closing parenthesis.
+	end := bytes.LastIndexByte(stat, ')')
+	fields := strings.Fields(string(stat[end+1:]))
+	if end < 0 || len(fields) < 20 {
+		return nil, fmt.Errorf("read state of process %d: %q does not match proc(5)", pid, stat)
+	}
+	return fields, nil
+}
+
+// readProc reads a file of a process. It returns fault.NotFound if the process is gone or hidden.
+func readProc(pid int, name string) ([]byte, error) {
+	data, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), name))
+	switch {
+	case isShortage(err):
+		return nil, fmt.Errorf("inspect process %d: %w", pid, err)
+	case err != nil:
+		return nil, fault.New(fault.NotFound, "process %d no longer exists", pid)
+	}
+	return data, nil
+}
+
+// isShortage reports whether an error is a lack of file descriptors or memory, which says nothing about the inspected process.
+func isShortage(err error) bool {
+	return errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) || errors.Is(err, unix.ENOMEM)
 }
 
 // Boot returns the ID of the current boot (random(4)).
@@ -65,8 +90,11 @@ func Identify(pid int) (Process, error) {
 	if err != nil {
 		return Process{}, err
 	}
-	cmdline, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "cmdline"))
-	if err != nil || state == 'Z' || state == 'X' {
+	cmdline, err := readProc(pid, "cmdline")
+	if err != nil {
+		return Process{}, err
+	}
+	if state == 'Z' || state == 'X' {
 		return Process{}, fault.New(fault.NotFound, "process %d no longer exists", pid)
 	}
 	boot, err := Boot()
@@ -120,8 +148,12 @@ func Find(record string, cmd command.Cmd) (Process, error) {
 	data, err := os.ReadFile(record)
 	if err == nil {
 		var recorded Process
-		if json.Unmarshal(data, &recorded) == nil && recorded.PID > 0 && recorded.runsWith(dir) {
-			return recorded, nil
+		if json.Unmarshal(data, &recorded) == nil && recorded.PID > 0 {
+			if runs, err := recorded.runsWith(dir); err != nil {
+				return Process{}, err
+			} else if runs {
+				return recorded, nil
+			}
 		}
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return Process{}, fmt.Errorf("read process record: %w", err)
@@ -156,7 +188,15 @@ func All(dir string, match func(Process) bool) ([]Process, error) {
 		if err != nil {
 			continue
 		}
-		if p, err := Identify(pid); err == nil && match(p) && seesSameDir(pid, dir) {
+		p, err := Identify(pid)
+		same := false
+		if err == nil && match(p) {
+			same, err = seesSameDir(pid, dir)
+		}
+		if isShortage(err) {
+			return nil, err
+		}
+		if same {
 			list = append(list, p)
 		}
 	}
@@ -166,31 +206,41 @@ func All(dir string, match func(Process) bool) ([]Process, error) {
 // seesSameDir reports whether the path dir resolves to the same directory in the given process as in this process. A process in a container
 // may have the same command line but belong to another cluster. Comparing mount namespaces is not enough, because each `ip netns exec`
 // creates a new mount namespace in which dir is still the same directory. The result is false for a process that cannot be inspected.
-func seesSameDir(pid int, dir string) bool {
+// The only error is a shortage in this process.
+func seesSameDir(pid int, dir string) (bool, error) {
+	same, err := compareDirs(pid, dir)
+	if isShortage(err) {
+		return false, fmt.Errorf("inspect process %d: %w", pid, err)
+	}
+	return same, nil
+}
+
+func compareDirs(pid int, dir string) (same bool, _ error) {
 	proc := filepath.Join("/proc", strconv.Itoa(pid))
 	here, err := os.Readlink("/proc/self/ns/pid")
 	if err != nil {
-		return false
+		return false, err
 	}
 	if existing, err := os.Readlink(filepath.Join(proc, "ns/pid")); err != nil || existing != here {
-		return false
+		return false, err
 	}
 	var ours, theirs unix.Stat_t
 	if err := unix.Stat(dir, &ours); err != nil {
-		return false
+		return false, err
 	}
 	root, err := unix.Open(filepath.Join(proc, "root"), unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return false
+		return false, err
 	}
 	defer unix.Close(root)
 	// Symlinks must be resolved in that process's root.
 	fd, err := unix.Openat2(root, dir, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT})
 	if err != nil {
-		return false
+		return false, err
 	}
 	defer unix.Close(fd)
-	return unix.Fstat(fd, &theirs) == nil && theirs.Dev == ours.Dev && theirs.Ino == ours.Ino
+	err = unix.Fstat(fd, &theirs)
+	return err == nil && theirs.Dev == ours.Dev && theirs.Ino == ours.Ino, err
 }
 
 // Record saves the process's identity at path, for Find.
@@ -200,71 +250,4 @@ func (p Process) Record(path string) error {
 		return fmt.Errorf("encode process record: %w", err)
 	}
 	return durable.WriteFile(path, append(data, '\n'), 0o644)
-}
-
-// Handle refers to one process by a pidfd, so a reused pid cannot confuse it.
-type Handle struct {
-	Process
-	fd int
-}
-
-// Open returns a handle of p, or fault.NotFound if it has exited.
-func Open(p Process) (*Handle, error) {
-	fd, err := unix.PidfdOpen(p.PID, 0)
-	if errors.Is(err, unix.ESRCH) {
-		return nil, fault.New(fault.NotFound, "process %d no longer exists", p.PID)
-	}
-	if err != nil { // such as too many open files; the process may still be running
-		return nil, fmt.Errorf("open process %d: %w", p.PID, err)
-	}
-	if !p.runs() {
-		unix.Close(fd)
-		return nil, fault.New(fault.NotFound, "process %d no longer exists", p.PID)
-	}
-	return &Handle{Process: p, fd: fd}, nil
-}
-
-// Close releases the handle. The process keeps running.
-func (h *Handle) Close() { unix.Close(h.fd) }
-
-// Signal sends a signal. A process that has exited is not an error.
-func (h *Handle) Signal(sig unix.Signal) error {
-	err := unix.PidfdSendSignal(h.fd, sig, nil, 0)
-	if err != nil && !errors.Is(err, unix.ESRCH) {
-		return fmt.Errorf("signal process %d: %w", h.PID, err)
-	}
-	return nil
-}
-
-// Wait returns nil when the process has exited, or ctx's error if ctx is done first.
-func (h *Handle) Wait(ctx context.Context) error {
-	var wake [2]int
-	if err := unix.Pipe2(wake[:], unix.O_CLOEXEC); err != nil {
-		return fmt.Errorf("wait for process %d: %w", h.PID, err)
-	}
-	defer unix.Close(wake[0])
-	woken := make(chan struct{})
-	stop := context.AfterFunc(ctx, func() { unix.Close(wake[1]); close(woken) })
-	defer func() {
-		if stop() {
-			unix.Close(wake[1])
-		} else {
-			<-woken
-		}
-	}()
-	for {
-		fds := []unix.PollFd{{Fd: int32(h.fd), Events: unix.POLLIN}, {Fd: int32(wake[0]), Events: unix.POLLIN}}
-		if _, err := unix.Poll(fds, -1); err != nil {
-			if errors.Is(err, unix.EINTR) {
-				continue
-			}
-			return fmt.Errorf("wait for process %d: %w", h.PID, err)
-		}
-		if fds[0].Revents != 0 {
-			return nil
-		}
-		if fds[1].Revents != 0 {
-			return ctx.Err()
-		}
-	}
 }

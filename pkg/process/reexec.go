@@ -3,10 +3,7 @@ package process
 import (
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -18,31 +15,39 @@ import (
 // Ceph's managers and metadata servers restart by executing themselves, for example after `ceph mgr fail`. During execve(2), /proc shows
 // a zombie or an empty command line, although the process has not exited.
 
-// execTimeout limits the wait for execve(2), because a process that hangs in the kernel while it exits looks the same.
+// execTimeout limits the wait for execve(2), because a process that hangs in the kernel after exit(0) looks the same.
 const execTimeout = 2 * time.Second
 
-// runs reports whether the process still runs with its command line.
-func (p Process) runs() (runs bool) {
+// runs reports whether the process still runs with its command line. The only error is a shortage in this process.
+func (p Process) runs() (runs bool, shortage error) {
 	awaitExec(func() bool {
 		now, err := Identify(p.PID)
+		if isShortage(err) {
+			shortage = err
+			return true
+		}
 		runs = err == nil && now.Same(p)
 		return err == nil && (now.Boot != p.Boot || now.Start != p.Start || !slices.Equal(now.Args, []string{""})) ||
-			hasExited(p.PID) || wasKilled(p.PID)
+			hasExited(p.PID) || isFailing(p.PID)
 	})
-	return runs
+	return runs, shortage
 }
 
 // runsWith is like runs, but also requires seesSameDir. That fails if an execve(2) has just started, so it is repeated.
-func (p Process) runsWith(dir string) (same bool) {
+func (p Process) runsWith(dir string) (same bool, err error) {
 	tries := 0
 	awaitExec(func() bool {
-		if tries++; tries > 5 || !p.runs() {
+		if tries++; tries > 5 {
 			return true
 		}
-		same = seesSameDir(p.PID, dir)
-		return same
+		var runs bool
+		if runs, err = p.runs(); !runs {
+			return true
+		}
+		same, err = seesSameDir(p.PID, dir)
+		return same || err != nil
 	})
-	return same
+	return same, err
 }
 
 // awaitExec polls until the result is known, or execTimeout has passed.
@@ -63,18 +68,10 @@ func hasExited(pid int) bool {
 	return err == nil && ready > 0
 }
 
-// wasKilled reports whether SIGKILL was sent to a process. The signal stays pending for the whole process (proc(5), ShdPnd) until its last
-// thread is gone. An execve(2) kills the other threads too, but signals each of them separately.
-func wasKilled(pid int) bool {
-	status, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "status"))
-	if err != nil {
-		return false
-	}
-	for line := range strings.Lines(string(status)) {
-		if mask, ok := strings.CutPrefix(line, "ShdPnd:"); ok {
-			pending, err := strconv.ParseUint(strings.TrimSpace(mask), 16, 64)
-			return err == nil && pending&(1<<(unix.SIGKILL-1)) != 0
-		}
-	}
-	return false
+// isFailing reports whether a process has been killed, has crashed or exits with an error. It may take any time to finish, for example if
+// a thread hangs on a dead disk. The threads that an execve(2) removes have the exit code 0. A stopped process shows its signal there.
+func isFailing(pid int) bool {
+	const exitCode = 52 - 3 // proc(5)
+	fields, err := statFields(pid)
+	return err == nil && len(fields) > exitCode && fields[exitCode] != "0" && !strings.EqualFold(fields[0], "T")
 }

@@ -100,9 +100,12 @@ func (s *Supervisor) stopAndRenewKeys(ctx context.Context, refs []daemon.Ref) er
 
 // renewMemberKey fetches the key after a failure, because the monitors may have changed it all the same.
 func (s *Supervisor) renewMemberKey(ctx context.Context, c cephadmin.Conn, r daemon.Ref, t daemon.KeyType) error {
-	if s.isRunning(r) {
+	switch _, err := process.Find(s.recordOf(r.Name()), s.config.Command(r)); {
+	case err == nil:
 		return fault.New(fault.Precondition, "%s started again before it had a new key: repeat the command, and check whether a second "+
 			"agent runs on %s", r.Name(), s.state.Member)
+	case !errors.Is(err, fault.NotFound):
+		return fmt.Errorf("check that %s has stopped: %w", r.Name(), err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, monTimeout)
 	defer cancel()
