@@ -104,3 +104,10 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestAPlanWithoutACapacityDoesNotShowZero(t *testing.T) {
+	p := plan.Plan{ID: "1", Subject: "copies", What: "raise", Steps: []plan.Step{{Kind: "pool-set", What: "set"}}, Redundancy: -1}
+	if got, want := p.Text(), "plan 1: copies: raise\n~ 1/1 pool-set: set\n"; got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}

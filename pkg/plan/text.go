@@ -23,6 +23,9 @@ func (p Plan) Text() string {
 	for _, note := range p.Notes {
 		fmt.Fprintf(&b, "! %s\n", note)
 	}
+	if len(p.Disks) == 0 && p.Before == 0 && p.After == 0 && p.Redundancy < 0 { // a plan for pools has no capacity
+		return b.String()
+	}
 	fmt.Fprintf(&b, "capacity %s -> %s", p.Before, p.After)
 	if p.Redundancy >= 0 {
 		fmt.Fprintf(&b, "; %s over %s, about %s; survives the loss of %s meanwhile",
