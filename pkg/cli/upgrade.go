@@ -63,6 +63,9 @@ func printUpgrade(w io.Writer, step machineapi.UpgradeStep) {
 	for _, name := range step.NewKeys {
 		fmt.Fprintln(w, "~ restart", name, "with a new key")
 	}
+	for _, name := range step.Skipped {
+		fmt.Fprintf(w, "! %s is down: if it returns after the upgrade, repeat the command\n", name)
+	}
 	if step.Done {
 		fmt.Fprintf(w, "all daemons run the installed Ceph %s\n", step.Ceph)
 	}

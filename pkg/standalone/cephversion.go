@@ -93,9 +93,10 @@ func (s *Supervisor) enableNewFeatures(ctx context.Context) error {
 	return err
 }
 
-// resumeUpgrade finishes an upgrade that was waiting for OSDs run by the agent or by another machine.
+// resumeUpgrade finishes an upgrade that was waiting for OSDs run by the agent or by another machine. Members use
+// finishUpgradeOnce, which checks all machines first.
 func (s *Supervisor) resumeUpgrade(ctx context.Context) error {
-	if !s.upgradeWaits.Load() {
+	if !s.upgradeWaits.Load() || s.isMember() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)

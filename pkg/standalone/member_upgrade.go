@@ -1,8 +1,8 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -26,33 +26,26 @@ func (s *Supervisor) upgrade(ctx context.Context, request machineapi.UpgradeRequ
 		return step, err
 	}
 	step.Ceph = installed.String()
-	all, state, err := s.upgradeCandidates(ctx, step.Ceph)
+	seen, err := s.observeForUpgrade(ctx, step.Ceph)
 	if err != nil {
 		step.Waits = "the monitors do not respond: " + err.Error()
 		return step, nil //nolint:nilerr // a restarted monitor causes an election
 	}
-	pending := inRestartOrder(all, func(d fleet.Daemon) bool { return d.Image == outdatedImage })
-	step.Pending = describeDaemons(pending)
+	pending := inRestartOrder(seen.daemons, func(d fleet.Daemon) bool { return d.Image == outdatedImage })
+	step.Pending, step.Skipped = describeDaemons(pending), describeDaemons(seen.deadOSDs)
 	c, err := s.connect(ctx)
 	if err != nil {
 		return step, err
 	}
 	if request.DryRun {
-		return previewUpgrade(ctx, c, step, installed, all)
+		return previewUpgrade(ctx, c, step, installed, seen.daemons)
 	}
 	if len(pending) == 0 {
-		if step.Waits = whyNotFinish(state); step.Waits != "" {
-			return step, nil
-		}
-		if err := s.finishRollingUpgrade(ctx, c); err != nil {
-			return step, err
-		}
-		renew, err := hasOutdatedKey(ctx, c, all)
-		step.Done = err == nil && !renew
-		return step, err
+		return s.concludeUpgrade(ctx, c, step, installed, seen)
 	}
-	next, waits := reconcile.NextRestart(pending, all, step.Ceph, state)
-	if step.Waits = waits; waits != "" {
+	next, waits := reconcile.NextRestart(pending, seen.daemons, step.Ceph, seen.state)
+	if waits != "" {
+		step.Waits = cmp.Or(whyDaemonBlocks(seen.daemons, next[0]), waits)
 		return step, nil
 	}
 	if next[0].Kind == fleet.OSD {
@@ -64,6 +57,29 @@ func (s *Supervisor) upgrade(ctx context.Context, request machineapi.UpgradeRequ
 		}
 	}
 	step.Restarted, err = s.restartForUpgrade(ctx, c, next, request.Pause)
+	return step, err
+}
+
+// concludeUpgrade finalizes an upgrade whose daemons have restarted. It is done only if Ceph confirms that, and no key is outdated.
+func (s *Supervisor) concludeUpgrade(
+	ctx context.Context, c cephadmin.Conn, step machineapi.UpgradeStep, installed daemon.Version, seen upgradeView,
+) (machineapi.UpgradeStep, error) {
+	if step.Waits = whyNotFinish(seen.daemons, seen.state); step.Waits != "" {
+		return step, nil
+	}
+	if err := s.finishRollingUpgrade(ctx, c); err != nil {
+		return step, err
+	}
+	left, err := cluster.PreviewUpgrade(ctx, c, installed)
+	if err != nil {
+		return step, err
+	}
+	if left.Finalizes {
+		step.Waits = "not all monitors and OSDs run Ceph " + step.Ceph + ": see `holdfast ceph -- versions`"
+		return step, nil
+	}
+	renew, err := hasOutdatedKey(ctx, c, seen.daemons)
+	step.Done = err == nil && !renew
 	return step, err
 }
 
@@ -83,9 +99,17 @@ func previewUpgrade(
 	return step, nil
 }
 
-// inRestartOrder returns the chosen daemons in the order of their restarts.
+// inRestartOrder returns the chosen daemons in the order of their restarts. One that does not work comes before the others of its kind,
+// which wait for it.
 func inRestartOrder(all []fleet.Daemon, chosen func(fleet.Daemon) bool) []fleet.Daemon {
-	list := slices.DeleteFunc(slices.Clone(all), func(d fleet.Daemon) bool { return !chosen(d) })
+	var list []fleet.Daemon
+	for _, ready := range []bool{false, true} {
+		for _, d := range all {
+			if d.Ready == ready && chosen(d) {
+				list = append(list, d)
+			}
+		}
+	}
 	slices.SortStableFunc(list, func(a, b fleet.Daemon) int { return fleet.Order(a.Kind, b.Kind) })
 	return list
 }
@@ -105,8 +129,26 @@ func hasOutdatedKey(ctx context.Context, c cephadmin.Conn, daemons []fleet.Daemo
 }
 
 // whyNotFinish returns "" if the cluster is healthy enough to finish an upgrade.
-func whyNotFinish(state fleet.State) string {
-	return fleet.WhyNotRestart(fleet.Daemon{}, "", nil, state)
+func whyNotFinish(all []fleet.Daemon, state fleet.State) string {
+	reason := fleet.WhyNotRestart(fleet.Daemon{}, "", all, state)
+	if i := slices.IndexFunc(all, func(d fleet.Daemon) bool { return !d.Ready }); i >= 0 && reason == "" {
+		return adviceForDaemon(all[i])
+	}
+	return reason
+}
+
+// whyDaemonBlocks returns the advice for a daemon of next's kind that does not work, or "".
+func whyDaemonBlocks(all []fleet.Daemon, next fleet.Daemon) string {
+	if i := slices.IndexFunc(all, func(d fleet.Daemon) bool { return !d.Ready && d.Kind == next.Kind && d.Name != next.Name }); i >= 0 {
+		return adviceForDaemon(all[i])
+	}
+	return ""
+}
+
+// adviceForDaemon proposes a restart of the machine's daemons, which also fetches a key that was renewed but not stored.
+func adviceForDaemon(d fleet.Daemon) string {
+	return fmt.Sprintf("%s is not working. If it does not return, check `holdfast status` on %s, "+
+		"and run `holdfast down` and `holdfast up` there", d.Name, d.Host)
 }
 
 // finishRollingUpgrade does what the start of a single machine does after an upgrade. It cannot be undone.
@@ -130,7 +172,7 @@ func (p *pass) finishUpgradeOnce(ctx context.Context) error {
 		state := p.stateOf(ctx, m)
 		return !state.up() || m.InMaintenance() || state.report.Ceph != own || len(state.report.Outdated) > 0
 	})
-	if seen, _, _ := p.watch.snapshot(); behind || !p.isUp() || whyNotFinish(seen.State()) != "" {
+	if seen, _, _ := p.watch.snapshot(); behind || !p.isUp() || whyNotFinish(p.allDaemons(ctx, seen, own), seen.State()) != "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
@@ -159,73 +201,4 @@ func checkVolumesModule(ctx context.Context, c cephadmin.Conn) error {
 	}
 	return fault.New(fault.Precondition, "the manager cannot run its module for CephFS volumes: %s. On each machine with a manager in turn, "+
 		"check Ceph's packages, and run `holdfast down` and `holdfast up`. Then run `holdfast upgrade`", reason)
-}
-
-// commonCeph returns the version of Ceph that is installed on all machines.
-func (s *Supervisor) commonCeph(ctx context.Context) (installed daemon.Version, err error) {
-	if err := s.askPeers(ctx, true); err != nil {
-		return installed, fmt.Errorf("every machine must be up for an upgrade: %w", err)
-	}
-	own := s.programs(ctx, true).Ceph
-	for _, m := range s.roster().Members() {
-		if m.InMaintenance() {
-			return installed, fault.New(fault.Busy, "%s is in maintenance: end that first", m.Name)
-		}
-		if other := s.stateOf(ctx, m).report.Ceph; other != own {
-			return installed, fault.New(fault.Precondition,
-				"%s has Ceph %s, and this machine has %s: install the same version on all machines first", m.Name, other, own)
-		}
-	}
-	installed, err = runnableCeph(ctx, s.tools.Runner)
-	if err != nil {
-		return installed, err
-	}
-	last, err := s.lastRelease()
-	return installed, errors.Join(err, checkReleaseGap(installed, last, s.dir))
-}
-
-// upgradeCandidates observes the cluster, and lists the daemons of all machines.
-func (s *Supervisor) upgradeCandidates(ctx context.Context, installed string) ([]fleet.Daemon, fleet.State, error) {
-	if err := s.watch.pollOnce(ctx, observeTimeout); err != nil {
-		return nil, fleet.State{}, err
-	}
-	seen, _, _ := s.watch.snapshot()
-	all := slices.DeleteFunc(s.allDaemons(ctx, seen, installed), func(d fleet.Daemon) bool { // a dead OSD cannot restart with a new key
-		return d.Image != outdatedImage && slices.ContainsFunc(seen.OSDMap.OSDs, func(osd cephadmin.OSD) bool {
-			return osd.Up == 0 && daemon.OSDRef(osd.ID) == refOf(d)
-		})
-	})
-	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
-	defer cancel()
-	c, err := s.connect(ctx)
-	if err != nil {
-		return nil, fleet.State{}, err
-	}
-	keys, _, err := cluster.OutdatedKeys(ctx, c)
-	for i, d := range all {
-		if needsNewKey(refOf(d), keys) {
-			all[i].Image = outdatedImage
-		}
-	}
-	return all, seen.State(), err
-}
-
-// allDaemons lists the daemons of all machines.
-func (s *Supervisor) allDaemons(ctx context.Context, seen observation, installed string) (all []fleet.Daemon) {
-	r := s.roster()
-	for _, m := range r.Members() {
-		outdated := s.stateOf(ctx, m).report.Outdated
-		refs := append(memberDaemons(r, m), osdsOn(seen, m.Name)...)
-		if slices.Contains(outdated, gatewayRef().Name()) {
-			refs = append(refs, gatewayRef())
-		}
-		for _, ref := range refs {
-			d := fleet.Daemon{Kind: fleet.Kind(ref.Kind), Name: ref.Name(), Host: m.Name, Image: installed, Ready: true}
-			if slices.Contains(outdated, d.Name) {
-				d.Image = outdatedImage
-			}
-			all = append(all, d)
-		}
-	}
-	return all
 }

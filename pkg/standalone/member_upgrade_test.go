@@ -89,3 +89,29 @@ func TestAnUpgradeStopsWithoutTheModuleForVolumes(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUpgradeIsNotFinishedWhileADaemonIsMissing(t *testing.T) {
+	mon, mds := fleet.Daemon{Kind: fleet.Mon, Name: "mon.a", Ready: true}, fleet.Daemon{Kind: fleet.MDS, Name: "mds.a", Ready: true}
+	dead := fleet.Daemon{Kind: fleet.MDS, Name: "mds.b", Host: "m2"}
+	state := fleet.State{Quorum: 2, Manager: true, Serving: true, Safe: true}
+	for want, all := range map[string][]fleet.Daemon{
+		"":                     {mon, mon, mds},
+		"not in the quorum":    {mon, mon, mon, mds},
+		"mds.b is not working": {mon, mon, mds, dead},
+	} {
+		if got := whyNotFinish(all, state); (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestADaemonThatDoesNotWorkRestartsFirstOfItsKind(t *testing.T) {
+	all := []fleet.Daemon{
+		{Kind: fleet.MDS, Name: "mds.a", Host: "m1", Ready: true}, {Kind: fleet.MDS, Name: "mds.b", Host: "m2"},
+		{Kind: fleet.Mon, Name: "mon.a", Host: "m1", Ready: true},
+	}
+	got := strings.Join(describeDaemons(inRestartOrder(all, func(fleet.Daemon) bool { return true })), ", ")
+	if got != "mon.a on m1, mds.b on m2, mds.a on m1" {
+		t.Errorf("got %s", got)
+	}
+}

@@ -2,6 +2,8 @@ package machines
 
 import (
 	"encoding/json"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -115,13 +117,40 @@ func TestRollingUpgrade(t *testing.T) {
 	m2.on()
 	m2.usePackages(packages)
 	m2.up()
-	m1.holdfast("upgrade")
+	l.upgradeWithoutAStandby()
 	m1.awaitSettled(3, 3, 1)
 	m1.requireRelease(next)
 	if got := m1.ceph("config", "get", "mgr", "mgr/volumes/snapshot_clone_no_wait"); strings.TrimSpace(got) != "false" {
 		t.Errorf("the option of the new release is %q", got)
 	}
 	l.requireUpgraded(block, files)
+}
+
+// upgradeWithoutAStandby runs the upgrade while the standby MDS of m2 cannot start. The active MDS must keep running until it can.
+func (l *lab) upgradeWithoutAStandby() {
+	l.t.Helper()
+	m1, m2 := l.m(1), l.m(2)
+	m1.awaitStandbys()
+	m2.must("cp", "--remove-destination", "/usr/bin/false", filepath.Join(m2.bin, "ceph-mds"))
+	m2.kill("mds.on-m2")
+	l.eventually(settleLimit, "the monitors have dropped the standby", func() (bool, string) {
+		dump := m1.ceph("fs", "dump")
+		return !strings.Contains(dump, "on-m2"), dump
+	})
+	active, progress := m1.pidOf("mds.a"), filepath.Join(m1.dir, "upgrade.log")
+	upgrade := m1.start("", "sh", "-c", `holdfast upgrade 2>"$0"`, progress)
+	l.eventually(settleLimit, "the upgrade waits for the standby", func() (bool, string) {
+		text, _ := os.ReadFile(progress) // the shell may not have created it yet
+		return strings.Contains(string(text), "mds.on-m2"), string(text)
+	})
+	if upgrade.hasExited() || m1.pidOf("mds.a") != active {
+		l.t.Error("the upgrade has continued without a standby")
+	}
+	m2.must("cp", "--remove-destination", "/usr/bin/ceph-mds", m2.bin)
+	if stdout, _, err := upgrade.wait(); err != nil {
+		text, _ := os.ReadFile(progress)
+		l.t.Fatalf("upgrade: %v\n%s%s", err, stdout, text)
+	}
 }
 
 // TestUpgradeByRebootsAndNewKeys reaches the next release by a restart of all machines. The rolling upgrade to the newest one then renews

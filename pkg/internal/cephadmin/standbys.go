@@ -33,7 +33,7 @@ func MetadataServers(ctx context.Context, c Conn) (names []string, err error) {
 	}
 	for _, fs := range dump.Filesystems {
 		for _, m := range fs.MDSMap.Info {
-			if m.State == "up:active" {
+			if m.State == "up:active" || m.State == "up:standby-replay" {
 				names = append(names, m.Name)
 			}
 		}

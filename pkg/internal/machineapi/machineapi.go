@@ -94,6 +94,7 @@ type UpgradeStep struct {
 	Ceph      string   `json:"ceph"`                // the installed version
 	Pending   []string `json:"pending"`             // the daemons that still run an outdated program, in the order of their restarts
 	Restarted []string `json:"restarted,omitempty"` // the daemons that this call has restarted
+	Skipped   []string `json:"skipped,omitempty"`   // the OSDs that are down, and therefore keep their keys
 	Waits     string   `json:"waits,omitempty"`
 	Done      bool     `json:"done"`
 
