@@ -208,14 +208,15 @@ func (s *Server) orphans(r *http.Request) (volumeapi.Orphans, error) {
 
 // summary adds up the summaries of both drivers. It reports the older of their two orphan search times.
 func (s *Server) summary(*http.Request) (volumeapi.Summary, error) {
-	sum := volumeapi.Summary{Orphans: map[string]int{}}
+	sum, first := volumeapi.Summary{Orphans: map[string]int{}}, true
 	err := forEachController(s, func(c Controller) error {
 		one := c.Summary()
 		for kind, n := range one.Orphans {
 			sum.Orphans[kind] += n
 		}
-		if sum.At.IsZero() || one.At.Before(sum.At) {
-			sum.At = one.At
+		sum.Lost += one.Lost
+		if first || one.At.Before(sum.At) {
+			sum.At, first = one.At, false
 		}
 		return nil
 	})

@@ -2,7 +2,6 @@ package controller
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/flight"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -80,6 +78,7 @@ func (s *Server) DeleteOrphans(ctx context.Context, ids []string) ([]volumeapi.D
 		if err := s.deleteOrphan(ctx, o); err != nil {
 			outcome.Error = err.Error()
 		} else {
+			s.census.forgetLost(o.ID)
 			s.Log.Info("orphan deleted", obs.KeyDriver, o.Driver, "kind", o.Kind, obs.KeyName, o.Name, "where", o.Where)
 		}
 		done = append(done, outcome)
@@ -157,7 +156,9 @@ func (s *Server) search(ctx context.Context) (list []orphan, problems []string, 
 	}
 	slices.SortFunc(list, func(a, b orphan) int { return strings.Compare(a.ID, b.ID) })
 	// Two entries of the cluster map may refer to the same cluster.
-	return slices.CompactFunc(list, func(a, b orphan) bool { return a.ID == b.ID }), problems, nil
+	list = slices.CompactFunc(list, func(a, b orphan) bool { return a.ID == b.ID })
+	s.census.recordLost(surveys, list)
+	return list, problems, nil
 }
 
 // readEarlier reads the records that were written before the site's cluster map entry was given a RADOS namespace. RBD images moved to that
@@ -257,128 +258,6 @@ func (s *Server) orphanOf(v *survey, h *record.Holding) orphan {
 	return orphan{Orphan: o, site: v.site, holding: h}
 }
 
-// stale returns the records whose object is gone or whose operation was abandoned.
-func (s *Server) stale(ctx context.Context, v *survey) ([]orphan, error) {
-	site, existing := v.site, map[string]bool{}
-	for _, h := range v.holdings.List {
-		if h.Kind != record.HoldingTrash {
-			existing[h.Name] = true
-		}
-	}
-	var list []orphan
-	for _, k := range v.records.list {
-		if !ofCluster(k.record, site.Entry.ID) {
-			continue
-		}
-		reason, effect, err := s.staleness(ctx, k, existing, v.records)
-		if err != nil {
-			return nil, err
-		}
-		if reason == "" {
-			continue
-		}
-		lease, err := k.store.Lease(ctx, k.key)
-		if errors.Is(err, fault.NotFound) {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		o := volumeapi.Orphan{
-			Kind: volumeapi.OrphanRecord, Driver: k.record.Driver, Cluster: site.Entry.ID, Name: k.record.Name, Where: record.Pool,
-			Why: reason, Effect: effect, Claim: claimOf(k.record), Touched: lease.Changed.UTC(), Bytes: k.record.Size,
-		}
-		o.ID = strings.Join([]string{string(o.Driver), o.Kind, string(o.Cluster), k.record.Kind, k.record.Incarnation}, "/")
-		recent := s.Now().Sub(lease.Changed) < orphanMinAge
-		if lease.Held || recent && !isStillReady(ctx, k) {
-			continue // a controller is working on it, or its caller may retry
-		}
-		if o.Kept = whyNotDelete(k.record); recent && o.Kept == "" {
-			o.Kept = "it was used within the last ten minutes: wait, or delete the volume"
-		}
-		list = append(list, orphan{Orphan: o, site: site, kept: &k})
-	}
-	return list, nil
-}
-
-// isStillReady reports whether a volume was ready with the same image or subvolume before and after that was found to be missing. Then
-// no deletion or rollback explains the loss.
-func isStillReady(ctx context.Context, k storedRecord) bool {
-	ready := func(r *record.Record) bool {
-		return r.Kind == record.KindVolume && r.State == record.Ready && r.Rollback == nil
-	}
-	if !ready(k.record) {
-		return false
-	}
-	now, err := k.store.Read(ctx, k.key)
-	return err == nil && ready(now) && now.BackendName() == k.record.BackendName()
-}
-
-// whyNotDelete returns why a record must not be deleted, or "".
-func whyNotDelete(r *record.Record) string {
-	switch {
-	case len(r.Published) > 0:
-		return "it is published to " + strings.Join(publishedNodes(r), ", ") + ": unpublish it first"
-	case len(r.Users) > 0:
-		return fmt.Sprintf("it is used by %d read-only volumes: delete them first", len(r.Users))
-	}
-	return ""
-}
-
-// staleness returns why a record is stale, or "" if it is not. The caller passes the object names that it listed before reading the record,
-// and all records that it read together with this one. If the record's object is not among those names, staleness checks again whether it
-// exists.
-func (s *Server) staleness(
-	ctx context.Context, k storedRecord, existing map[string]bool, all recordSet,
-) (reason, effect string, err error) {
-	switch r := k.record; {
-	case all.lost(r):
-		return "its group snapshot no longer exists", "removes the snapshot and its metadata record; volumes created from it are not affected",
-			nil
-	case r.GroupSnapshot != "" || r.Kind == record.KindGroup && r.State == record.Ready:
-		return "", "", nil // a group's snapshot is deleted with the group's record
-	case r.State == record.Creating:
-		return "its creation was started and never finished",
-			"removes the incomplete data and its metadata record; a new request creates the volume or snapshot again",
-			nil
-	case r.State == record.Deleting:
-		return "its deletion was started and never finished", "finishes the deletion" + foreignLoss(r), nil
-	case r.ReadOnly || existing[r.BackendName()]:
-		return "", "", nil
-	}
-	missing, err := s.missing(ctx, k)
-	if err != nil || !missing {
-		return "", "", err
-	}
-	return k.record.BackendName() + " is missing: it was removed outside of Holdfast, and its data is lost",
-		"removes the metadata record; also delete any PersistentVolume or VolumeSnapshotContent that refers to it", nil
-}
-
-// foreignLoss describes the data that would be destroyed by finishing the deletion of a ceph-csi volume or snapshot. The object may be
-// intact, and ceph-csi may be using it again.
-func foreignLoss(r *record.Record) string {
-	switch {
-	case r.Foreign == nil:
-		return ""
-	case r.Kind == record.KindSnapshot:
-		return fmt.Sprintf(": deletes ceph-csi's snapshot %s of %s, if ceph-csi's journal still has it", r.Foreign.Image, r.Foreign.Source)
-	}
-	return fmt.Sprintf(": deletes %s, which ceph-csi created, and all data in it, if ceph-csi's journal still has it; "+
-		"do not do this if the volume was moved back to ceph-csi", r.Foreign.Image)
-}
-
-// missing reports whether the object of a ready record is gone although the record has not changed.
-func (s *Server) missing(ctx context.Context, k storedRecord) (bool, error) {
-	if existing := s.Backend.Present(ctx, k.site, []*record.Record{k.record})[0]; !errors.Is(existing, record.ErrMissing) {
-		return false, existing
-	}
-	now, err := k.store.Read(ctx, k.key)
-	if errors.Is(err, fault.NotFound) {
-		return false, nil
-	}
-	return err == nil && now.Incarnation == k.record.Incarnation && now.State == record.Ready, err
-}
-
 // deleteOrphan deletes an orphan that was just found.
 func (s *Server) deleteOrphan(ctx context.Context, o orphan) error {
 	if o.Kept != "" {
@@ -393,54 +272,4 @@ func (s *Server) deleteOrphan(ctx context.Context, o orphan) error {
 	}
 	s.janitor.wake(o.site, o.holding.Incarnation)
 	return nil
-}
-
-// deleteStale deletes a record and its object under the lease, if the record has not changed.
-func (s *Server) deleteStale(ctx context.Context, k storedRecord) error {
-	lease, err := k.store.Lease(ctx, k.key)
-	if err == nil && lease.Held {
-		return fault.New(fault.Busy, "the controller %s is currently working on this volume or snapshot", lease.Holder)
-	}
-	if err == nil {
-		_, err = flight.Do(ctx, s.flights, k.key, func(ctx context.Context) (struct{}, error) { return struct{}{}, s.undoStale(ctx, k) })
-	}
-	if errors.Is(err, fault.NotFound) {
-		return nil
-	}
-	return err
-}
-
-func (s *Server) undoStale(ctx context.Context, k storedRecord) error {
-	work, held, err := k.store.Hold(ctx, k.key)
-	if err != nil {
-		return err
-	}
-	defer held.Release(ctx)
-	r := held.Record
-	if r.Incarnation != k.record.Incarnation || r.State != k.record.State {
-		return fault.New(fault.Aborted, "another request resumed the operation: the volume or snapshot is now in the state %s", r.State)
-	}
-	if reason := whyNotDelete(r); reason != "" {
-		return fault.New(fault.Busy, "%s", reason)
-	}
-	if r.State == record.Ready && r.GroupSnapshot == "" {
-		missing, err := s.missing(work, k)
-		if err != nil {
-			return err
-		}
-		if !missing {
-			return fault.New(fault.Aborted, "%s exists again", r.BackendName())
-		}
-	}
-	switch {
-	case r.GroupSnapshot != "":
-		err = s.dropLost(work, k.site, held)
-	case r.Kind == record.KindSnapshot:
-		err = s.dropSnapshot(work, k.site, held)
-	case r.Kind == record.KindGroup:
-		err = s.dropGroup(work, k.site, held)
-	default:
-		err = s.finishDelete(work, k.site, held)
-	}
-	return held.Outcome(err)
 }

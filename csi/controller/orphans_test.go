@@ -179,6 +179,37 @@ func TestTheRecordOfALostVolumeIsAnOrphanUnlessANodeHasIt(t *testing.T) {
 	}
 }
 
+func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
+	b := newBench(t, storage.RBD, cephtest.NewFake())
+	first, second := b.make(t, "first"), b.make(t, "second")
+	b.drop(t)
+	for _, v := range []*csi.Volume{first, second} {
+		b.must(t, b.fake.Connect().Images("rbd", "").Remove(t.Context(), v.GetVolumeContext()["image"]))
+	}
+	later := b.patient(t)
+	expect := func(when string, lost int) {
+		t.Helper()
+		if got := later.Summary(); got.Lost != lost {
+			t.Errorf("%s: got %+v, want %d lost", when, got, lost)
+		}
+	}
+	later.orphans(t)
+	expect("after a search", 2)
+
+	b.failing("", fault.Unavailable)
+	if found, err := later.Orphans(t.Context()); err == nil && len(found.Problems) == 0 {
+		t.Error("the search did not fail")
+	}
+	expect("without the cluster", 2)
+	b.fake.Hook(nil)
+
+	b.must(t, b.remove(t, first.GetVolumeId()))
+	later.orphans(t)
+	expect("after the deletion of a volume", 1)
+	later.sweep(t)
+	expect("after the deletion of the orphans", 0)
+}
+
 // The test runs an orphan sweep before each operation of a creation, and a whole creation before each operation of a sweep. The volume must
 // survive in every case.
 func TestNoCreateIsTakenForAnOrphan(t *testing.T) {

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -19,6 +20,8 @@ type OrphanObserver interface {
 const (
 	// orphanScanInterval is the interval between searches. Each search lists every image.
 	orphanScanInterval = 6 * time.Hour
+	// lostScanInterval applies while data is known to be missing, so that the alarm ends soon after the volume has been deleted or repaired.
+	lostScanInterval = 5 * time.Minute
 	// firstOrphanScanDelay is the longest wait for the first search.
 	firstOrphanScanDelay = 10 * time.Minute
 )
@@ -27,29 +30,62 @@ const (
 type census struct {
 	mu   sync.Mutex
 	last volumeapi.Summary
+	lost map[string]storage.ClusterID // the orphans that are Lost, by ID
+}
+
+// recordLost replaces the lost volumes and snapshots of the searched clusters. Those of a cluster that could not be reached stay.
+func (c *census) recordLost(searched []*survey, found []orphan) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.lost == nil {
+		c.lost = map[string]storage.ClusterID{}
+	}
+	for _, v := range searched {
+		maps.DeleteFunc(c.lost, func(_ string, cluster storage.ClusterID) bool { return cluster == v.site.Entry.ID })
+	}
+	for _, o := range found {
+		if o.Lost {
+			c.lost[o.ID] = o.Cluster
+		}
+	}
+}
+
+func (c *census) forgetLost(id string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.lost, id)
 }
 
 // Summary returns the result of the last search, without searching.
 func (s *Server) Summary() volumeapi.Summary {
 	s.census.mu.Lock()
 	defer s.census.mu.Unlock()
-	return s.census.last
+	summary := s.census.last
+	summary.Lost = len(s.census.lost)
+	return summary
 }
 
 // WatchOrphans searches periodically until ctx is done. It deletes nothing.
 func (s *Server) WatchOrphans(ctx context.Context) error {
 	timer := time.NewTimer(rand.N(firstOrphanScanDelay)) //nolint:gosec // jitter needs no cryptographic randomness
 	defer timer.Stop()
+	recheck := time.NewTicker(lostScanInterval)
+	defer recheck.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
+		case <-recheck.C:
+			if s.Summary().Lost == 0 {
+				continue
+			}
 		case <-timer.C:
 		}
 		if _, err := s.Orphans(ctx); err != nil && ctx.Err() == nil {
 			s.Log.Warn("cannot search for orphans", obs.KeyDriver, s.Backend.Driver(), obs.KeyError, err)
 		}
 		timer.Reset(orphanScanInterval)
+		recheck.Reset(lostScanInterval)
 	}
 }
 

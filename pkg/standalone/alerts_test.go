@@ -56,6 +56,7 @@ func alertCases() []alertCase {
 		}},
 		{"the disk of an OSD is dead", "HoldfastDiskFailing", codes.OSDDiskDead, func(c *scene) { c.seen.dead = []deadDisk{{osd: 1}} }},
 		{"PGs are damaged", "HoldfastDataDamaged", codes.DataDamaged, cephSays("PG_DAMAGED")},
+		{"a volume's image was removed", "HoldfastDataDamaged", codes.VolumeLost, func(c *scene) { c.s.watch.orphans.lost = 1 }},
 		{"a pool is full", "HoldfastFull", codes.PoolFull, cephSays("POOL_FULL")},
 		{"the host is full", "HoldfastFull", codes.HostFull, func(c *scene) { c.seen.hostFree = storage.MiB }},
 		{"a stack does not come up", "HoldfastStorageDown", codes.StackDown, (*scene).breakStack},

@@ -57,7 +57,7 @@ type observer struct {
 	last    observation
 	err     error // the error of the last poll
 	tally   volumeTally
-	orphans int
+	orphans orphanCounts
 }
 
 func newObserver(s *Supervisor) *observer {
@@ -236,10 +236,8 @@ func (o *observer) count(ctx context.Context) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if err == nil || !timedOut {
-		o.orphans = summary.Total()
-	}
-	o.tally.record(localapi.Volumes{RBD: rbd, CephFS: cephfs}, o.orphans, timedOut, started, time.Now())
+	o.orphans.update(summary, err, timedOut)
+	o.tally.record(localapi.Volumes{RBD: rbd, CephFS: cephfs}, o.orphans.all, timedOut, started, time.Now())
 }
 
 // snapshot returns the last observation, the volume counts, and the error of the last poll.
@@ -250,7 +248,7 @@ func (o *observer) snapshot() (observation, localapi.Volumes, error) {
 }
 
 // orphanCount returns how many orphans the last search found.
-func (o *observer) orphanCount() int {
+func (o *observer) orphanCount() orphanCounts {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.orphans

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
 const (
@@ -46,4 +47,20 @@ func (t *volumeTally) record(found localapi.Volumes, orphans int, timedOut bool,
 		t.volumes = uncounted
 	}
 	t.attempted, t.pause = now, recountPause(total, now.Sub(started))
+}
+
+// orphanCounts is the result of the CSI services' last search for orphans.
+type orphanCounts struct {
+	all  int
+	lost int // the volumes and snapshots whose data is missing
+}
+
+// update takes the summary of a search, or the error of its request. Only a later search clears a loss; a restart of the services does not.
+func (c *orphanCounts) update(summary volumeapi.Summary, err error, timedOut bool) {
+	if err == nil || !timedOut {
+		c.all = summary.Total()
+	}
+	if err == nil && !summary.At.IsZero() || summary.Lost > c.lost {
+		c.lost = summary.Lost
+	}
 }

@@ -4,7 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
 func TestAnIdleClusterCountsManyVolumesLessOften(t *testing.T) {
@@ -39,6 +41,24 @@ func TestTheNumberOfVolumesSurvivesACountThatTimesOut(t *testing.T) {
 		tally.record(uncounted, 0, c.timedOut, now.Add(-observeTimeout), now)
 		if tally.volumes != c.want || !tally.due(now.Add(31*time.Second), false) {
 			t.Errorf("%s: %+v, want %+v and a retry", name, tally, c.want)
+		}
+	}
+}
+
+func TestOnlyALaterSearchClearsALostVolume(t *testing.T) {
+	for name, c := range map[string]struct {
+		summary volumeapi.Summary
+		err     error
+		lost    int
+	}{
+		"the CSI services do not respond": {err: fault.Unavailable, lost: 2},
+		"they have restarted":             {lost: 2},
+		"one driver has found more":       {summary: volumeapi.Summary{Lost: 3}, lost: 3},
+		"a search has found nothing":      {summary: volumeapi.Summary{At: time.Now()}},
+	} {
+		counts := orphanCounts{all: 2, lost: 2}
+		if counts.update(c.summary, c.err, false); counts.lost != c.lost {
+			t.Errorf("%s: got %d, want %d", name, counts.lost, c.lost)
 		}
 	}
 }

@@ -24,7 +24,7 @@ type facts struct {
 	daemons             []localapi.Daemon
 	looping             []string
 	unresponsiveSockets []string // CSI sockets that do not respond
-	orphans             int      // the number of orphans that the last search found
+	orphans             orphanCounts
 	probe               health.Probe
 	mounts              []mountStatus
 	noAgent             bool     // OSDs need the agent, and none responds
@@ -86,17 +86,29 @@ func (f facts) machineChecks() (list []localapi.Check) {
 	for _, socket := range f.unresponsiveSockets {
 		add(codes.CSIDown, localapi.HealthWarn, f.logHint("csi.out"), "no CSI service responds on %s", socket)
 	}
-	if f.orphans > 0 {
-		add(codes.VolumeOrphans, localapi.SeverityInfo, "holdfast volume orphans",
-			"%d orphans were found: unused or incomplete images, subvolumes or snapshots, or volumes whose data is missing", f.orphans)
-	}
-	list = slices.Concat(list, f.lockedChecks(), f.exportChecks(), f.certificates)
+	list = slices.Concat(list, f.orphanChecks(), f.lockedChecks(), f.exportChecks(), f.certificates)
 	switch free := f.observed.hostFree; {
 	case f.observed.At.IsZero() || f.client != nil: // a client stores no data in its directory
 	case free < hostFull:
 		add(codes.HostFull, localapi.HealthErr, "free up space on that file system immediately", "the file system of %s has %s left", f.dir, free)
 	case free < hostNearFull:
 		add(codes.HostNearFull, localapi.HealthWarn, "free up space on that file system", "the file system of %s has %s left", f.dir, free)
+	}
+	return list
+}
+
+func (f facts) orphanChecks() (list []localapi.Check) {
+	if n := f.orphans.lost; n > 0 {
+		list = append(list, localapi.Check{
+			Code: string(codes.VolumeLost), Severity: localapi.HealthErr, Action: f.command("volume", "orphans"),
+			Message: fmt.Sprintf("volumes or snapshots were removed outside of Holdfast, and their data is missing: the last search found %d", n),
+		})
+	}
+	if n := f.orphans.all - f.orphans.lost; n > 0 {
+		list = append(list, localapi.Check{
+			Code: string(codes.VolumeOrphans), Severity: localapi.SeverityInfo, Action: f.command("volume", "orphans"),
+			Message: fmt.Sprintf("%d orphans were found: unused or incomplete images, subvolumes, snapshots or volume records", n),
+		})
 	}
 	return list
 }

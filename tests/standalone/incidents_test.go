@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -29,6 +30,7 @@ func TestIncidentsAreReported(t *testing.T) {
 	c.must("volume", "mount", "shared", mount+"-shared")
 	in := subscribe(t, c)
 	_ = t.Run("a full volume", func(t *testing.T) { testFullVolume(t, c, mount) }) &&
+		t.Run("a removed image", func(t *testing.T) { testRemovedImage(t, c) }) &&
 		t.Run("a dead supervisor", func(t *testing.T) { testWatchdog(t, c, in, mount) }) &&
 		t.Run("an OSD without its file", func(t *testing.T) { testMissingFile(t, c, in, mount) })
 }
@@ -74,6 +76,35 @@ func TestIncidentOfAReplacedFileLosesNoWrite(t *testing.T) {
 	if text, err := os.ReadFile(filepath.Join(mount, "file")); string(text) != "text" {
 		t.Errorf("the volume has %q: %v", text, err)
 	}
+}
+
+// testRemovedImage follows both fixes that `holdfast explain` gives for a volume whose image is gone.
+func testRemovedImage(t *testing.T, c *cluster) {
+	var volume struct {
+		Context struct {
+			Image string `json:"image"`
+		} `json:"context"`
+	}
+	if err := json.Unmarshal([]byte(c.must("volume", "create", "lost", "--size", "16MiB", "-o", "json")), &volume); err != nil {
+		t.Fatal(err)
+	}
+	expect := func(what string, lost bool) {
+		t.Helper()
+		c.must("volume", "orphans")
+		c.await(what, func(st *localapi.Status) bool {
+			return check(st, string(codes.VolumeLost)) == lost && (st.Health == localapi.HealthErr) == lost
+		})
+	}
+	c.tool(t, "", "rbd", "trash", "move", "rbd/"+volume.Context.Image)
+	expect("the status reports an image in the trash", true)
+	id, _, _ := strings.Cut(c.tool(t, "", "rbd", "trash", "list", "rbd"), " ")
+	c.tool(t, "", "rbd", "trash", "restore", "rbd/"+id)
+	expect("the restored image is accepted", false)
+
+	c.tool(t, "", "rbd", "rm", "--no-progress", "rbd/"+volume.Context.Image)
+	expect("the status reports a removed image", true)
+	c.must("volume", "delete", "lost", "--yes")
+	expect("the deleted volume is not reported", false)
 }
 
 func testFullVolume(t *testing.T, c *cluster, mount string) {

@@ -52,7 +52,7 @@ and min by (` + alertLabels + `, pool) (predict_linear(holdfast_pool_available_b
 func All() []Alert {
 	return []Alert{
 		{"HoldfastDataUnavailable", Critical, "2m", []codes.Code{codes.DataUnavailable, codes.WritesStalled}, ""},
-		{"HoldfastDataDamaged", Critical, "5m", []codes.Code{codes.DataDamaged}, ""},
+		{"HoldfastDataDamaged", Critical, "5m", []codes.Code{codes.DataDamaged, codes.VolumeLost}, ""},
 		{"HoldfastFull", Critical, "1m", []codes.Code{codes.PoolFull, codes.HostFull}, ""},
 		{"HoldfastStorageDown", Critical, "2m", []codes.Code{codes.StackDown, codes.ArrayDown, codes.VolumeDown}, ""},
 		{"HoldfastServiceDown", Critical, "5m", []codes.Code{codes.MDSDown, codes.CSIDown, codes.MgrDown, codes.AddressLost}, ""},

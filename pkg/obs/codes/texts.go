@@ -129,6 +129,15 @@ func storageTexts() map[Code]Text {
 				"`holdfast volume mount NAME PATH`. If you no longer need the mount, run `holdfast volume umount NAME`.",
 			Verify: "`holdfast volume list` shows the mount point and no fault.",
 		},
+		VolumeLost: {
+			Meaning: "The last search for orphans found a volume or snapshot whose data was removed outside of Holdfast, for example by " +
+				"`rbd rm` or with its pool.",
+			Impact:   "The volume cannot be mounted, or the snapshot cannot be restored. Ceph has no other copy of it.",
+			Diagnose: "`holdfast volume orphans` names it. `holdfast rbd -- trash list POOL` shows whether its image is only in the trash.",
+			Fix: "Move the image out of the trash with `holdfast rbd -- trash restore POOL/ID`. Otherwise delete the volume or snapshot, " +
+				"and restore a backup.",
+			Verify: "After `holdfast volume orphans`, `holdfast status` shows no HF-VOLUME-LOST.",
+		},
 		VolumeNearFull: {
 			Meaning:  "The file system of a volume that is mounted on this machine has less than a tenth of its space or inodes left.",
 			Impact:   "Programs that write to the volume will get errors when it is full. Other volumes are not affected.",
@@ -281,8 +290,7 @@ func storageTexts() map[Code]Text {
 		VolumeOrphans: {
 			Meaning: "The last search for orphans found images, subvolumes, snapshots or volume records that no volume needs, or whose creation " +
 				"or deletion was never finished.",
-			Impact: "Orphans use space. If the creation of a claim's volume is unfinished, the claim stays pending. " +
-				"A volume whose image or subvolume is missing has lost its data, and must be restored from a backup.",
+			Impact: "Orphans use space. If the creation of a claim's volume is unfinished, the claim stays pending.",
 			Diagnose: "`holdfast volume orphans` lists each orphan, the reason, and the effect of deleting it. " +
 				"`holdfast volume why-pending NAME` explains why a claim is pending.",
 			Fix: "`holdfast volume orphans --delete --dry-run` prints the confirmation token for deleting the orphans. Holdfast checks each " +

@@ -163,6 +163,8 @@ func OrphanKinds() []string {
 type Summary struct {
 	At      time.Time      `json:"at"`      // zero before the first search
 	Orphans map[string]int `json:"orphans"` // by kind
+	// Lost is the number of orphans that are Lost. It includes those of clusters that the last search could not reach.
+	Lost int `json:"lost,omitempty"`
 }
 
 // Total returns the number of orphans.
@@ -194,6 +196,7 @@ type Orphan struct {
 	Kept    string            `json:"kept,omitempty"`    // why the item cannot be deleted; empty if it can be
 	Claim   *Claim            `json:"claim,omitempty"`   // only set for an orphaned record
 	Touched time.Time         `json:"touched,omitempty"` // when the item was last worked on, if known
+	Lost    bool              `json:"lost,omitempty"`    // the item is the record of a volume or snapshot whose data is missing
 }
 
 // DeleteRequest names orphans to be deleted.

@@ -253,12 +253,25 @@ spec:
         severity: critical
     - alert: HoldfastDataDamaged
       annotations:
-        fix: For copies that differ, run `ceph pg repair PGID`. For objects without
-          a copy, first bring all OSDs back. Then find the disk that caused the damage.
-        impact: Some data may be unreadable. The other copies are normally good.
-        runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-data-damaged
-        summary: A scrub found copies that differ, or objects without any copy.
-      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DATA-DAMAGED"})
+        fix: '{{ "{{" }} if eq $labels.code "HF-DATA-DAMAGED" }}For copies that differ, run
+          `ceph pg repair PGID`. For objects without a copy, first bring all OSDs
+          back. Then find the disk that caused the damage.{{ "{{" }} else if eq $labels.code
+          "HF-VOLUME-LOST" }}Move the image out of the trash with `holdfast rbd --
+          trash restore POOL/ID`. Otherwise delete the volume or snapshot, and restore
+          a backup.{{ "{{" }} end }}'
+        impact: '{{ "{{" }} if eq $labels.code "HF-DATA-DAMAGED" }}Some data may be unreadable.
+          The other copies are normally good.{{ "{{" }} else if eq $labels.code "HF-VOLUME-LOST"
+          }}The volume cannot be mounted, or the snapshot cannot be restored. Ceph
+          has no other copy of it.{{ "{{" }} end }}'
+        runbook_url: '{{ "{{" }} if eq $labels.code "HF-DATA-DAMAGED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-data-damaged{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-LOST" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-lost{{ "{{" }}
+          end }}'
+        summary: '{{ "{{" }} if eq $labels.code "HF-DATA-DAMAGED" }}A scrub found copies that
+          differ, or objects without any copy.{{ "{{" }} else if eq $labels.code "HF-VOLUME-LOST"
+          }}The last search for orphans found a volume or snapshot whose data was
+          removed outside of Holdfast, for example by `rbd rm` or with its pool.{{ "{{" }}
+          end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DATA-DAMAGED|HF-VOLUME-LOST"})
         > 0
       for: 5m
       labels:

@@ -1,0 +1,195 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/flight"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+)
+
+// stale returns the records whose object is gone or whose operation was abandoned.
+func (s *Server) stale(ctx context.Context, v *survey) ([]orphan, error) {
+	site, existing := v.site, map[string]bool{}
+	for _, h := range v.holdings.List {
+		if h.Kind != record.HoldingTrash {
+			existing[h.Name] = true
+		}
+	}
+	var list []orphan
+	for _, k := range v.records.list {
+		if !ofCluster(k.record, site.Entry.ID) {
+			continue
+		}
+		cause, err := s.staleness(ctx, k, existing, v.records)
+		if err != nil {
+			return nil, err
+		}
+		if cause.reason == "" {
+			continue
+		}
+		lease, err := k.store.Lease(ctx, k.key)
+		if errors.Is(err, fault.NotFound) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		o := volumeapi.Orphan{
+			Kind: volumeapi.OrphanRecord, Driver: k.record.Driver, Cluster: site.Entry.ID, Name: k.record.Name, Where: record.Pool,
+			Why: cause.reason, Effect: cause.effect, Lost: cause.lost, Claim: claimOf(k.record), Touched: lease.Changed.UTC(), Bytes: k.record.Size,
+		}
+		o.ID = strings.Join([]string{string(o.Driver), o.Kind, string(o.Cluster), k.record.Kind, k.record.Incarnation}, "/")
+		recent := s.Now().Sub(lease.Changed) < orphanMinAge
+		if lease.Held || recent && !isStillReady(ctx, k) {
+			continue // a controller is working on it, or its caller may retry
+		}
+		if o.Kept = whyNotDelete(k.record); recent && o.Kept == "" {
+			o.Kept = "it was used within the last ten minutes: wait, or delete the volume"
+		}
+		list = append(list, orphan{Orphan: o, site: site, kept: &k})
+	}
+	return list, nil
+}
+
+// isStillReady reports whether a volume was ready with the same image or subvolume before and after that was found to be missing. Then
+// no deletion or rollback explains the loss.
+func isStillReady(ctx context.Context, k storedRecord) bool {
+	ready := func(r *record.Record) bool {
+		return r.Kind == record.KindVolume && r.State == record.Ready && r.Rollback == nil
+	}
+	if !ready(k.record) {
+		return false
+	}
+	now, err := k.store.Read(ctx, k.key)
+	return err == nil && ready(now) && now.BackendName() == k.record.BackendName()
+}
+
+// whyNotDelete returns why a record must not be deleted, or "".
+func whyNotDelete(r *record.Record) string {
+	switch {
+	case len(r.Published) > 0:
+		return "it is published to " + strings.Join(publishedNodes(r), ", ") + ": unpublish it first"
+	case len(r.Users) > 0:
+		return fmt.Sprintf("it is used by %d read-only volumes: delete them first", len(r.Users))
+	}
+	return ""
+}
+
+// staleCause explains why a record is stale. It is zero for a record that is not.
+type staleCause struct {
+	reason string
+	effect string // of deleting the record
+	lost   bool   // see volumeapi.Orphan.Lost
+}
+
+// staleness returns why a record is stale. The caller passes the object names that it listed before reading the record, and all records
+// that it read together with this one. If the record's object is not among those names, staleness checks again whether it exists.
+func (s *Server) staleness(ctx context.Context, k storedRecord, existing map[string]bool, all recordSet) (staleCause, error) {
+	switch r := k.record; {
+	case all.lost(r):
+		return staleCause{
+			reason: "its group snapshot no longer exists",
+			effect: "removes the snapshot and its metadata record; volumes created from it are not affected",
+		}, nil
+	case r.GroupSnapshot != "" || r.Kind == record.KindGroup && r.State == record.Ready:
+		return staleCause{}, nil // a group's snapshot is deleted with the group's record
+	case r.State == record.Creating:
+		return staleCause{
+			reason: "its creation was started and never finished",
+			effect: "removes the incomplete data and its metadata record; a new request creates the volume or snapshot again",
+		}, nil
+	case r.State == record.Deleting:
+		return staleCause{reason: "its deletion was started and never finished", effect: "finishes the deletion" + foreignLoss(r)}, nil
+	case r.ReadOnly || existing[r.BackendName()]:
+		return staleCause{}, nil
+	}
+	missing, err := s.missing(ctx, k)
+	if err != nil || !missing {
+		return staleCause{}, err
+	}
+	return staleCause{
+		reason: k.record.BackendName() + " is missing: it was removed outside of Holdfast, and its data is lost",
+		effect: "removes the metadata record; also delete any PersistentVolume or VolumeSnapshotContent that refers to it",
+		lost:   k.record.Foreign == nil, // ceph-csi may have deleted a volume that was moved back to it
+	}, nil
+}
+
+// foreignLoss describes the data that would be destroyed by finishing the deletion of a ceph-csi volume or snapshot. The object may be
+// intact, and ceph-csi may be using it again.
+func foreignLoss(r *record.Record) string {
+	switch {
+	case r.Foreign == nil:
+		return ""
+	case r.Kind == record.KindSnapshot:
+		return fmt.Sprintf(": deletes ceph-csi's snapshot %s of %s, if ceph-csi's journal still has it", r.Foreign.Image, r.Foreign.Source)
+	}
+	return fmt.Sprintf(": deletes %s, which ceph-csi created, and all data in it, if ceph-csi's journal still has it; "+
+		"do not do this if the volume was moved back to ceph-csi", r.Foreign.Image)
+}
+
+// missing reports whether the object of a ready record is gone although the record has not changed.
+func (s *Server) missing(ctx context.Context, k storedRecord) (bool, error) {
+	if existing := s.Backend.Present(ctx, k.site, []*record.Record{k.record})[0]; !errors.Is(existing, record.ErrMissing) {
+		return false, existing
+	}
+	now, err := k.store.Read(ctx, k.key)
+	if errors.Is(err, fault.NotFound) {
+		return false, nil
+	}
+	return err == nil && now.Incarnation == k.record.Incarnation && now.State == record.Ready, err
+}
+
+// deleteStale deletes a record and its object under the lease, if the record has not changed.
+func (s *Server) deleteStale(ctx context.Context, k storedRecord) error {
+	lease, err := k.store.Lease(ctx, k.key)
+	if err == nil && lease.Held {
+		return fault.New(fault.Busy, "the controller %s is currently working on this volume or snapshot", lease.Holder)
+	}
+	if err == nil {
+		_, err = flight.Do(ctx, s.flights, k.key, func(ctx context.Context) (struct{}, error) { return struct{}{}, s.undoStale(ctx, k) })
+	}
+	if errors.Is(err, fault.NotFound) {
+		return nil
+	}
+	return err
+}
+
+func (s *Server) undoStale(ctx context.Context, k storedRecord) error {
+	work, held, err := k.store.Hold(ctx, k.key)
+	if err != nil {
+		return err
+	}
+	defer held.Release(ctx)
+	r := held.Record
+	if r.Incarnation != k.record.Incarnation || r.State != k.record.State {
+		return fault.New(fault.Aborted, "another request resumed the operation: the volume or snapshot is now in the state %s", r.State)
+	}
+	if reason := whyNotDelete(r); reason != "" {
+		return fault.New(fault.Busy, "%s", reason)
+	}
+	if r.State == record.Ready && r.GroupSnapshot == "" {
+		missing, err := s.missing(work, k)
+		if err != nil {
+			return err
+		}
+		if !missing {
+			return fault.New(fault.Aborted, "%s exists again", r.BackendName())
+		}
+	}
+	switch {
+	case r.GroupSnapshot != "":
+		err = s.dropLost(work, k.site, held)
+	case r.Kind == record.KindSnapshot:
+		err = s.dropSnapshot(work, k.site, held)
+	case r.Kind == record.KindGroup:
+		err = s.dropGroup(work, k.site, held)
+	default:
+		err = s.finishDelete(work, k.site, held)
+	}
+	return held.Outcome(err)
+}
