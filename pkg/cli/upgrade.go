@@ -66,6 +66,9 @@ func printUpgrade(w io.Writer, step machineapi.UpgradeStep) {
 	for _, name := range step.Skipped {
 		fmt.Fprintf(w, "! %s is down: if it returns after the upgrade, repeat the command\n", name)
 	}
+	if step.Obstacle != "" {
+		fmt.Fprintln(w, "! the upgrade would wait:", step.Obstacle)
+	}
 	if step.Done {
 		fmt.Fprintf(w, "all daemons run the installed Ceph %s\n", step.Ceph)
 	}

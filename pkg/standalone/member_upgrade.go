@@ -38,7 +38,7 @@ func (s *Supervisor) upgrade(ctx context.Context, request machineapi.UpgradeRequ
 		return step, err
 	}
 	if request.DryRun {
-		return previewUpgrade(ctx, c, step, installed, seen.daemons)
+		return previewUpgrade(ctx, c, step, installed, seen)
 	}
 	if len(pending) == 0 {
 		return s.concludeUpgrade(ctx, c, step, installed, seen)
@@ -85,7 +85,7 @@ func (s *Supervisor) concludeUpgrade(
 
 // previewUpgrade adds the steps that follow the pending restarts.
 func previewUpgrade(
-	ctx context.Context, c cephadmin.Conn, step machineapi.UpgradeStep, installed daemon.Version, all []fleet.Daemon,
+	ctx context.Context, c cephadmin.Conn, step machineapi.UpgradeStep, installed daemon.Version, seen upgradeView,
 ) (machineapi.UpgradeStep, error) {
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
@@ -93,9 +93,9 @@ func previewUpgrade(
 	if err != nil {
 		return step, err
 	}
-	step.Finalizes = preview.Finalizes
-	step.NewKeys = describeDaemons(inRestartOrder(all, func(d fleet.Daemon) bool { return needsNewKey(refOf(d), preview.OldKeys) }))
-	step.Done = len(step.Pending) == 0 && !step.Finalizes
+	step.Finalizes, step.Obstacle = preview.Finalizes, whyNotFinish(seen.daemons, seen.state)
+	step.NewKeys = describeDaemons(inRestartOrder(seen.daemons, func(d fleet.Daemon) bool { return needsNewKey(refOf(d), preview.OldKeys) }))
+	step.Done = len(step.Pending) == 0 && !step.Finalizes && step.Obstacle == ""
 	return step, nil
 }
 

@@ -63,7 +63,7 @@ func (m *machine) installCeph() {
 func (l *lab) requireUpgraded(block, files *writer) {
 	l.t.Helper()
 	m1, m3 := l.m(1), l.m(3)
-	if left := m1.upgradePlan(); !left.Done || left.Finalizes || len(left.Pending)+len(left.NewKeys) > 0 {
+	if left := m1.upgradePlan(); left.Done != (left.Obstacle == "") || left.Finalizes || len(left.Pending)+len(left.NewKeys) > 0 {
 		l.t.Errorf("steps are left after the upgrade: %+v", left)
 	}
 	l.continues("RBD", block, rbdPause)
@@ -80,6 +80,7 @@ type upgradePlan struct {
 	Pending   []string `json:"pending"`
 	Finalizes bool     `json:"finalizes"`
 	NewKeys   []string `json:"new_keys"`
+	Obstacle  string   `json:"obstacle"`
 	Done      bool     `json:"done"`
 }
 
@@ -145,6 +146,9 @@ func (l *lab) upgradeWithoutAStandby() {
 	})
 	if upgrade.hasExited() || m1.pidOf("mds.a") != active {
 		l.t.Error("the upgrade has continued without a standby")
+	}
+	if plan := m1.upgradePlan(); plan.Obstacle == "" {
+		l.t.Errorf("the dry run hides the wait: %+v", plan)
 	}
 	m2.must("cp", "--remove-destination", "/usr/bin/ceph-mds", m2.bin)
 	if stdout, _, err := upgrade.wait(); err != nil {

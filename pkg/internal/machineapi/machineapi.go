@@ -101,4 +101,5 @@ type UpgradeStep struct {
 	// Only a dry run sets the following fields.
 	Finalizes bool     `json:"finalizes,omitempty"` // after the restarts, the cluster enables the new version's features for good
 	NewKeys   []string `json:"new_keys,omitempty"`  // the daemons that then restart with new keys, in that order
+	Obstacle  string   `json:"obstacle,omitempty"`  // what the upgrade would have to wait for now
 }
