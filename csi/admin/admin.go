@@ -214,7 +214,7 @@ func (s *Server) summary(*http.Request) (volumeapi.Summary, error) {
 		for kind, n := range one.Orphans {
 			sum.Orphans[kind] += n
 		}
-		sum.Lost += one.Lost
+		sum.Lost, sum.LostKnown = sum.Lost+one.Lost, one.LostKnown && (first || sum.LostKnown)
 		if first || one.At.Before(sum.At) {
 			sum.At, first = one.At, false
 		}

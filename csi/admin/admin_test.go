@@ -35,7 +35,7 @@ func (d *driver) Orphans(context.Context) (volumeapi.Orphans, error) {
 }
 
 func (d *driver) Summary() volumeapi.Summary {
-	return volumeapi.Summary{Orphans: map[string]int{volumeapi.OrphanImage: 2}, Lost: 1}
+	return volumeapi.Summary{Orphans: map[string]int{volumeapi.OrphanImage: 2}, Lost: 1, LostKnown: true}
 }
 
 func (d *driver) DeleteOrphans(_ context.Context, ids []string) ([]volumeapi.Deletion, error) {
@@ -113,7 +113,7 @@ func TestAnswersAndClassesOfErrorsComeThrough(t *testing.T) {
 	if _, err := c.Orphans(ctx); !errors.Is(err, fault.Unavailable) || err.Error() != "no monitor answers" {
 		t.Errorf("orphans: %v", err)
 	}
-	if s, err := c.Summary(ctx); err != nil || s.Total() != 2 || s.Lost != 1 {
+	if s, err := c.Summary(ctx); err != nil || s.Total() != 2 || s.Lost != 1 || !s.LostKnown {
 		t.Errorf("summary %+v, %v", s, err)
 	}
 	if done, err := c.DeleteOrphans(ctx, []string{"x"}); err != nil || len(done) != 1 || done[0].ID != "x" {

@@ -112,6 +112,7 @@ type survey struct {
 	fsid     string
 	holdings record.Holdings
 	records  recordSet
+	inUse    []string // the IDs of records that seem lost, but are not listed as orphans because a controller may be working on them
 }
 
 // search finds the orphans. The problems result lists the parts of the clusters that could not be read.
@@ -129,6 +130,7 @@ func (s *Server) search(ctx context.Context) (list []orphan, problems []string, 
 	if err != nil {
 		return nil, nil, err
 	}
+	reachedAll := len(problems) == 0
 	for _, v := range surveys { // read the records only after listing all objects; see the top of this file
 		if v.records, err = s.read(ctx, v.site); err != nil {
 			return nil, nil, err
@@ -157,7 +159,7 @@ func (s *Server) search(ctx context.Context) (list []orphan, problems []string, 
 	slices.SortFunc(list, func(a, b orphan) int { return strings.Compare(a.ID, b.ID) })
 	// Two entries of the cluster map may refer to the same cluster.
 	list = slices.CompactFunc(list, func(a, b orphan) bool { return a.ID == b.ID })
-	s.census.recordLost(surveys, list)
+	s.census.recordLost(surveys, list, reachedAll)
 	return list, problems, nil
 }
 

@@ -46,6 +46,9 @@ func (s *Server) stale(ctx context.Context, v *survey) ([]orphan, error) {
 		o.ID = strings.Join([]string{string(o.Driver), o.Kind, string(o.Cluster), k.record.Kind, k.record.Incarnation}, "/")
 		recent := s.Now().Sub(lease.Changed) < orphanMinAge
 		if lease.Held || recent && !isStillReady(ctx, k) {
+			if o.Lost {
+				v.inUse = append(v.inUse, o.ID)
+			}
 			continue // a controller is working on it, or its caller may retry
 		}
 		if o.Kept = whyNotDelete(k.record); recent && o.Kept == "" {

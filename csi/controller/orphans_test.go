@@ -189,7 +189,7 @@ func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
 	later := b.patient(t)
 	expect := func(when string, lost int) {
 		t.Helper()
-		if got := later.Summary(); got.Lost != lost {
+		if got := later.Summary(); got.Lost != lost || !got.LostKnown {
 			t.Errorf("%s: got %+v, want %d lost", when, got, lost)
 		}
 	}
@@ -201,6 +201,10 @@ func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
 		t.Error("the search did not fail")
 	}
 	expect("without the cluster", 2)
+	restarted := b.another(t)
+	if _, _ = restarted.Orphans(t.Context()); restarted.Summary().LostKnown {
+		t.Errorf("after a restart without the cluster: %+v", restarted.Summary())
+	}
 	b.fake.Hook(nil)
 
 	b.must(t, b.remove(t, first.GetVolumeId()))
@@ -208,6 +212,24 @@ func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
 	expect("after the deletion of a volume", 1)
 	later.sweep(t)
 	expect("after the deletion of the orphans", 0)
+}
+
+func TestALostSnapshotIsStillCountedAfterAnAttemptToUseIt(t *testing.T) {
+	b := newBench(t, storage.RBD, cephtest.NewFake())
+	v := b.make(t, "v")
+	b.snapshot(t, "s", v)
+	images, image := b.fake.Connect().Images("rbd", ""), v.GetVolumeContext()["image"]
+	snapshots, err := images.Snapshots(t.Context(), image)
+	b.must(t, err)
+	b.must(t, images.RemoveSnapshot(t.Context(), image, snapshots[0].Name))
+	later := b.patient(t)
+	if found := later.orphans(t); len(found) != 1 || !found[0].Lost {
+		t.Fatalf("orphans %+v", found)
+	}
+	later.Now = time.Now // its record has now been used recently
+	if later.orphans(t); later.Summary().Lost != 1 {
+		t.Errorf("got %+v", later.Summary())
+	}
 }
 
 // The test runs an orphan sweep before each operation of a creation, and a whole creation before each operation of a sweep. The volume must

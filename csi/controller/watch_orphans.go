@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -31,17 +32,23 @@ type census struct {
 	mu   sync.Mutex
 	last volumeapi.Summary
 	lost map[string]storage.ClusterID // the orphans that are Lost, by ID
+	// reachedAll is set once a search has reached all clusters.
+	reachedAll bool
 }
 
-// recordLost replaces the lost volumes and snapshots of the searched clusters. Those of a cluster that could not be reached stay.
-func (c *census) recordLost(searched []*survey, found []orphan) {
+// recordLost replaces the lost volumes and snapshots of the searched clusters. Those that are in use stay, and so do those
+// of a cluster that could not be reached.
+func (c *census) recordLost(searched []*survey, found []orphan, reachedAll bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.reachedAll = c.reachedAll || reachedAll
 	if c.lost == nil {
 		c.lost = map[string]storage.ClusterID{}
 	}
 	for _, v := range searched {
-		maps.DeleteFunc(c.lost, func(_ string, cluster storage.ClusterID) bool { return cluster == v.site.Entry.ID })
+		maps.DeleteFunc(c.lost, func(id string, cluster storage.ClusterID) bool {
+			return cluster == v.site.Entry.ID && !slices.Contains(v.inUse, id)
+		})
 	}
 	for _, o := range found {
 		if o.Lost {
@@ -61,17 +68,18 @@ func (s *Server) Summary() volumeapi.Summary {
 	s.census.mu.Lock()
 	defer s.census.mu.Unlock()
 	summary := s.census.last
-	summary.Lost = len(s.census.lost)
+	summary.Lost, summary.LostKnown = len(s.census.lost), s.census.reachedAll
 	return summary
 }
 
-// WatchOrphans searches periodically until ctx is done. It deletes nothing.
+// WatchOrphans searches periodically until ctx is done. Until a search has reached all clusters, it retries with a growing pause. It
+// deletes nothing.
 func (s *Server) WatchOrphans(ctx context.Context) error {
 	timer := time.NewTimer(rand.N(firstOrphanScanDelay)) //nolint:gosec // jitter needs no cryptographic randomness
 	defer timer.Stop()
 	recheck := time.NewTicker(lostScanInterval)
 	defer recheck.Stop()
-	for {
+	for retry := lostScanInterval; ; {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -84,7 +92,11 @@ func (s *Server) WatchOrphans(ctx context.Context) error {
 		if _, err := s.Orphans(ctx); err != nil && ctx.Err() == nil {
 			s.Log.Warn("cannot search for orphans", obs.KeyDriver, s.Backend.Driver(), obs.KeyError, err)
 		}
-		timer.Reset(orphanScanInterval)
+		if s.Summary().LostKnown {
+			retry = orphanScanInterval
+		}
+		timer.Reset(retry)
+		retry = min(2*retry, orphanScanInterval)
 		recheck.Reset(lostScanInterval)
 	}
 }

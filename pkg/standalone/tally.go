@@ -60,7 +60,7 @@ func (c *orphanCounts) update(summary volumeapi.Summary, err error, timedOut boo
 	if err == nil || !timedOut {
 		c.all = summary.Total()
 	}
-	if err == nil && !summary.At.IsZero() || summary.Lost > c.lost {
+	if err == nil && summary.LostKnown || summary.Lost > c.lost {
 		c.lost = summary.Lost
 	}
 }

@@ -54,7 +54,8 @@ func TestOnlyALaterSearchClearsALostVolume(t *testing.T) {
 		"the CSI services do not respond": {err: fault.Unavailable, lost: 2},
 		"they have restarted":             {lost: 2},
 		"one driver has found more":       {summary: volumeapi.Summary{Lost: 3}, lost: 3},
-		"a search has found nothing":      {summary: volumeapi.Summary{At: time.Now()}},
+		"a search has found nothing":      {summary: volumeapi.Summary{At: time.Now(), LostKnown: true}},
+		"it has not reached the cluster":  {summary: volumeapi.Summary{At: time.Now()}, lost: 2},
 	} {
 		counts := orphanCounts{all: 2, lost: 2}
 		if counts.update(c.summary, c.err, false); counts.lost != c.lost {

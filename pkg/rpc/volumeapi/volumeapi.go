@@ -165,6 +165,8 @@ type Summary struct {
 	Orphans map[string]int `json:"orphans"` // by kind
 	// Lost is the number of orphans that are Lost. It includes those of clusters that the last search could not reach.
 	Lost int `json:"lost,omitempty"`
+	// LostKnown is false until a search has reached all clusters. Until then, Lost may be too low.
+	LostKnown bool `json:"lost_known,omitempty"`
 }
 
 // Total returns the number of orphans.
