@@ -30,7 +30,6 @@ func TestIncidentsAreReported(t *testing.T) {
 	c.must("volume", "mount", "shared", mount+"-shared")
 	in := subscribe(t, c)
 	_ = t.Run("a full volume", func(t *testing.T) { testFullVolume(t, c, mount) }) &&
-		t.Run("a removed image", func(t *testing.T) { testRemovedImage(t, c) }) &&
 		t.Run("a dead supervisor", func(t *testing.T) { testWatchdog(t, c, in, mount) }) &&
 		t.Run("an OSD without its file", func(t *testing.T) { testMissingFile(t, c, in, mount) })
 }
@@ -78,14 +77,18 @@ func TestIncidentOfAReplacedFileLosesNoWrite(t *testing.T) {
 	}
 }
 
-// testRemovedImage follows both fixes that `holdfast explain` gives for a volume whose image is gone.
-func testRemovedImage(t *testing.T, c *cluster) {
+// TestIncidentOfARemovedImageIsReported follows both fixes that `holdfast explain` gives.
+func TestIncidentOfARemovedImageIsReported(t *testing.T) {
+	c := newCluster(t)
+	c.must(append(slices.Clone(small), "--osds", "1")...)
+	in := subscribe(t, c)
 	var volume struct {
 		Context struct {
 			Image string `json:"image"`
 		} `json:"context"`
 	}
-	if err := json.Unmarshal([]byte(c.must("volume", "create", "lost", "--size", "16MiB", "-o", "json")), &volume); err != nil {
+	created, err := c.command(c.holdfast, "--data-dir", c.dir, "volume", "create", "lost", "--size", "16MiB", "-o", "json").Output()
+	if err := errors.Join(err, json.Unmarshal(created, &volume)); err != nil {
 		t.Fatal(err)
 	}
 	expect := func(what string, lost bool) {
@@ -97,6 +100,7 @@ func testRemovedImage(t *testing.T, c *cluster) {
 	}
 	c.tool(t, "", "rbd", "trash", "move", "rbd/"+volume.Context.Image)
 	expect("the status reports an image in the trash", true)
+	in.await(t, "problem", string(codes.VolumeLost))
 	id, _, _ := strings.Cut(c.tool(t, "", "rbd", "trash", "list", "rbd"), " ")
 	c.tool(t, "", "rbd", "trash", "restore", "rbd/"+id)
 	expect("the restored image is accepted", false)
