@@ -69,6 +69,9 @@ func printUpgrade(w io.Writer, step machineapi.UpgradeStep) {
 	if step.Obstacle != "" {
 		fmt.Fprintln(w, "! the upgrade would wait:", step.Obstacle)
 	}
+	if step.Pause != "" {
+		fmt.Fprintln(w, "! volumes would pause, which needs --allow-pause:", step.Pause)
+	}
 	if step.Done {
 		fmt.Fprintf(w, "all daemons run the installed Ceph %s\n", step.Ceph)
 	}

@@ -37,6 +37,11 @@ type Daemon struct {
 // Place returns the daemon's failure domain: Domain, or else Host.
 func (d Daemon) Place() string { return cmp.Or(d.Domain, d.Host) }
 
+// LacksStandby reports whether other would have to take over from d, but is not working.
+func (d Daemon) LacksStandby(other Daemon) bool {
+	return (d.Kind == Mgr || d.Kind == MDS) && other.Kind == d.Kind && other.Name != d.Name && !other.Ready
+}
+
 // State is the cluster's state as reported by Ceph.
 type State struct {
 	Quorum  int  // the number of monitors in the quorum; 0 if none responds
@@ -122,14 +127,13 @@ func Order(a, b Kind) int { return slices.Index(order, a) - slices.Index(order, 
 
 // restartBlocker returns why d must wait for the other daemon.
 func restartBlocker(other, d Daemon, image string) string {
-	standby := d.Kind == Mgr || d.Kind == MDS
 	switch {
 	case Order(other.Kind, d.Kind) < 0 && image != d.Image && image != other.Image:
 		return other.Name + " must be updated to the new image first"
+	case d.LacksStandby(other):
+		return fmt.Sprintf("%s is not working", other.Name)
 	case other.Name == d.Name || other.Kind != d.Kind || other.Ready:
 		return ""
-	case standby:
-		return fmt.Sprintf("%s is not working", other.Name) // a standby that is not working could not take over
 	case (d.Kind == OSD || d.Kind == Mon) && !other.Missed:
 		return other.Name + " is not ready" // Ceph will soon report it as up or down
 	default:

@@ -70,7 +70,7 @@ func readProc(pid int, name string) ([]byte, error) {
 	return data, nil
 }
 
-// isShortage reports whether an error is a lack of file descriptors or memory, which says nothing about the inspected process.
+// isShortage reports whether an error is a lack of file descriptors or memory, which is unrelated to the inspected process.
 func isShortage(err error) bool {
 	return errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) || errors.Is(err, unix.ENOMEM)
 }

@@ -77,7 +77,7 @@ func (p *pass) whyMonitorStays(ctx context.Context, id string) (monitor fleet.Da
 		return monitor, err.Error()
 	}
 	p.programs(ctx, true) // askPeers does not refresh this machine's list of outdated daemons
-	all, absent := p.allDaemons(ctx, seen, ""), p.absentMachines(ctx)
+	all, absent := p.allDaemons(ctx, p.ceph, seen, ""), p.absentMachines(ctx)
 	i := slices.IndexFunc(all, func(d fleet.Daemon) bool { return d.Name == "mon."+id })
 	switch {
 	case i < 0:

@@ -41,23 +41,37 @@ func (s *Supervisor) restartForUpgrade(ctx context.Context, c cephadmin.Conn, da
 
 // restartableWithoutPause returns the whole batch, or else its first daemon, once Ceph agrees.
 func restartableWithoutPause(ctx context.Context, c cephadmin.Conn, batch []fleet.Daemon) ([]fleet.Daemon, error) {
-	ids := func(kind fleet.Kind) (list []string) {
-		for _, d := range batch {
-			if d.Kind == kind {
-				list = append(list, refOf(d).ID)
-			}
-		}
-		return list
-	}
 	if len(batch) > 1 {
 		asking, cancel := context.WithTimeout(ctx, observeTimeout)
 		defer cancel()
-		if together, _ := reconcile.MayRestartTogether(asking, c, ids(fleet.OSD)); together { // awaitConsent reports a lasting error
+		if together, _ := reconcile.MayRestartTogether(asking, c, idsOf(batch, fleet.OSD)); together { // awaitConsent reports a lasting error
 			return batch, nil
 		}
 		batch = batch[:1]
 	}
-	return batch, awaitConsent(ctx, c, healthTimeout/2, ids(fleet.OSD), ids(fleet.Mon))
+	return batch, awaitConsent(ctx, c, healthTimeout/2, idsOf(batch, fleet.OSD), idsOf(batch, fleet.Mon))
+}
+
+// whyRestartsPause returns Ceph's first objection to restarting the daemons one by one.
+func whyRestartsPause(ctx context.Context, c cephadmin.Conn, daemons []fleet.Daemon) reconcile.Need {
+	for one := range slices.Chunk(daemons, 1) {
+		asking, cancel := context.WithTimeout(ctx, observeTimeout)
+		need := reconcile.WhyNeeded(asking, c, idsOf(one, fleet.OSD), idsOf(one, fleet.Mon))
+		cancel()
+		if need.Reason != "" {
+			return need
+		}
+	}
+	return reconcile.Need{}
+}
+
+func idsOf(daemons []fleet.Daemon, kind fleet.Kind) (ids []string) {
+	for _, d := range daemons {
+		if d.Kind == kind {
+			ids = append(ids, refOf(d).ID)
+		}
+	}
+	return ids
 }
 
 func refOf(d fleet.Daemon) daemon.Ref {

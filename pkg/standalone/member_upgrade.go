@@ -1,7 +1,6 @@
 package standalone
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -45,7 +44,10 @@ func (s *Supervisor) upgrade(ctx context.Context, request machineapi.UpgradeRequ
 	}
 	next, waits := reconcile.NextRestart(pending, seen.daemons, step.Ceph, seen.state)
 	if waits != "" {
-		step.Waits = cmp.Or(whyDaemonBlocks(seen.daemons, next[0]), waits)
+		step.Waits = waits
+		if i := slices.IndexFunc(seen.daemons, next[0].LacksStandby); i >= 0 {
+			step.Waits = adviceForDaemon(seen.daemons[i])
+		}
 		return step, nil
 	}
 	if next[0].Kind == fleet.OSD {
@@ -87,14 +89,23 @@ func (s *Supervisor) concludeUpgrade(
 func previewUpgrade(
 	ctx context.Context, c cephadmin.Conn, step machineapi.UpgradeStep, installed daemon.Version, seen upgradeView,
 ) (machineapi.UpgradeStep, error) {
-	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	asking, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
-	preview, err := cluster.PreviewUpgrade(ctx, c, installed)
+	preview, err := cluster.PreviewUpgrade(asking, c, installed)
 	if err != nil {
 		return step, err
 	}
-	step.Finalizes, step.Obstacle = preview.Finalizes, whyNotFinish(seen.daemons, seen.state)
-	step.NewKeys = describeDaemons(inRestartOrder(seen.daemons, func(d fleet.Daemon) bool { return needsNewKey(refOf(d), preview.OldKeys) }))
+	step.Finalizes, step.Obstacle = preview.Finalizes, upgradeObstacle(seen.daemons, seen.state)
+	getsKey := func(d fleet.Daemon) bool { return needsNewKey(refOf(d), preview.OldKeys) }
+	step.NewKeys = describeDaemons(inRestartOrder(seen.daemons, getsKey))
+	if step.Obstacle == "" {
+		restarts := inRestartOrder(seen.daemons, func(d fleet.Daemon) bool { return d.Image == outdatedImage || getsKey(d) })
+		if need := whyRestartsPause(ctx, c, restarts); need.Refused {
+			step.Pause = need.Reason
+		} else {
+			step.Obstacle = need.Reason
+		}
+	}
 	step.Done = len(step.Pending) == 0 && !step.Finalizes && step.Obstacle == ""
 	return step, nil
 }
@@ -137,12 +148,15 @@ func whyNotFinish(all []fleet.Daemon, state fleet.State) string {
 	return reason
 }
 
-// whyDaemonBlocks returns the advice for a daemon of next's kind that does not work, or "".
-func whyDaemonBlocks(all []fleet.Daemon, next fleet.Daemon) string {
-	if i := slices.IndexFunc(all, func(d fleet.Daemon) bool { return !d.Ready && d.Kind == next.Kind && d.Name != next.Name }); i >= 0 {
-		return adviceForDaemon(all[i])
+// upgradeObstacle returns why an upgrade would wait, or "". It assumes that an outdated daemon works after its restart.
+func upgradeObstacle(all []fleet.Daemon, state fleet.State) string {
+	after := slices.Clone(all)
+	for i, d := range all {
+		if d.Image == outdatedImage && !slices.ContainsFunc(all, d.LacksStandby) {
+			after[i].Ready = true
+		}
 	}
-	return ""
+	return whyNotFinish(after, state)
 }
 
 // adviceForDaemon proposes a restart of the machine's daemons, which also fetches a key that was renewed but not stored.
@@ -172,11 +186,14 @@ func (p *pass) finishUpgradeOnce(ctx context.Context) error {
 		state := p.stateOf(ctx, m)
 		return !state.up() || m.InMaintenance() || state.report.Ceph != own || len(state.report.Outdated) > 0
 	})
-	if seen, _, _ := p.watch.snapshot(); behind || !p.isUp() || whyNotFinish(p.allDaemons(ctx, seen, own), seen.State()) != "" {
+	if behind || !p.isUp() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
+	if seen, _, _ := p.watch.snapshot(); whyNotFinish(p.allDaemons(ctx, p.ceph, seen, own), seen.State()) != "" {
+		return nil
+	}
 	if running, err := cluster.RunningVersions(ctx, p.ceph); err != nil || running.Only("mon", "osd").String() != own {
 		return err
 	}

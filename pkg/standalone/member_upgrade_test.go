@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
 	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
@@ -113,5 +114,23 @@ func TestADaemonThatDoesNotWorkRestartsFirstOfItsKind(t *testing.T) {
 	got := strings.Join(describeDaemons(inRestartOrder(all, func(fleet.Daemon) bool { return true })), ", ")
 	if got != "mon.a on m1, mds.b on m2, mds.a on m1" {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestADryRunReportsAWaitOnlyForADaemonThatTheUpgradeDoesNotRestart(t *testing.T) {
+	active := fleet.Daemon{Kind: fleet.MDS, Name: "mds.a", Image: outdatedImage, Ready: true}
+	dead := func(name, image string) fleet.Daemon { return fleet.Daemon{Kind: fleet.MDS, Name: name, Image: image} }
+	state := fleet.State{Quorum: 1, Manager: true, Serving: true, Safe: true}
+	for want, all := range map[string][]fleet.Daemon{
+		"":      {active, dead("mds.b", outdatedImage)},
+		"mds.b": {active, dead("mds.b", "new")},
+		"mds.c": {active, dead("mds.c", outdatedImage), dead("mds.d", outdatedImage)},
+	} {
+		got := upgradeObstacle(all, state)
+		pending := inRestartOrder(all, func(d fleet.Daemon) bool { return d.Image == outdatedImage })
+		_, waits := reconcile.NextRestart(pending, all, "new", state)
+		if (got == "") != (want == "") || (waits == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("the dry run reports %q and the upgrade %q, want %q", got, waits, want)
+		}
 	}
 }

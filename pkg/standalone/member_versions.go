@@ -43,14 +43,13 @@ type upgradeView struct {
 	state    fleet.State
 }
 
-// observeForUpgrade also counts a daemon with an old type of key as outdated. A manager or MDS is ready if the monitors list it.
+// observeForUpgrade also counts a daemon with an old type of key as outdated.
 func (s *Supervisor) observeForUpgrade(ctx context.Context, installed string) (view upgradeView, err error) {
 	if err := s.watch.pollOnce(ctx, observeTimeout); err != nil {
 		return view, err
 	}
 	seen, _, _ := s.watch.snapshot()
 	view.state = seen.State()
-	all := s.allDaemons(ctx, seen, installed)
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
 	c, err := s.connect(ctx)
@@ -61,7 +60,7 @@ func (s *Supervisor) observeForUpgrade(ctx context.Context, installed string) (v
 	if err != nil {
 		return view, err
 	}
-	for _, d := range all {
+	for _, d := range s.allDaemons(ctx, c, seen, installed) {
 		ref := refOf(d)
 		isDown := func(osd cephadmin.OSD) bool { return osd.Up == 0 && daemon.OSDRef(osd.ID) == ref }
 		if d.Image != outdatedImage && slices.ContainsFunc(seen.OSDMap.OSDs, isDown) {
@@ -71,16 +70,14 @@ func (s *Supervisor) observeForUpgrade(ctx context.Context, installed string) (v
 		if needsNewKey(ref, keys) {
 			d.Image = outdatedImage
 		}
-		if d.Kind == fleet.Mgr || d.Kind == fleet.MDS {
-			d.Ready = cluster.CheckRegistered(ctx, c, ref, 0) == nil
-		}
 		view.daemons = append(view.daemons, d)
 	}
 	return view, ctx.Err()
 }
 
-// allDaemons lists the daemons of all machines.
-func (s *Supervisor) allDaemons(ctx context.Context, seen observation, installed string) (all []fleet.Daemon) {
+// allDaemons lists the daemons of all machines. A manager or MDS is ready if the monitors list it. The other kinds always count as
+// ready; fleet.State reports failed monitors and OSDs.
+func (s *Supervisor) allDaemons(ctx context.Context, c cephadmin.Conn, seen observation, installed string) (all []fleet.Daemon) {
 	r := s.roster()
 	for _, m := range r.Members() {
 		outdated := s.stateOf(ctx, m).report.Outdated
@@ -92,6 +89,9 @@ func (s *Supervisor) allDaemons(ctx context.Context, seen observation, installed
 			d := fleet.Daemon{Kind: fleet.Kind(ref.Kind), Name: ref.Name(), Host: m.Name, Image: installed, Ready: true}
 			if slices.Contains(outdated, d.Name) {
 				d.Image = outdatedImage
+			}
+			if d.Kind == fleet.Mgr || d.Kind == fleet.MDS {
+				d.Ready = cluster.CheckRegistered(ctx, c, ref, 0) == nil
 			}
 			all = append(all, d)
 		}

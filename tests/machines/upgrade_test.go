@@ -2,11 +2,13 @@ package machines
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
@@ -59,19 +61,23 @@ func (m *machine) installCeph() {
 	}
 }
 
-// requireUpgraded checks that no step of an upgrade is left, that the writers on m3 have lost nothing, and that new volumes work.
+// requireUpgraded checks that no step of an upgrade is left, that the last machine's writers lost nothing, and that new volumes work.
 func (l *lab) requireUpgraded(block, files *writer) {
 	l.t.Helper()
-	m1, m3 := l.m(1), l.m(3)
+	m1, last := l.m(1), l.m(len(l.all()))
 	if left := m1.upgradePlan(); left.Done != (left.Obstacle == "") || left.Finalizes || len(left.Pending)+len(left.NewKeys) > 0 {
 		l.t.Errorf("steps are left after the upgrade: %+v", left)
+	}
+	m1.awaitUpgradePlan("nothing is left", func(plan upgradePlan) bool { return plan.Done })
+	if detail := m1.ceph("health", "detail"); strings.Contains(detail, "AUTH_INSECURE_SERVICE") {
+		l.t.Errorf("daemons have old keys:\n%s", detail)
 	}
 	l.continues("RBD", block, rbdPause)
 	l.continues("CephFS", files, cephfsPause)
 	block.stop()
 	files.stop()
-	m3.verify("/mnt/data", block)
-	m3.verify("/mnt/shared", files)
+	last.verify("/mnt/data", block)
+	last.verify("/mnt/shared", files)
 	m1.write(m1.mount("new", "rbd")).stop()
 	m1.write(m1.mount("new-shared", "cephfs")).stop()
 }
@@ -81,6 +87,7 @@ type upgradePlan struct {
 	Finalizes bool     `json:"finalizes"`
 	NewKeys   []string `json:"new_keys"`
 	Obstacle  string   `json:"obstacle"`
+	Pause     string   `json:"pause"`
 	Done      bool     `json:"done"`
 }
 
@@ -88,6 +95,14 @@ func (m *machine) upgradePlan() (plan upgradePlan) {
 	m.lab.t.Helper()
 	m.lab.must(json.Unmarshal([]byte(m.holdfast("upgrade", "--dry-run", "-o", "json")), &plan))
 	return plan
+}
+
+func (m *machine) awaitUpgradePlan(what string, holds func(upgradePlan) bool) {
+	m.lab.t.Helper()
+	m.lab.eventually(settleLimit, "the dry run reports that "+what, func() (bool, string) {
+		plan := m.upgradePlan()
+		return holds(plan), fmt.Sprintf("%+v", plan)
+	})
 }
 
 // TestRollingUpgrade installs the Ceph of the next Debian release, and restarts the daemons under writes, with a reboot in the middle.
@@ -109,6 +124,7 @@ func TestRollingUpgrade(t *testing.T) {
 	if plan := m3.upgradePlan(); len(plan.Pending) != 10 || !strings.HasPrefix(plan.Pending[0], "mon.") || !plan.Finalizes || plan.Done {
 		t.Errorf("the plan: %+v", plan)
 	}
+	m3.awaitUpgradePlan("no pause is needed", func(plan upgradePlan) bool { return plan.Obstacle == "" && plan.Pause == "" })
 	interrupted := m2.start("", "holdfast", "upgrade")
 	m3.await("the upgrade has started", func(s localapi.Status) bool { return !slices.Contains(s.Machines.Find("m1").Outdated, "mon.a") })
 	interrupted.kill()
@@ -127,7 +143,8 @@ func TestRollingUpgrade(t *testing.T) {
 	l.requireUpgraded(block, files)
 }
 
-// upgradeWithoutAStandby runs the upgrade while the standby MDS of m2 cannot start. The active MDS must keep running until it can.
+// upgradeWithoutAStandby runs the upgrade while the standby MDS of m2 cannot start. The active MDS must keep running, and neither the
+// command nor the leader may finalize the upgrade.
 func (l *lab) upgradeWithoutAStandby() {
 	l.t.Helper()
 	m1, m2 := l.m(1), l.m(2)
@@ -147,8 +164,14 @@ func (l *lab) upgradeWithoutAStandby() {
 	if upgrade.hasExited() || m1.pidOf("mds.a") != active {
 		l.t.Error("the upgrade has continued without a standby")
 	}
-	if plan := m1.upgradePlan(); plan.Obstacle == "" {
-		l.t.Errorf("the dry run hides the wait: %+v", plan)
+	m1.awaitUpgradePlan("the standby is missing", func(plan upgradePlan) bool { return strings.Contains(plan.Obstacle, "mds.on-m2") })
+	m1.kill("mds.a") // it restarts with the new version
+	m1.awaitUpgradePlan("only the standby is missing", func(plan upgradePlan) bool {
+		return len(plan.Pending) == 0 && strings.Contains(plan.Obstacle, "mds.on-m2")
+	})
+	const twoPassesOfTheLeader = 35 * time.Second
+	if pollWithin(twoPassesOfTheLeader, 5*time.Second, func() bool { return !m1.upgradePlan().Finalizes }) == nil {
+		l.t.Error("the upgrade was finalized without a standby")
 	}
 	m2.must("cp", "--remove-destination", "/usr/bin/ceph-mds", m2.bin)
 	if stdout, _, err := upgrade.wait(); err != nil {
@@ -192,8 +215,48 @@ func TestUpgradeByRebootsAndNewKeys(t *testing.T) {
 	m1.holdfast("upgrade")
 	m1.awaitSettled(3, 3, 1)
 	m1.requireRelease(daemon.NewestRelease)
-	if detail := m1.ceph("health", "detail"); strings.Contains(detail, "AUTH_INSECURE_SERVICE") {
-		t.Errorf("daemons have old keys:\n%s", detail)
+	l.requireUpgraded(block, files)
+}
+
+func TestUpgradeOfOneMember(t *testing.T) {
+	l := longLab(t, 1)
+	m1 := l.m(1)
+	m1.installCeph()
+	m1.up("--disk", m1.disk("2GiB"), "--ceph-addr", m1.address)
+	m1.invite()
+	m1.awaitSettled(1, 1, 0)
+	l.upgradeWithAPause()
+}
+
+func TestUpgradeOfTwoMembers(t *testing.T) {
+	l := longLab(t, 2)
+	for _, m := range l.all() {
+		m.installCeph()
+	}
+	l.grow(2)
+	l.upgradeWithAPause()
+}
+
+// upgradeWithAPause upgrades a cluster that cannot spare a monitor to the next release and then to the newest one, under writes.
+func (l *lab) upgradeWithAPause() {
+	l.t.Helper()
+	n := len(l.all())
+	m1, last := l.m(1), l.m(n)
+	block, files := last.write(last.mount("data", "rbd")), last.write(last.mount("shared", "cephfs"))
+	for _, number := range slices.Compact([]int{nextRelease(l.t), daemon.NewestRelease}) {
+		for _, m := range l.all() {
+			m.usePackages(release.Root(l.t, number))
+			m.installCeph()
+		}
+		last.awaitUpgradePlan("a pause is needed", func(plan upgradePlan) bool { return plan.Pause != "" })
+		monitor := m1.pidOf("mon.a")
+		last.refused("--allow-pause", "upgrade")
+		if m1.pidOf("mon.a") != monitor {
+			l.t.Error("the refused upgrade has restarted a monitor")
+		}
+		last.holdfast("upgrade", "--allow-pause")
+		m1.awaitSettled(n, n, 0)
+		m1.requireRelease(number)
 	}
 	l.requireUpgraded(block, files)
 }

@@ -139,7 +139,7 @@ func FinishUpgrade(
 	return r, RaiseKeyType(ctx, c, keyType)
 }
 
-// UpgradePreview is what FinishUpgrade will do once all daemons run a version.
+// UpgradePreview lists the changes that FinishUpgrade will make once all daemons run a version.
 type UpgradePreview struct {
 	Finalizes bool     // it will raise the required release or the key type
 	OldKeys   []string // the entities whose keys become outdated by that

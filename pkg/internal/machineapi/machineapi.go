@@ -102,4 +102,5 @@ type UpgradeStep struct {
 	Finalizes bool     `json:"finalizes,omitempty"` // after the restarts, the cluster enables the new version's features for good
 	NewKeys   []string `json:"new_keys,omitempty"`  // the daemons that then restart with new keys, in that order
 	Obstacle  string   `json:"obstacle,omitempty"`  // what the upgrade would have to wait for now
+	Pause     string   `json:"pause,omitempty"`     // why a restart would pause the volumes; not checked while there is an obstacle
 }
