@@ -215,6 +215,7 @@ func (s *Server) summary(*http.Request) (volumeapi.Summary, error) {
 			sum.Orphans[kind] += n
 		}
 		sum.Lost, sum.LostKnown = sum.Lost+one.Lost, one.LostKnown && (first || sum.LostKnown)
+		sum.LostResolved += one.LostResolved
 		if first || one.At.Before(sum.At) {
 			sum.At, first = one.At, false
 		}

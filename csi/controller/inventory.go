@@ -27,9 +27,10 @@ type storedRecord struct {
 
 // recordSet holds all records of a cluster.
 type recordSet struct {
-	list     []storedRecord
-	damaged  []string        // records that cannot be read
-	involved map[string]bool // incarnations that some record refers to
+	list        []storedRecord
+	damaged     []string // records that cannot be read
+	damagedKeys []string
+	involved    map[string]bool // incarnations that some record refers to
 }
 
 // lost reports whether a snapshot belongs to a group that has no record. It returns false if any record is unreadable, because that record
@@ -53,7 +54,7 @@ func (s *Server) read(ctx context.Context, site clustermap.Site) (recordSet, err
 		}
 		records, err := store.ReadAll(ctx, keys, func(key string, err error) {
 			s.logDamaged(key, err)
-			all.damaged = append(all.damaged, err.Error())
+			all.damaged, all.damagedKeys = append(all.damaged, err.Error()), append(all.damagedKeys, key)
 		})
 		if err != nil {
 			return all, err

@@ -112,7 +112,9 @@ type survey struct {
 	fsid     string
 	holdings record.Holdings
 	records  recordSet
-	inUse    []string // the IDs of records that seem lost, but are not listed as orphans because a controller may be working on them
+	// undecided has the orphan IDs of records that may be lost, but are not listed: a controller may be working on them, or the check failed.
+	undecided []string
+	unchecked []string // a message for each record whose check failed
 }
 
 // search finds the orphans. The problems result lists the parts of the clusters that could not be read.
@@ -155,6 +157,9 @@ func (s *Server) search(ctx context.Context) (list []orphan, problems []string, 
 			return nil, nil, err
 		}
 		list = append(append(list, unknown...), stale...)
+	}
+	for _, v := range surveys { // these records were read, so they cast no doubt on the objects without a record
+		problems = append(problems, v.unchecked...)
 	}
 	slices.SortFunc(list, func(a, b orphan) int { return strings.Compare(a.ID, b.ID) })
 	// Two entries of the cluster map may refer to the same cluster.

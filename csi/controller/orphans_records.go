@@ -26,6 +26,12 @@ func (s *Server) stale(ctx context.Context, v *survey) ([]orphan, error) {
 			continue
 		}
 		cause, err := s.staleness(ctx, k, existing, v.records)
+		if isLastingRefusal(err) {
+			v.undecided = append(v.undecided, k.orphanID())
+			v.unchecked = append(v.unchecked,
+				fmt.Sprintf("%s: cluster %s: %s %q: %v", k.record.Driver, site.Entry.ID, k.record.Kind, k.record.Name, err))
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -40,14 +46,13 @@ func (s *Server) stale(ctx context.Context, v *survey) ([]orphan, error) {
 			return nil, err
 		}
 		o := volumeapi.Orphan{
-			Kind: volumeapi.OrphanRecord, Driver: k.record.Driver, Cluster: site.Entry.ID, Name: k.record.Name, Where: record.Pool,
+			ID: k.orphanID(), Kind: volumeapi.OrphanRecord, Driver: k.record.Driver, Cluster: site.Entry.ID, Name: k.record.Name, Where: record.Pool,
 			Why: cause.reason, Effect: cause.effect, Lost: cause.lost, Claim: claimOf(k.record), Touched: lease.Changed.UTC(), Bytes: k.record.Size,
 		}
-		o.ID = strings.Join([]string{string(o.Driver), o.Kind, string(o.Cluster), k.record.Kind, k.record.Incarnation}, "/")
 		recent := s.Now().Sub(lease.Changed) < orphanMinAge
 		if lease.Held || recent && !isStillReady(ctx, k) {
 			if o.Lost {
-				v.inUse = append(v.inUse, o.ID)
+				v.undecided = append(v.undecided, o.ID)
 			}
 			continue // a controller is working on it, or its caller may retry
 		}
@@ -57,6 +62,18 @@ func (s *Server) stale(ctx context.Context, v *survey) ([]orphan, error) {
 		list = append(list, orphan{Orphan: o, site: site, kept: &k})
 	}
 	return list, nil
+}
+
+func (k storedRecord) orphanID() string {
+	r := k.record
+	return strings.Join([]string{string(r.Driver), volumeapi.OrphanRecord, string(k.site.Entry.ID), r.Kind, r.Incarnation}, "/")
+}
+
+// isLastingRefusal reports whether a check failed because its pool or file system was removed or renamed, or is forbidden. The search
+// then continues with the other records. After a timeout it stops, because each of them would time out too.
+func isLastingRefusal(err error) bool {
+	return errors.Is(err, fault.NotFound) || errors.Is(err, fault.Precondition) || errors.Is(err, fault.Invalid) ||
+		errors.Is(err, fault.Denied)
 }
 
 // isStillReady reports whether a volume was ready with the same image or subvolume before and after that was found to be missing. Then

@@ -179,59 +179,6 @@ func TestTheRecordOfALostVolumeIsAnOrphanUnlessANodeHasIt(t *testing.T) {
 	}
 }
 
-func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
-	b := newBench(t, storage.RBD, cephtest.NewFake())
-	first, second := b.make(t, "first"), b.make(t, "second")
-	b.drop(t)
-	for _, v := range []*csi.Volume{first, second} {
-		b.must(t, b.fake.Connect().Images("rbd", "").Remove(t.Context(), v.GetVolumeContext()["image"]))
-	}
-	later := b.patient(t)
-	expect := func(when string, lost int) {
-		t.Helper()
-		if got := later.Summary(); got.Lost != lost || !got.LostKnown {
-			t.Errorf("%s: got %+v, want %d lost", when, got, lost)
-		}
-	}
-	later.orphans(t)
-	expect("after a search", 2)
-
-	b.failing("", fault.Unavailable)
-	if found, err := later.Orphans(t.Context()); err == nil && len(found.Problems) == 0 {
-		t.Error("the search did not fail")
-	}
-	expect("without the cluster", 2)
-	restarted := b.another(t)
-	if _, _ = restarted.Orphans(t.Context()); restarted.Summary().LostKnown {
-		t.Errorf("after a restart without the cluster: %+v", restarted.Summary())
-	}
-	b.fake.Hook(nil)
-
-	b.must(t, b.remove(t, first.GetVolumeId()))
-	later.orphans(t)
-	expect("after the deletion of a volume", 1)
-	later.sweep(t)
-	expect("after the deletion of the orphans", 0)
-}
-
-func TestALostSnapshotIsStillCountedAfterAnAttemptToUseIt(t *testing.T) {
-	b := newBench(t, storage.RBD, cephtest.NewFake())
-	v := b.make(t, "v")
-	b.snapshot(t, "s", v)
-	images, image := b.fake.Connect().Images("rbd", ""), v.GetVolumeContext()["image"]
-	snapshots, err := images.Snapshots(t.Context(), image)
-	b.must(t, err)
-	b.must(t, images.RemoveSnapshot(t.Context(), image, snapshots[0].Name))
-	later := b.patient(t)
-	if found := later.orphans(t); len(found) != 1 || !found[0].Lost {
-		t.Fatalf("orphans %+v", found)
-	}
-	later.Now = time.Now // its record has now been used recently
-	if later.orphans(t); later.Summary().Lost != 1 {
-		t.Errorf("got %+v", later.Summary())
-	}
-}
-
 // The test runs an orphan sweep before each operation of a creation, and a whole creation before each operation of a sweep. The volume must
 // survive in every case.
 func TestNoCreateIsTakenForAnOrphan(t *testing.T) {

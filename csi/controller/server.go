@@ -47,6 +47,7 @@ type Config struct {
 
 	Reclaims     ReclaimObserver // may be nil
 	OrphanCounts OrphanObserver  // may be nil
+	LostCounts   LostObserver    // may be nil
 }
 
 // Server implements csi.ControllerServer for one driver.

@@ -2,9 +2,7 @@ package controller
 
 import (
 	"context"
-	"maps"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -21,7 +19,7 @@ type OrphanObserver interface {
 const (
 	// orphanScanInterval is the interval between searches. Each search lists every image.
 	orphanScanInterval = 6 * time.Hour
-	// lostScanInterval applies while data is known to be missing, so that the alarm ends soon after the volume has been deleted or repaired.
+	// lostScanInterval is the interval between checks of the lost records, so that the alert clears soon after a deletion or repair.
 	lostScanInterval = 5 * time.Minute
 	// firstOrphanScanDelay is the longest wait for the first search.
 	firstOrphanScanDelay = 10 * time.Minute
@@ -31,36 +29,11 @@ const (
 type census struct {
 	mu   sync.Mutex
 	last volumeapi.Summary
-	lost map[string]storage.ClusterID // the orphans that are Lost, by ID
-	// reachedAll is set once a search has reached all clusters.
-	reachedAll bool
-}
-
-// recordLost replaces the lost volumes and snapshots of the searched clusters. Those that are in use stay, and so do those
-// of a cluster that could not be reached.
-func (c *census) recordLost(searched []*survey, found []orphan, reachedAll bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.reachedAll = c.reachedAll || reachedAll
-	if c.lost == nil {
-		c.lost = map[string]storage.ClusterID{}
-	}
-	for _, v := range searched {
-		maps.DeleteFunc(c.lost, func(id string, cluster storage.ClusterID) bool {
-			return cluster == v.site.Entry.ID && !slices.Contains(v.inUse, id)
-		})
-	}
-	for _, o := range found {
-		if o.Lost {
-			c.lost[o.ID] = o.Cluster
-		}
-	}
-}
-
-func (c *census) forgetLost(id string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.lost, id)
+	lost map[string]lostRecord // the orphans that are Lost, by ID
+	// resolved counts the entries that were removed from lost.
+	resolved int
+	// checkedAll is set once a search has checked all records of all clusters.
+	checkedAll bool
 }
 
 // Summary returns the result of the last search, without searching.
@@ -68,11 +41,11 @@ func (s *Server) Summary() volumeapi.Summary {
 	s.census.mu.Lock()
 	defer s.census.mu.Unlock()
 	summary := s.census.last
-	summary.Lost, summary.LostKnown = len(s.census.lost), s.census.reachedAll
+	summary.Lost, summary.LostKnown, summary.LostResolved = len(s.census.lost), s.census.checkedAll, s.census.resolved
 	return summary
 }
 
-// WatchOrphans searches periodically until ctx is done. Until a search has reached all clusters, it retries with a growing pause. It
+// WatchOrphans searches periodically until ctx is done. Until a search has checked all records, it retries with a growing pause. It
 // deletes nothing.
 func (s *Server) WatchOrphans(ctx context.Context) error {
 	timer := time.NewTimer(rand.N(firstOrphanScanDelay)) //nolint:gosec // jitter needs no cryptographic randomness
@@ -84,13 +57,15 @@ func (s *Server) WatchOrphans(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-recheck.C:
-			if s.Summary().Lost == 0 {
+			if !s.isAnyLossResolved(ctx) {
 				continue
 			}
 		case <-timer.C:
 		}
-		if _, err := s.Orphans(ctx); err != nil && ctx.Err() == nil {
+		if found, err := s.Orphans(ctx); err != nil && ctx.Err() == nil {
 			s.Log.Warn("cannot search for orphans", obs.KeyDriver, s.Backend.Driver(), obs.KeyError, err)
+		} else if len(found.Problems) > 0 {
+			s.Log.Warn("the search for orphans was incomplete", obs.KeyDriver, s.Backend.Driver(), obs.KeyError, found.Problems[0])
 		}
 		if s.Summary().LostKnown {
 			retry = orphanScanInterval
@@ -115,5 +90,8 @@ func (s *Server) count(list []volumeapi.Orphan) {
 	s.census.mu.Unlock()
 	if s.OrphanCounts != nil {
 		s.OrphanCounts.Orphans(s.Backend.Driver(), byKind)
+	}
+	if summary := s.Summary(); s.LostCounts != nil && (summary.LostKnown || summary.Lost+summary.LostResolved > 0) {
+		s.LostCounts.Lost(s.Backend.Driver(), summary.Lost)
 	}
 }

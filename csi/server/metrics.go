@@ -27,6 +27,7 @@ type Metrics struct {
 	reclaims       *prometheus.CounterVec
 	reclaimedBytes *prometheus.CounterVec
 	orphans        *prometheus.GaugeVec
+	lost           *prometheus.GaugeVec
 }
 
 // NewMetrics returns the metrics in a new registry, which also includes the process and Go runtime metrics. The mapError function returns
@@ -66,6 +67,9 @@ func NewMetrics(version string, mapError func() error) *Metrics {
 		Name: "holdfast_csi_orphans", Help: "Number of orphaned images, snapshots and volume records found by the last search (holdfast volume " +
 			"orphans).",
 	}, []string{"driver", "kind"})
+	m.lost = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "holdfast_csi_lost", Help: "Number of volumes and snapshots whose data was removed outside of Holdfast. Absent while unknown.",
+	}, []string{"driver"})
 	info := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "holdfast_build_info", Help: "The running version.", ConstLabels: prometheus.Labels{"version": version},
 	})
@@ -78,8 +82,8 @@ func NewMetrics(version string, mapError func() error) *Metrics {
 		}
 		return 0
 	})
-	m.registry.MustRegister(m.calls, m.latency, m.inFlight, m.attach, m.mkfs, m.fences, m.reclaims, m.reclaimedBytes, m.orphans, info, stale,
-		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	m.registry.MustRegister(m.calls, m.latency, m.inFlight, m.attach, m.mkfs, m.fences, m.reclaims, m.reclaimedBytes, m.orphans, m.lost,
+		info, stale, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
 
@@ -127,6 +131,11 @@ func (m *Metrics) Orphans(driver storage.Driver, byKind map[string]int) {
 	for kind, n := range byKind {
 		m.orphans.WithLabelValues(string(driver), kind).Set(float64(n))
 	}
+}
+
+// Lost records the number of volumes and snapshots whose data is missing.
+func (m *Metrics) Lost(driver storage.Driver, n int) {
+	m.lost.WithLabelValues(string(driver)).Set(float64(n))
 }
 
 // Handler serves /metrics and /healthz. /healthz shows only that the process responds: an unreachable cluster or a bad cluster map is no

@@ -51,14 +51,18 @@ func (t *volumeTally) record(found localapi.Volumes, orphans int, timedOut bool,
 
 // orphanCounts is the result of the CSI services' last search for orphans.
 type orphanCounts struct {
-	all  int
-	lost int // the volumes and snapshots whose data is missing
+	all      int
+	lost     int // the volumes and snapshots whose data is missing
+	resolved int // LostResolved of the last summary
 }
 
 // update takes the summary of a search, or the error of its request. Only a later search clears a loss; a restart of the services does not.
 func (c *orphanCounts) update(summary volumeapi.Summary, err error, timedOut bool) {
 	if err == nil || !timedOut {
 		c.all = summary.Total()
+	}
+	if err == nil { // a partial search clears only the losses that it has found resolved
+		c.lost, c.resolved = c.lost-max(0, summary.LostResolved-c.resolved), summary.LostResolved
 	}
 	if err == nil && summary.LostKnown || summary.Lost > c.lost {
 		c.lost = summary.Lost

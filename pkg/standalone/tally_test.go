@@ -51,13 +51,16 @@ func TestOnlyALaterSearchClearsALostVolume(t *testing.T) {
 		err     error
 		lost    int
 	}{
-		"the CSI services do not respond": {err: fault.Unavailable, lost: 2},
-		"they have restarted":             {lost: 2},
-		"one driver has found more":       {summary: volumeapi.Summary{Lost: 3}, lost: 3},
-		"a search has found nothing":      {summary: volumeapi.Summary{At: time.Now(), LostKnown: true}},
-		"it has not reached the cluster":  {summary: volumeapi.Summary{At: time.Now()}, lost: 2},
+		"the CSI services do not respond":     {err: fault.Unavailable, lost: 2},
+		"they have restarted":                 {lost: 2},
+		"one driver has found more":           {summary: volumeapi.Summary{Lost: 3}, lost: 3},
+		"a search has found nothing":          {summary: volumeapi.Summary{At: time.Now(), LostKnown: true}},
+		"it has not reached the cluster":      {summary: volumeapi.Summary{At: time.Now()}, lost: 2},
+		"a partial search has cleared one":    {summary: volumeapi.Summary{LostResolved: 1}, lost: 1},
+		"it has cleared more than were known": {summary: volumeapi.Summary{LostResolved: 3}},
 	} {
 		counts := orphanCounts{all: 2, lost: 2}
+		counts.update(c.summary, c.err, false) // the same summary is read until the next search
 		if counts.update(c.summary, c.err, false); counts.lost != c.lost {
 			t.Errorf("%s: got %d, want %d", name, counts.lost, c.lost)
 		}

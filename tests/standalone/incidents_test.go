@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -109,6 +110,20 @@ func TestIncidentOfARemovedImageIsReported(t *testing.T) {
 	expect("the status reports a removed image", true)
 	c.must("volume", "delete", "lost", "--yes")
 	expect("the deleted volume is not reported", false)
+}
+
+// A snapshot that cannot be checked must not hide the loss of the volumes.
+func TestIncidentOfARemovedFileSystemIsReported(t *testing.T) {
+	c := newCluster(t)
+	c.must(append(slices.Clone(small), "--osds", "1")...)
+	c.must("volume", "create", "files", "--type", "cephfs", "--size", "16MiB")
+	c.must("volume", "snapshot", "create", "files", "nightly")
+	c.tool(t, "", "ceph", "fs", "fail", daemon.Filesystem)
+	c.tool(t, "", "ceph", "fs", "rm", daemon.Filesystem, "--yes-i-really-mean-it")
+	if output := c.must("volume", "orphans"); !strings.Contains(output, "nightly") {
+		t.Errorf("the snapshot is not named:\n%s", output)
+	}
+	c.await("the status reports the volume", func(st *localapi.Status) bool { return check(st, string(codes.VolumeLost)) })
 }
 
 func testFullVolume(t *testing.T, c *cluster, mount string) {

@@ -1,0 +1,119 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/csi/clustermap"
+	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// LostObserver receives the number of volumes and snapshots whose data is missing. The first call follows a search that has found one,
+// or has checked all records.
+type LostObserver interface {
+	Lost(driver storage.Driver, n int)
+}
+
+// lostRecord identifies the record of a volume or snapshot whose data is missing. It has no store, whose connection may be closed before
+// the next check.
+type lostRecord struct {
+	cluster                storage.ClusterID
+	kind, key, incarnation string
+}
+
+// recordLost replaces the lost volumes and snapshots. It keeps those that the search could not check.
+func (c *census) recordLost(searched []*survey, found []orphan, reachedAll bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	lost := map[string]lostRecord{}
+	for _, o := range found {
+		if o.Lost {
+			lost[o.ID] = lostRecord{cluster: o.Cluster, kind: o.kept.record.Kind, key: o.kept.key, incarnation: o.kept.record.Incarnation}
+		}
+	}
+	for id, l := range c.lost {
+		unchecked := !reachedAll // otherwise, a cluster without a survey was removed from the cluster map
+		if i := slices.IndexFunc(searched, func(v *survey) bool { return v.site.Entry.ID == l.cluster }); i >= 0 {
+			unchecked = slices.Contains(searched[i].undecided, id) || slices.Contains(searched[i].records.damagedKeys, l.key)
+		}
+		if _, again := lost[id]; again || unchecked {
+			lost[id] = l
+		} else {
+			c.resolved++
+		}
+	}
+	isPartial := func(v *survey) bool { return len(v.undecided)+len(v.records.damaged) > 0 }
+	c.lost, c.checkedAll = lost, c.checkedAll || reachedAll && !slices.ContainsFunc(searched, isPartial)
+}
+
+func (c *census) forgetLost(id string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, ok := c.lost[id]; ok {
+		delete(c.lost, id)
+		c.resolved++
+	}
+}
+
+func (c *census) lostByCluster() map[storage.ClusterID][]lostRecord {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	byCluster := map[storage.ClusterID][]lostRecord{}
+	for _, l := range c.lost {
+		byCluster[l.cluster] = append(byCluster[l.cluster], l)
+	}
+	return byCluster
+}
+
+// isAnyLossResolved reports whether a lost volume or snapshot has been deleted or has its data again. It reads only the lost records.
+func (s *Server) isAnyLossResolved(ctx context.Context) bool {
+	for cluster, lost := range s.census.lostByCluster() {
+		resolved, err := s.recheckLost(ctx, cluster, lost)
+		if resolved {
+			return true
+		}
+		if err != nil && ctx.Err() == nil {
+			s.Log.Warn("cannot check the volumes whose data is missing", obs.KeyDriver, s.Backend.Driver(), obs.KeyError, err)
+		}
+	}
+	return false
+}
+
+func (s *Server) recheckLost(ctx context.Context, cluster storage.ClusterID, lost []lostRecord) (resolved bool, err error) {
+	entries, err := s.Clusters.Clusters()
+	if err == nil && !slices.ContainsFunc(entries, func(e clustermap.Cluster) bool { return e.ID == cluster }) {
+		return true, nil
+	}
+	site, err := s.connect(ctx, cluster, nil)
+	if err != nil {
+		return false, err
+	}
+	records := make([]*record.Record, 0, len(lost))
+	for _, l := range lost {
+		store := s.store(site)
+		if l.kind == record.KindSnapshot {
+			store = s.snapshots(site)
+		}
+		r, err := store.Read(ctx, l.key)
+		if errors.Is(err, fault.NotFound) || err == nil && r.Incarnation != l.incarnation {
+			return true, nil
+		}
+		if err != nil {
+			return false, err
+		}
+		records = append(records, r)
+	}
+	for _, presence := range s.Backend.Present(ctx, site, records) {
+		if presence == nil {
+			return true, nil
+		}
+		if !errors.Is(presence, record.ErrMissing) {
+			err = presence
+		}
+	}
+	return false, err
+}

@@ -1,0 +1,204 @@
+package controller_test
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/container-storage-interface/spec/lib/go/csi"
+
+	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
+)
+
+func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
+	b := newBench(t, storage.RBD, cephtest.NewFake())
+	first, second := b.make(t, "first"), b.make(t, "second")
+	b.drop(t)
+	for _, v := range []*csi.Volume{first, second} {
+		b.must(t, b.fake.Connect().Images("rbd", "").Remove(t.Context(), v.GetVolumeContext()["image"]))
+	}
+	later := b.patient(t)
+	expect := func(when string, lost int) {
+		t.Helper()
+		if got := later.Summary(); got.Lost != lost || !got.LostKnown {
+			t.Errorf("%s: got %+v, want %d lost", when, got, lost)
+		}
+	}
+	later.orphans(t)
+	expect("after a search", 2)
+
+	b.failing("", fault.Unavailable)
+	if found, err := later.Orphans(t.Context()); err == nil && len(found.Problems) == 0 {
+		t.Error("the search did not fail")
+	}
+	expect("without the cluster", 2)
+	restarted := b.another(t)
+	if _, _ = restarted.Orphans(t.Context()); restarted.Summary().LostKnown {
+		t.Errorf("after a restart without the cluster: %+v", restarted.Summary())
+	}
+	b.fake.Hook(nil)
+
+	b.must(t, b.remove(t, first.GetVolumeId()))
+	later.orphans(t)
+	expect("after the deletion of a volume", 1)
+	later.sweep(t)
+	expect("after the deletion of the orphans", 0)
+}
+
+func TestALostSnapshotIsStillCountedAfterAnAttemptToUseIt(t *testing.T) {
+	b := newBench(t, storage.RBD, cephtest.NewFake())
+	v := b.make(t, "v")
+	b.snapshot(t, "s", v)
+	images, image := b.fake.Connect().Images("rbd", ""), v.GetVolumeContext()["image"]
+	snapshots, err := images.Snapshots(t.Context(), image)
+	b.must(t, err)
+	b.must(t, images.RemoveSnapshot(t.Context(), image, snapshots[0].Name))
+	later := b.patient(t)
+	if found := later.orphans(t); len(found) != 1 || !found[0].Lost {
+		t.Fatalf("orphans %+v", found)
+	}
+	later.Now = time.Now // its record has now been used recently
+	if later.orphans(t); later.Summary().Lost != 1 {
+		t.Errorf("got %+v", later.Summary())
+	}
+}
+
+// lose removes a volume's image or subvolume. The returned function creates it again.
+func (b *bench) lose(t *testing.T, v *csi.Volume) (restore func()) {
+	t.Helper()
+	handle, err := volumeid.Parse(v.GetVolumeId())
+	b.must(t, err)
+	name := volumeid.BackendName(handle.Incarnation)
+	if b.driver == storage.RBD {
+		images := b.fake.Connect().Images("rbd", "")
+		b.must(t, images.Remove(t.Context(), name))
+		return func() { b.must(t, images.Create(t.Context(), name, ceph.ImageSpec{Size: storage.GiB})) }
+	}
+	subvolumes := b.fake.Connect().Subvolumes("cephfs", "csi")
+	b.must(t, subvolumes.Remove(t.Context(), name))
+	return func() { b.must(t, subvolumes.Create(t.Context(), name, ceph.SubvolumeSpec{Size: storage.GiB})) }
+}
+
+// watchOrphans runs the periodic search until the returned function is called.
+func (b *bench) watchOrphans(t *testing.T) (stop func()) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := b.WatchOrphans(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+	return func() { cancel(); running.Wait() }
+}
+
+func (b *bench) expectLostAfter(t *testing.T, wait time.Duration, lost int) {
+	t.Helper()
+	<-time.After(wait + time.Second)
+	if got := b.Summary(); got.Lost != lost || !got.LostKnown {
+		t.Errorf("%s: got %+v, want %d lost", b.driver, got, lost)
+	}
+}
+
+func TestOnlyLostVolumesAreCheckedBetweenSearches(t *testing.T) {
+	for _, driver := range []storage.Driver{storage.RBD, storage.CephFS} {
+		bubble.Test(t, func(t *testing.T) {
+			b := newBench(t, driver, cephtest.NewFake())
+			restore, deleted, replaced := b.lose(t, b.make(t, "restored")), b.make(t, "deleted"), b.make(t, "replaced")
+			b.lose(t, deleted)
+			b.lose(t, replaced)
+			defer b.watchOrphans(t)()
+			b.expectLostAfter(t, 10*time.Minute, 3)
+
+			anHour := func() { <-time.After(time.Hour) }
+			few := b.calls(anHour, "")
+			b.makeMany(t, 20)
+			if many := b.calls(anHour, ""); few == 0 || many != few {
+				t.Errorf("%s: %d calls in an hour, and %d with more volumes", driver, few, many)
+			}
+			b.failing("", fault.Unavailable)
+			b.expectLostAfter(t, time.Hour, 3)
+			b.fake.Hook(nil)
+
+			restore()
+			b.expectLostAfter(t, 5*time.Minute, 2)
+			b.must(t, b.remove(t, replaced.GetVolumeId()))
+			replaced = b.make(t, "replaced")
+			b.expectLostAfter(t, 5*time.Minute, 1)
+			b.must(t, b.remove(t, deleted.GetVolumeId()))
+			b.expectLostAfter(t, 5*time.Minute, 0)
+
+			b.lose(t, replaced)
+			if n := b.calls(anHour, ""); n != 0 {
+				t.Errorf("%s: %d calls in an hour without a known loss", driver, n)
+			}
+			b.expectLostAfter(t, 5*time.Hour, 1)
+		})
+	}
+}
+
+func TestAFailedFirstSearchIsRetried(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		b := newBench(t, storage.RBD, cephtest.NewFake())
+		b.lose(t, b.make(t, "v"))
+		b.failing("", fault.Unavailable)
+		defer b.watchOrphans(t)()
+		<-time.After(10 * time.Minute)
+		b.fake.Hook(nil)
+		b.expectLostAfter(t, 10*time.Minute, 1)
+	})
+}
+
+type lostCounts map[storage.Driver]int
+
+func (c lostCounts) Lost(driver storage.Driver, n int) { c[driver] = n }
+
+func TestTheMetricOfLostVolumesIsAbsentWhileUnknown(t *testing.T) {
+	b, counts := newBench(t, storage.RBD, cephtest.NewFake()), lostCounts{}
+	b.LostCounts = counts
+	b.lose(t, b.make(t, "v"))
+	b.failing("", fault.Unavailable)
+	if _, _ = b.Orphans(t.Context()); len(counts) > 0 {
+		t.Errorf("without the cluster: %v", counts)
+	}
+	b.fake.Hook(nil)
+	if b.orphans(t); counts[storage.RBD] != 1 {
+		t.Errorf("after a search: %v", counts)
+	}
+	if b.Now = b.patient(t).Now; len(b.sweep(t)) > 0 || counts[storage.RBD] != 0 || b.Summary().LostResolved != 1 {
+		t.Errorf("after the deletion: %v, %+v", counts, b.Summary())
+	}
+}
+
+func TestTheLossesOfARemovedClusterAreCleared(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		b := newBench(t, storage.RBD, cephtest.NewFake())
+		b.lose(t, b.make(t, "v"))
+		defer b.watchOrphans(t)()
+		b.expectLostAfter(t, 10*time.Minute, 1)
+		write(t, b.config, `[]`)
+		b.expectLostAfter(t, 5*time.Minute, 0)
+	})
+}
+
+func TestALostVolumeInAForbiddenPoolStaysCounted(t *testing.T) {
+	b := newBench(t, storage.RBD, cephtest.NewFake())
+	b.lose(t, b.make(t, "v"))
+	b.orphans(t)
+	b.failing("Images.", fault.Denied)
+	found, err := b.Orphans(t.Context())
+	if err != nil || len(found.Orphans) > 0 || !strings.Contains(strings.Join(found.Problems, "\n"), `volume "v"`) || b.Summary().Lost != 1 {
+		t.Errorf("got %+v, %v and %+v", found, err, b.Summary())
+	}
+	restarted := b.another(t)
+	if _, err := restarted.Orphans(t.Context()); err != nil || restarted.Summary().LostKnown {
+		t.Errorf("after a restart: %+v, %v", restarted.Summary(), err)
+	}
+}
