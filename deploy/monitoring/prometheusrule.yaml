@@ -54,8 +54,9 @@ spec:
           }}The last search for orphans found a volume or snapshot whose data was
           removed outside of Holdfast, for example by `rbd rm` or with its pool.{{
           end }}'
-      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DATA-DAMAGED|HF-VOLUME-LOST"})
-        > 0
+      expr: |-
+        max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DATA-DAMAGED|HF-VOLUME-LOST"}) > 0
+        or label_replace(max by (cluster, instance) (last_over_time(holdfast_csi_lost[20m])) > 0, "code", "HF-VOLUME-LOST", "", "")
       for: 5m
       labels:
         severity: critical

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/csi/server"
 	"github.com/holdfast-storage/holdfast/pkg/agent"
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
@@ -179,6 +182,7 @@ func TestPrometheusFindsEveryTrouble(t *testing.T) {
 			}
 		})
 	}
+	r.expectLostVolumesOfCSIPods(t)
 	for _, a := range alerts.All() { // a wrong name on one side of an `or` can hide behind the other side
 		for _, name := range regexp.MustCompile(`holdfast_\w+`).FindAllString(a.Query(), -1) {
 			r.expect("group("+name+")", "{}")
@@ -192,6 +196,20 @@ func TestPrometheusFindsEveryTrouble(t *testing.T) {
 		}
 	}
 	r.run(t, filepath.Join(monitoring, "alerts.yaml"))
+}
+
+// expectLostVolumesOfCSIPods adds two CSI controllers without a supervisor, as on Kubernetes. One has found a lost volume.
+func (r *ruleTest) expectLostVolumesOfCSIPods(t *testing.T) {
+	t.Helper()
+	for lost, instance := range []string{"csi-fine", "csi-lost"} {
+		m, page := server.NewMetrics("test", func() error { return nil }), httptest.NewRecorder()
+		m.Lost(storage.RBD, lost)
+		m.Handler().ServeHTTP(page, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil))
+		values := samples(t, page.Body.String())
+		r.scrape(instance, values, values)
+	}
+	r.expect(`count by (alertname, code, instance) (ALERTS{alertstate="firing",instance=~"csi-.*"})`,
+		`{alertname="HoldfastDataDamaged",code="HF-VOLUME-LOST",instance="csi-lost"}`)
 }
 
 // alternatives makes one query for each word of a matcher such as a|b|c.

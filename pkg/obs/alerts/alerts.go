@@ -43,6 +43,11 @@ const unreachableQuery = `max by (` + alertLabels + `, code) (
 const memberDownQuery = `label_replace(min by (` + alertLabels +
 	`) (holdfast_scrape_up{role="coordinator"}) == 0, "code", "HF-COORDINATOR-DOWN", "", "")`
 
+// volumeLostQuery uses the CSI controllers' own count, because on Kubernetes no supervisor turns it into a health check. The last
+// value bridges the time between the restart of a controller and its first search.
+const volumeLostQuery = `label_replace(max by (` + alertLabels +
+	`) (last_over_time(holdfast_csi_lost[20m])) > 0, "code", "HF-VOLUME-LOST", "", "")`
+
 // fullSoonQuery requires both little free space and a fast fill rate, because a nearly empty pool may fill quickly without being a problem.
 const fullSoonQuery = `min by (` + alertLabels +
 	`, pool) (holdfast_pool_available_bytes / (holdfast_pool_available_bytes + holdfast_pool_stored_bytes)) < 0.3
@@ -52,7 +57,8 @@ and min by (` + alertLabels + `, pool) (predict_linear(holdfast_pool_available_b
 func All() []Alert {
 	return []Alert{
 		{"HoldfastDataUnavailable", Critical, "2m", []codes.Code{codes.DataUnavailable, codes.WritesStalled}, ""},
-		{"HoldfastDataDamaged", Critical, "5m", []codes.Code{codes.DataDamaged, codes.VolumeLost}, ""},
+		{"HoldfastDataDamaged", Critical, "5m", []codes.Code{codes.DataDamaged, codes.VolumeLost},
+			checks("", codes.DataDamaged, codes.VolumeLost) + "\nor " + volumeLostQuery},
 		{"HoldfastFull", Critical, "1m", []codes.Code{codes.PoolFull, codes.HostFull}, ""},
 		{"HoldfastStorageDown", Critical, "2m", []codes.Code{codes.StackDown, codes.ArrayDown, codes.VolumeDown}, ""},
 		{"HoldfastServiceDown", Critical, "5m", []codes.Code{codes.MDSDown, codes.CSIDown, codes.MgrDown, codes.AddressLost}, ""},
