@@ -54,7 +54,13 @@ func (s *Supervisor) makeFilesystem(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.state.Rescue.Stage == rescueStarting {
+	recovers := s.state.Rescue.Stage == rescueStarting
+	if s.state.Formed && !recovers { // after `ceph fs rm`, the pools still contain the files
+		if recovers, err = cluster.NeedsFilesystemRecovery(ctx, c, daemon.Filesystem); err != nil {
+			return err
+		}
+	}
+	if recovers {
 		err = recoverFilesystem(ctx, c)
 	} else {
 		err = cluster.CreateFilesystem(ctx, c, firstFilesystem())

@@ -21,6 +21,28 @@ import (
 // pools and is not joinable yet. Its value lists the file system's data pools; older versions stored true.
 const recoveryKey = "holdfast/filesystem-again/"
 
+// NeedsFilesystemRecovery reports whether a cluster has no file system left, or the recovery of the named one was interrupted. It never
+// waits for an OSD.
+func NeedsFilesystemRecovery(ctx context.Context, c ceph.Cluster, name string) (bool, error) {
+	list, err := c.Filesystems(ctx)
+	if err != nil {
+		return false, fmt.Errorf("list the file systems: %w", err)
+	}
+	if len(list) == 0 {
+		return true, nil
+	}
+	_, marked, err := readRecoveryMark(ctx, c, name)
+	return marked, err
+}
+
+func readRecoveryMark(ctx context.Context, c cephadmin.Conn, filesystem string) (mark []byte, found bool, err error) {
+	mark, err = cephadmin.ConfigKeyGet(ctx, c, recoveryKey+filesystem)
+	if err != nil && !errors.Is(err, fault.NotFound) {
+		return nil, false, fmt.Errorf("check whether file system %s is being recovered: %w", filesystem, err)
+	}
+	return mark, err == nil, nil
+}
+
 // hasInodeTable reports whether a rank has ever been active. The inode table is the first object that a new rank creates.
 func hasInodeTable(ctx context.Context, c ceph.Cluster, metadataPool string, rank int) (bool, error) {
 	_, err := c.Objects(metadataPool, "").Read(ctx, fmt.Sprintf("mds%d_inotable", rank))
@@ -77,12 +99,9 @@ func formerID(pools []cephadmin.Pool, metadataPool string) int {
 // finishRecovery gives a recreated file system its former data pools, and makes it joinable. A file system that an administrator has made
 // unjoinable has no recoveryKey mark, and is left unchanged.
 func finishRecovery(ctx context.Context, c ceph.Cluster, fs Filesystem) error {
-	mark, err := cephadmin.ConfigKeyGet(ctx, c, recoveryKey+fs.Name)
-	if errors.Is(err, fault.NotFound) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("check whether file system %s is being recovered: %w", fs.Name, err)
+	mark, marked, err := readRecoveryMark(ctx, c, fs.Name)
+	if !marked {
+		return err
 	}
 	state, err := FindFilesystem(ctx, c, fs.Name)
 	if err != nil {
