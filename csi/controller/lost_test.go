@@ -60,6 +60,12 @@ func TestALostSnapshotIsStillCountedAfterAnAttemptToUseIt(t *testing.T) {
 	snapshots, err := images.Snapshots(t.Context(), image)
 	b.must(t, err)
 	b.must(t, images.RemoveSnapshot(t.Context(), image, snapshots[0].Name))
+	if found := b.orphans(t); len(found) != 1 || !found[0].Lost || found[0].Kept == "" {
+		t.Errorf("right after its creation: %+v", found)
+	}
+	if found, err := b.Pending(t.Context(), "s"); err != nil || len(found) != 1 || !strings.Contains(found[0].Reasons[0].What, "missing") {
+		t.Errorf("why-pending: %+v, %v", found, err)
+	}
 	later := b.patient(t)
 	if found := later.orphans(t); len(found) != 1 || !found[0].Lost {
 		t.Fatalf("orphans %+v", found)
@@ -200,5 +206,29 @@ func TestALostVolumeInAForbiddenPoolStaysCounted(t *testing.T) {
 	restarted := b.another(t)
 	if _, err := restarted.Orphans(t.Context()); err != nil || restarted.Summary().LostKnown {
 		t.Errorf("after a restart: %+v, %v", restarted.Summary(), err)
+	}
+}
+
+func TestDeletingOrphansKeepsAVolumeInTheTrashAndItsSnapshots(t *testing.T) {
+	b := newBench(t, storage.RBD, cephtest.NewFake())
+	v := b.make(t, "v")
+	b.snapshot(t, "s", v)
+	images, image := b.fake.Connect().Images("rbd", ""), v.GetVolumeContext()["image"]
+	b.must(t, images.Trash(t.Context(), image))
+	later := b.patient(t)
+	stays := later.sweep(t)
+	later.Tidy(t.Context())
+	trash, err := images.Trashed(t.Context())
+	if err != nil || len(trash) != 1 || len(stays) != 2 {
+		t.Fatalf("trash: %v, %v; kept: %v", trash, err, stays)
+	}
+	for _, reason := range stays {
+		if !strings.Contains(reason, "rbd trash restore rbd/"+trash[0].ID) {
+			t.Errorf("kept because %s", reason)
+		}
+	}
+	b.must(t, images.Restore(t.Context(), trash[0].ID, image))
+	if found := later.orphans(t); len(found) > 0 {
+		t.Errorf("after the restore: %+v", found)
 	}
 }

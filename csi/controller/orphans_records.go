@@ -1,15 +1,19 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/flight"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // stale returns the records whose object is gone or whose operation was abandoned.
@@ -25,7 +29,7 @@ func (s *Server) stale(ctx context.Context, v *survey) ([]orphan, error) {
 		if !ofCluster(k.record, site.Entry.ID) {
 			continue
 		}
-		cause, err := s.staleness(ctx, k, existing, v.records)
+		cause, err := s.staleness(ctx, k, existing, v)
 		if isLastingRefusal(err) {
 			v.undecided = append(v.undecided, k.orphanID())
 			v.unchecked = append(v.unchecked,
@@ -56,8 +60,8 @@ func (s *Server) stale(ctx context.Context, v *survey) ([]orphan, error) {
 			}
 			continue // a controller is working on it, or its caller may retry
 		}
-		if o.Kept = whyNotDelete(k.record); recent && o.Kept == "" {
-			o.Kept = "it was used within the last ten minutes: wait, or delete the volume"
+		if o.Kept = cmp.Or(cause.kept, whyNotDelete(k.record)); recent && o.Kept == "" {
+			o.Kept = "it was used within the last ten minutes: wait, or delete the " + k.record.Kind
 		}
 		list = append(list, orphan{Orphan: o, site: site, kept: &k})
 	}
@@ -76,11 +80,11 @@ func isLastingRefusal(err error) bool {
 		errors.Is(err, fault.Denied)
 }
 
-// isStillReady reports whether a volume was ready with the same image or subvolume before and after that was found to be missing. Then
+// isStillReady reports whether a volume or snapshot was ready with the same object before and after that was found to be missing. Then
 // no deletion or rollback explains the loss.
 func isStillReady(ctx context.Context, k storedRecord) bool {
 	ready := func(r *record.Record) bool {
-		return r.Kind == record.KindVolume && r.State == record.Ready && r.Rollback == nil
+		return r.GroupSnapshot == "" && r.State == record.Ready && r.Rollback == nil
 	}
 	if !ready(k.record) {
 		return false
@@ -104,14 +108,15 @@ func whyNotDelete(r *record.Record) string {
 type staleCause struct {
 	reason string
 	effect string // of deleting the record
+	kept   string // why the record must stay
 	lost   bool   // see volumeapi.Orphan.Lost
 }
 
-// staleness returns why a record is stale. The caller passes the object names that it listed before reading the record, and all records
-// that it read together with this one. If the record's object is not among those names, staleness checks again whether it exists.
-func (s *Server) staleness(ctx context.Context, k storedRecord, existing map[string]bool, all recordSet) (staleCause, error) {
+// staleness returns why a record is stale. The caller passes the object names that it listed before reading the record.
+// If the record's object is not among those names, staleness checks again whether it exists.
+func (s *Server) staleness(ctx context.Context, k storedRecord, existing map[string]bool, v *survey) (staleCause, error) {
 	switch r := k.record; {
-	case all.lost(r):
+	case v.records.lost(r):
 		return staleCause{
 			reason: "its group snapshot no longer exists",
 			effect: "removes the snapshot and its metadata record; volumes created from it are not affected",
@@ -132,11 +137,45 @@ func (s *Server) staleness(ctx context.Context, k storedRecord, existing map[str
 	if err != nil || !missing {
 		return staleCause{}, err
 	}
-	return staleCause{
-		reason: k.record.BackendName() + " is missing: it was removed outside of Holdfast, and its data is lost",
+	return explainLoss(k.record, v.holdings), nil
+}
+
+// explainLoss describes a record whose object is missing. The record must stay while its data may be recoverable: without it, the janitor
+// would purge the image from the trash, and a recovered subvolume would be an orphan.
+func explainLoss(r *record.Record, holdings record.Holdings) staleCause {
+	cause := staleCause{
+		reason: r.Kind + " " + r.BackendName() + " is missing: ",
 		effect: "removes the metadata record; also delete any PersistentVolume or VolumeSnapshotContent that refers to it",
-		lost:   k.record.Foreign == nil, // ceph-csi may have deleted a volume that was moved back to it
-	}, nil
+		lost:   r.Foreign == nil, // ceph-csi may have deleted a volume that was moved back to it
+	}
+	isOwnFilesystem := func(l record.Location) bool { return l.Name == r.Context["fsName"] }
+	switch trashed := trashEntryOf(r, holdings); {
+	case trashed != nil:
+		cause.reason += "its image was moved to the RBD trash"
+		cause.kept = "`rbd trash restore " + command.Quote(trashed.Location.String()+"/"+trashed.ID) + "` recovers it"
+		cause.effect = "destroys the data in the trash, and " + cause.effect
+	case r.Driver == storage.CephFS && !slices.ContainsFunc(holdings.Locations, isOwnFilesystem):
+		cause.reason += "file system " + r.Context["fsName"] + " was removed"
+		cause.kept = `its files can be recovered while the file system's pools exist: see "Missing data" in docs/volumes.md`
+	default:
+		cause.reason += "it was removed outside of Holdfast, and its data is lost"
+	}
+	return cause
+}
+
+// trashEntryOf returns the image in the trash that contains a volume or snapshot, or nil.
+func trashEntryOf(r *record.Record, holdings record.Holdings) *record.Holding {
+	incarnation := r.Incarnation
+	if r.Kind == record.KindSnapshot {
+		source, _, _ := r.Origin.Place(r.Driver) // the check for the snapshot has parsed it
+		incarnation = source.Incarnation
+	}
+	for i := range holdings.List {
+		if h := &holdings.List[i]; h.Kind == record.HoldingTrash && h.Incarnation == incarnation {
+			return h
+		}
+	}
+	return nil
 }
 
 // foreignLoss describes the data that would be destroyed by finishing the deletion of a ceph-csi volume or snapshot. The object may be

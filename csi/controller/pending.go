@@ -180,18 +180,35 @@ func (s *Server) explainUnfinished(ctx context.Context, k storedRecord, lease ce
 	}
 }
 
+const lossAdvice = "`holdfast volume orphans` shows whether missing data can be recovered; otherwise restore it from a backup"
+
+// explainSnapshot reports whether the data of a ready snapshot exists.
+func (s *Server) explainSnapshot(ctx context.Context, k storedRecord) (what, next string) {
+	if k.record.GroupSnapshot != "" {
+		return "the snapshot was completed with its group; its data was not checked", ""
+	}
+	switch err := s.Backend.Present(ctx, k.site, []*record.Record{k.record})[0]; {
+	case errors.Is(err, record.ErrMissing):
+		return "the snapshot is missing: it was removed outside of Holdfast", lossAdvice
+	case err != nil:
+		return "the snapshot's condition is unknown: " + err.Error(), "check `holdfast status`"
+	default:
+		return "the snapshot exists and can be restored", ""
+	}
+}
+
 // explainReady explains why a volume or snapshot may be unusable although it is ready.
 func (s *Server) explainReady(ctx context.Context, k storedRecord, add func(what, next string)) {
 	r := k.record
 	if r.Kind == record.KindSnapshot {
-		add("the snapshot exists and can be restored", "")
+		add(s.explainSnapshot(ctx, k))
 		return
 	}
 	c, err := s.condition(ctx, k.site, r)
 	if err != nil {
 		add("the volume's condition is unknown: "+err.Error(), unreachableAdvice(err))
 	} else if c.GetAbnormal() {
-		add(c.GetMessage(), "inspect it with `rbd info` or `ceph fs subvolume info`; restore lost data from a backup")
+		add(c.GetMessage(), "inspect it with `rbd info` or `ceph fs subvolume info`; "+lossAdvice)
 	}
 	for _, n := range slices.Sorted(maps.Keys(r.Published)) {
 		p := r.Published[n]

@@ -40,8 +40,8 @@ spec:
           `ceph pg repair PGID`. For objects without a copy, first bring all OSDs
           back. Then find the disk that caused the damage.{{ else if eq $labels.code
           "HF-VOLUME-LOST" }}Move the image out of the trash with `holdfast rbd --
-          trash restore POOL/ID`. Otherwise delete the volume or snapshot, and restore
-          a backup.{{ end }}'
+          trash restore POOL/ID`, or recover the file system (docs/volumes.md). Otherwise
+          delete the volume or snapshot, and restore a backup.{{ end }}'
         impact: '{{ if eq $labels.code "HF-DATA-DAMAGED" }}Some data may be unreadable.
           The other copies are normally good.{{ else if eq $labels.code "HF-VOLUME-LOST"
           }}The volume cannot be mounted, or the snapshot cannot be restored. Ceph

@@ -112,18 +112,35 @@ func TestIncidentOfARemovedImageIsReported(t *testing.T) {
 	expect("the deleted volume is not reported", false)
 }
 
-// A snapshot that cannot be checked must not hide the loss of the volumes.
+// A snapshot that cannot be checked must not hide the loss of the volumes. A restart then recovers the files.
 func TestIncidentOfARemovedFileSystemIsReported(t *testing.T) {
 	c := newCluster(t)
 	c.must(append(slices.Clone(small), "--osds", "1")...)
 	c.must("volume", "create", "files", "--type", "cephfs", "--size", "16MiB")
+	mount := filepath.Join(scratch.Dir(t, "m"), "files")
+	t.Cleanup(func() { _, _ = c.run("volume", "umount", "files") })
+	c.must("volume", "mount", "files", mount)
+	if err := os.WriteFile(filepath.Join(mount, "note"), []byte("kept"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.must("volume", "umount", "files")
 	c.must("volume", "snapshot", "create", "files", "nightly")
 	c.tool(t, "", "ceph", "fs", "fail", daemon.Filesystem)
 	c.tool(t, "", "ceph", "fs", "rm", daemon.Filesystem, "--yes-i-really-mean-it")
-	if output := c.must("volume", "orphans"); !strings.Contains(output, "nightly") {
-		t.Errorf("the snapshot is not named:\n%s", output)
+	if output := c.must("volume", "orphans"); !strings.Contains(output, "nightly") || !strings.Contains(output, "docs/volumes.md") {
+		t.Errorf("the snapshot or the recovery is not named:\n%s", output)
 	}
 	c.await("the status reports the volume", func(st *localapi.Status) bool { return check(st, string(codes.VolumeLost)) })
+
+	c.must("down")
+	c.must("up")
+	if output := c.must("volume", "orphans", "-o", "json"); strings.TrimSpace(output) != "[]" {
+		t.Errorf("after the recovery:\n%s", output)
+	}
+	c.must("volume", "mount", "files", mount)
+	if got, err := os.ReadFile(filepath.Join(mount, "note")); string(got) != "kept" {
+		t.Errorf("the file contains %q: %v", got, err)
+	}
 }
 
 func testFullVolume(t *testing.T, c *cluster, mount string) {

@@ -132,11 +132,12 @@ func storageTexts() map[Code]Text {
 		VolumeLost: {
 			Meaning: "The last search for orphans found a volume or snapshot whose data was removed outside of Holdfast, for example by " +
 				"`rbd rm` or with its pool.",
-			Impact:   "The volume cannot be mounted, or the snapshot cannot be restored. Ceph has no other copy of it.",
-			Diagnose: "`holdfast volume orphans` names it. `holdfast rbd -- trash list POOL` shows whether its image is only in the trash.",
-			Fix: "Move the image out of the trash with `holdfast rbd -- trash restore POOL/ID`. Otherwise delete the volume or snapshot, " +
-				"and restore a backup.",
-			Verify: "After `holdfast volume orphans`, `holdfast status` shows no HF-VOLUME-LOST.",
+			Impact: "The volume cannot be mounted, or the snapshot cannot be restored. Ceph has no other copy of it.",
+			Diagnose: "`holdfast volume orphans` names it, and shows whether its image is only in the trash, or its CephFS file system " +
+				"can be recovered.",
+			Fix: "Move the image out of the trash with `holdfast rbd -- trash restore POOL/ID`, or recover the file system " +
+				"(docs/volumes.md). Otherwise delete the volume or snapshot, and restore a backup.",
+			Verify: "Within a minute of `holdfast volume orphans`, `holdfast status` shows no HF-VOLUME-LOST.",
 		},
 		VolumeNearFull: {
 			Meaning:  "The file system of a volume that is mounted on this machine has less than a tenth of its space or inodes left.",
