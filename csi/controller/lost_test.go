@@ -227,6 +227,11 @@ func TestDeletingOrphansKeepsAVolumeInTheTrashAndItsSnapshots(t *testing.T) {
 			t.Errorf("kept because %s", reason)
 		}
 	}
+	b.failing("Images.Trashed", fault.Unavailable)
+	if found, err := later.Orphans(t.Context()); err != nil || len(found.Orphans) != 2 || found.Orphans[1].Kept == "" {
+		t.Errorf("while the trash cannot be listed: %+v, %v", found, err)
+	}
+	b.fake.Hook(nil)
 	b.must(t, images.Restore(t.Context(), trash[0].ID, image))
 	if found := later.orphans(t); len(found) > 0 {
 		t.Errorf("after the restore: %+v", found)

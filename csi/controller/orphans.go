@@ -111,6 +111,7 @@ type survey struct {
 	site     clustermap.Site
 	fsid     string
 	holdings record.Holdings
+	listed   bool // holdings is complete, apart from its Refused
 	records  recordSet
 	// undecided has the orphan IDs of records that may be lost, but are not listed: a controller may be working on them, or the check failed.
 	undecided []string
@@ -126,6 +127,7 @@ func (s *Server) search(ctx context.Context) (list []orphan, problems []string, 
 			return err
 		}
 		v.holdings, err = s.Backend.Holdings(ctx, site)
+		v.listed = err == nil
 		surveys = append(surveys, v)
 		return err
 	})

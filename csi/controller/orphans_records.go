@@ -137,24 +137,27 @@ func (s *Server) staleness(ctx context.Context, k storedRecord, existing map[str
 	if err != nil || !missing {
 		return staleCause{}, err
 	}
-	return explainLoss(k.record, v.holdings), nil
+	return explainLoss(k.record, v), nil
 }
 
 // explainLoss describes a record whose object is missing. The record must stay while its data may be recoverable: without it, the janitor
 // would purge the image from the trash, and a recovered subvolume would be an orphan.
-func explainLoss(r *record.Record, holdings record.Holdings) staleCause {
+func explainLoss(r *record.Record, v *survey) staleCause {
 	cause := staleCause{
 		reason: r.Kind + " " + r.BackendName() + " is missing: ",
 		effect: "removes the metadata record; also delete any PersistentVolume or VolumeSnapshotContent that refers to it",
 		lost:   r.Foreign == nil, // ceph-csi may have deleted a volume that was moved back to it
 	}
 	isOwnFilesystem := func(l record.Location) bool { return l.Name == r.Context["fsName"] }
-	switch trashed := trashEntryOf(r, holdings); {
+	switch trashed := trashEntryOf(r, v.holdings); {
 	case trashed != nil:
 		cause.reason += "its image was moved to the RBD trash"
 		cause.kept = "`rbd trash restore " + command.Quote(trashed.Location.String()+"/"+trashed.ID) + "` recovers it"
 		cause.effect = "destroys the data in the trash, and " + cause.effect
-	case r.Driver == storage.CephFS && !slices.ContainsFunc(holdings.Locations, isOwnFilesystem):
+	case !v.listed:
+		cause.reason += "it was removed outside of Holdfast"
+		cause.kept = "the search was incomplete, so its data may be recoverable"
+	case r.Driver == storage.CephFS && !slices.ContainsFunc(v.holdings.Locations, isOwnFilesystem):
 		cause.reason += "file system " + r.Context["fsName"] + " was removed"
 		cause.kept = `its files can be recovered while the file system's pools exist: see "Missing data" in docs/volumes.md`
 	default:
