@@ -56,7 +56,7 @@ func (s *Supervisor) makeFilesystem(ctx context.Context) error {
 	}
 	recovers := s.state.Rescue.Stage == rescueStarting
 	if s.state.Formed && !recovers { // after `ceph fs rm`, the pools still contain the files
-		if recovers, err = cluster.NeedsFilesystemRecovery(ctx, c, daemon.Filesystem); err != nil {
+		if recovers, err = cluster.NeedsFilesystemRecovery(ctx, c, firstFilesystem()); err != nil {
 			return err
 		}
 	}

@@ -125,8 +125,7 @@ func TestIncidentOfARemovedFileSystemIsReported(t *testing.T) {
 	}
 	c.must("volume", "umount", "files")
 	c.must("volume", "snapshot", "create", "files", "nightly")
-	c.tool(t, "", "ceph", "fs", "fail", daemon.Filesystem)
-	c.tool(t, "", "ceph", "fs", "rm", daemon.Filesystem, "--yes-i-really-mean-it")
+	removeFilesystem(t, c)
 	if output := c.must("volume", "orphans"); !strings.Contains(output, "nightly") || !strings.Contains(output, "docs/volumes.md") {
 		t.Errorf("the snapshot or the recovery is not named:\n%s", output)
 	}
@@ -141,6 +140,28 @@ func TestIncidentOfARemovedFileSystemIsReported(t *testing.T) {
 	if got, err := os.ReadFile(filepath.Join(mount, "note")); string(got) != "kept" {
 		t.Errorf("the file contains %q: %v", got, err)
 	}
+	c.must("volume", "umount", "files")
+	testNoRecoveryWithoutTheDataPool(t, c)
+}
+
+func removeFilesystem(t *testing.T, c *cluster) {
+	t.Helper()
+	c.tool(t, "", "ceph", "fs", "fail", daemon.Filesystem)
+	c.tool(t, "", "ceph", "fs", "rm", daemon.Filesystem, "--yes-i-really-mean-it")
+}
+
+func testNoRecoveryWithoutTheDataPool(t *testing.T, c *cluster) {
+	removeFilesystem(t, c)
+	c.tool(t, "", "ceph", "osd", "pool", "rename", daemon.PoolData, "old.data")
+	c.must("down")
+	if output, err := c.run("up"); err == nil || !strings.Contains(output, daemon.PoolMeta) {
+		t.Fatalf("the old metadata was not refused: %v\n%s", err, output)
+	}
+	c.tool(t, "", "ceph", "osd", "pool", "rename", daemon.PoolMeta, "old.meta")
+	c.must("down")
+	c.must("up")
+	c.must("volume", "orphans")
+	c.await("the volume is lost", func(st *localapi.Status) bool { return check(st, string(codes.VolumeLost)) })
 }
 
 func testFullVolume(t *testing.T, c *cluster, mount string) {

@@ -21,18 +21,23 @@ import (
 // pools and is not joinable yet. Its value lists the file system's data pools; older versions stored true.
 const recoveryKey = "holdfast/filesystem-again/"
 
-// NeedsFilesystemRecovery reports whether a cluster has no file system left, or the recovery of the named one was interrupted. It never
-// waits for an OSD.
-func NeedsFilesystemRecovery(ctx context.Context, c ceph.Cluster, name string) (bool, error) {
+// NeedsFilesystemRecovery reports whether the cluster's last file system was removed and has left its data pool, or its recovery was
+// interrupted. A new pool with the same name does not count, because it lacks the files' contents. The check never waits for an OSD.
+func NeedsFilesystemRecovery(ctx context.Context, c ceph.Cluster, fs Filesystem) (bool, error) {
 	list, err := c.Filesystems(ctx)
 	if err != nil {
 		return false, fmt.Errorf("list the file systems: %w", err)
 	}
-	if len(list) == 0 {
-		return true, nil
+	if len(list) > 0 {
+		_, marked, err := readRecoveryMark(ctx, c, fs.Name)
+		return marked, err
 	}
-	_, marked, err := readRecoveryMark(ctx, c, name)
-	return marked, err
+	m, err := cephadmin.OSDDump(ctx, c)
+	if err != nil {
+		return false, fmt.Errorf("list the pools: %w", err)
+	}
+	pool, exists := m.Pool(fs.DataPools[0])
+	return exists && isDataPoolOf(pool, fs.Name), nil
 }
 
 func readRecoveryMark(ctx context.Context, c cephadmin.Conn, filesystem string) (mark []byte, found bool, err error) {
@@ -148,7 +153,7 @@ func checkHadOneRank(ctx context.Context, c ceph.Cluster, fs Filesystem) error {
 	if err != nil || !several {
 		return err
 	}
-	return fault.New(fault.Precondition, "file system %s was not started after the monitors were rebuilt: %w, so starting it could lose "+
+	return fault.New(fault.Precondition, "file system %s was recreated from its pools, but not started: %w, so starting it could lose "+
 		"files. Its data is unchanged. See %s", fs.Name, ErrSeveralRanks, severalRanksHelp)
 }
 
