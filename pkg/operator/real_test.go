@@ -291,6 +291,15 @@ func (b *realBed) testFilesystemAgain(t *testing.T) {
 	b.ceph.Tool(t, "ceph", "fs", "subvolumegroup", "create", daemon.Filesystem, "kept")
 	b.ceph.Commands(t, "fs fail "+daemon.Filesystem, "fs rm "+daemon.Filesystem+" --yes-i-really-mean-it")
 	spec := cephcluster.Filesystem{Name: daemon.Filesystem, MetadataPool: daemon.PoolMeta, DataPools: []string{daemon.PoolData}}
+	b.ceph.Commands(t, "osd pool rename "+daemon.PoolData+" former", "osd pool create "+daemon.PoolData+" 1")
+	for _, pools := range [][]string{{daemon.PoolData}, {"former", daemon.PoolData}} {
+		changed := spec
+		changed.DataPools = pools
+		if err := cephcluster.EnsureFilesystem(t.Context(), b.site, changed); !errors.Is(err, cephcluster.ErrNewDataPool) {
+			t.Fatalf("with the data pools %q: %v", pools, err)
+		}
+	}
+	b.ceph.Commands(t, "osd pool rename "+daemon.PoolData+" unused", "osd pool rename former "+daemon.PoolData)
 	for range 2 {
 		if err := cephcluster.EnsureFilesystem(t.Context(), b.site, spec); err != nil {
 			t.Fatal(err)

@@ -87,7 +87,7 @@ func recoverFilesystem(ctx context.Context, c ceph.Cluster) error {
 	err := pollWithTimeout(ctx, osdsTimeout, "the file system's metadata cannot be read", "`holdfast status`",
 		func(ctx context.Context) (bool, error) {
 			last = cluster.EnsureFilesystem(ctx, c, firstFilesystem())
-			return last == nil || errors.Is(last, cluster.ErrSeveralRanks), last
+			return last == nil || errors.Is(last, cluster.ErrSeveralRanks) || errors.Is(last, cluster.ErrNewDataPool), last
 		})
 	return cmp.Or(err, last)
 }

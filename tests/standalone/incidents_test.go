@@ -154,7 +154,7 @@ func testNoRecoveryWithoutTheDataPool(t *testing.T, c *cluster) {
 	removeFilesystem(t, c)
 	c.tool(t, "", "ceph", "osd", "pool", "rename", daemon.PoolData, "old.data")
 	c.must("down")
-	if output, err := c.run("up"); err == nil || !strings.Contains(output, daemon.PoolMeta) {
+	if output, err := c.run("up"); err == nil || !strings.Contains(output, daemon.PoolMeta) || !strings.Contains(output, "Missing data") {
 		t.Fatalf("the old metadata was not refused: %v\n%s", err, output)
 	}
 	c.tool(t, "", "ceph", "osd", "pool", "rename", daemon.PoolMeta, "old.meta")

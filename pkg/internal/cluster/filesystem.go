@@ -33,7 +33,7 @@ func CreateFilesystem(ctx context.Context, c cephadmin.Conn, fs Filesystem) erro
 
 // EnsureFilesystem creates a missing file system and adds its missing data pools. Monitors that were rebuilt from the OSDs know the pools
 // but not the file systems. So if the metadata pool already contains a file system, that file system is recreated with its files and its
-// ID. The error is ErrSeveralRanks if it cannot be started safely.
+// ID. The error is ErrNewDataPool or ErrSeveralRanks if it cannot be started safely.
 func EnsureFilesystem(ctx context.Context, c ceph.Cluster, fs Filesystem) error {
 	current, err := DataPools(ctx, c, fs.Name)
 	if err != nil {

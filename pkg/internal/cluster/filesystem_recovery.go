@@ -21,8 +21,8 @@ import (
 // pools and is not joinable yet. Its value lists the file system's data pools; older versions stored true.
 const recoveryKey = "holdfast/filesystem-again/"
 
-// NeedsFilesystemRecovery reports whether the cluster's last file system was removed and has left its data pool, or its recovery was
-// interrupted. A new pool with the same name does not count, because it lacks the files' contents. The check never waits for an OSD.
+// NeedsFilesystemRecovery reports whether the cluster's last file system was removed and has left its metadata pool, or its recovery was
+// interrupted. The check never waits for an OSD.
 func NeedsFilesystemRecovery(ctx context.Context, c ceph.Cluster, fs Filesystem) (bool, error) {
 	list, err := c.Filesystems(ctx)
 	if err != nil {
@@ -36,8 +36,8 @@ func NeedsFilesystemRecovery(ctx context.Context, c ceph.Cluster, fs Filesystem)
 	if err != nil {
 		return false, fmt.Errorf("list the pools: %w", err)
 	}
-	pool, exists := m.Pool(fs.DataPools[0])
-	return exists && isDataPoolOf(pool, fs.Name), nil
+	pool, _ := m.Pool(fs.MetadataPool)
+	return pool.Applications["cephfs"]["metadata"] == fs.Name, nil
 }
 
 func readRecoveryMark(ctx context.Context, c cephadmin.Conn, filesystem string) (mark []byte, found bool, err error) {
@@ -57,6 +57,9 @@ func hasInodeTable(ctx context.Context, c ceph.Cluster, metadataPool string, ran
 	return err == nil, nil
 }
 
+// ErrNewDataPool means that a file system is not recreated, because one of its data pools may have been replaced by an empty one.
+var ErrNewDataPool = errors.New("files could lack their contents")
+
 func createOrRecover(ctx context.Context, c ceph.Cluster, fs Filesystem) error {
 	exists, err := hasInodeTable(ctx, c, fs.MetadataPool, 0)
 	if err != nil {
@@ -73,6 +76,12 @@ func createOrRecover(ctx context.Context, c ceph.Cluster, fs Filesystem) error {
 	for _, p := range m.Pools {
 		if isDataPoolOf(p, fs.Name) {
 			dataPools = append(dataPools, p.Name)
+		}
+	}
+	for _, pool := range fs.DataPools {
+		if !slices.Contains(dataPools, pool) {
+			return fault.New(fault.Precondition, "cannot recover file system %s from its metadata in pool %s: pool %s is not one of its "+
+				`former data pools %q, so %w. See "Missing data" in docs/volumes.md`, fs.Name, fs.MetadataPool, pool, dataPools, ErrNewDataPool)
 		}
 	}
 	if err := storeJSON(ctx, c, recoveryKey+fs.Name, dataPools); err != nil {
