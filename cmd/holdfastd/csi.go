@@ -309,7 +309,7 @@ func (p *csiParts) controller(driver storage.Driver) *controller.Server {
 	return controller.New(controller.Config{
 		Backend: backend, Dialer: p.dialer, Clusters: p.clusters, KMS: p.kms, Now: time.Now,
 		Owner: fmt.Sprintf("controller on %s, pid %d", p.flags.nodeID, os.Getpid()), Log: p.log, Alpha: p.flags.alpha, Fences: p.metrics,
-		Reclaims: p.metrics, OrphanCounts: p.metrics, LostCounts: p.metrics,
+		Reclaims: p.metrics, OrphanCounts: p.metrics, LostCounts: controller.UnknownLostObserver(p.metrics),
 	})
 }
 

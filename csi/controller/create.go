@@ -201,7 +201,7 @@ func (s *Server) create(
 	}
 	if err := held.Outcome(s.finishCreate(work, site, held)); err != nil {
 		s.recheckCreation(ctx, site, key, held)
-		return nil, err
+		return nil, s.explainMissingSource(ctx, site, fresh.Origin, err)
 	}
 	if held.Record.Flatten {
 		s.flattener.enqueue(site, key)

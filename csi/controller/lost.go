@@ -18,6 +18,22 @@ type LostObserver interface {
 	Lost(driver storage.Driver, n int)
 }
 
+// UnknownLostObserver is a LostObserver that also learns when no loss is known, but the last search has not checked all records.
+type UnknownLostObserver interface {
+	LostObserver
+	LostUnknown(driver storage.Driver)
+}
+
+func (s *Server) reportLost() {
+	summary := s.Summary()
+	known := summary.LostKnown || summary.Lost > 0
+	if observer, ok := s.LostCounts.(UnknownLostObserver); ok && !known {
+		observer.LostUnknown(s.Backend.Driver())
+	} else if s.LostCounts != nil && (known || summary.LostResolved > 0) {
+		s.LostCounts.Lost(s.Backend.Driver(), summary.Lost)
+	}
+}
+
 // lostRecord identifies the record of a volume or snapshot whose data is missing. It has no store, whose connection may be closed before
 // the next check.
 type lostRecord struct {
@@ -26,7 +42,7 @@ type lostRecord struct {
 }
 
 // recordLost replaces the lost volumes and snapshots. It keeps those that the search could not check.
-func (c *census) recordLost(searched []*survey, found []orphan, reachedAll bool) {
+func (c *census) recordLost(searched []*survey, found []orphan, reachedAll bool, removed []storage.ClusterID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	lost := map[string]lostRecord{}
@@ -36,7 +52,7 @@ func (c *census) recordLost(searched []*survey, found []orphan, reachedAll bool)
 		}
 	}
 	for id, l := range c.lost {
-		unchecked := !reachedAll // otherwise, a cluster without a survey was removed from the cluster map
+		unchecked := !slices.Contains(removed, l.cluster)
 		if i := slices.IndexFunc(searched, func(v *survey) bool { return v.site.Entry.ID == l.cluster }); i >= 0 {
 			unchecked = slices.Contains(searched[i].undecided, id) || slices.Contains(searched[i].records.damagedKeys, l.key)
 		}
@@ -47,7 +63,13 @@ func (c *census) recordLost(searched []*survey, found []orphan, reachedAll bool)
 		}
 	}
 	isPartial := func(v *survey) bool { return len(v.undecided)+len(v.records.damaged) > 0 }
-	c.lost, c.checkedAll = lost, c.checkedAll || reachedAll && !slices.ContainsFunc(searched, isPartial)
+	c.lost, c.checkedAll = lost, reachedAll && !slices.ContainsFunc(searched, isPartial)
+}
+
+func (c *census) recordFailure() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.checkedAll = false
 }
 
 func (c *census) forgetLost(id string) {
@@ -69,8 +91,22 @@ func (c *census) lostByCluster() map[storage.ClusterID][]lostRecord {
 	return byCluster
 }
 
+// removedClusters returns the clusters with a loss that are no longer in the cluster map.
+func (s *Server) removedClusters() (removed []storage.ClusterID) {
+	entries, err := s.Clusters.Clusters()
+	for cluster := range s.census.lostByCluster() {
+		if err == nil && !slices.ContainsFunc(entries, func(e clustermap.Cluster) bool { return e.ID == cluster }) {
+			removed = append(removed, cluster)
+		}
+	}
+	return removed
+}
+
 // isAnyLossResolved reports whether a lost volume or snapshot has been deleted or has its data again. It reads only the lost records.
 func (s *Server) isAnyLossResolved(ctx context.Context) bool {
+	if len(s.removedClusters()) > 0 {
+		return true
+	}
 	for cluster, lost := range s.census.lostByCluster() {
 		resolved, err := s.recheckLost(ctx, cluster, lost)
 		if resolved {
@@ -84,21 +120,13 @@ func (s *Server) isAnyLossResolved(ctx context.Context) bool {
 }
 
 func (s *Server) recheckLost(ctx context.Context, cluster storage.ClusterID, lost []lostRecord) (resolved bool, err error) {
-	entries, err := s.Clusters.Clusters()
-	if err == nil && !slices.ContainsFunc(entries, func(e clustermap.Cluster) bool { return e.ID == cluster }) {
-		return true, nil
-	}
 	site, err := s.connect(ctx, cluster, nil)
 	if err != nil {
 		return false, err
 	}
 	records := make([]*record.Record, 0, len(lost))
 	for _, l := range lost {
-		store := s.store(site)
-		if l.kind == record.KindSnapshot {
-			store = s.snapshots(site)
-		}
-		r, err := store.Read(ctx, l.key)
+		r, err := s.storeFor(site, l.kind).Read(ctx, l.key)
 		if errors.Is(err, fault.NotFound) || err == nil && r.Incarnation != l.incarnation {
 			return true, nil
 		}

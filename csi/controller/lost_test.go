@@ -9,10 +9,12 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
+	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
@@ -25,20 +27,20 @@ func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
 		b.must(t, b.fake.Connect().Images("rbd", "").Remove(t.Context(), v.GetVolumeContext()["image"]))
 	}
 	later := b.patient(t)
-	expect := func(when string, lost int) {
+	expect := func(when string, lost int, known bool) {
 		t.Helper()
-		if got := later.Summary(); got.Lost != lost || !got.LostKnown {
+		if got := later.Summary(); got.Lost != lost || got.LostKnown != known {
 			t.Errorf("%s: got %+v, want %d lost", when, got, lost)
 		}
 	}
 	later.orphans(t)
-	expect("after a search", 2)
+	expect("after a search", 2, true)
 
 	b.failing("", fault.Unavailable)
 	if found, err := later.Orphans(t.Context()); err == nil && len(found.Problems) == 0 {
 		t.Error("the search did not fail")
 	}
-	expect("without the cluster", 2)
+	expect("without the cluster", 2, false)
 	restarted := b.another(t)
 	if _, _ = restarted.Orphans(t.Context()); restarted.Summary().LostKnown {
 		t.Errorf("after a restart without the cluster: %+v", restarted.Summary())
@@ -47,12 +49,12 @@ func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
 
 	b.must(t, b.remove(t, first.GetVolumeId()))
 	later.orphans(t)
-	expect("after the deletion of a volume", 1)
+	expect("after the deletion of a volume", 1, true)
 	later.sweep(t)
-	expect("after the deletion of the orphans", 0)
+	expect("after the deletion of the orphans", 0, true)
 }
 
-func TestALostSnapshotIsStillCountedAfterAnAttemptToUseIt(t *testing.T) {
+func TestALostSnapshotIsReported(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.make(t, "v")
 	b.snapshot(t, "s", v)
@@ -69,6 +71,14 @@ func TestALostSnapshotIsStillCountedAfterAnAttemptToUseIt(t *testing.T) {
 	later := b.patient(t)
 	if found := later.orphans(t); len(found) != 1 || !found[0].Lost {
 		t.Fatalf("orphans %+v", found)
+	}
+	err = b.create(t, b.copyRequest("copy", storage.GiB, b.snapshotID("s"), ""))
+	if wantClass(t, err, fault.NotFound); !strings.Contains(err.Error(), `the data of snapshot "s" is missing`) {
+		t.Errorf("restore: %v", err)
+	}
+	_, err = b.Rollback(t.Context(), volumeapi.RollbackRequest{ID: v.GetVolumeId(), Snapshot: b.snapshotID("s")})
+	if wantClass(t, err, fault.NotFound); !strings.Contains(err.Error(), `the data of snapshot "s" is missing`) {
+		t.Errorf("rollback: %v", err)
 	}
 	later.Now = time.Now // its record has now been used recently
 	if later.orphans(t); later.Summary().Lost != 1 {
@@ -150,7 +160,7 @@ func TestOnlyLostVolumesAreCheckedBetweenSearches(t *testing.T) {
 	}
 }
 
-func TestAFailedFirstSearchIsRetried(t *testing.T) {
+func TestAFailedSearchIsRetried(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := newBench(t, storage.RBD, cephtest.NewFake())
 		b.lose(t, b.make(t, "v"))
@@ -159,12 +169,26 @@ func TestAFailedFirstSearchIsRetried(t *testing.T) {
 		<-time.After(10 * time.Minute)
 		b.fake.Hook(nil)
 		b.expectLostAfter(t, 10*time.Minute, 1)
+
+		b.lose(t, b.make(t, "later"))
+		b.failing("", fault.Unavailable)
+		<-time.After(6 * time.Hour)
+		b.fake.Hook(nil)
+		b.expectLostAfter(t, 20*time.Minute, 2)
+
+		b.failing("Objects.", fault.Unavailable)
+		if _, err := b.DeleteOrphans(t.Context(), []string{string(storage.RBD) + "/any"}); err == nil || b.Summary().LostKnown {
+			t.Errorf("after a user's failed search: %+v, %v", b.Summary(), err)
+		}
+		b.fake.Hook(nil)
+		b.expectLostAfter(t, 5*time.Minute, 2)
 	})
 }
 
 type lostCounts map[storage.Driver]int
 
 func (c lostCounts) Lost(driver storage.Driver, n int) { c[driver] = n }
+func (c lostCounts) LostUnknown(driver storage.Driver) { delete(c, driver) }
 
 func TestTheMetricOfLostVolumesIsAbsentWhileUnknown(t *testing.T) {
 	b, counts := newBench(t, storage.RBD, cephtest.NewFake()), lostCounts{}
@@ -180,6 +204,17 @@ func TestTheMetricOfLostVolumesIsAbsentWhileUnknown(t *testing.T) {
 	}
 	if b.Now = b.patient(t).Now; len(b.sweep(t)) > 0 || counts[storage.RBD] != 0 || b.Summary().LostResolved != 1 {
 		t.Errorf("after the deletion: %v, %+v", counts, b.Summary())
+	}
+	b.make(t, "intact")
+	for op, failure := range map[string]error{"Images.": fault.Denied, "Objects.": fault.Unavailable} {
+		if b.orphans(t); len(counts) != 1 {
+			t.Errorf("after a complete search: %v", counts)
+		}
+		b.failing(op, failure)
+		if _, _ = b.Orphans(t.Context()); len(counts) > 0 {
+			t.Errorf("while %s fails: %v", op, counts)
+		}
+		b.fake.Hook(nil)
 	}
 }
 
@@ -227,13 +262,83 @@ func TestDeletingOrphansKeepsAVolumeInTheTrashAndItsSnapshots(t *testing.T) {
 			t.Errorf("kept because %s", reason)
 		}
 	}
-	b.failing("Images.Trashed", fault.Unavailable)
-	if found, err := later.Orphans(t.Context()); err != nil || len(found.Orphans) != 2 || found.Orphans[1].Kept == "" {
-		t.Errorf("while the trash cannot be listed: %+v, %v", found, err)
+	for _, failure := range []error{fault.Unavailable, fault.Denied} {
+		b.failing("Images.Trashed", failure)
+		found, err := later.Orphans(t.Context())
+		if err != nil || len(found.Orphans) != 2 || found.Orphans[0].Kept == "" || found.Orphans[1].Kept == "" {
+			t.Errorf("while the trash cannot be listed (%v): %+v, %v", failure, found, err)
+		}
 	}
 	b.fake.Hook(nil)
 	b.must(t, images.Restore(t.Context(), trash[0].ID, image))
 	if found := later.orphans(t); len(found) > 0 {
 		t.Errorf("after the restore: %+v", found)
 	}
+}
+
+func TestDeletingOrphansKeepsAdoptedVolumesInTheTrash(t *testing.T) {
+	b := newBench(t, storage.RBD, cephtest.NewFake())
+	v, images := b.legacy(t, nil), b.fake.Connect().Images("rbd", "")
+	b.used(t, v.id)
+	b.snapshot(t, "s", &csi.Volume{VolumeId: v.id})
+	b.must(t, images.Create(t.Context(), "unrelated", ceph.ImageSpec{Size: storage.GiB}))
+	b.must(t, images.Trash(t.Context(), "unrelated"))
+	b.must(t, images.Trash(t.Context(), oldImage))
+	stays := b.patient(t).sweep(t)
+	trash, err := images.Trashed(t.Context())
+	if journal := b.journal(t, v); err != nil || len(trash) != 2 || len(stays) != 2 || len(journal) != 2 {
+		t.Fatalf("trash: %v, %v; kept: %v; ceph-csi's journal: %v", trash, err, stays, journal)
+	}
+	for _, reason := range stays {
+		for _, entry := range trash {
+			if strings.Contains(reason, "rbd trash restore rbd/"+entry.ID+"`") != (entry.Name == oldImage) {
+				t.Errorf("kept because %s; the trash has %+v", reason, entry)
+			}
+		}
+	}
+}
+
+func TestTheLossesOfARemovedClusterAreClearedWhileAnotherIsUnreachable(t *testing.T) {
+	b := newBench(t, storage.RBD, cephtest.NewFake())
+	b.lose(t, b.make(t, "v"))
+	b.orphans(t)
+	write(t, b.config, `[{"clusterID":"without-credentials","monitors":["127.0.0.1:1"]}]`)
+	if found, err := b.Orphans(t.Context()); err != nil || len(found.Problems) != 1 || b.Summary().LostResolved != 1 {
+		t.Errorf("got %+v, %v and %+v", found, err, b.Summary())
+	}
+}
+
+func TestALostVolumeStaysCountedWhileItsRecordIsLeasedOrDamaged(t *testing.T) {
+	b := newBench(t, storage.RBD, cephtest.NewFake())
+	v := b.make(t, "v")
+	b.lose(t, v)
+	b.orphans(t)
+	expect := func(when string) {
+		t.Helper()
+		if found, err := b.Orphans(t.Context()); err != nil || len(found.Orphans) > 0 || b.Summary().Lost != 1 || b.Summary().LostKnown {
+			t.Errorf("%s: got %+v, %v and %+v", when, found, err, b.Summary())
+		}
+	}
+	handle, err := volumeid.Parse(v.GetVolumeId())
+	b.must(t, err)
+	objects := b.fake.Connect().Objects(record.Pool, "rbd")
+	_, held, err := record.NewStore(objects, "other").Hold(t.Context(), handle.NameHash)
+	b.must(t, err)
+	expect("leased")
+	held.Release(t.Context())
+	lease := ceph.Lease{Name: "damage", Cookie: "test", TTL: time.Minute}
+	b.must(t, objects.Lock(t.Context(), handle.NameHash, lease))
+	b.must(t, objects.WriteUnlock(t.Context(), handle.NameHash, []byte("{"), lease))
+	expect("damaged")
+}
+
+func TestACopyOfALostVolumeNamesTheCause(t *testing.T) {
+	both(t, func(t *testing.T, b *bench) {
+		v := b.make(t, "v")
+		b.lose(t, v)
+		err := b.create(t, b.copyRequest("copy", storage.GiB, "", v.GetVolumeId()))
+		if wantClass(t, err, fault.NotFound); !strings.Contains(err.Error(), `the data of volume "v" is missing`) {
+			t.Error(err)
+		}
+	})
 }

@@ -112,6 +112,7 @@ type survey struct {
 	fsid     string
 	holdings record.Holdings
 	listed   bool // holdings is complete, apart from its Refused
+	trash    trashIndex
 	records  recordSet
 	// undecided has the orphan IDs of records that may be lost, but are not listed: a controller may be working on them, or the check failed.
 	undecided []string
@@ -120,6 +121,12 @@ type survey struct {
 
 // search finds the orphans. The problems result lists the parts of the clusters that could not be read.
 func (s *Server) search(ctx context.Context) (list []orphan, problems []string, err error) {
+	defer func() {
+		if err != nil && ctx.Err() == nil {
+			s.census.recordFailure()
+			s.reportLost()
+		}
+	}()
 	var surveys []*survey
 	problems, err = s.eachSite(ctx, func(site clustermap.Site) (err error) {
 		v := &survey{site: site}
@@ -127,7 +134,7 @@ func (s *Server) search(ctx context.Context) (list []orphan, problems []string, 
 			return err
 		}
 		v.holdings, err = s.Backend.Holdings(ctx, site)
-		v.listed = err == nil
+		v.listed, v.trash = err == nil, indexTrash(v.holdings)
 		surveys = append(surveys, v)
 		return err
 	})
@@ -166,7 +173,7 @@ func (s *Server) search(ctx context.Context) (list []orphan, problems []string, 
 	slices.SortFunc(list, func(a, b orphan) int { return strings.Compare(a.ID, b.ID) })
 	// Two entries of the cluster map may refer to the same cluster.
 	list = slices.CompactFunc(list, func(a, b orphan) bool { return a.ID == b.ID })
-	s.census.recordLost(surveys, list, reachedAll)
+	s.census.recordLost(surveys, list, reachedAll, s.removedClusters())
 	return list, problems, nil
 }
 

@@ -149,12 +149,17 @@ func explainLoss(r *record.Record, v *survey) staleCause {
 		lost:   r.Foreign == nil, // ceph-csi may have deleted a volume that was moved back to it
 	}
 	isOwnFilesystem := func(l record.Location) bool { return l.Name == r.Context["fsName"] }
-	switch trashed := trashEntryOf(r, v.holdings); {
+	isOwnPool := func(l record.Location) bool { return l.ID == r.PoolID }
+	switch trashed := v.trash.entryOf(r); {
 	case trashed != nil:
 		cause.reason += "its image was moved to the RBD trash"
 		cause.kept = "`rbd trash restore " + command.Quote(trashed.Location.String()+"/"+trashed.ID) + "` recovers it"
-		cause.effect = "destroys the data in the trash, and " + cause.effect
-	case !v.listed:
+		if trashed.Incarnation == "" {
+			cause.kept += ", unless ceph-csi has deleted it"
+		} else {
+			cause.effect = "destroys the data in the trash, and " + cause.effect
+		}
+	case !v.listed || len(v.holdings.Refused) > 0 && !slices.ContainsFunc(v.holdings.Locations, isOwnPool):
 		cause.reason += "it was removed outside of Holdfast"
 		cause.kept = "the search was incomplete, so its data may be recoverable"
 	case r.Driver == storage.CephFS && !slices.ContainsFunc(v.holdings.Locations, isOwnFilesystem):
@@ -166,19 +171,30 @@ func explainLoss(r *record.Record, v *survey) staleCause {
 	return cause
 }
 
-// trashEntryOf returns the image in the trash that contains a volume or snapshot, or nil.
-func trashEntryOf(r *record.Record, holdings record.Holdings) *record.Holding {
-	incarnation := r.Incarnation
-	if r.Kind == record.KindSnapshot {
-		source, _, _ := r.Origin.Place(r.Driver) // the check for the snapshot has parsed it
-		incarnation = source.Incarnation
-	}
-	for i := range holdings.List {
-		if h := &holdings.List[i]; h.Kind == record.HoldingTrash && h.Incarnation == incarnation {
-			return h
+// trashIndex has the images in the trash: Holdfast's by incarnation, and the others by foreignKey.
+type trashIndex map[string]*record.Holding
+
+func foreignKey(pool int64, image string) string { return fmt.Sprintf("%d/%s", pool, image) }
+
+func indexTrash(holdings record.Holdings) trashIndex {
+	index := trashIndex{}
+	for _, list := range [][]record.Holding{holdings.ForeignTrash, holdings.List} {
+		for i := range list {
+			if h := &list[i]; h.Kind == record.HoldingTrash {
+				index[cmp.Or(h.Incarnation, foreignKey(h.Location.ID, h.Name))] = h
+			}
 		}
 	}
-	return nil
+	return index
+}
+
+// entryOf returns the image that contains a volume or snapshot, or nil.
+func (index trashIndex) entryOf(r *record.Record) *record.Holding {
+	if r.Kind != record.KindSnapshot {
+		return cmp.Or(index[r.Incarnation], index[foreignKey(r.PoolID, r.BackendName())])
+	}
+	source, image, _ := r.Origin.Place(r.Driver) // the check for the snapshot has parsed it
+	return cmp.Or(index[source.Incarnation], index[foreignKey(source.Pool, image)])
 }
 
 // foreignLoss describes the data that would be destroyed by finishing the deletion of a ceph-csi volume or snapshot. The object may be

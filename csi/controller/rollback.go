@@ -134,7 +134,7 @@ func (s *Server) finishRollback(ctx context.Context, site clustermap.Site, held 
 		return "", nil
 	case err != nil && !isTransient(err):
 		s.cancelRollback(ctx, site, held)
-		return "", errors.Join(err, held.Finish(ctx))
+		return "", errors.Join(s.explainMissingSource(ctx, site, next.Origin, err), held.Finish(ctx))
 	case err != nil:
 		return "", err
 	}

@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -106,6 +107,27 @@ func (s *Server) resolve(ctx context.Context, site clustermap.Site, fresh *recor
 		fresh.Origin.Backend = source.BackendName()
 	}
 	return inherit(fresh, source, requested)
+}
+
+// explainMissingSource adds the cause to the error of a copy whose source has a record, but no data.
+func (s *Server) explainMissingSource(ctx context.Context, site clustermap.Site, origin *record.Origin, failure error) error {
+	if origin == nil || !errors.Is(failure, fault.NotFound) {
+		return failure
+	}
+	h, err := s.handle(origin.Handle)
+	if err != nil {
+		return failure
+	}
+	source, err := s.readRecord(ctx, site, origin.Kind, h)
+	if err != nil || checkHandle(source, h) != nil || source.State != record.Ready {
+		return failure
+	}
+	stored := storedRecord{site: site, store: s.storeFor(site, origin.Kind), key: h.NameHash, record: source}
+	if missing, err := s.missing(ctx, stored); err != nil || !missing {
+		return failure
+	}
+	return fmt.Errorf("the data of %s %q is missing (`holdfast volume orphans` shows whether it can be recovered): %w",
+		source.Kind, source.Name, failure)
 }
 
 // inherit completes a record with values from its source's record.

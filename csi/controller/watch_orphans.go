@@ -32,7 +32,7 @@ type census struct {
 	lost map[string]lostRecord // the orphans that are Lost, by ID
 	// resolved counts the entries that were removed from lost.
 	resolved int
-	// checkedAll is set once a search has checked all records of all clusters.
+	// checkedAll is set if the last search has checked all records of all clusters.
 	checkedAll bool
 }
 
@@ -45,19 +45,19 @@ func (s *Server) Summary() volumeapi.Summary {
 	return summary
 }
 
-// WatchOrphans searches periodically until ctx is done. Until a search has checked all records, it retries with a growing pause. It
+// WatchOrphans searches periodically until ctx is done. After an incomplete search, it retries with a growing pause. It
 // deletes nothing.
 func (s *Server) WatchOrphans(ctx context.Context) error {
 	timer := time.NewTimer(rand.N(firstOrphanScanDelay)) //nolint:gosec // jitter needs no cryptographic randomness
 	defer timer.Stop()
 	recheck := time.NewTicker(lostScanInterval)
 	defer recheck.Stop()
-	for retry := lostScanInterval; ; {
+	for retry, complete := lostScanInterval, false; ; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-recheck.C:
-			if !s.isAnyLossResolved(ctx) {
+			if failedSince := complete && !s.Summary().LostKnown; !failedSince && !s.isAnyLossResolved(ctx) {
 				continue
 			}
 		case <-timer.C:
@@ -67,11 +67,13 @@ func (s *Server) WatchOrphans(ctx context.Context) error {
 		} else if len(found.Problems) > 0 {
 			s.Log.Warn("the search for orphans was incomplete", obs.KeyDriver, s.Backend.Driver(), obs.KeyError, found.Problems[0])
 		}
-		if s.Summary().LostKnown {
-			retry = orphanScanInterval
+		if complete = s.Summary().LostKnown; complete {
+			timer.Reset(orphanScanInterval)
+			retry = lostScanInterval
+		} else {
+			timer.Reset(retry)
+			retry = min(2*retry, orphanScanInterval)
 		}
-		timer.Reset(retry)
-		retry = min(2*retry, orphanScanInterval)
 		recheck.Reset(lostScanInterval)
 	}
 }
@@ -91,7 +93,5 @@ func (s *Server) count(list []volumeapi.Orphan) {
 	if s.OrphanCounts != nil {
 		s.OrphanCounts.Orphans(s.Backend.Driver(), byKind)
 	}
-	if summary := s.Summary(); s.LostCounts != nil && (summary.LostKnown || summary.Lost+summary.LostResolved > 0) {
-		s.LostCounts.Lost(s.Backend.Driver(), summary.Lost)
-	}
+	s.reportLost()
 }

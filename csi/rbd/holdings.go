@@ -18,6 +18,7 @@ import (
 const openers = 8
 
 // Holdings lists the images, snapshots and trash entries whose names follow Holdfast's naming scheme, in all pools that may contain images.
+// It lists the other trash entries separately.
 func (b *Backend) Holdings(ctx context.Context, site clustermap.Site) (record.Holdings, error) {
 	var found record.Holdings
 	pools, err := site.Cluster.Pools(ctx)
@@ -37,7 +38,14 @@ func (b *Backend) Holdings(ctx context.Context, site clustermap.Site) (record.Ho
 		if err != nil {
 			return found, err
 		}
-		found.List, found.Locations = append(found.List, list...), append(found.Locations, at)
+		found.Locations = append(found.Locations, at)
+		for _, h := range list {
+			if h.Incarnation == "" {
+				found.ForeignTrash = append(found.ForeignTrash, h)
+			} else {
+				found.List = append(found.List, h)
+			}
+		}
 	}
 	return found, nil
 }
@@ -75,11 +83,11 @@ func holdingsIn(ctx context.Context, images ceph.Images, at record.Location) ([]
 		return nil, err
 	}
 	for _, t := range trash {
+		h := record.Holding{Kind: record.HoldingTrash, Name: t.Name, Location: at, ID: t.ID, Since: t.Since}
 		if match := ownNamePattern.FindStringSubmatch(t.Name); match != nil {
-			found = append(found, record.Holding{
-				Kind: record.HoldingTrash, Name: t.Name, Incarnation: match[2], Location: at, ID: t.ID, Since: t.Since,
-			})
+			h.Incarnation = match[2]
 		}
+		found = append(found, h)
 	}
 	return found, nil
 }

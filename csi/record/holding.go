@@ -51,4 +51,6 @@ type Holdings struct {
 	List      []Holding
 	Locations []Location // the locations that were searched
 	Refused   []string   // pools and file systems that this user may not read
+	// ForeignTrash lists the images in the trash that have other names, such as ceph-csi's. They have no Incarnation, and are never orphans.
+	ForeignTrash []Holding
 }

@@ -138,6 +138,9 @@ func (m *Metrics) Lost(driver storage.Driver, n int) {
 	m.lost.WithLabelValues(string(driver)).Set(float64(n))
 }
 
+// LostUnknown removes the number of lost volumes and snapshots.
+func (m *Metrics) LostUnknown(driver storage.Driver) { m.lost.DeleteLabelValues(string(driver)) }
+
 // Handler serves /metrics and /healthz. /healthz shows only that the process responds: an unreachable cluster or a bad cluster map is no
 // reason to restart it.
 func (m *Metrics) Handler() http.Handler {

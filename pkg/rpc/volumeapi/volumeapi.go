@@ -165,7 +165,7 @@ type Summary struct {
 	Orphans map[string]int `json:"orphans"` // by kind
 	// Lost is the number of orphans that are Lost. It includes those of clusters that the last search could not reach.
 	Lost int `json:"lost,omitempty"`
-	// LostKnown is false until a search has checked all records of all clusters. Until then, Lost may be too low.
+	// LostKnown is true if the last search has checked all records of all clusters. Otherwise, Lost may be too low.
 	LostKnown bool `json:"lost_known,omitempty"`
 	// LostResolved counts the lost volumes and snapshots that have been deleted or restored since the service started.
 	LostResolved int `json:"lost_resolved,omitempty"`
