@@ -155,12 +155,8 @@ func (l *lab) upgradeWithoutAStandby() {
 		dump := m1.ceph("fs", "dump")
 		return !strings.Contains(dump, "on-m2"), dump
 	})
-	active, progress := m1.pidOf("mds.a"), filepath.Join(m1.dir, "upgrade.log")
-	upgrade := m1.start("", "sh", "-c", `holdfast upgrade 2>"$0"`, progress)
-	l.eventually(settleLimit, "the upgrade waits for the standby", func() (bool, string) {
-		text, _ := os.ReadFile(progress) // the shell may not have created it yet
-		return strings.Contains(string(text), "mds.on-m2"), string(text)
-	})
+	active := m1.pidOf("mds.a")
+	upgrade, progress := m1.startUpgradeUntil("mds.on-m2")
 	if upgrade.hasExited() || m1.pidOf("mds.a") != active {
 		l.t.Error("the upgrade has continued without a standby")
 	}
@@ -175,13 +171,56 @@ func (l *lab) upgradeWithoutAStandby() {
 	}
 	m2.must("cp", "--remove-destination", "/usr/bin/ceph-mds", m2.bin)
 	if stdout, _, err := upgrade.wait(); err != nil {
-		text, _ := os.ReadFile(progress)
-		l.t.Fatalf("upgrade: %v\n%s%s", err, stdout, text)
+		l.t.Fatalf("upgrade: %v\n%s%s", err, stdout, progress())
 	}
 }
 
+// startUpgradeUntil starts an upgrade, and returns once its progress contains want.
+func (m *machine) startUpgradeUntil(want string) (upgrade *job, progress func() string) {
+	m.lab.t.Helper()
+	file := filepath.Join(m.dir, "upgrade.log")
+	progress = func() string {
+		text, _ := os.ReadFile(file) // the shell may not have created it yet
+		return string(text)
+	}
+	upgrade = m.start("", "sh", "-c", `exec holdfast upgrade 2>"$0"`, file)
+	m.lab.eventually(settleLimit, "the upgrade reports "+want, func() (bool, string) { return strings.Contains(progress(), want), progress() })
+	return upgrade, progress
+}
+
+// upgradeWithADeadOSD checks that an upgrade restarts nothing while the OSD of m2 cannot start.
+func (l *lab) upgradeWithADeadOSD() {
+	l.t.Helper()
+	m1, m2 := l.m(1), l.m(2)
+	m2.must("cp", "--remove-destination", "/usr/bin/false", filepath.Join(m2.bin, "ceph-osd"))
+	m2.kill("osd.1")
+	const obstacle = "an OSD is down"
+	m1.awaitUpgradePlan(obstacle, func(plan upgradePlan) bool { return strings.Contains(plan.Obstacle, obstacle) })
+	pending := m1.upgradePlan().Pending
+	upgrade, progress := m1.startUpgradeUntil(obstacle)
+	hasContinued := func() bool { return upgrade.hasExited() || !slices.Equal(m1.upgradePlan().Pending, pending) }
+	if pollWithin(15*time.Second, 3*time.Second, hasContinued) == nil {
+		l.t.Errorf("the upgrade has continued without the OSD:\n%s", progress())
+	}
+	upgrade.kill()
+	m2.must("cp", "--remove-destination", "/usr/bin/ceph-osd", m2.bin)
+}
+
+// upgradeWithAFailedKeyRotation runs an upgrade during which m2 cannot store the new key of its MDS, and follows the error's advice.
+func (l *lab) upgradeWithAFailedKeyRotation() {
+	l.t.Helper()
+	m1, m2 := l.m(1), l.m(2)
+	keyring := daemon.Paths{Dir: m2.dir}.Keyring("mds.on-m2")
+	m2.must("mount", "--bind", keyring, keyring) // a mount point cannot be replaced
+	m1.refused("run `holdfast down` and `holdfast up` on m2", "upgrade")
+	m1.awaitUpgradePlan("an MDS is down", func(plan upgradePlan) bool { return !plan.Done && strings.Contains(plan.Obstacle, "mds.on-m2") })
+	m2.must("umount", keyring)
+	m2.holdfast("down")
+	m2.up()
+}
+
 // TestUpgradeByRebootsAndNewKeys reaches the next release by a restart of all machines. The rolling upgrade to the newest one then renews
-// the keys under writes.
+// the keys under writes, after two failed attempts.
 func TestUpgradeByRebootsAndNewKeys(t *testing.T) {
 	l := longLab(t, 3)
 	l.grow(3)
@@ -211,6 +250,10 @@ func TestUpgradeByRebootsAndNewKeys(t *testing.T) {
 	}
 	if plan := m3.upgradePlan(); next < daemon.NewestRelease && (!plan.Finalizes || len(plan.NewKeys) != 7) { // all but the monitors
 		t.Errorf("the plan: %+v", plan)
+	}
+	l.upgradeWithADeadOSD()
+	if next < daemon.NewestRelease {
+		l.upgradeWithAFailedKeyRotation()
 	}
 	m1.holdfast("upgrade")
 	m1.awaitSettled(3, 3, 1)

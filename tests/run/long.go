@@ -141,7 +141,7 @@ func longParts() []part {
 			run: []command{test("-timeout 1h -run TestClient", "./tests/standalone")},
 		},
 		{
-			name: "machines", shows: "several machines in namespaces, with the cases that repeat or wait", minutes: 30, cores: 2,
+			name: "machines", shows: "several machines in namespaces, with the cases that repeat or wait", minutes: 40, cores: 2,
 			needs: []command{buildReleased},
 			run:   []command{test("-timeout 2h -skip "+backupTests, "./tests/machines")},
 		},
