@@ -3,10 +3,12 @@ package daemon
 import "strings"
 
 // scale has the parts of ceph.conf that depend on whether a network is between the daemons.
-type scale struct{ global, mon, mds, osd string }
+type scale struct{ global, mon, mds, osd, client string }
 
 func (s scale) template() string {
-	return strings.NewReplacer("{global}", s.global, "{mon}", s.mon, "{mds}", s.mds, "{osd}", s.osd).Replace(confTemplate)
+	return strings.NewReplacer(
+		"{global}", s.global, "{mon}", s.mon, "{mds}", s.mds, "{osd}", s.osd, "{client}", s.client,
+	).Replace(confTemplate)
 }
 
 var oneMachine = scale{
@@ -60,6 +62,8 @@ mds reconnect timeout = 30
 	osd: `# a new OSD gets its weight by a plan, so that a single copy is not spread over more machines
 osd crush initial weight = 0
 `,
+	client: `# a client whose monitor exits during the handshake tries another one only after this timeout; the default is 300 s
+client mount timeout = ` + connectSeconds + "\n",
 }
 
 // confTemplate is ceph.conf for the daemons of `holdfast up`. It aims for low memory use (0.6 GB in total), a fast start (HEALTH_OK in
@@ -173,7 +177,7 @@ rados osd op timeout = 15
 # a request that is waiting for a hung OSD makes the client fetch a new OSD map; the defaults take up to 15 s
 objecter timeout = 2
 objecter tick interval = 2
-`
+{client}`
 
 // These settings keep an idle cluster from writing to disk, whether it runs on one machine or in pods. By default, the manager logs its
 // statistics to the cluster log at each tick, and each log entry is a commit to the monitors' store. `clog to monitors` must be the same

@@ -29,12 +29,23 @@ func (c Config) MonMkfsCommand(r Ref) command.Cmd {
 	}}
 }
 
-// OSDMkfsCommand returns the command that creates an OSD's store in its existing directory. If the directory contains a link named "block",
-// the OSD uses a disk instead of a file. The monitor map is passed explicitly, so no monitor has to be running.
+// OSDMkfsCommand is Paths.OSDMkfsCommand with the monitors of Paths.MonMap.
 func (c Config) OSDMkfsCommand(r Ref, uuid string) command.Cmd {
+	cmd := c.Paths.OSDMkfsCommand(r, uuid)
+	cmd.Args = append(cmd.Args, "--monmap", c.Paths.MonMap())
+	return cmd
+}
+
+// connectSeconds replaces Ceph's client_mount_timeout of 300 seconds. If the chosen monitor exits during the handshake, as a removed one
+// does, a program tries another monitor only after this time (MonClient::get_monmap_and_config). If no monitor accepts the program in this
+// time, it fails, so the value must also allow for elections.
+const connectSeconds = "60"
+
+// OSDMkfsCommand returns the command that creates an OSD's store in its existing directory. If the directory contains a link named "block",
+// the OSD uses a disk instead of a file. The command needs the monitors, whose central configuration can change the format of the store.
+func (p Paths) OSDMkfsCommand(r Ref, uuid string) command.Cmd {
 	return command.Cmd{Name: r.Program(), Args: []string{
-		"--mkfs", "--conf", c.Paths.Conf(), "--id", r.ID,
-		"--osd-uuid", uuid, "--monmap", c.Paths.MonMap(),
+		"--mkfs", "--conf", p.Conf(), "--id", r.ID, "--osd-uuid", uuid, "--osd-data", p.Data(r), "--client-mount-timeout", connectSeconds,
 	}}
 }
 

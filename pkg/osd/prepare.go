@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -253,9 +252,7 @@ func (n *Node) mkfs(ctx context.Context, r Request) error {
 			return err
 		}
 	}
-	_, err = n.Run.Run(ctx, command.Cmd{Name: "ceph-osd", Args: []string{
-		"--mkfs", "--conf", n.Paths.Conf(), "--id", fmt.Sprint(e.ID), "--osd-uuid", r.UUID, "--osd-data", n.store(e.ID),
-	}})
+	_, err = n.Run.Run(ctx, n.Paths.OSDMkfsCommand(daemon.OSDRef(e.ID), r.UUID))
 	if err != nil || r.DB == nil {
 		return err
 	}
