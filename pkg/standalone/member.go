@@ -43,7 +43,8 @@ type membership struct {
 	own    ownReport
 	leader leaderState
 
-	adopting sync.Mutex // serialises the writes of node.json
+	adopting       sync.Mutex                // serialises the writes of node.json
+	monitorRemoved atomic.Pointer[time.Time] // when this process last adopted a roster that drops a monitor; nil for never
 
 	converging sync.Mutex     // serialises the starts and stops of daemons
 	started    bool           // startup has reached the daemons

@@ -29,7 +29,9 @@ func (s *Supervisor) adopt(r *roster.Roster) error {
 	if err := writeRoster(s.dir, r); err != nil {
 		return err
 	}
-	s.member.roster.Store(r)
+	if old := s.member.roster.Swap(r); dropsMonitor(old, r) {
+		s.member.monitorRemoved.Store(new(time.Now()))
+	}
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/tests/loop"
 )
@@ -26,4 +27,15 @@ func (m *machine) disk(size string) string {
 	name := "holdfast-test-" + filepath.Base(file.Name())
 	l.must(os.Symlink(device, filepath.Join(m.home, "by-id", name)))
 	return filepath.Join(byID, name)
+}
+
+// startAgentFor starts an agent for a disk of the lab, which the supervisor's agent ignores. It waits until `osd list` contains listed.
+func (m *machine) startAgentFor(disk, listed string) {
+	m.lab.t.Helper()
+	m.start("", "holdfastd", "agent", "--data-dir", m.dir, "--min-size", "1GiB", "--metrics-listen", "127.0.0.1:0", "--node-id", m.name,
+		"--device", strings.TrimSpace(m.must("realpath", disk)))
+	m.lab.eventually(settleLimit, "the new agent responds", func() (bool, string) {
+		stdout, stderr, _ := m.run("holdfast", "osd", "list")
+		return strings.Contains(stdout, listed), stdout + stderr
+	})
 }

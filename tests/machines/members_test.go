@@ -184,13 +184,7 @@ func checkGateways(first, second *machine) {
 func checkDisksOfOthers(here, there *machine) {
 	disk, node := there.disk("2GiB"), "--node="+there.name
 	there.must("mkfs.ext4", "-q", disk)
-	there.start("", "holdfastd", "agent", "--data-dir", there.dir, "--min-size", "1GiB", "--metrics-listen", "127.0.0.1:0", "--node-id",
-		there.name,
-		"--device", strings.TrimSpace(there.must("realpath", disk))) // the supervisor's agent ignores loop devices
-	there.lab.eventually(settleLimit, "the new agent responds", func() (bool, string) {
-		stdout, stderr, _ := there.run("holdfast", "osd", "list")
-		return strings.Contains(stdout, " up "), stdout + stderr
-	})
+	there.startAgentFor(disk, " up ")
 	here.refused(`no machine named "m9"`, "osd", "list", "--node", "m9")
 	here.refused("--health does not work with --node", "disks", "list", node, "--health")
 	here.prints(`\d+ disks?, \d+ free`, "disks", "list", node, "--all")

@@ -1,0 +1,186 @@
+package standalone
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/process"
+)
+
+// This file restarts the daemons that wait for a removed monitor. If a monitor exits after it has authenticated a daemon but before the
+// handshake is complete, the daemon keeps reconnecting to that monitor and tries no other: MonClient::tick applies its ping timeout only
+// to a connection that was established. A join starts daemons and removes monitors at the same time, so it can meet that moment.
+
+// stuckCheckInterval is the time from a removal to the first check, and between checks.
+const stuckCheckInterval = 20 * time.Second
+
+func dropsMonitor(old, next *roster.Roster) bool {
+	return slices.ContainsFunc(old.Ceph.Monitors, func(m cephd.Monitor) bool {
+		return !slices.ContainsFunc(next.Ceph.Monitors, func(kept cephd.Monitor) bool { return kept.ID == m.ID })
+	})
+}
+
+// stuckWatch decides which daemons restart after the removal of a monitor: those that two consecutive checks find disconnected. An OSD
+// that checks its store is disconnected too, so a daemon restarts again only after a check has found it connected.
+type stuckWatch struct {
+	removal      time.Time    // the latest removal
+	next         time.Time    // when the next check is due; zero if none is needed
+	disconnected []daemon.Ref // the result of the previous check
+	restarted    []daemon.Ref
+}
+
+func (w *stuckWatch) isDue(removal, now time.Time) bool {
+	if !removal.Equal(w.removal) {
+		w.removal, w.next, w.disconnected = removal, removal.Add(stuckCheckInterval), nil
+	}
+	return !w.next.IsZero() && !now.Before(w.next)
+}
+
+// record takes the result of a check, and returns the daemons to restart. After a failed check the count starts again, because the daemons
+// may only have been waiting for a quorum.
+func (w *stuckWatch) record(connected map[daemon.Ref]bool, err error, now time.Time) (stuck []daemon.Ref) {
+	previous := w.disconnected
+	w.disconnected, w.next = nil, now.Add(stuckCheckInterval)
+	if err != nil {
+		return nil
+	}
+	w.restarted = slices.DeleteFunc(w.restarted, func(r daemon.Ref) bool { return connected[r] })
+	for r, is := range connected {
+		switch {
+		case is || slices.Contains(w.restarted, r):
+		case slices.Contains(previous, r):
+			stuck, w.restarted = append(stuck, r), append(w.restarted, r)
+		default:
+			w.disconnected = append(w.disconnected, r)
+		}
+	}
+	if len(w.disconnected) == 0 {
+		w.next = time.Time{}
+	}
+	return stuck
+}
+
+// watchMonitorRemovals restarts stuck daemons until ctx is done.
+func (s *Supervisor) watchMonitorRemovals(ctx context.Context) {
+	var w stuckWatch
+	for sleep(ctx, peerInterval) {
+		if removal := s.member.monitorRemoved.Load(); removal == nil || !w.isDue(*removal, time.Now()) {
+			continue
+		}
+		connected, err := s.checkMonitorConnections(ctx, w.removal)
+		if err != nil {
+			s.tools.Log.Debug("could not check whether a daemon waits for a removed monitor; will retry", obs.KeyError, err)
+		}
+		for _, r := range w.record(connected, err, time.Now()) {
+			if err := s.killStuck(r, w.removal); err == nil {
+				s.tools.Log.Warn("killed a daemon that may wait for a removed monitor; it will be restarted", obs.KeyDaemon, r.Name())
+			} else if !errors.Is(err, fault.NotFound) {
+				s.tools.Log.Warn("could not restart a daemon that may wait for a removed monitor", obs.KeyDaemon, r.Name(), obs.KeyError, err)
+			}
+		}
+	}
+}
+
+// checkMonitorConnections reports for each daemon that was started before the removal whether it is connected to a monitor. It fails if
+// the monitors have no quorum. It reads the process's sockets, because Ceph's maps can list the daemon's dead predecessor for minutes.
+// An active OSD counts as connected, because volumes use it.
+func (s *Supervisor) checkMonitorConnections(ctx context.Context, removal time.Time) (map[daemon.Ref]bool, error) {
+	if err := s.reachMonitors(ctx); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	var ports []int
+	for _, m := range s.clusterConfig().Monitors {
+		ports = append(ports, m.V2, m.V1)
+	}
+	connected := map[daemon.Ref]bool{}
+	for _, r := range append(s.daemons(), s.agentOSDs()...) {
+		p, err := s.findStartedBefore(r, removal)
+		if r.Kind == daemon.Mon || errors.Is(err, fault.NotFound) {
+			continue
+		}
+		if err == nil {
+			connected[r], err = hasConnection(p.PID, ports)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the connections of %s: %w", r.Name(), err)
+		}
+		if id, err := strconv.Atoi(r.ID); err == nil && r.Kind == daemon.OSD && !connected[r] {
+			connected[r] = cephd.IsOSDActive(ctx, s.paths, id)
+		}
+	}
+	return connected, nil
+}
+
+// hasConnection reports whether a process in this network namespace has an established TCP connection to one of the ports.
+func hasConnection(pid int, ports []int) (bool, error) {
+	system, err := procfs.NewDefaultFS()
+	if err != nil {
+		return false, err
+	}
+	p, err := system.Proc(pid)
+	if err != nil {
+		return false, err
+	}
+	files, err := p.FileDescriptorTargets()
+	if err != nil {
+		return false, err
+	}
+	v4, err4 := system.NetTCP()
+	v6, err6 := system.NetTCP6()
+	if errors.Is(err6, os.ErrNotExist) { // IPv6 is disabled
+		err6 = nil
+	}
+	for _, socket := range slices.Concat(v4, v6) {
+		if socket.St == unix.BPF_TCP_ESTABLISHED && slices.Contains(ports, int(socket.RemPort)) &&
+			slices.Contains(files, fmt.Sprintf("socket:[%d]", socket.Inode)) {
+			return true, nil
+		}
+	}
+	return false, errors.Join(err4, err6)
+}
+
+// findStartedBefore returns fault.NotFound if the daemon does not run, or was started later.
+func (s *Supervisor) findStartedBefore(r daemon.Ref, t time.Time) (process.Process, error) {
+	p, err := process.Find(s.recordOf(r.Name()), s.config.Command(r))
+	if err == nil && p.Age() < time.Since(t) {
+		err = fault.New(fault.NotFound, "%s has restarted", r.Name())
+	}
+	return p, err
+}
+
+// killStuck leaves the restart to the daemon's owner, which is the supervisor or the agent. It does not wait for the exit, because an OSD
+// can also be disconnected because its disk hangs.
+func (s *Supervisor) killStuck(r daemon.Ref, removal time.Time) error {
+	stray := s.findStrayFiles(func(name string) bool { return name == r.Name() })
+	if err := stray.refusal(); err != nil {
+		return err
+	}
+	if len(stray.unknown) > 0 {
+		return fault.New(fault.Precondition, "%s", stray.unknown[0])
+	}
+	p, err := s.findStartedBefore(r, removal)
+	if err != nil {
+		return err
+	}
+	h, err := process.Open(p)
+	if err != nil {
+		return err
+	}
+	defer h.Close()
+	return h.Signal(unix.SIGKILL)
+}

@@ -1,0 +1,97 @@
+package standalone
+
+import (
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
+)
+
+func TestADaemonRestartsOnceIfTwoConsecutiveChecksFindItDisconnected(t *testing.T) {
+	a, b := daemon.OSDRef(0), daemon.OSDRef(1)
+	type check struct {
+		removal      bool // another removal precedes the check
+		disconnected []daemon.Ref
+		err          error
+		stuck        []daemon.Ref
+	}
+	onlyA, onlyB := []daemon.Ref{a}, []daemon.Ref{b}
+	first, second := check{disconnected: onlyA}, check{disconnected: onlyA, stuck: onlyA}
+	for name, checks := range map[string][]check{
+		"all are connected":       {{}},
+		"one is late":             {first, {}},
+		"one of two is late":      {{disconnected: []daemon.Ref{a, b}}, second},
+		"one disconnects later":   {{disconnected: onlyB}, first, second},
+		"no quorum between":       {first, {err: fault.Unavailable}, first, second},
+		"another removal between": {first, {removal: true, disconnected: onlyA}, second},
+		"a slow start":            {first, second, {removal: true, disconnected: onlyA}},
+		"stuck again later":       {first, second, {removal: true}, {removal: true, disconnected: onlyA}, second},
+	} {
+		var w stuckWatch
+		removal := time.Unix(1000, 0)
+		now := removal
+		for i, c := range checks {
+			if c.removal {
+				removal = now
+			}
+			now = now.Add(stuckCheckInterval)
+			if w.isDue(removal, now.Add(-time.Second)) || !w.isDue(removal, now) {
+				t.Errorf("%s: check %d is not due after one interval", name, i)
+			}
+			connected := map[daemon.Ref]bool{a: !slices.Contains(c.disconnected, a), b: !slices.Contains(c.disconnected, b)}
+			if stuck := w.record(connected, c.err, now); !slices.Equal(stuck, c.stuck) {
+				t.Errorf("%s: check %d restarts %v, want %v", name, i, stuck, c.stuck)
+			}
+		}
+		if w.isDue(removal, now.Add(time.Hour)) {
+			t.Errorf("%s: the checks continue", name)
+		}
+	}
+}
+
+func TestOnlyTheOwnEstablishedConnectionsOfAProcessCount(t *testing.T) {
+	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	port := int(netip.MustParseAddrPort(listener.Addr().String()).Port())
+	check := func(what string, pid int, want bool) {
+		t.Helper()
+		if got, err := hasConnection(pid, []int{1, port}); got != want || err != nil {
+			t.Errorf("%s: %v, %v, want %v", what, got, err, want)
+		}
+	}
+	check("a listener", os.Getpid(), false)
+	conn, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	check("a connection", os.Getpid(), true)
+	check("another process", os.Getppid(), false)
+	conn.Close()
+	check("a closed connection", os.Getpid(), false)
+}
+
+func TestAReplacedMonitorCountsAsDroppedAndAnAddedOneDoesNot(t *testing.T) {
+	with := func(ids ...string) *roster.Roster {
+		r := &roster.Roster{}
+		for _, id := range ids {
+			r.Ceph.Monitors = append(r.Ceph.Monitors, cephd.Monitor{ID: id})
+		}
+		return r
+	}
+	if !dropsMonitor(with("a", "b"), with("a", "c")) {
+		t.Error("a replaced monitor does not count as dropped")
+	}
+	if dropsMonitor(with("a"), with("a", "b")) {
+		t.Error("an added monitor counts as dropped")
+	}
+}
