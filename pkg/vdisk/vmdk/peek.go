@@ -18,7 +18,7 @@ func Peek(file io.ReaderAt) *Descriptor {
 		if at = h.Descriptor * SectorSize; at <= 0 {
 			return d
 		}
-	} else if utf16Of(head) == nil && bytes.IndexByte(bytes.TrimRight(head, "\x00"), 0) >= 0 {
+	} else if !IsDescriptor(head) && utf16Of(head) == nil && bytes.IndexByte(bytes.TrimRight(head, "\x00"), 0) >= 0 {
 		return d // not text
 	}
 	text := make([]byte, maxDescriptor)

@@ -30,3 +30,18 @@ func TestADescriptorIsReadAsEditorsSaveIt(t *testing.T) {
 		}
 	}
 }
+
+// qemu-img rewrites a descriptor in place. If the new CID has fewer digits, the end of the old text remains after the terminating zero.
+func TestPeekReadsADescriptorWithOldTextInItsPadding(t *testing.T) {
+	const text = "# Disk DescriptorFile\nversion=1\nCID=abcdef\nparentCID=12345678\ncreateType=\"twoGbMaxExtentSparse\"\n" +
+		"parentFileNameHint=\"base.vmdk\"\nRW 8192 SPARSE \"split-s001.vmdk\"\n"
+	for _, padding := range []string{"", "\x00\x00", "\x00\n\x00\x00", "\x00\"\n"} {
+		d := Peek(strings.NewReader(text + padding))
+		if d.ParentHint != "base.vmdk" || len(d.Extents) != 1 || d.Extents[0].File != "split-s001.vmdk" {
+			t.Errorf("padding %q: %+v", padding, d)
+		}
+	}
+	if d := Peek(strings.NewReader("\x00" + text)); len(d.Extents) > 0 {
+		t.Errorf("binary data was read as a descriptor: %+v", d)
+	}
+}
