@@ -25,8 +25,11 @@ const Second = "58dc6d25ee337fd06880213bb0a59316fc42bfa0"
 // targets and certificates.
 const Third = "fc199dac5e2cecdc91c04a9f361ae866b2ac46db"
 
+// Fourth is the commit of the fourth released version. That version introduced members, rosters, client files, backups and their rules.
+const Fourth = "fbc2cbe208a79337eca06f9a8aef6ade03199e05"
+
 // All returns the commits of the released versions, oldest first.
-func All() []string { return []string{Commit, Second, Third} }
+func All() []string { return []string{Commit, Second, Third, Fourth} }
 
 // Programs returns the directory of the programs of Commit.
 func Programs(t testing.TB) string {
