@@ -31,7 +31,8 @@ type Backend struct {
 	Log *slog.Logger
 
 	mu             sync.Mutex
-	fallbackReason string // why the last direct creation fell back to the manager
+	fallbackReason string                    // why the last direct creation fell back to the manager
+	attributes     *map[string]attributeWork // by the volume's name; a pointer, so that the type stays comparable
 }
 
 // Driver names the driver.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -43,14 +44,42 @@ func (s *Server) Rollback(ctx context.Context, request volumeapi.RollbackRequest
 	if err != nil {
 		return result, fmt.Errorf("take a snapshot of the present state: %w", err)
 	}
+	attributes := &atomic.Pointer[int]{} // the work may outlast this call
 	result.ID, err = edit(ctx, s, h, request.Secrets, func(ctx context.Context, site clustermap.Site, held *record.Held) (string, error) {
 		if now := held.Record.Rollback; now == nil || now.Saved != begun.Saved || now.Snapshot != begun.Snapshot {
 			return "", fault.New(fault.Precondition, "volume %q was used during the rollback, so it was left unchanged", held.Record.Name)
 		}
-		return s.finishRollback(ctx, site, held)
+		return s.finishRollback(ctx, site, held, request.NodeSecrets, attributes)
 	})
 	result.Done = result.ID != ""
+	if inexact := attributes.Load(); inexact != nil {
+		result.AttributesCopied, result.Inexact = true, *inexact
+	}
 	return result, err
+}
+
+// copyCompleter is a Backend whose copies lack attributes, which it can add with a node's user.
+type copyCompleter interface {
+	CompleteCopy(ctx context.Context, site clustermap.Site, r *record.Record) (inexact int, err error)
+}
+
+// buildSuccessor creates the volume that a rollback switches to. If it copies attributes, it stores the number of inexact entries.
+func (s *Server) buildSuccessor(
+	ctx context.Context, site clustermap.Site, next *record.Record, nodeSecrets map[string]string, attributes *atomic.Pointer[int],
+) error {
+	completer, lacksAttributes := s.Backend.(copyCompleter)
+	if err := s.Backend.Create(ctx, site, next); err != nil || !lacksAttributes || len(nodeSecrets) == 0 {
+		return err
+	}
+	asNode, err := s.connect(ctx, site.Entry.ID, nodeSecrets)
+	if err != nil {
+		return err
+	}
+	inexact, err := completer.CompleteCopy(ctx, asNode, next)
+	if err == nil {
+		attributes.Store(&inexact)
+	}
+	return err
 }
 
 func (s *Server) beginRollback(
@@ -114,7 +143,9 @@ func (s *Server) successorOf(ctx context.Context, site clustermap.Site, r *recor
 }
 
 // finishRollback returns the volume's new ID, or "" if the caller must repeat the call.
-func (s *Server) finishRollback(ctx context.Context, site clustermap.Site, held *record.Held) (string, error) {
+func (s *Server) finishRollback(
+	ctx context.Context, site clustermap.Site, held *record.Held, nodeSecrets map[string]string, attributes *atomic.Pointer[int],
+) (string, error) {
 	old := held.Record
 	next, err := s.successorOf(ctx, site, old, old.Rollback.Snapshot, old.Rollback.Successor)
 	if err != nil {
@@ -125,7 +156,7 @@ func (s *Server) finishRollback(ctx context.Context, site clustermap.Site, held 
 		building, cancel = context.WithTimeout(ctx, rollbackWait)
 	}
 	defer cancel()
-	switch err := s.Backend.Create(building, site, next); {
+	switch err := s.buildSuccessor(building, site, next, nodeSecrets, attributes); {
 	case errors.Is(err, record.ErrUnsure):
 		old.Rollback.Successor = newIncarnation()
 		old.Abandoned = append(old.Abandoned, old.Rollback.Successor)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -42,10 +43,6 @@ func volumeRollback() *cobra.Command {
 				it := destroyTarget{
 					what:       fmt.Sprintf("the changes to volume %q since %s (a new snapshot keeps them)", v.Name, localTime(s.Created)),
 					promptText: v.Name, token: tokenOf([]string{v.ID, s.ID}),
-				}
-				if v.Driver == storage.CephFS {
-					fmt.Fprintln(cmd.ErrOrStderr(),
-						"warning: "+cephfsCopyLimits+". Another rollback does not undo that. `holdfast backup restore` keeps all of these")
 				}
 				if dryRun {
 					fmt.Fprintf(cmd.ErrOrStderr(), "~ volume %s returns to snapshot %s (dry run: nothing was changed)\n", v.Name, s.Name)
@@ -91,14 +88,22 @@ func rollBack(cmd *cobra.Command, c *csiclient.Client, v csiclient.Volume, s Sna
 		return err
 	}
 	var result volumeapi.RolledBack
+	request := volumeapi.RollbackRequest{ID: v.ID, Snapshot: s.ID, Secrets: secrets, NodeSecrets: c.NodeSecrets()}
 	for started := time.Now(); ; {
-		if result, err = c.Admin().Rollback(cmd.Context(), volumeapi.RollbackRequest{ID: v.ID, Snapshot: s.ID, Secrets: secrets}); err != nil {
+		if result, err = c.Admin().Rollback(cmd.Context(), request); err != nil {
 			return fmt.Errorf("roll volume %s back: %w", v.Name, err)
 		}
 		if result.Done {
 			break
 		}
 		fmt.Fprintf(cmd.ErrOrStderr(), "copying the snapshot's files (%s so far)\n", time.Since(started).Round(time.Second))
+	}
+	if v.Driver == storage.CephFS && !result.AttributesCopied {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the CSI services are of an older version, and %s: restart them with `%s up`, and repeat the "+
+			"rollback\n", cephfsCopyLimits, self(cmd))
+	} else if result.Inexact > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the attributes or links of %s could not be copied; snapshot %s still has them\n",
+			plural.Count(result.Inexact, "file"), s.Name)
 	}
 	return emit(cmd, result, nil, func(w io.Writer) {
 		fmt.Fprintf(w, "volume %s has the content of snapshot %s\nits previous content is in snapshot %s, which never expires\n",

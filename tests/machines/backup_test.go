@@ -158,15 +158,11 @@ func TestBackupsComeBack(t *testing.T) {
 func checkRollback(m *machine, name, want string) {
 	m.lab.t.Helper()
 	snapshot := m.prints(name+`-auto-\w+`, "volume", "snapshot", "list", name)[0]
-	m.must("sh", "-c", `rm "$0"/zero; echo later > "$0"/later`, "/mnt/"+name)
+	m.must("sh", "-c", `rm "$0"/zero "$0"/hard; echo later > "$0"/later`, "/mnt/"+name)
 	m.refused("is mounted at", "volume", "rollback", name, "--to", snapshot, "--dry-run")
 	m.holdfast("volume", "umount", name)
 	saved := regexp.MustCompile(name + `-before-rollback-\w+`).FindString(m.withToken("volume", "rollback", name, "--to", snapshot))
-	if name == "shared" { // Ceph's copy has no hard links, no extended attributes and no special files
-		want = strings.Replace(want, "./pipe p 644 0 0 \n", "", 1)
-		want, _, _ = strings.Cut(strings.ReplaceAll(want, "3000000 2", "3000000 1"), "# file")
-	}
-	if got := m.describe(m.mount(name, "")); !strings.HasPrefix(got, want) {
+	if got := m.describe(m.mount(name, "")); got != want {
 		m.lab.t.Errorf("after the rollback, volume %s has\n%s\ninstead of\n%s", name, got, want)
 	}
 	m.holdfast("volume", "umount", name)
