@@ -149,6 +149,9 @@ func (s *Server) describe(ctx context.Context, k storedRecord, names map[string]
 	if r.Rollback != nil {
 		d.RollbackTo = r.Rollback.Snapshot
 	}
+	if t := r.CurrentTenure(); t != nil {
+		d.Tenure = &volumeapi.Tenure{Node: string(t.Node), Since: t.Since, Latest: t.Latest}
+	}
 	if r.Encryption != nil {
 		d.Encryption = r.Encryption.KMS
 	}

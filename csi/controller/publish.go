@@ -77,7 +77,8 @@ func (s *Server) ControllerPublishVolume(
 			}
 			nodes[node] = wanted
 			moved := s.movedPath(ctx, site, r)
-			r.Published, r.MovedTo = nodes, cmp.Or(moved, r.MovedTo)
+			r.MovedTo = cmp.Or(moved, r.MovedTo)
+			r.SetPublished(nodes, wanted.Since)
 			if err := held.Finish(ctx); err != nil {
 				return nil, err
 			}
@@ -207,7 +208,7 @@ func (s *Server) ControllerUnpublishVolume(
 					return nil, fmt.Errorf("fence node %s to block its writes: %w", n, err)
 				}
 			}
-			r.Published = left
+			r.SetPublished(left, s.Now().UTC())
 			if err := held.Finish(ctx); err != nil {
 				return nil, err
 			}

@@ -87,6 +87,8 @@ type Record struct {
 	GroupSnapshot string `json:"groupSnapshot,omitempty"`
 	// Published lists the nodes to which ControllerPublishVolume granted access.
 	Published map[storage.NodeID]Publication `json:"published,omitempty"`
+	// Tenure is set by SetPublished.
+	Tenure *Tenure `json:"tenure,omitempty"`
 	// Fences lists the nodes that were fenced because they did not release the volume.
 	Fences map[storage.NodeID]Fence `json:"fences,omitempty"`
 	// Foreign holds the journal entry of a volume or snapshot that ceph-csi created, and nil for Holdfast's own. Such a record is created on

@@ -155,6 +155,9 @@ func (c *Client) mount(ctx context.Context, v Volume, o MountOptions) error {
 			v.Name, m.Targets, m.Block, m.ReadOnly)
 	}
 	o.Target = cmp.Or(m.find(o.Target), o.Target)
+	if err := c.recordInterruption(ctx, v); err != nil {
+		return err
+	}
 	if err := c.unmountStale(ctx, v); err != nil {
 		return err
 	}
@@ -238,6 +241,9 @@ func (c *Client) Unmount(ctx context.Context, v Volume, target string) error {
 	}
 	if target != "" && len(m.Targets) > 0 && !slices.Contains(m.Targets, target) {
 		return fault.New(fault.NotFound, "volume %s is not mounted at %s, but at %v", v.Name, target, m.Targets)
+	}
+	if err := c.recordInterruption(ctx, v); err != nil {
+		return err
 	}
 	for _, t := range slices.Clone(m.Targets) {
 		if target != "" && t != target {

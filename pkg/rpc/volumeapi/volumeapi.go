@@ -59,6 +59,15 @@ type Record struct {
 	Earlier    []string          `json:"earlier,omitempty"` // the IDs that the volume had before rollbacks
 	// RollbackTo is the ID of the snapshot that an unfinished rollback returns to.
 	RollbackTo string `json:"rollback_to,omitempty"`
+	// Tenure is nil if several nodes have the volume, or if nothing is known.
+	Tenure *Tenure `json:"tenure,omitempty"`
+}
+
+// Tenure is a period in which only one node has had access to a volume, and was never fenced.
+type Tenure struct {
+	Node   string    `json:"node"`
+	Since  time.Time `json:"since"`
+	Latest time.Time `json:"latest"` // when the node last got or released the volume
 }
 
 // Adoptables lists the volumes in ceph-csi's journals.
