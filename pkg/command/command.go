@@ -27,6 +27,8 @@ type Cmd struct {
 	// Stdout and Stderr, if set, receive the program's output, which Run then omits from the Result. Use them for output that is too long
 	// to keep, or that the user watches.
 	Stdout, Stderr io.Writer
+	// Files become the program's file descriptors from 3 on. A nil entry leaves its descriptor closed.
+	Files []*os.File
 }
 
 // String returns the program and its arguments, for use in messages.
@@ -98,11 +100,17 @@ func (Steady) Run(ctx context.Context, c Cmd) (Result, error) {
 
 // run interrupts the program when ctx is done, and kills it after the grace period. Without a grace period, it kills it at once.
 func run(ctx context.Context, c Cmd, attributes *syscall.SysProcAttr, grace time.Duration) (Result, error) {
+	return runWith(ctx, c, attributes, grace, func(p *os.Process) error { return p.Signal(os.Interrupt) })
+}
+
+func runWith(
+	ctx context.Context, c Cmd, attributes *syscall.SysProcAttr, grace time.Duration, interrupt func(*os.Process) error,
+) (Result, error) {
 	cmd := exec.CommandContext(ctx, c.Name, c.Args...)
 	cmd.Env = append(append(os.Environ(), "LC_ALL=C"), c.Env...)
-	cmd.Dir, cmd.Stdin, cmd.SysProcAttr = c.Dir, c.Stdin, attributes
+	cmd.Dir, cmd.Stdin, cmd.ExtraFiles, cmd.SysProcAttr = c.Dir, c.Stdin, c.Files, attributes
 	if cmd.WaitDelay = max(grace, 2*time.Second); grace > 0 {
-		cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+		cmd.Cancel = func() error { return interrupt(cmd.Process) }
 	}
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = cmp.Or[io.Writer](c.Stdout, &stdout), cmp.Or[io.Writer](c.Stderr, &stderr)
