@@ -7641,6 +7641,32 @@ spec:
           spec:
             description: VolumeProtectionSpec selects claims, and specifies their snapshots and backups.
             properties:
+              backupOptions:
+                description: BackupOptions are the settings of the backups in addition to their rule.
+                properties:
+                  at:
+                    description: At is the time of day at which scheduled backups start, in UTC, such as "02:30". The default is midnight.
+                    pattern: ^([01]?[0-9]|2[0-3]):[0-5][0-9]$
+                    type: string
+                  bandwidthLimit:
+                    anyOf:
+                    - type: integer
+                    - type: string
+                    description: BandwidthLimit is the most bytes that a backup sends to the repository in a second, such as 5Mi.
+                    pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                    x-kubernetes-int-or-string: true
+                  exclude:
+                    description: |-
+                      Exclude lists the paths that are left out. One that starts with a slash starts at the volume's root, and the others match at any
+                      depth. *, ? and [] match within a name. Block volumes are backed up whole.
+                    items:
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    maxItems: 100
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
               backups:
                 description: Backups is the rule for backups. Without it, backups run only on request.
                 properties:
@@ -7910,6 +7936,8 @@ spec:
               rule: has(self.snapshots) || has(self.repository)
             - message: 'spec.repository: is required for spec.backups'
               rule: '!has(self.backups) || has(self.repository)'
+            - message: 'spec.backupOptions.at: a rule with hourly backups has no time of day'
+              rule: '!has(self.backupOptions) || !has(self.backupOptions.at) || self.?backups.?hourly.orValue(0) == 0'
           status:
             default: {}
             description: VolumeProtectionStatus is the observed state of the snapshots and backups.
@@ -7979,6 +8007,11 @@ spec:
                         don't ONLY use UUIDs, this is an alias to string.  Being a type captures
                         intent and helps make sure that UIDs and names do not get conflated.
                       type: string
+                    wiped:
+                      description: |-
+                        Wiped is true if a scheduled backup found the claim empty, although it had files before. A backup on request confirms that it should
+                        be empty.
+                      type: boolean
                   required:
                   - name
                   - uid
@@ -8051,8 +8084,13 @@ spec:
               repository:
                 description: BackupRepositoryStatus is the state of a VolumeProtection's repository.
                 properties:
+                  appendOnly:
+                    description: AppendOnly is true if the repository refused deletions during the last backup, so that no backup expires.
+                    type: boolean
                   damaged:
-                    description: Damaged is true if a test has found damaged data. Tests then read all data, until one passes.
+                    description: |-
+                      Damaged is true if a test, a backup or a VolumeRestore has found damaged data. No backup expires, and tests read all data, until one
+                      passes.
                     type: boolean
                   id:
                     description: ID is restic's ID of the repository. Once it is known, runs refuse to use or create another repository.
@@ -8061,6 +8099,9 @@ spec:
                     description: LastTest is the time of the last successful test.
                     format: date-time
                     type: string
+                  local:
+                    description: Local is true if the repository is stored in the Ceph cluster of the claims, and would be lost with it.
+                    type: boolean
                   source:
                     description: Source is the spec.repository that this status describes.
                     properties:
@@ -8239,7 +8280,9 @@ spec:
                 description: RestoredClaim describes the new claim. Its volumeMode is that of the backup.
                 properties:
                   accessModes:
-                    description: AccessModes defaults to ReadWriteMany for a class of CephFS, and to ReadWriteOnce for other classes.
+                    description: |-
+                      AccessModes defaults to those of the claim that was backed up, if the class supports them. Otherwise it defaults to ReadWriteMany for a
+                      class of CephFS, and to ReadWriteOnce for other classes.
                     items:
                       type: string
                     maxItems: 4
@@ -8248,6 +8291,11 @@ spec:
                   allowUnencrypted:
                     description: AllowUnencrypted permits a class without encryption for the backup of an encrypted volume.
                     type: boolean
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    description: Annotations are the claim's annotations, for example those by which Helm recognises the objects of a release.
+                    type: object
                   labels:
                     additionalProperties:
                       type: string
@@ -8261,7 +8309,7 @@ spec:
                     anyOf:
                     - type: integer
                     - type: string
-                    description: Size defaults to the size of the volume that was backed up.
+                    description: Size defaults to the request of the claim that was backed up, and otherwise to the size of its volume.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
                   storageClassName:
@@ -8445,6 +8493,21 @@ spec:
                   bytes:
                     format: int64
                     type: integer
+                  claim:
+                    description: Claim describes the claim that was backed up. It is missing for a machine's volume, and in the backups of older versions.
+                    properties:
+                      accessModes:
+                        items:
+                          type: string
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      request:
+                        anyOf:
+                        - type: integer
+                        - type: string
+                        pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                        x-kubernetes-int-or-string: true
+                    type: object
                   encrypted:
                     type: boolean
                   id:

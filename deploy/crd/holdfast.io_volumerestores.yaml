@@ -92,8 +92,9 @@ spec:
                   is that of the backup.
                 properties:
                   accessModes:
-                    description: AccessModes defaults to ReadWriteMany for a class
-                      of CephFS, and to ReadWriteOnce for other classes.
+                    description: |-
+                      AccessModes defaults to those of the claim that was backed up, if the class supports them. Otherwise it defaults to ReadWriteMany for a
+                      class of CephFS, and to ReadWriteOnce for other classes.
                     items:
                       type: string
                     maxItems: 4
@@ -103,6 +104,12 @@ spec:
                     description: AllowUnencrypted permits a class without encryption
                       for the backup of an encrypted volume.
                     type: boolean
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    description: Annotations are the claim's annotations, for example
+                      those by which Helm recognises the objects of a release.
+                    type: object
                   labels:
                     additionalProperties:
                       type: string
@@ -117,8 +124,8 @@ spec:
                     anyOf:
                     - type: integer
                     - type: string
-                    description: Size defaults to the size of the volume that was
-                      backed up.
+                    description: Size defaults to the request of the claim that was
+                      backed up, and otherwise to the size of its volume.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
                   storageClassName:
@@ -307,6 +314,23 @@ spec:
                   bytes:
                     format: int64
                     type: integer
+                  claim:
+                    description: Claim describes the claim that was backed up. It
+                      is missing for a machine's volume, and in the backups of older
+                      versions.
+                    properties:
+                      accessModes:
+                        items:
+                          type: string
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      request:
+                        anyOf:
+                        - type: integer
+                        - type: string
+                        pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                        x-kubernetes-int-or-string: true
+                    type: object
                   encrypted:
                     type: boolean
                   id:

@@ -14,19 +14,22 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 )
 
 func backupCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "backup", Aliases: []string{"backups"}, Short: "Back up volumes to a disk, S3 or SFTP, and restore them",
+		Use: "backup", Aliases: []string{"backups"}, Short: "Back up volumes to a disk, S3, SFTP or a REST server, and restore them",
 		Long: "restic stores the backups, encrypted and deduplicated, and can read them without Holdfast. Add a target, and then give each " +
 			"volume a schedule with `holdfast volume protect`.",
 	}
-	cmd.AddCommand(backupTargetCommand(), backupRun(), backupStatus(), backupList(), backupRestore(), backupTest(), backupDelete())
+	cmd.AddCommand(backupTargetCommand(), backupRun(), backupStatus(), backupList(), backupFiles(), backupFind(), backupRestore(),
+		backupTest(), backupDelete())
 	return cmd
 }
 
@@ -95,10 +98,7 @@ func backupRun() *cobra.Command {
 			}
 			t := &Table{Header: []string{"ID", "VOLUME", "TARGET", "FILES", "UNCHANGED", "SIZE", "ADDED"}}
 			for _, s := range saved {
-				if s.TargetDamaged {
-					fmt.Fprintf(cmd.ErrOrStderr(), "warning: damage was found on target %s, and backup %s may share the damaged data: see "+
-						"`%s explain %s`\n", s.Target, s.ShortID(), self(cmd), codes.BackupTestFailed)
-				}
+				printBackupWarnings(cmd, s)
 				t.Rows = append(t.Rows, []string{
 					s.ShortID(), s.Volume.Name, s.Target, strconv.FormatInt(s.Files, 10), strconv.FormatInt(s.Unchanged, 10), s.Size.String(),
 					s.Added.String(),
@@ -113,11 +113,34 @@ func backupRun() *cobra.Command {
 	return cmd
 }
 
+func printBackupWarnings(cmd *cobra.Command, s backupapi.Saved) {
+	out := cmd.ErrOrStderr()
+	if s.TargetDamaged {
+		fmt.Fprintf(out, "warning: damage was found on target %s, and backup %s may share the damaged data: see `%s explain %s`\n",
+			s.Target, s.ShortID(), self(cmd), codes.BackupTestFailed)
+	}
+	if s.Emptied {
+		fmt.Fprintf(out, "warning: volume %s is empty, although an earlier backup has files: `%s backup list %s` shows which one\n",
+			s.Volume.Name, self(cmd), shell.Quote(s.Volume.Name))
+	}
+	for _, warning := range s.Warnings {
+		fmt.Fprintf(out, "warning: volume %s: %s\n", s.Volume.Name, warning)
+	}
+	if s.AppendOnly {
+		fmt.Fprintln(out, "note:", appendOnlyNote(s.Target))
+	}
+}
+
+func appendOnlyNote(target string) string {
+	return "target " + target + " is append-only, so Holdfast expires no backup there: remove old ones on the server"
+}
+
 func backupList() *cobra.Command {
 	var query backupapi.Query
 	cmd := &cobra.Command{
 		Use: "list [VOLUME]", Aliases: []string{"ls"}, Short: "List the backups on the targets",
-		Long:    "The list includes the backups of deleted volumes and of other clusters. Times are local.",
+		Long: "The list includes the backups of deleted volumes and of other clusters. Times are local. SIZE is the volume's size, and DATA " +
+			"that of its files.",
 		Example: "  holdfast backup list\n  holdfast backup list data --from usb",
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: completeFirst(completeVolumes),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -129,14 +152,16 @@ func backupList() *cobra.Command {
 			if err != nil && len(list) == 0 {
 				return err
 			}
-			t := &Table{Header: []string{"ID", "TIME", "VOLUME", "TYPE", "SIZE", "TARGET", "MADE", "CLUSTER"}, Wide: 1}
+			t := &Table{Header: []string{"ID", "TIME", "VOLUME", "TYPE", "SIZE", "FILES", "DATA", "TARGET", "MADE", "CLUSTER"}, Wide: 1}
 			for _, b := range list {
 				made := map[bool]string{true: "on schedule", false: "by hand"}[b.Scheduled]
 				if b.OtherCluster {
 					made += ", in another cluster"
 				}
+				files, data := describeContent(b.Backup)
 				t.Rows = append(t.Rows, []string{
-					b.ShortID(), localTime(b.Time), b.Volume.Name, b.Volume.Type, b.Volume.Bytes.String(), b.Target, made, b.Volume.Cluster,
+					b.ShortID(), localTime(b.Time), b.Volume.Name, b.Volume.Type, b.Volume.Bytes.String(), files, data, b.Target, made,
+					b.Volume.Cluster,
 				})
 			}
 			return errors.Join(emit(cmd, list, t, nil), err)
@@ -146,6 +171,18 @@ func backupList() *cobra.Command {
 	addTypeFlag(cmd)
 	addOutputFlag(cmd)
 	return cmd
+}
+
+// describeContent returns dashes for the backup of an older version.
+func describeContent(b backup.Backup) (files, data string) {
+	files, data = "-", "-"
+	if b.FileCount != nil && b.FileBytes != nil {
+		files, data = strconv.FormatInt(*b.FileCount, 10), b.FileBytes.String()
+	}
+	if b.Empty {
+		data = "empty"
+	}
+	return files, data
 }
 
 func backupTest() *cobra.Command {

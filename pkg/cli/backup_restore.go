@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 type restoreOptions struct {
@@ -58,7 +59,7 @@ func backupRestore() *cobra.Command {
 	flags.StringVar(&o.Into, "into", "", "`DIRECTORY` for --path")
 	flags.StringVar(&o.size, "size", "", "size of the new volume (default: the size in the backup)")
 	flags.StringToStringVar(&o.Parameters, "parameter", nil, "replace a StorageClass parameter of the backup, NAME=VALUE; can be repeated")
-	flags.BoolVar(&o.DryRun, "dry-run", false, "only show which backups would be restored")
+	flags.BoolVar(&o.DryRun, "dry-run", false, "only show which backups would be restored, and check that they have the path")
 	addTypeFlag(cmd)
 	addOutputFlag(cmd)
 	return cmd
@@ -90,6 +91,7 @@ func (o *restoreOptions) complete(cmd *cobra.Command, volume string) (err error)
 	}
 	if o.Into != "" {
 		o.Into, err = pathid.Abs(o.Into)
+		o.PathBytes, o.IntoBytes = []byte(o.Path), []byte(o.Into)
 	}
 	return err
 }
@@ -124,6 +126,12 @@ func printRestored(cmd *cobra.Command, w io.Writer, results []backupapi.Restored
 		default:
 			fmt.Fprintf(w, "restored %s from %s\n", what, from)
 		}
+		if s := r.Schedule; s != nil {
+			fmt.Fprintf(w, "  schedule: %s\n", describeSchedule(*s))
+		}
+		for _, warning := range r.Warnings {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: volume %s: %s\n", cmp.Or(r.Volume, r.From.Volume.Name), warning)
+		}
 		if older := r.WithFiles; older != nil && !r.Skipped {
 			fmt.Fprintf(cmd.ErrOrStderr(), "warning: this backup of volume %s has no files, but that of %s has: if you need that one, "+
 				"restore it by its name with --id %s\n", older.Volume.Name, localTime(older.Time), older.ShortID())
@@ -141,6 +149,17 @@ func printRestored(cmd *cobra.Command, w io.Writer, results []backupapi.Restored
 		}
 		fmt.Fprintf(cmd.ErrOrStderr(), "next: %s volume mount %s\n", self(cmd), shell.Join(words...))
 	}
+}
+
+func describeSchedule(p localapi.Protected) string {
+	text := "snapshots " + p.Snapshots + "; backups " + p.Backups
+	if p.Target != "" {
+		text += " to " + p.Target
+	}
+	if p.Options != nil {
+		text += "; " + describeOptions(*p.Options)
+	}
+	return text
 }
 
 // requireRestored refuses a volume whose restore has not finished, because it is deleted if the restore fails. Volumes must stay usable

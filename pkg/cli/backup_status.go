@@ -15,7 +15,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/retention"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 func backupStatus() *cobra.Command {
@@ -47,7 +49,7 @@ func emitProtected(cmd *cobra.Command, list []localapi.Protected) error {
 		})
 		for _, problem := range [][2]string{
 			{"snapshot of " + p.Volume, p.SnapshotError}, {"backup of " + p.Volume + " to " + p.Target, p.Error},
-			{"test of " + p.Target, p.TestError},
+			{"test of " + p.Target, p.TestError}, {"last backup of " + p.Volume + " to " + p.Target, p.Warning},
 		} {
 			if line := problem[0] + ": " + problem[1]; problem[1] != "" && !slices.Contains(problems, line) {
 				problems = append(problems, line)
@@ -55,10 +57,38 @@ func emitProtected(cmd *cobra.Command, list []localapi.Protected) error {
 		}
 	}
 	err := emit(cmd, list, t, nil)
+	var notes []string
+	for _, p := range list {
+		if p.Options != nil {
+			notes = append(notes, "backups of "+p.Volume+": "+describeOptions(*p.Options))
+		}
+		if note := appendOnlyNote(p.Target); p.AppendOnly && !slices.Contains(notes, note) {
+			notes = append(notes, note)
+		}
+	}
+	for _, line := range notes {
+		fmt.Fprintln(cmd.ErrOrStderr(), line)
+	}
 	for _, line := range problems {
 		fmt.Fprintln(cmd.ErrOrStderr(), "!", line)
 	}
 	return err
+}
+
+func describeOptions(o localapi.BackupOptions) string {
+	var parts []string
+	add := func(applies bool, format string, value any) {
+		if applies {
+			parts = append(parts, fmt.Sprintf(format, value))
+		}
+	}
+	add(o.At != "", "at %s", o.At)
+	add(len(o.Exclude) > 0, "without %s", shell.Join(o.Exclude...))
+	add(o.BandwidthLimit > 0, "at most %s/s", storage.Bytes(o.BandwidthLimit))
+	add(o.CommandsOn != "", "with commands on %s", o.CommandsOn)
+	add(o.Before != "", "before the snapshot: %s", shell.Quote(o.Before))
+	add(o.After != "", "after the snapshot: %s", shell.Quote(o.After))
+	return strings.Join(parts, "; ")
 }
 
 func agoOrNever(t time.Time) string {
@@ -81,6 +111,7 @@ func protectedState(p localapi.Protected) string {
 	}
 	add(p.Error != "", "backup failed")
 	add(p.Late, "late")
+	add(p.Emptied, "no files")
 	add(p.TestError != "", "test failed")
 	add(p.SnapshotError != "", "snapshot failed")
 	add(p.RunningOn != "", "running on "+p.RunningOn)

@@ -48,11 +48,13 @@ type targetOptions struct {
 func backupTargetAdd() *cobra.Command {
 	var o targetOptions
 	cmd := &cobra.Command{
-		Use: "add NAME LOCATION", Short: "Add a directory, an S3 bucket or an SFTP server as a target",
-		Long: "LOCATION is a directory, s3:https://HOST/BUCKET or sftp:USER@HOST:DIRECTORY. If it has no repository yet, the command creates " +
+		Use: "add NAME LOCATION", Short: "Add a directory, an S3 bucket, an SFTP server or a REST server as a target",
+		Long: "LOCATION is a directory, s3:https://HOST/BUCKET, sftp:USER@HOST:DIRECTORY, or rest:https://HOST/PATH for restic's REST " +
+			"server. If it has no repository yet, the command creates " +
 			"one and prints its password. Keep the password away from this machine: the backups cannot be read without it. For an " +
 			"existing repository, use --password-file.\n\n" +
-			"The keys for S3 come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from --env-file. SFTP uses the SSH key and the known " +
+			"The keys for S3 come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and the login for a REST server from " +
+			"RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD: in the environment, or in --env-file. SFTP uses the SSH key and the known " +
 			"hosts of root. Repeat the command to change a target's keys or location.",
 		Example: "  holdfast backup target add usb /mnt/usb/holdfast\n" +
 			"  holdfast backup target add cloud s3:https://s3.example.com/backups --env-file s3.env\n" +
@@ -78,7 +80,7 @@ func backupTargetAdd() *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringVar(&o.passwordFile, "password-file", "", "`FILE` with the repository's password, or - for standard input")
 	flags.BoolVar(&o.Create, "create", false, "create a missing repository with the password from --password-file")
-	flags.StringVar(&o.envFile, "env-file", "", "`FILE` with lines such as AWS_ACCESS_KEY_ID=..., for S3")
+	flags.StringVar(&o.envFile, "env-file", "", "`FILE` with lines such as AWS_ACCESS_KEY_ID=..., for S3 or a REST server")
 	flags.StringVar(&o.caFile, "cacert", "", "`FILE` with the certificate of the CA that has signed the server's certificate")
 	flags.StringArrayVar(&o.Access.Options, "option", nil,
 		"an extended option of restic, such as s3.storage-class=STANDARD_IA; can be repeated")
@@ -107,7 +109,9 @@ func (o *targetOptions) complete(cmd *cobra.Command, name, location string) (err
 		}
 		o.Access.CACert = string(data)
 	}
-	if !strings.HasPrefix(location, "s3:") {
+	scheme, _, _ := strings.Cut(location, ":")
+	read := map[string]func(string) ([]string, error){"s3": s3Variables, "rest": restVariables}[scheme]
+	if read == nil {
 		return nil
 	}
 	variables := strings.Join(os.Environ(), "\n")
@@ -118,8 +122,30 @@ func (o *targetOptions) complete(cmd *cobra.Command, name, location string) (err
 		}
 		variables = string(data)
 	}
-	o.Access.Env, err = s3Variables(variables)
+	if o.Access.Env, err = read(variables); err == nil && o.envFile != "" && len(o.Access.Env) == 0 {
+		return fault.New(fault.Invalid, "%s lacks %s and %s, or is not a text file in UTF-8", o.envFile, backupapi.RESTUser,
+			backupapi.RESTPassword)
+	}
 	return err
+}
+
+// restVariables finds the login for a REST server in the text of an environment file or a shell script. A server may need none.
+func restVariables(text string) (list []string, err error) {
+	found := map[string]string{}
+	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
+		name, value, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "export "), "=")
+		if value = strings.TrimSpace(value); len(value) >= 2 && value[0] == value[len(value)-1] && (value[0] == '"' || value[0] == '\'') {
+			value = value[1 : len(value)-1]
+		}
+		found[strings.TrimSpace(name)] = value
+	}
+	switch user, password := found[backupapi.RESTUser], found[backupapi.RESTPassword]; {
+	case (user == "") != (password == ""):
+		return nil, fault.New(fault.Invalid, "the login for a REST server needs both %s and %s", backupapi.RESTUser, backupapi.RESTPassword)
+	case user != "":
+		list = []string{backupapi.RESTUser + "=" + user, backupapi.RESTPassword + "=" + password}
+	}
+	return list, nil
 }
 
 // s3Variables finds the variables for S3 in the text of an environment file, a shell script or AWS' credentials file.
@@ -184,6 +210,8 @@ func backupTargetList() *cobra.Command {
 					note = "incomplete: add it again"
 				} else if one.Local {
 					note = "stored in this cluster"
+				} else if one.AppendOnly {
+					note = "append-only: nothing expires"
 				}
 				t.Rows = append(t.Rows, []string{one.Name, one.Location, cmp.Or(one.Machine, "any"), note, orDash(one.Repository)})
 			}

@@ -26,6 +26,21 @@ func TestTheKeysForS3AreFoundInUsualFiles(t *testing.T) {
 	}
 }
 
+func TestTheLoginForARESTServerIsFoundInUsualFiles(t *testing.T) {
+	for text, want := range map[string]string{
+		"RESTIC_REST_USERNAME=a\nRESTIC_REST_PASSWORD=b=#' c\n":                      "[RESTIC_REST_USERNAME=a RESTIC_REST_PASSWORD=b=#' c]",
+		"\ufeffexport RESTIC_REST_USERNAME = \"a\"\r\nRESTIC_REST_PASSWORD=' b'\r\n": "[RESTIC_REST_USERNAME=a RESTIC_REST_PASSWORD= b]",
+		"# RESTIC_REST_USERNAME=a\nHOME=/root":                                       "[]",
+	} {
+		if got, err := restVariables(text); err != nil || fmt.Sprint(got) != want {
+			t.Errorf("%q: %v, %v", text, got, err)
+		}
+	}
+	if got, err := restVariables("RESTIC_REST_USERNAME=a"); err == nil {
+		t.Errorf("without a password: %v", got)
+	}
+}
+
 func TestARestoreTimeIncludesItsWholeDayOrMinute(t *testing.T) {
 	for text, want := range map[string]string{
 		"2027-01-05": "2027-01-05 14:59:59", "2027-01-05 14:30": "2027-01-05 05:30:59", "2027-01-05 14:30:07": "2027-01-05 05:30:07",

@@ -362,7 +362,7 @@ func coordinatorBackupCommand() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
-				data, err := coordinatorapi.Once(ctx, c, backup)
+				data, err := coordinatorapi.Once(ctx, c, downloadState)
 				if err != nil {
 					return err
 				}
@@ -385,7 +385,7 @@ func writeNew(path string, data []byte) error {
 	return nil
 }
 
-func backup(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) ([]byte, error) {
+func downloadState(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) ([]byte, error) {
 	stream, err := api.Backup(ctx, &coordinatorv1.BackupRequest{}, o...)
 	if err != nil {
 		return nil, err

@@ -4,11 +4,14 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/retention"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 func volumeProtect() *cobra.Command {
@@ -19,8 +22,12 @@ func volumeProtect() *cobra.Command {
 			"the " +
 			"schedule: daily=7,weekly=4 runs once a day, and keeps the last 7 days and the last 4 weeks. The first run starts at once.\n\n" +
 			"Only what the schedule has created expires. A rule that keeps less deletes the surplus; \"none\" stops the schedule and deletes " +
-			"nothing. Without flags, the command shows the volume's rules.",
+			"nothing. Without flags, the command shows the volume's rules. What a command does not name stays as it is.\n\n" +
+			"--before and --after run as root on this machine, around the snapshot of each backup. If one fails, the backup fails. They " +
+			"are not stored in backups.",
 		Example: "  holdfast volume protect data --snapshots hourly=24,daily=7,weekly=4 --backups daily=30,monthly=12 --to usb\n" +
+			"  holdfast volume protect data --at 02:30 --exclude /cache --exclude '*.tmp' --bandwidth-limit 5MiB/s\n" +
+			"  holdfast volume protect db --before 'sudo -u postgres pg_dumpall > /mnt/db/dump.sql'\n" +
 			"  holdfast volume protect data --backups none",
 		Args: cobra.ExactArgs(1), ValidArgsFunction: completeFirst(completeVolumes),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -36,9 +43,15 @@ func volumeProtect() *cobra.Command {
 					*into = &rule
 				}
 			}
-			changes := request.Snapshots != nil || request.Backups != nil || request.Target != ""
+			if err := readBackupOptions(cmd, &request); err != nil {
+				return err
+			}
+			changes, call := request.Snapshots != nil || request.Backups != nil || request.Target != "", backupapi.Protect
+			if request.HasOptions() {
+				changes, call = true, backupapi.ProtectWithOptions
+			}
 			request.Volume, request.DryRun = args[0], request.DryRun || !changes
-			rows, err := callSupervisor(cmd, backupapi.Protect, request)
+			rows, err := callSupervisor(cmd, call, request)
 			if err != nil {
 				return err
 			}
@@ -54,7 +67,50 @@ func volumeProtect() *cobra.Command {
 	flags.String("snapshots", "", "`RULE` for snapshots, such as hourly=24,daily=7, or none")
 	flags.String("backups", "", "`RULE` for backups, such as daily=30,monthly=12, or none")
 	flags.StringVar(&request.Target, "to", "", "`TARGET` of the backups (default: the only one)")
+	addBackupOptions(cmd)
 	flags.BoolVar(&request.DryRun, "dry-run", false, "only show the rules that the volume would have")
 	addOutputFlag(cmd)
 	return cmd
+}
+
+func addBackupOptions(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.String("at", "", "local `TIME` of day at which backups start, such as 02:30, or none for midnight")
+	flags.StringArray("exclude", nil, "leave a `PATH` out of the backups: /cache at the volume's root, *.tmp at any depth; can be "+
+		`repeated, and replaces the earlier list; "" removes the list`)
+	flags.String("bandwidth-limit", "", "send at most this `RATE` to the target, such as 5MiB/s, or none")
+	flags.String("before", "", "shell `COMMAND` that runs before the snapshot of each backup; \"\" removes it")
+	flags.String("after", "", "shell `COMMAND` that runs after that snapshot, also after a failure; \"\" removes it")
+}
+
+func readBackupOptions(cmd *cobra.Command, request *backupapi.ProtectRequest) (err error) {
+	flags := cmd.Flags()
+	changed := func(name string) *string {
+		if text, _ := flags.GetString(name); flags.Changed(name) {
+			return &text
+		}
+		return nil
+	}
+	if request.Before, request.After = changed("before"), changed("after"); flags.Changed("exclude") {
+		patterns, _ := flags.GetStringArray("exclude")
+		request.Exclude = new(append([]string{}, slices.DeleteFunc(patterns, func(p string) bool { return p == "" })...))
+		if err := (backup.Options{Exclude: *request.Exclude}).Check(retention.Rule{}); err != nil { // JSON would change bytes that are not UTF-8
+			return err
+		}
+	}
+	if text := changed("at"); text != nil {
+		if request.At = new(retention.TimeOfDay); *text != "none" {
+			if *request.At, err = retention.ParseTimeOfDay(*text); err != nil {
+				return fmt.Errorf("--at: %w", err)
+			}
+		}
+	}
+	if text := changed("bandwidth-limit"); text != nil {
+		if request.BandwidthLimit = new(storage.Bytes); *text != "none" {
+			if *request.BandwidthLimit, err = parseRate(*text); err != nil {
+				return fmt.Errorf("--bandwidth-limit: %w", err)
+			}
+		}
+	}
+	return nil
 }

@@ -34,7 +34,7 @@ func setUpBackups(manager ctrl.Manager, c Config) (*claimbackup.Controller, erro
 	}
 	api = client.WithFieldOwner(api, string(fieldOwner))
 	backups := &claimbackup.Controller{
-		Client: api, Image: c.Image, Log: c.Log, Now: time.Now,
+		Client: api, Image: c.Image, CephNamespace: c.Namespace, Log: c.Log, Now: time.Now,
 		Emit: func(ctx context.Context, regarding corev1.ObjectReference, eventType, reason, text string) {
 			event := newEvent(regarding.Namespace, regarding, "Reconcile", change{eventType, reason, text}, time.Now())
 			if err := api.Create(ctx, event); err != nil {

@@ -121,6 +121,7 @@ func alertCases() []alertCase {
 		{"a backup fails", "HoldfastBackup", codes.BackupFailed, backupsHave(codes.BackupFailed)},
 		{"a backup is late", "HoldfastBackup", codes.BackupLate, backupsHave(codes.BackupLate)},
 		{"the test of a backup fails", "HoldfastBackup", codes.BackupTestFailed, backupsHave(codes.BackupTestFailed)},
+		{"a volume was wiped", "HoldfastBackup", codes.BackupEmpty, backupsHave(codes.BackupEmpty)},
 		{"a snapshot fails", "HoldfastBackup", codes.SnapshotFailed, backupsHave(codes.SnapshotFailed)},
 		{"a pool fills up", "HoldfastFullSoon", "", func(c *scene) { c.fill(75); c.later = func() { c.fill(80) } }},
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/protect"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
@@ -30,9 +31,27 @@ type protection interface {
 func (s *Supervisor) newProtection() *protect.Service {
 	return protect.New(protect.Config{
 		DataDir: s.dir, FSID: s.state.FSID, Machine: s.state.NodeName, Connect: s.connect, IsOwnS3: s.isOwnS3,
-		Ready:   func() bool { return s.state.CSI && s.isUp() },
-		Command: facts{dir: s.dir}.command, Runner: command.Child{}, Now: time.Now, Log: s.tools.Log,
+		RequireFormat: s.requireBackupFormat,
+		Ready:         func() bool { return s.state.CSI && s.isUp() },
+		Command:       facts{dir: s.dir}.command, Runner: command.Child{}, Now: time.Now, Log: s.tools.Log,
 	})
+}
+
+// requireBackupFormat returns an error unless every other machine has reported that it reads this format of the backups' state.
+func (s *Supervisor) requireBackupFormat(ctx context.Context, format int) error {
+	if !s.isMember() {
+		return nil
+	}
+	_ = s.askPeers(ctx, false) // for a machine that is down, its last report counts
+	for _, m := range s.otherMembers() {
+		switch state := s.stateOf(ctx, m); {
+		case state.seen.IsZero():
+			return fault.New(fault.Unavailable, "%s does not respond, so its version is unknown: start it first", m.Name)
+		case state.report.BackupFormat < format:
+			return fault.New(fault.Precondition, "%s runs an older Holdfast: upgrade it first", m.Name)
+		}
+	}
+	return nil
 }
 
 // isOwnS3 recognises this machine's gateway, and takes any port on another member for that member's gateway.

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/protect"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -58,6 +59,8 @@ type machineReport struct {
 	Phase   string          `json:"phase"`
 	Paused  bool            `json:"paused,omitempty"` // its daemons have stopped for maintenance
 	Work    []string        `json:"work,omitempty"`   // from the leader
+	// BackupFormat is the newest format of the backups' state that the supervisor reads. Older versions report none.
+	BackupFormat int `json:"backup_format,omitempty"`
 
 	installedPrograms
 }
@@ -80,7 +83,7 @@ func (s *Supervisor) report(ctx context.Context, request reportRequest) machineR
 	r := s.roster()
 	report := machineReport{
 		Version: r.Version, Paused: s.member.own.paused.Load(), Work: s.member.leader.currentWork(),
-		installedPrograms: s.programs(ctx, request.Fresh),
+		BackupFormat: protect.NewestFormat, installedPrograms: s.programs(ctx, request.Fresh),
 	}
 	if r.After(request.Roster) {
 		report.Roster = r.Encode()

@@ -92,7 +92,7 @@ func (s *Supervisor) ownEntries() map[string]bool {
 	_, err := os.Stat(s.uiPageFile(""))
 	names[uiDirName], names[notify.DirName] = err == nil, notify.Directory{DataDir: s.dir}.IsOwn()
 	names[certstore.DirName] = s.certificates().Exists()
-	names[protect.DirName] = true
+	names[protect.DirName], names[protect.CommandsDirName] = true, true
 	names[plansDir] = !s.hasStacks()
 	return names
 }

@@ -57,6 +57,7 @@ func TestBrokenTargets(t *testing.T) {
 		t.Errorf("the backups are %v", list)
 	}
 	m.prints("passed: read 100 %", "backup", "test", "--full")
+	checkLostSnapshotFiles(m)
 
 	m.must("sh", "-c", `dd if=/dev/urandom of="$(ls -S /mnt/usb/holdfast/data/*/* | head -1)" bs=1k seek=9 count=9 conv=notrunc`)
 	m.refused("damaged data", "backup", "restore", "data", "--as", "copy")
@@ -87,6 +88,32 @@ func TestBrokenTargets(t *testing.T) {
 	m.holdfast("backup", "restore", "data", "--from", "sftp", "--as", "copy")
 	if got, want := m.describe(m.mount("copy", "")), m.describe("/mnt/data"); got != want {
 		t.Errorf("SFTP has restored\n%s\ninstead of\n%s", got, want)
+	}
+}
+
+// checkLostSnapshotFiles checks that a restore does not silently take an older backup if the newest one is unreadable or missing. It also
+// checks that the disk stays in use during a backup.
+func checkLostSnapshotFiles(m *machine) {
+	run := m.start("", "holdfast", "backup", "run", "data", "-o", "name")
+	m.awaitShell(strings.Replace(resticRuns("backup"), "pgrep", "pkill -STOP", 1))
+	if _, _, err := m.run("umount", "/mnt/usb"); err == nil {
+		m.lab.t.Fatal("the disk was unmounted during a backup")
+	}
+	m.must("pkill", "-CONT", "restic")
+	id, stderr, err := run.wait()
+	if err != nil {
+		m.lab.t.Fatal(err, stderr)
+	}
+	file := strings.TrimSpace(m.must("sh", "-c", `cp "$0"* /mnt/intact; ls "$0"*`, "/mnt/usb/holdfast/snapshots/"+strings.TrimSpace(id)))
+	for _, damage := range []string{`printf rot | dd of="$0" bs=1 seek=100 conv=notrunc`, `rm "$0"`} {
+		m.must("sh", "-c", damage+`; rm -r "$1"/backup-work/cache`, file, m.dir)
+		m.refused("damaged data", "backup", "restore", "--all")
+		m.refused("damaged data", "backup", "list")
+		if s := m.status(); !hasCheck(s, codes.BackupTestFailed) {
+			m.lab.t.Errorf("after %s, the checks are %+v", damage, s.Checks)
+		}
+		m.must("cp", "/mnt/intact", file)
+		m.prints("passed: read 100 %", "backup", "test")
 	}
 }
 

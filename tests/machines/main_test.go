@@ -25,6 +25,8 @@ func TestMain(m *testing.M) {
 		err = runInit(os.Args[1], os.Args[2], os.Args[3:])
 	case "writer":
 		err = writeRecords(os.Args[1])
+	case "overwriter":
+		err = overwriteFiles(os.Args[1], os.Args[2])
 	case "listener":
 		err = acceptConnections(os.Args[1])
 	case "webhook":

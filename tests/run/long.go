@@ -146,9 +146,10 @@ func longParts() []part {
 			run:   []command{test("-timeout 2h -skip "+backupTests, "./tests/machines")},
 		},
 		{
-			name: "backups", shows: "backups and rollbacks: killed at every step, broken targets, several machines, a wrong clock", minutes: 12,
-			cores: 1,
-			run:   []command{test("-timeout 1h -run "+backupTests, "./tests/machines"), test("-timeout 30m", "./pkg/internal/protect")},
+			name: "backups", minutes: 20, cores: 1, needs: []command{buildReleased},
+			shows: "backups and rollbacks: under constant overwriting, killed at every step, broken targets, several machines and versions, " +
+				"options, a wrong clock",
+			run: []command{test("-timeout 1h -run "+backupTests, "./tests/machines"), test("-timeout 30m", "./pkg/internal/protect")},
 		},
 		{
 			name: "rescue", shows: "`holdfast rescue`: killed at every step, from a backup, without a disk or keys, of an encrypted OSD",
@@ -171,11 +172,13 @@ func longParts() []part {
 			run: []command{test("-timeout 1h -run WebPage", "./tests/uml"), test("-timeout 1h", "./pkg/internal/web")},
 		},
 		{
-			name:    "kept",
-			shows:   "data of the released versions, opened by today's: clusters, volumes, buckets, plans, OSDs, stacks, mounts, keys, settings",
-			minutes: 20, cores: 0.7, needs: []command{buildReleased},
+			name: "kept",
+			shows: "data of the released versions, opened by today's: clusters, volumes, buckets, plans, OSDs, stacks, mounts, keys, settings, " +
+				"members, clients, backups",
+			minutes: 28, cores: 0.7, needs: []command{buildReleased},
 			run: []command{
 				test("-timeout 1h", "./tests/kept"), test("-timeout 1h -run Released", "./pkg/internal/certstore", "./tests/uml"),
+				test("-timeout 1h -run TestReleasedMembers", "./tests/machines"),
 			},
 		},
 		{

@@ -1,6 +1,7 @@
 package v1alpha1
 
 import (
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 )
@@ -60,6 +61,7 @@ type VolumeProtectionList struct {
 //
 // +kubebuilder:validation:XValidation:rule="has(self.snapshots) || has(self.repository)",message="spec: want snapshots, or a repository for backups"
 // +kubebuilder:validation:XValidation:rule="!has(self.backups) || has(self.repository)",message="spec.repository: is required for spec.backups"
+// +kubebuilder:validation:XValidation:rule="!has(self.backupOptions) || !has(self.backupOptions.at) || self.?backups.?hourly.orValue(0) == 0",message="spec.backupOptions.at: a rule with hourly backups has no time of day"
 type VolumeProtectionSpec struct {
 	// Selector selects claims in this namespace by their labels. {} selects all of them.
 	Selector metav1.LabelSelector `json:"selector"`
@@ -72,6 +74,8 @@ type VolumeProtectionSpec struct {
 	//
 	// +optional
 	Backups *RetentionRule `json:"backups,omitempty"`
+	// +optional
+	BackupOptions *BackupOptions `json:"backupOptions,omitempty"`
 	// Repository stores the backups. The first backup creates it if needed.
 	//
 	// +optional
@@ -87,6 +91,28 @@ type VolumeProtectionSpec struct {
 	Suspend bool `json:"suspend,omitempty"`
 	// +optional
 	Job BackupJobSpec `json:"job,omitzero"`
+}
+
+// BackupOptions are the settings of the backups in addition to their rule.
+type BackupOptions struct {
+	// At is the time of day at which scheduled backups start, in UTC, such as "02:30". The default is midnight.
+	//
+	// +optional
+	// +kubebuilder:validation:Pattern=`^([01]?[0-9]|2[0-3]):[0-5][0-9]$`
+	At string `json:"at,omitempty"`
+	// Exclude lists the paths that are left out. One that starts with a slash starts at the volume's root, and the others match at any
+	// depth. *, ? and [] match within a name. Block volumes are backed up whole.
+	//
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=100
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=255
+	Exclude []string `json:"exclude,omitempty"`
+	// BandwidthLimit is the most bytes that a backup sends to the repository in a second, such as 5Mi.
+	//
+	// +optional
+	BandwidthLimit *resource.Quantity `json:"bandwidthLimit,omitempty"`
 }
 
 // RetentionRule is the number of hours, days, weeks, months and years of which one item is kept. The shortest of these periods is also the
@@ -176,6 +202,11 @@ type ProtectedClaim struct {
 	//
 	// +optional
 	BackupLate bool `json:"backupLate,omitempty"`
+	// Wiped is true if a scheduled backup found the claim empty, although it had files before. A backup on request confirms that it should
+	// be empty.
+	//
+	// +optional
+	Wiped bool `json:"wiped,omitempty"`
 	// BackupFailure is set if the last backup failed.
 	//
 	// +optional
@@ -208,10 +239,19 @@ type BackupRepositoryStatus struct {
 	//
 	// +optional
 	TestFailure *BackupFailure `json:"testFailure,omitempty"`
-	// Damaged is true if a test has found damaged data. Tests then read all data, until one passes.
+	// Damaged is true if a test, a backup or a VolumeRestore has found damaged data. No backup expires, and tests read all data, until one
+	// passes.
 	//
 	// +optional
 	Damaged bool `json:"damaged,omitempty"`
+	// Local is true if the repository is stored in the Ceph cluster of the claims, and would be lost with it.
+	//
+	// +optional
+	Local bool `json:"local,omitempty"`
+	// AppendOnly is true if the repository refused deletions during the last backup, so that no backup expires.
+	//
+	// +optional
+	AppendOnly bool `json:"appendOnly,omitempty"`
 	// TestRequest is the last value of the annotation holdfast.io/test-now for which a test has finished or failed.
 	//
 	// +optional

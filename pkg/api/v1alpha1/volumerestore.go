@@ -90,11 +90,12 @@ type RestoredClaim struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	StorageClassName string `json:"storageClassName"`
-	// Size defaults to the size of the volume that was backed up.
+	// Size defaults to the request of the claim that was backed up, and otherwise to the size of its volume.
 	//
 	// +optional
 	Size *resource.Quantity `json:"size,omitempty"`
-	// AccessModes defaults to ReadWriteMany for a class of CephFS, and to ReadWriteOnce for other classes.
+	// AccessModes defaults to those of the claim that was backed up, if the class supports them. Otherwise it defaults to ReadWriteMany for a
+	// class of CephFS, and to ReadWriteOnce for other classes.
 	//
 	// +optional
 	// +listType=atomic
@@ -104,6 +105,10 @@ type RestoredClaim struct {
 	//
 	// +optional
 	Labels map[string]string `json:"labels,omitempty"`
+	// Annotations are the claim's annotations, for example those by which Helm recognises the objects of a release.
+	//
+	// +optional
+	Annotations map[string]string `json:"annotations,omitempty"`
 	// AllowUnencrypted permits a class without encryption for the backup of an encrypted volume.
 	//
 	// +optional
@@ -151,4 +156,17 @@ type FoundBackup struct {
 	Block bool `json:"block,omitempty"`
 	// +optional
 	Encrypted bool `json:"encrypted,omitempty"`
+	// Claim describes the claim that was backed up. It is missing for a machine's volume, and in the backups of older versions.
+	//
+	// +optional
+	Claim *OriginalClaim `json:"claim,omitempty"`
+}
+
+// OriginalClaim has the fields of a claim that its manifest cannot change after a restore.
+type OriginalClaim struct {
+	// +optional
+	Request *resource.Quantity `json:"request,omitempty"`
+	// +optional
+	// +listType=atomic
+	AccessModes []corev1.PersistentVolumeAccessMode `json:"accessModes,omitempty"`
 }

@@ -22,22 +22,31 @@ const (
 	blockSize = int(storage.MiB)
 )
 
-func saveDevice(
-	ctx context.Context, repo restic.Repository, from restic.Source, path string, progress func(restic.Progress),
-) (restic.Summary, []sample, error) {
-	device, size, err := openDevice(path, os.O_RDONLY)
+func (s *saver) saveDevice(ctx context.Context) error {
+	device, size, err := openDevice(s.Source, os.O_RDONLY)
 	if err != nil {
-		return restic.Summary{}, nil, err
+		return err
 	}
 	defer device.Close()
-	hash, head := sha256.New(), min(size, deviceSampleSize)
-	from.Name, from.Stream = RawFile, bufio.NewReaderSize(io.MultiReader(
-		io.TeeReader(io.NewSectionReader(device, 0, int64(head)), hash), io.NewSectionReader(device, int64(head), int64(size-head))), blockSize)
-	summary, err := repo.Backup(ctx, from, func(p restic.Progress) { progress(restic.Progress{Bytes: p.Bytes, TotalBytes: size}) })
+	hash, head, zeros := sha256.New(), min(size, deviceSampleSize), &zeroWatcher{}
+	stream := io.MultiReader(
+		io.TeeReader(io.NewSectionReader(device, 0, int64(head)), hash), io.NewSectionReader(device, int64(head), int64(size-head)))
+	summary, err := s.write(ctx, restic.Source{Name: RawFile, Stream: bufio.NewReaderSize(io.TeeReader(stream, zeros), blockSize)}, size)
 	if err == nil && summary.Bytes != size {
 		err = fault.New(fault.Aborted, "restic stored %d of the volume's %d bytes", int64(summary.Bytes), int64(size))
 	}
-	return summary, []sample{{path: "/" + RawFile, bytes: head, sum: digest(hash)}}, err
+	if err == nil {
+		s.result.Empty, s.result.samples = !zeros.sawData, []sample{{path: "/" + RawFile, bytes: head, sum: digest(hash)}}
+	}
+	return err
+}
+
+// zeroWatcher records whether a stream has anything but zeros.
+type zeroWatcher struct{ sawData bool }
+
+func (w *zeroWatcher) Write(p []byte) (int, error) {
+	w.sawData = w.sawData || bytes.Count(p, []byte{0}) < len(p)
+	return len(p), nil
 }
 
 // DeviceSize returns the size of a block device.

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,30 +17,86 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/restic"
 )
 
-func saveFiles(
-	ctx context.Context, repo restic.Repository, from restic.Source, dir string, progress func(restic.Progress),
-) (restic.Summary, []sample, error) {
-	from.Dir, from.Name = dir, DataDir
+func (s *saver) saveFiles(ctx context.Context, earlier []Backup) error {
+	dir := pathid.Resolve(s.Source) // restic compares the patterns with this path
 	root := filepath.Join(dir, DataDir)
 	before, err := os.Stat(root)
 	if err != nil {
-		return restic.Summary{}, nil, err
+		return err
 	}
-	if err := checkReplayed(root); err != nil {
-		return restic.Summary{}, nil, err
+	version, err := s.repo.Version(ctx)
+	if err = cmp.Or(err, checkReplayed(root)); err != nil {
+		return err
 	}
-	summary, err := repo.Backup(ctx, from, progress)
-	if err != nil {
-		return summary, nil, err
+	parent := s.chooseParent(earlier)
+	found, scanErr := s.scanFiles(ctx, root, parent) // restic's report of unreadable files is more complete
+	if s.Flush != nil && scanErr == nil && s.Flush.epochOf() == s.Flush.epoch {
+		s.result.flush = s.Flush.flushed
+	} else {
+		parent = nil
+	}
+	from := restic.Source{Dir: dir, Name: DataDir, Exclude: s.Backup.Volume.Options.patterns(root)}
+	if err := cmp.Or(s.writeFiles(ctx, from, parent, found.doubtful), scanErr); err != nil {
+		return err
+	}
+	if s.result.samples, err = found.picks.sample(root, s.result.Size); err != nil {
+		return err
 	}
 	if after, err := os.Stat(root); err != nil || !os.SameFile(before, after) {
-		return summary, nil, fault.New(fault.Aborted, "the volume's snapshot was unmounted during the backup")
+		return fault.New(fault.Aborted, "the volume's snapshot was unmounted during the backup")
 	}
-	samples, err := sampleFiles(root)
-	return summary, samples, err
+	if s.result.Empty, s.result.traits = s.result.Files == 0, found.traits; !version.KeepsLinks() && found.traits.links > 0 {
+		s.result.traits.links, s.result.traits.lostLinks = 0, found.traits.links
+		s.warn("restic %s does not store %s exactly, such as %s (a target that is not UTF-8, or extended attributes): install restic 0.16 "+
+			"or later", version, plural.Count(int(found.traits.links), "symbolic link"), Printable(found.link))
+	}
+	return nil
+}
+
+// chooseParent returns the newest backup since which every write has changed a file's times, or nil.
+func (s *saver) chooseParent(earlier []Backup) *Backup {
+	if s.Flush == nil || s.isDamaged() {
+		return nil
+	}
+	for _, b := range slices.Backward(earlier) {
+		if b.flush.epoch == s.Flush.epoch {
+			return &b
+		}
+	}
+	return nil
+}
+
+// writeFiles reads the files that have changed since the parent, and the doubtful ones. restic has no list of files to read in any case,
+// so a first snapshot leaves these out, and is the parent of a second one.
+func (s *saver) writeFiles(ctx context.Context, from restic.Source, parent *Backup, doubtful []string) error {
+	again := cover(doubtful)
+	if parent != nil && len(doubtful) == 0 {
+		from.Parent = parent.ID
+	}
+	if parent == nil || len(again) == 0 {
+		_, err := s.write(ctx, from, 0)
+		return err
+	}
+	without := from
+	without.Parent, without.Exclude = parent.ID, slices.Clone(from.Exclude)
+	for _, name := range again {
+		without.Exclude = append(without.Exclude, restic.Literal(filepath.Join(from.Dir, DataDir, name)))
+	}
+	first, err := s.write(ctx, without, 0)
+	if err != nil {
+		return err
+	}
+	from.Parent = first.Snapshot
+	second, err := s.write(ctx, from, 0)
+	if s.result.Unchanged = first.FilesUnmodified; err == nil && second.Files-first.Files < int64(len(doubtful)) {
+		from.Parent = "" // restic has not understood a pattern
+		_, err = s.write(ctx, from, 0)
+	}
+	return err
 }
 
 // checkReplayed refuses a file system that was mounted without replaying its journal, because it lacks the latest files.
@@ -79,19 +136,30 @@ func SyncFilesystem(dir string) error {
 	return os.NewSyscallError("syncfs", unix.Syncfs(int(opened.Fd())))
 }
 
+// PlanPath returns a path as the backup spells it, and the place in a directory to which RestorePath would restore it.
+func PlanPath(ctx context.Context, repo restic.Repository, b Backup, name, into string) (stored, result string, err error) {
+	if b.Volume.Raw && path.Clean("/"+name) == "/" {
+		return "", "", b.lacks(name)
+	}
+	entry, _, err := Lookup(ctx, repo, b, name)
+	if err != nil {
+		return "", "", err
+	}
+	stored = path.Join(b.root(), entry.Path)
+	result = filepath.Join(into, path.Base(stored))
+	if _, err := os.Lstat(result); !errors.Is(err, fs.ErrNotExist) {
+		return "", "", errors.Join(err,
+			fault.New(fault.Exists, "%s exists, and a restore overwrites nothing: choose another directory", Printable(result)))
+	}
+	return stored, result, nil
+}
+
 // RestorePath restores one file or directory of a volume into a directory, which it creates if needed, and returns the new path. It
 // overwrites nothing, and the path appears only when it is complete.
 func RestorePath(ctx context.Context, repo restic.Repository, b Backup, name, into string) (string, error) {
-	name = path.Clean("/" + name)
-	if b.Volume.Raw && name != "/"+RawFile {
-		return "", fault.New(fault.Invalid, "%s is a raw block volume, so its only path is %s", b.Volume.Name, RawFile)
-	}
-	if !b.Volume.Raw {
-		name = path.Join("/", DataDir, name)
-	}
-	result := filepath.Join(into, path.Base(name))
-	if _, err := os.Lstat(result); !errors.Is(err, fs.ErrNotExist) {
-		return "", errors.Join(err, fault.New(fault.Exists, "%s exists, and a restore overwrites nothing: choose another directory", result))
+	name, result, err := PlanPath(ctx, repo, b, name, into)
+	if err != nil {
+		return "", err
 	}
 	if err := os.MkdirAll(into, 0o700); err != nil {
 		return "", err
@@ -103,10 +171,6 @@ func RestorePath(ctx context.Context, repo restic.Repository, b Backup, name, in
 	defer os.RemoveAll(work)
 	if err := repo.Restore(ctx, b.ID, name, work); err != nil {
 		return "", err
-	}
-	if _, err := os.Lstat(filepath.Join(work, name)); err != nil {
-		return "", fault.New(fault.NotFound, "the backup of %s has no such path; paths start at the volume's root",
-			b.Time.Format("2006-01-02 15:04 MST"))
 	}
 	err = unix.Renameat2(unix.AT_FDCWD, filepath.Join(work, name), unix.AT_FDCWD, result, unix.RENAME_NOREPLACE)
 	if _, missing := os.Lstat(result); errors.Is(err, unix.EINVAL) && missing != nil { // NFS and FUSE do not support the flag

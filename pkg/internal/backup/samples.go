@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"io/fs"
 	"math/rand/v2"
 	"os"
 	"path"
@@ -16,9 +15,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
+	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/restic"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -27,13 +25,13 @@ import (
 // restored files with that snapshot long after it was deleted, and in another cluster.
 
 const (
+	// sampleCount files are chosen at random, and as many among those that the backup has skipped as unchanged.
 	sampleCount = 5
-	// fileSampleSize is how much of each file is compared.
+	// fileSampleSize is how much of each file is compared at least.
 	fileSampleSize = 2 * storage.MiB
-	// sampleEntries limits the entries that are read from one directory, and sampleDirs the directories that are read in the search for one
-	// file.
-	sampleEntries = 2000
-	sampleDirs    = 200
+	// Of the skipped files, more is compared, up to this part of the volume's data. Older versions read a sample's size as 32 bits.
+	skippedShare  = 100
+	maxSampleSize = storage.GiB
 )
 
 // sample is the checksum of a file's first bytes.
@@ -57,25 +55,57 @@ func parseSample(text string) sample {
 	return sample{path: path.Clean("/" + name), bytes: storage.Bytes(n), sum: sum}
 }
 
-// sampleFiles chooses random files, without listing the whole volume.
-func sampleFiles(root string) (samples []sample, err error) {
-	for range 2 * sampleCount {
-		budget := sampleDirs
-		name, err := randomFile(root, "", &budget)
-		if err != nil || name == "" || len(samples) == sampleCount {
-			return samples, err
-		}
-		s := sample{path: path.Join("/", DataDir, name)}
+// candidate is a regular file that may become a sample.
+type candidate struct {
+	name    string
+	size    storage.Bytes
+	changed time.Time
+}
+
+// picker chooses the samples while the files are listed.
+type picker struct {
+	seen   int
+	random []candidate
+	// skipped are the skipped files that were changed last. If a backup has wrongly skipped any file, these are the most likely ones.
+	skipped []candidate
+}
+
+func (p *picker) offer(file candidate) {
+	if p.seen++; len(p.random) < sampleCount {
+		p.random = append(p.random, file)
+	} else if i := rand.N(p.seen); i < sampleCount { //nolint:gosec // the choice need not be secret
+		p.random[i] = file
+	}
+}
+
+func (p *picker) offerSkipped(file candidate) {
+	if file.size == 0 {
+		return
+	}
+	i, _ := slices.BinarySearchFunc(p.skipped, file, func(a, b candidate) int { return b.changed.Compare(a.changed) })
+	p.skipped = slices.Insert(p.skipped, i, file)
+	p.skipped = p.skipped[:min(len(p.skipped), sampleCount)]
+}
+
+// sample reads the chosen files. total is the size of all files.
+func (p *picker) sample(root string, total storage.Bytes) (samples []sample, err error) {
+	budget := min(total/skippedShare, maxSampleSize)
+	for i, file := range slices.Concat(p.skipped, p.random) {
+		s := sample{path: path.Join("/", DataDir, file.name), bytes: fileSampleSize}
 		if slices.ContainsFunc(samples, func(other sample) bool { return other.path == s.path }) {
 			continue
 		}
-		file, err := os.Open(filepath.Join(root, name))
+		if i < len(p.skipped) {
+			s.bytes = max(s.bytes, budget)
+			budget -= min(budget, file.size)
+		}
+		opened, err := os.Open(filepath.Join(root, file.name))
 		if err != nil {
 			return nil, err
 		}
 		h := sha256.New()
-		n, err := io.Copy(h, io.LimitReader(file, int64(fileSampleSize)))
-		if err := errors.Join(err, file.Close()); err != nil {
+		n, err := io.Copy(h, io.LimitReader(opened, int64(s.bytes)))
+		if err := errors.Join(err, opened.Close()); err != nil {
 			return nil, err
 		}
 		s.bytes, s.sum = storage.Bytes(n), digest(h)
@@ -84,53 +114,21 @@ func sampleFiles(root string) (samples []sample, err error) {
 	return samples, nil
 }
 
-// randomFile returns a regular file below dir, or "".
-func randomFile(root, dir string, budget *int) (string, error) {
-	*budget--
-	opened, err := os.Open(filepath.Join(root, dir))
-	if err != nil {
-		return "", err
-	}
-	entries, err := opened.ReadDir(sampleEntries)
-	if _ = opened.Close(); err != nil && !errors.Is(err, io.EOF) {
-		return "", err
-	}
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !utf8.ValidString(e.Name()) || e.Name() == "lost+found" })
-	for _, i := range rand.Perm(len(entries)) {
-		switch name := path.Join(dir, entries[i].Name()); {
-		case entries[i].Type().IsRegular():
-			return name, nil
-		case entries[i].IsDir() && *budget > 0:
-			if found, err := randomFile(root, name, budget); found != "" || err != nil {
-				return found, err
-			}
-		}
-	}
-	return "", nil
-}
-
-// CheckedPercent is the part of a repository's data that a scheduled test reads.
-const CheckedPercent = 5
-
-// TestSamples restores the sample files of a backup and compares them with the snapshot from which it was made. It returns their number. A
-// complete test also calls Repository.Check.
-func TestSamples(ctx context.Context, repo restic.Repository, b Backup) (int, error) {
+// testSamples restores the sample files of a backup, and compares them with the snapshot from which it was made.
+func testSamples(ctx context.Context, repo restic.Repository, b Backup) error {
 	for _, s := range b.samples {
 		dumping, stop := context.WithCancel(ctx)
 		head := &headHash{Hash: sha256.New(), missing: int64(s.bytes), stop: stop}
 		err := repo.Dump(dumping, b.ID, s.path, head)
 		stop()
 		if err != nil && !head.stopped {
-			if ctx.Err() == nil && !errors.Is(err, fault.Busy) && !errors.Is(err, fault.Denied) {
-				err = fmt.Errorf("possibly %w: %w", restic.ErrDamaged, err)
-			}
-			return 0, fmt.Errorf("restore %q from backup %s: %w", s.path, b.ShortID(), err)
+			return fmt.Errorf("restore %q from backup %s: %w", s.path, b.ShortID(), err)
 		}
 		if head.missing > 0 || digest(head) != s.sum {
-			return 0, fault.New(fault.Precondition, "%w: %q in backup %s differs from the volume's snapshot", restic.ErrDamaged, s.path, b.ShortID())
+			return restic.Damaged("%q in backup %s differs from the volume's snapshot", s.path, b.ShortID())
 		}
 	}
-	return len(b.samples), nil
+	return nil
 }
 
 // headHash hashes the first bytes of a stream, and stops the writer if there are more.

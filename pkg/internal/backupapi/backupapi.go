@@ -2,6 +2,8 @@
 package backupapi
 
 import (
+	"time"
+
 	"github.com/holdfast-storage/holdfast/pkg/internal/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/retention"
@@ -13,6 +15,8 @@ import (
 const (
 	Status  peer.Method[peer.None, []localapi.Protected]      = "/v1/backup/status"
 	Protect peer.Method[ProtectRequest, []localapi.Protected] = "/v1/backup/protect"
+	// ProtectWithOptions is Protect for a request with options, which an older supervisor would ignore.
+	ProtectWithOptions peer.Method[ProtectRequest, []localapi.Protected] = "/v1/backup/protect-with-options"
 
 	AddTarget    peer.Stream[AddRequest, Added]   = "/v1/backup/add-target"
 	Targets      peer.Method[peer.None, []Target] = "/v1/backup/targets"
@@ -24,6 +28,8 @@ const (
 	Restore peer.Stream[RestoreRequest, []Restored] = "/v1/backup/restore"
 	Test    peer.Stream[TestRequest, Tested]        = "/v1/backup/test"
 	Delete  peer.Stream[Query, peer.None]           = "/v1/backup/delete"
+	Files   peer.Stream[FilesRequest, []File]       = "/v1/backup/files"
+	Find    peer.Stream[FilesRequest, []File]       = "/v1/backup/find"
 
 	// CheckRestored returns fault.Aborted if the restore of a volume is running or has failed.
 	CheckRestored peer.Method[Marked, peer.None] = "/v1/backup/check-restored"
@@ -45,7 +51,7 @@ func MarkOf(volume string, driver storage.Driver, volumeContext map[string]strin
 	return Marked{Volume: volume, Driver: driver, Mark: volumeContext[RestoreMark]}
 }
 
-// ProtectRequest changes a volume's rules. A rule that is nil stays as it is.
+// ProtectRequest changes a volume's rules. A rule or option that is nil stays as it is.
 type ProtectRequest struct {
 	Volume    string          `json:"volume"`
 	Type      string          `json:"type"`
@@ -53,6 +59,17 @@ type ProtectRequest struct {
 	Backups   *retention.Rule `json:"backups,omitempty"`
 	Target    string          `json:"target,omitempty"`
 	DryRun    bool            `json:"dry_run,omitempty"`
+
+	At             *retention.TimeOfDay `json:"at,omitempty"`
+	Exclude        *[]string            `json:"exclude,omitempty"`
+	BandwidthLimit *storage.Bytes       `json:"bandwidth_limit,omitempty"`
+	Before         *string              `json:"before,omitempty"`
+	After          *string              `json:"after,omitempty"`
+}
+
+// HasOptions reports whether the request changes more than the rules and their target.
+func (r ProtectRequest) HasOptions() bool {
+	return r.At != nil || r.Exclude != nil || r.BandwidthLimit != nil || r.Before != nil || r.After != nil
 }
 
 // Target is a place for backups.
@@ -63,6 +80,8 @@ type Target struct {
 	// Local is set if the target is stored in this cluster.
 	Local      bool   `json:"local,omitempty"`
 	Repository string `json:"repository"` // restic's ID; empty until the repository has been opened
+	// AppendOnly is set in a list if the target refused deletions during its last backup.
+	AppendOnly bool `json:"append_only,omitempty"`
 }
 
 // Access has what restic needs to open a target.
@@ -72,6 +91,12 @@ type Access struct {
 	Options  []string `json:"options,omitempty"` // for restic's --option
 	CACert   string   `json:"ca_cert,omitempty"`
 }
+
+// The variables in Access.Env with the login of a REST server.
+const (
+	RESTUser     = "RESTIC_REST_USERNAME"
+	RESTPassword = "RESTIC_REST_PASSWORD" //nolint:gosec // the name of a variable
+)
 
 // AddRequest adds a target, or changes how an existing one is reached.
 type AddRequest struct {
@@ -104,7 +129,7 @@ type Saved struct {
 	backup.Result
 
 	Target string `json:"target"`
-	// TargetDamaged is set if a test has found damaged data on the target, which the backup may share.
+	// TargetDamaged is set if damaged data was found on the target, which the backup may share.
 	TargetDamaged bool `json:"target_damaged,omitempty"`
 }
 
@@ -134,6 +159,9 @@ type RestoreRequest struct {
 	Path   string `json:"path,omitempty"`
 	Into   string `json:"into,omitempty"`
 	DryRun bool   `json:"dry_run,omitempty"`
+	// PathBytes and IntoBytes replace Path and Into, because JSON strings lose the bytes that are not UTF-8.
+	PathBytes []byte `json:"path_bytes,omitempty"`
+	IntoBytes []byte `json:"into_bytes,omitempty"`
 }
 
 // Restored is the result for one volume.
@@ -146,6 +174,33 @@ type Restored struct {
 	Alternative *backup.Backup `json:"alternative,omitempty"`
 	// WithFiles is the last backup that has files, if From has none.
 	WithFiles *backup.Backup `json:"with_files,omitempty"`
+	// Schedule is nil if the volume has no rules.
+	Schedule *localapi.Protected `json:"schedule,omitempty"`
+	Warnings []string            `json:"warnings,omitempty"`
+}
+
+// FilesRequest lists a path of the newest backup that matches, or finds a pattern in all backups that match.
+type FilesRequest struct {
+	Query
+
+	Path []byte `json:"path"`
+}
+
+// File is a file, directory or other entry of a backup.
+type File struct {
+	// Path starts at the volume's root. Control characters, and bytes that are not UTF-8, are written as \xNN.
+	Path     string        `json:"path"`
+	Type     string        `json:"type"`
+	Size     storage.Bytes `json:"size"`
+	Mode     string        `json:"mode"`
+	UID      int           `json:"uid"`
+	GID      int           `json:"gid"`
+	Modified time.Time     `json:"modified"`
+
+	Backup     string    `json:"backup"` // its ID
+	BackupTime time.Time `json:"backup_time"`
+	Volume     string    `json:"volume"`
+	Target     string    `json:"target"`
 }
 
 // TestRequest tests a target.

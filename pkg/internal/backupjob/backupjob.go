@@ -50,7 +50,7 @@ type Request struct {
 	RepositoryID string `json:"repositoryID,omitempty"`
 
 	Backup    backup.Backup     `json:"backup,omitzero"`     // to save
-	KeepAll   bool              `json:"keepAll,omitempty"`   // no older backup expires
+	KeepAll   bool              `json:"keepAll,omitempty"`   // the repository is damaged; see backup.Policy
 	Tested    map[string]string `json:"tested,omitempty"`    // the IDs of the backups to test, by claim
 	Full      bool              `json:"full,omitempty"`      // the test reads all data
 	Selector  backup.Selector   `json:"selector,omitzero"`   // of the backup to find or restore
@@ -66,9 +66,13 @@ type Report struct {
 	// Interrupted is true if the Job received a termination signal.
 	Interrupted  bool   `json:"interrupted,omitempty"`
 	RepositoryID string `json:"repositoryID,omitempty"`
-	// Damaged is true if a test has found damaged data. Passed is true if only the pruning after the test can have failed.
+	// S3 is the server of a repository in S3.
+	S3 backup.Endpoint `json:"s3,omitzero"`
+	// Damaged is true if the action has found damaged data, even if it succeeded. Passed is true if only the pruning after a test can have
+	// failed, and Full if that test has read all data.
 	Damaged bool `json:"damaged,omitempty"`
 	Passed  bool `json:"passed,omitempty"`
+	Full    bool `json:"full,omitempty"`
 
 	// The backup that was saved or found.
 	ID        string        `json:"id,omitempty"`
@@ -77,10 +81,15 @@ type Report struct {
 	Bytes     storage.Bytes `json:"bytes,omitempty"`
 	Raw       bool          `json:"raw,omitempty"`
 	Encrypted bool          `json:"encrypted,omitempty"`
+	Claim     backup.Claim  `json:"claim,omitzero"`
 
-	Files     int64 `json:"files,omitempty"`
-	Unchanged int64 `json:"unchanged,omitempty"`
-	Emptied   bool  `json:"emptied,omitempty"` // see backup.Result
+	Files int64 `json:"files,omitempty"`
+	// For these, see backup.Result.
+	Emptied    bool `json:"emptied,omitempty"`
+	Wiped      bool `json:"wiped,omitempty"`
+	AppendOnly bool `json:"appendOnly,omitempty"`
+	// Warning is about the backup's content, and Message about the expiry or the choice of backups.
+	Warning string `json:"warning,omitempty"`
 }
 
 // EncryptedParameter is the parameter of an encrypted volume, in a StorageClass and in a backup.
@@ -93,10 +102,11 @@ const maxReport = 4096
 func (r Report) encode() ([]byte, error) {
 	for {
 		data, err := json.Marshal(r)
-		if err != nil || len(data) <= maxReport || r.Message == "" {
+		if err != nil || len(data) <= maxReport || r.Message+r.Warning == "" {
 			return data, err
 		}
 		r.Message = strings.ToValidUTF8(r.Message[:len(r.Message)/2], "")
+		r.Warning = strings.ToValidUTF8(r.Warning[:len(r.Warning)/2], "")
 	}
 }
 
@@ -133,13 +143,18 @@ func Main(ctx context.Context, request string, log *slog.Logger) error {
 func (j *job) runAndReport(ctx context.Context) error {
 	err := j.run(ctx)
 	if j.report.Done = err == nil; err != nil {
-		j.report.Message, j.report.Interrupted, j.report.Damaged = err.Error(), ctx.Err() != nil, errors.Is(err, restic.ErrDamaged)
+		j.report.Message, j.report.Interrupted = err.Error(), ctx.Err() != nil
+		j.noteDamage(err)
 	}
 	data, encodeErr := j.report.encode()
 	if writeErr := errors.Join(encodeErr, os.WriteFile(j.path(ReportFile), data, 0o644)); writeErr != nil {
 		return errors.Join(err, fmt.Errorf("write the Job's report: %w", writeErr))
 	}
 	return err
+}
+
+func (j *job) noteDamage(err error) {
+	j.report.Damaged = j.report.Damaged || errors.Is(err, restic.ErrDamaged)
 }
 
 func (j *job) run(ctx context.Context) error {
@@ -155,9 +170,9 @@ func (j *job) run(ctx context.Context) error {
 
 const progressInterval = 30 * time.Second
 
-func (j *job) logProgress(p restic.Progress) {
+func (j *job) logProgress(p backup.Progress) {
 	if time.Since(j.logged) >= progressInterval {
 		j.logged = time.Now()
-		j.log.Info("progress", "done", p.Bytes.String(), "total", p.TotalBytes.String())
+		j.log.Info("progress", "state", p.String())
 	}
 }

@@ -2,6 +2,7 @@ package backupjob
 
 import (
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/backup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/restic/restictest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/retention"
 )
 
@@ -62,13 +64,46 @@ func TestARepositoryIsCreatedOnceAndNeverReplaced(t *testing.T) {
 	wantFailure(t, runIn(t, root, Request{Action: Test, HasDirectory: true, Tested: map[string]string{"data": "gone"}}), "missing from")
 }
 
-func TestBackupsAreKeptOnRequestAndAnEmptyOneIsReported(t *testing.T) {
-	root := t.TempDir()
-	file := filepath.Join(root, VolumeDir, backup.DataDir, "a")
+// newContainer returns a container with a repository, and a volume with one file.
+func newContainer(t *testing.T) (root, file string) {
+	root = t.TempDir()
+	file = filepath.Join(root, VolumeDir, backup.DataDir, "a")
 	must(t, os.MkdirAll(filepath.Dir(file), 0o755))
 	must(t, os.WriteFile(file, []byte("a"), 0o644))
+	restictest.Create(t, filepath.Join(root, RepositoryDir))
 	t.Setenv("RESTIC_REPOSITORY", filepath.Join(root, RepositoryDir))
-	t.Setenv("RESTIC_PASSWORD", "password")
+	t.Setenv("RESTIC_PASSWORD", restictest.Password)
+	return root, file
+}
+
+func TestEachJobReportsAnUnreadableSnapshot(t *testing.T) {
+	root, _ := newContainer(t)
+	save := Request{Action: Backup, HasDirectory: true}
+	save.Backup = backup.Backup{Time: time.Now(), Volume: backup.Volume{Name: "data", Claim: backup.Claim{Request: "1G"}}}
+	intact := runIn(t, root, save)
+	file := filepath.Join(root, RepositoryDir, "snapshots", runIn(t, root, save).ID)
+	must(t, errors.Join(os.Remove(file), os.WriteFile(file, make([]byte, 100), 0o600)))
+	run := func(request Request) Report {
+		must(t, os.RemoveAll(filepath.Join(root, ScratchDir, "cache"))) // each Job starts without a cache
+		request.HasDirectory = true
+		report := runIn(t, root, request)
+		if !report.Damaged {
+			t.Errorf("%s reports %+v", request.Action, report)
+		}
+		return report
+	}
+	wantFailure(t, run(Request{Action: Find}), "spec.backup.id "+intact.ID[:8])
+	wantFailure(t, run(Request{Action: Test}), "damaged")
+	if found := run(Request{Action: Find, Selector: backup.Selector{ID: intact.ID}}); !found.Done || found.Claim.Request != "1G" {
+		t.Errorf("the intact backup: %+v", found)
+	}
+	if saved := run(save); !saved.Done {
+		t.Errorf("a new backup: %+v", saved)
+	}
+}
+
+func TestBackupsAreKeptOnRequestAndAnEmptyOneIsReported(t *testing.T) {
+	root, file := newContainer(t)
 	volume := backup.Volume{Name: "data", Type: "cephfs", Bytes: 1, Backups: retention.Rule{Daily: 1}}
 	var saved []Report
 	for day := range 3 {
@@ -77,7 +112,7 @@ func TestBackupsAreKeptOnRequestAndAnEmptyOneIsReported(t *testing.T) {
 		}
 		b := backup.Backup{Time: time.Now().AddDate(0, 0, day-3), Scheduled: true, Volume: volume}
 		saved = append(saved, runIn(t, root, Request{Action: Backup, HasDirectory: true, KeepAll: true, Backup: b}))
-		if !saved[day].Done || saved[day].Emptied != (day == 2) {
+		if !saved[day].Done || saved[day].Wiped != (day == 2) {
 			t.Fatalf("day %d: %+v", day, saved[day])
 		}
 	}

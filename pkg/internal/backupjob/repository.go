@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/restic"
 )
 
@@ -57,7 +58,7 @@ func (j *job) openRepository(ctx context.Context) error {
 	case j.RepositoryID != "" && id != j.RepositoryID:
 		return fault.New(fault.Precondition, "it is not the repository of the earlier backups; %s", howToChange)
 	}
-	j.report.RepositoryID = id
+	j.report.RepositoryID, j.report.S3 = id, backup.S3Endpoint(os.Getenv("RESTIC_REPOSITORY"))
 	return nil
 }
 

@@ -87,17 +87,24 @@ func namespaceOf(b backup.Backup) string {
 	return ""
 }
 
-// selected returns the requested backup, and adds a warning to the report if the choice is in doubt.
+// selected returns the requested backup, and adds a warning to the report if the choice is in doubt. In a damaged repository, it returns
+// only a backup that the request names by its ID, because an unreadable one may be newer.
 func (j *job) selected(ctx context.Context) (backup.Backup, error) {
-	list, err := backup.List(ctx, j.repo)
-	if err != nil {
-		return backup.Backup{}, err
+	list, damage := backup.List(ctx, j.repo)
+	if j.noteDamage(damage); damage != nil && !j.report.Damaged {
+		return backup.Backup{}, damage
 	}
 	b, err := choose(list, j.Selector, j.Namespace, time.Now())
-	if err == nil {
+	switch {
+	case err != nil:
+		return b, errors.Join(damage, err)
+	case damage != nil && j.Selector.ID == "":
+		return b, fmt.Errorf("%w; to restore the newest readable backup, of %s, create a VolumeRestore with spec.backup.id %s",
+			damage, b.Time.UTC().Format(time.RFC3339), b.ShortID())
+	case j.Action == Find:
 		j.report.Message = alternativeWarning(list, j.Selector, b, time.Now())
 	}
-	return b, err
+	return b, nil
 }
 
 func (j *job) find(ctx context.Context) error {
@@ -105,8 +112,13 @@ func (j *job) find(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	version, err := j.repo.Version(ctx)
+	if err != nil {
+		return err
+	}
 	r, v := &j.report, b.Volume
 	r.ID, r.Time, r.Volume, r.Bytes, r.Raw, r.Encrypted = b.ID, b.Time, v.Name, v.Bytes, v.Raw, v.Parameters[EncryptedParameter] == "true"
+	r.Claim, r.Warning = v.Claim, strings.Join(b.Limits(version), "; ")
 	return nil
 }
 
@@ -117,7 +129,7 @@ func (j *job) restore(ctx context.Context) error {
 		return err
 	case b.Volume.Raw:
 		return backup.RestoreDevice(ctx, j.repo, b, j.path(Device), j.Dense, func(done storage.Bytes) {
-			j.logProgress(restic.Progress{Bytes: done, TotalBytes: b.Volume.Bytes})
+			j.logProgress(backup.Progress{Step: backup.Saving, Done: done, Total: b.Volume.Bytes})
 		})
 	case os.Geteuid() == 0:
 		return backup.RestoreFiles(ctx, j.repo, b, j.path(VolumeDir))
@@ -180,7 +192,7 @@ func move(from, to string) error {
 func (j *job) reportOwners(ctx context.Context, b backup.Backup) error {
 	var count int
 	var named []string
-	err := j.repo.Entries(ctx, b.ID, func(e restic.Entry) {
+	err := j.repo.Entries(ctx, b.ID, "/"+backup.DataDir, true, func(e restic.Entry) {
 		name, inside := strings.CutPrefix(e.Path, "/"+backup.DataDir+"/")
 		var stat unix.Stat_t
 		if !inside || name == "lost+found" ||

@@ -7,66 +7,71 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/restic"
-	"github.com/holdfast-storage/holdfast/pkg/internal/retention"
 )
 
 func (j *job) save(ctx context.Context) (err error) {
 	b, source := j.Backup, j.path(VolumeDir)
 	if b.Volume.Raw {
-		source = j.path(Device)
+		source, b.Volume.Options.Exclude = j.path(Device), nil
 		if b.Volume.Bytes, err = backup.DeviceSize(source); err != nil { // it may differ from the claim's capacity
 			return err
 		}
 	} else if b.Volume.Type == backup.TypeRBD {
 		b.Volume.Filesystem = backup.FilesystemOf(j.path(VolumeDir, backup.DataDir))
 	}
-	if j.KeepAll {
-		b.Keep = func() retention.Rule { return retention.Rule{} }
-	}
-	result, err := backup.Save(ctx, j.repo, b, source, j.logProgress)
+	result, err := backup.Save(ctx, j.repo, backup.Request{
+		Backup: b, Source: source, Progress: j.logProgress,
+		Policy: func() backup.Policy { return backup.Policy{Keep: b.Volume.Backups, Damaged: j.KeepAll} },
+	})
 	if errors.Is(err, restic.ErrUnreadable) && os.Geteuid() != 0 {
 		return fmt.Errorf("as user %d (spec.job.runAs), %w", os.Geteuid(), err)
 	}
 	if result.ID == "" {
 		return err
 	}
-	if err != nil {
-		j.report.Message = "expired backups could not be removed: " + err.Error()
+	r := &j.report
+	if err = errors.Join(err, result.Damage); err != nil {
+		r.Message = "expired backups could not be removed: " + err.Error()
 	}
-	j.report.ID, j.report.Files, j.report.Unchanged, j.report.Emptied = result.ID, result.Files, result.Unchanged, result.Emptied
+	j.noteDamage(err)
+	r.ID, r.Files, r.Warning = result.ID, result.Files, strings.Join(result.Warnings, "; ")
+	r.Emptied, r.Wiped, r.AppendOnly = result.Emptied, result.Wiped, result.AppendOnly
 	j.log.Info("backup is complete", "id", result.ShortID(), "files", result.Files, "added", result.Added.String())
 	return nil
 }
 
 // test restores samples of the given backups and checks the repository. It prunes only a repository that has passed.
 func (j *job) test(ctx context.Context) error {
-	list, err := backup.List(ctx, j.repo)
+	tested, err := backup.Test(ctx, j.repo, backup.TestRequest{
+		Full: j.Full, Choose: j.chooseTested, Progress: func(step string) { j.log.Info("progress", "state", step) },
+	})
 	if err != nil {
 		return err
 	}
-	for _, claim := range slices.Sorted(maps.Keys(j.Tested)) {
-		i := slices.IndexFunc(list, func(b backup.Backup) bool { return b.ID == j.Tested[claim] })
-		if i < 0 {
-			return fault.New(fault.NotFound, "the last backup of the claim %s, %.8s, is missing from the repository", claim, j.Tested[claim])
-		}
-		if _, err := backup.TestSamples(ctx, j.repo, list[i]); err != nil {
-			return fmt.Errorf("test the backup of the claim %s: %w", claim, err)
-		}
+	if j.report.Passed, j.report.Full = true, j.Full; tested.AppendOnly {
+		return nil
 	}
-	percent := backup.CheckedPercent
-	if j.Full {
-		percent = 100
-	}
-	if err := j.repo.Check(ctx, percent); err != nil {
-		return err
-	}
-	j.report.Passed = true
-	if err := j.repo.Prune(ctx); err != nil {
+	ran, err := backup.Prune(ctx, j.repo)
+	if err != nil {
 		return fmt.Errorf("the test passed, but the space of expired backups was not freed: %w", err)
 	}
+	if !ran {
+		j.report.Message = "another restic uses the repository, so the space of expired backups is freed only after the next test"
+	}
 	return nil
+}
+
+func (j *job) chooseTested(list []backup.Backup) (chosen []backup.Backup, err error) {
+	for _, claim := range slices.Sorted(maps.Keys(j.Tested)) {
+		i := slices.IndexFunc(list, func(b backup.Backup) bool { return b.HasID(j.Tested[claim]) })
+		if i < 0 {
+			return nil, restic.Damaged("the last backup of the claim %s, %.8s, is missing from the repository", claim, j.Tested[claim])
+		}
+		chosen = append(chosen, list[i])
+	}
+	return chosen, nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -29,6 +30,9 @@ func (p *protection) reconcileBackups(ctx context.Context) error {
 			r.repository = *p.Spec.Repository
 			report, err := outcome(p.step(ctx, r))
 			if report != nil {
+				err = p.recordRepository(ctx, r, report)
+			}
+			if report != nil && err == nil {
 				p.record(r, report)
 			}
 			return err
@@ -50,6 +54,7 @@ func (p *protection) forgetRepository() {
 	for i := range p.Status.Claims {
 		c := &p.Status.Claims[i]
 		c.LastBackup, c.LastBackupID, c.LastScheduledBackup, c.ScheduledSince, c.BackupFailure, c.LastTest = nil, "", nil, nil, nil, nil
+		c.Wiped = false
 	}
 	if p.Status.Run != nil {
 		p.Status.Run.Finished = true
@@ -85,7 +90,7 @@ func (p *protection) step(ctx context.Context, r run) (*backupjob.Report, error)
 	request.KeepAll = p.Status.Repository.Damaged // the older backups may be the only intact ones
 	request.Backup = backup.Backup{Time: r.Started.UTC(), Scheduled: r.Scheduled, Volume: backup.Volume{
 		Cluster: backupjob.Writer(p.Namespace, string(namespace.UID), p.Name), Name: status.Name, Type: status.Type,
-		Lineage: string(status.UID), Snapshots: ruleOf(p.Spec.Snapshots), Backups: ruleOf(p.Spec.Backups),
+		Lineage: string(status.UID), Snapshots: ruleOf(p.Spec.Snapshots), Backups: ruleOf(p.Spec.Backups), Options: optionsOf(p.Spec),
 	}}
 	claim, err := p.claimSnapshot(ctx, r, snapshot, &request.Backup.Volume)
 	if err != nil {
@@ -128,6 +133,10 @@ func (p *protection) claimSnapshot(
 		size = restoreSize
 	}
 	volume.Bytes, volume.Raw = storage.Bytes(size.Value()), isBlock(source)
+	volume.Claim.Request = source.Spec.Resources.Requests.Storage().String()
+	for _, mode := range source.Spec.AccessModes {
+		volume.Claim.AccessModes = append(volume.Claim.AccessModes, string(mode))
+	}
 	if class.Parameters[backupjob.EncryptedParameter] == "true" { // the other parameters describe this cluster
 		volume.Parameters = map[string]string{backupjob.EncryptedParameter: "true"}
 	}
@@ -147,46 +156,74 @@ func (p *protection) claimSnapshot(
 
 // record writes a run's result to the status.
 func (p *protection) record(r run, report *backupjob.Report) {
-	r.Finished = true
-	repository, now := &p.Status.Repository, metav1.NewTime(p.now())
-	repository.ID = cmp.Or(repository.ID, shorten(report.RepositoryID))
-	failure := func(before *v1alpha1.BackupFailure, reason, subject string) *v1alpha1.BackupFailure {
-		p.events = append(p.events, event{corev1.EventTypeWarning, reason, subject + report.Message})
-		return &v1alpha1.BackupFailure{Time: now, Message: shorten(report.Message), Count: cmp.Or(before, &v1alpha1.BackupFailure{}).Count + 1}
+	if r.Finished = true; r.Action == backupjob.Test {
+		p.recordTest(r, report)
+	} else {
+		p.recordBackup(r, report)
 	}
-	if r.Action == backupjob.Test {
-		repository.Damaged = report.Damaged || repository.Damaged && !report.Passed && !report.Done
-		if repository.TestRequest = r.Request; !report.Done {
-			repository.TestFailure = failure(repository.TestFailure, v1alpha1.ReasonBackupTestFailed, "")
-			return
-		}
-		repository.LastTest, repository.TestFailure = &now, nil
-		for _, name := range r.Claims {
-			p.statusOf(name).LastTest = &now
-		}
-		p.events = append(p.events, event{
-			corev1.EventTypeNormal, "BackupTested", "checked the repository, and restored samples of " + plural.Count(len(r.Claims), "claim"),
-		})
+}
+
+func (p *protection) warn(reason, text string) {
+	p.events = append(p.events, event{corev1.EventTypeWarning, reason, text})
+}
+
+func failureAfter(before *v1alpha1.BackupFailure, message string, now time.Time) *v1alpha1.BackupFailure {
+	count := cmp.Or(before, &v1alpha1.BackupFailure{}).Count + 1
+	return &v1alpha1.BackupFailure{Time: metav1.NewTime(now), Message: shorten(message), Count: count}
+}
+
+func (p *protection) recordTest(r run, report *backupjob.Report) {
+	repository, now := &p.Status.Repository, metav1.NewTime(p.now())
+	repository.Damaged = backup.StaysDamaged(repository.Damaged, report.Damaged, report.Passed && report.Full)
+	if repository.TestRequest = r.Request; !report.Done {
+		p.warn(v1alpha1.ReasonBackupTestFailed, report.Message)
+		repository.TestFailure = failureAfter(repository.TestFailure, report.Message, p.now())
 		return
 	}
-	claim := p.statusOf(r.Claims[0])
+	if repository.Damaged { // a VolumeRestore has found the damage during the test
+		return
+	}
+	repository.LastTest, repository.TestFailure = &now, nil
+	for _, name := range r.Claims {
+		p.statusOf(name).LastTest = &now
+	}
+	p.events = append(p.events, event{
+		corev1.EventTypeNormal, "BackupTested", "checked the repository, and restored samples of " + plural.Count(len(r.Claims), "claim"),
+	})
+	if report.Message != "" {
+		p.warn("BackupsNotPruned", report.Message)
+	}
+}
+
+func (p *protection) recordBackup(r run, report *backupjob.Report) {
+	claim, repository := p.statusOf(r.Claims[0]), &p.Status.Repository
+	subject := "claim " + claim.Name + ": "
+	if report.Damaged && markDamaged(repository, "a backup has found damage: "+report.Message, p.now()) {
+		p.warn(v1alpha1.ReasonBackupTestFailed, repository.TestFailure.Message)
+	}
 	if claim.BackupRequest = r.Request; !report.Done || report.ID == "" {
 		report.Message = cmp.Or(report.Message, "the Job reported no backup")
-		claim.BackupFailure = failure(claim.BackupFailure, v1alpha1.ReasonBackupFailed, "claim "+claim.Name+": ")
+		p.warn(v1alpha1.ReasonBackupFailed, subject+report.Message)
+		claim.BackupFailure = failureAfter(claim.BackupFailure, report.Message, p.now())
 		return
 	}
-	claim.LastBackup, claim.LastBackupID, claim.BackupFailure = new(r.Started), shorten(report.ID), nil
+	claim.LastBackup, claim.LastBackupID, claim.BackupFailure, claim.Wiped = new(r.Started), shorten(report.ID), nil, report.Wiped
 	if r.Scheduled {
 		claim.LastScheduledBackup = claim.LastBackup
 	}
-	p.events = append(p.events, event{corev1.EventTypeNormal, "BackedUp", fmt.Sprintf("claim %s: backup %.8s has %s, %d of them unchanged",
-		claim.Name, report.ID, plural.Count(int(report.Files), "file"), report.Unchanged)})
-	if report.Emptied {
-		p.events = append(p.events, event{
-			corev1.EventTypeWarning, "BackupEmpty", "claim " + claim.Name + " has no files, although an earlier backup has: check the volume",
-		})
+	p.events = append(p.events, event{corev1.EventTypeNormal, "BackedUp",
+		fmt.Sprintf("%sbackup %.8s has %s", subject, report.ID, plural.Count(int(report.Files), "file"))})
+	if report.AppendOnly && !repository.AppendOnly {
+		p.events = append(p.events, event{corev1.EventTypeNormal, "AppendOnly",
+			"the repository is append-only, so no backup expires: remove old ones on the server"})
+	}
+	if repository.AppendOnly = report.AppendOnly; report.Emptied {
+		p.warn("BackupEmpty", "claim "+claim.Name+" has no files, although an earlier backup has: check the volume")
 	}
 	if report.Message != "" {
-		p.events = append(p.events, event{corev1.EventTypeWarning, "BackupsNotExpired", "claim " + claim.Name + ": " + report.Message})
+		p.warn("BackupsNotExpired", subject+report.Message)
+	}
+	if report.Warning != "" {
+		p.warn("BackupWarning", subject+report.Warning)
 	}
 }

@@ -118,6 +118,7 @@ func message(r backupjob.Report) string {
 func succeed(r backupjob.Request) (string, int32) {
 	return message(backupjob.Report{
 		Done: true, RepositoryID: "repository", ID: "0123456789", Time: time.Unix(1e9, 0), Volume: r.Selector.Name, Bytes: 1 << 30,
+		Passed: r.Action == backupjob.Test, Full: r.Full,
 	}), 0
 }
 
@@ -242,7 +243,8 @@ func (b *bed) playJobs() {
 // controller returns a new Controller, as if the operator had restarted.
 func (b *bed) controller() *Controller {
 	return &Controller{
-		Client: b.operator, Image: "holdfast:dev", Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return b.now },
+		Client: b.operator, Image: "holdfast:dev", CephNamespace: "holdfast-system", Log: slog.New(slog.DiscardHandler),
+		Now: func() time.Time { return b.now },
 		Emit: func(_ context.Context, _ corev1.ObjectReference, _, reason, _ string) {
 			b.events = append(b.events, reason)
 		},

@@ -50,8 +50,10 @@ type Controller struct {
 	// Client must not be cached.
 	Client client.Client
 	Image  string // of the Jobs
-	Log    *slog.Logger
-	Now    func() time.Time
+	// CephNamespace is the operator's namespace, which has the Ceph cluster.
+	CephNamespace string
+	Log           *slog.Logger
+	Now           func() time.Time
 	// Emit creates an Event. eventType is Normal or Warning.
 	Emit func(ctx context.Context, regarding corev1.ObjectReference, eventType, reason, text string)
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -60,8 +61,10 @@ func (s *restore) rebind(ctx context.Context, volume *corev1.PersistentVolume, c
 	}
 	if claim == nil {
 		claim = &corev1.PersistentVolumeClaim{Spec: s.claimSpec(class.Provisioner), ObjectMeta: metav1.ObjectMeta{
-			Namespace: s.Namespace, Name: s.Spec.Claim.Name, Labels: s.Spec.Claim.Labels, Annotations: map[string]string{annotationRestore: s.Name},
+			Namespace: s.Namespace, Name: s.Spec.Claim.Name, Labels: s.Spec.Claim.Labels, Annotations: map[string]string{},
 		}}
+		maps.Copy(claim.Annotations, s.Spec.Claim.Annotations)
+		claim.Annotations[annotationRestore] = s.Name
 		claim.Spec.VolumeName = volume.Name
 		if err := s.Client.Create(ctx, claim); err != nil {
 			return fmt.Errorf("create the claim %s: %w", claim.Name, err)

@@ -58,6 +58,19 @@ func problemsOf(p *v1alpha1.VolumeProtection) []problem {
 	return slices.Concat(failed, late, snapshots)
 }
 
+// noticesOf returns the problems that leave the object ready, because its backups work.
+func noticesOf(p *v1alpha1.VolumeProtection) (list []problem) {
+	for _, c := range p.Status.Claims {
+		if c.Wiped {
+			list = append(list, problem{code: codes.BackupEmpty, claim: c.Name})
+		}
+	}
+	if p.Status.Repository.Local {
+		list = append(list, problem{code: codes.BackupLocal})
+	}
+	return list
+}
+
 // runRetryLimit is the age of a run up to which a failed step is retried without a health code.
 const runRetryLimit = time.Hour
 
@@ -82,7 +95,7 @@ const maxNamed = 5
 func checksOf(list []v1alpha1.VolumeProtection) (checks []localapi.Check) {
 	subjects, first := map[codes.Code][]string{}, map[codes.Code]*v1alpha1.VolumeProtection{}
 	for _, p := range list {
-		for _, found := range append(problemsOf(&p), stalledProblem(&p)...) {
+		for _, found := range slices.Concat(problemsOf(&p), stalledProblem(&p), noticesOf(&p)) {
 			subject := "claim " + p.Namespace + "/" + found.claim
 			if found.claim == "" {
 				subject = "VolumeProtection " + p.Namespace + "/" + p.Name
@@ -95,12 +108,18 @@ func checksOf(list []v1alpha1.VolumeProtection) (checks []localapi.Check) {
 		message := map[codes.Code]string{
 			codes.BackupFailed: "the last backup failed", codes.BackupLate: "the backup is overdue",
 			codes.BackupTestFailed: "the test of the backups failed", codes.SnapshotFailed: "a scheduled snapshot failed",
+			codes.BackupEmpty: "the last backup found a volume empty that had files before",
+			codes.BackupLocal: "the backups are stored in this cluster, and would be lost with it",
 		}[code] + ": " + strings.Join(names[:min(len(names), maxNamed)], ", ")
 		if len(names) > maxNamed {
 			message += fmt.Sprintf(", and %d more", len(names)-maxNamed)
 		}
+		severity := localapi.HealthWarn
+		if code == codes.BackupLocal {
+			severity = localapi.SeverityInfo
+		}
 		checks = append(checks, localapi.Check{
-			Code: string(code), Severity: localapi.HealthWarn, Message: message,
+			Code: string(code), Severity: severity, Message: message,
 			Action: fmt.Sprintf("to see the cause, run `kubectl -n %s describe volumeprotection %s`",
 				shell.Quote(first[code].Namespace), shell.Quote(first[code].Name)),
 		})

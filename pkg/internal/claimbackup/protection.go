@@ -70,6 +70,9 @@ func (p *protection) reconcile(ctx context.Context) error {
 	for i := range p.Status.Claims {
 		p.reconcileSnapshots(ctx, &p.Status.Claims[i], snapshots[string(p.Status.Claims[i].UID)])
 	}
+	if err := optionsOf(p.Spec).Check(ruleOf(p.Spec.Backups)); err != nil {
+		return fmt.Errorf("spec.backupOptions: %w", err)
+	}
 	return p.reconcileBackups(ctx)
 }
 

@@ -12,8 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/validation"
-	"k8s.io/apimachinery/pkg/util/validation/field"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -147,8 +145,8 @@ func (s *restore) step(ctx context.Context, r run) (*backupjob.Report, error) {
 	if _, err := r.namespace(ctx); err != nil {
 		return nil, err
 	}
-	if errs := validation.ValidateLabels(s.Spec.Claim.Labels, field.NewPath("spec", "claim", "labels")); len(errs) > 0 {
-		return nil, fault.As(fault.Precondition, errs.ToAggregate())
+	if err := checkMetadata(s.Spec.Claim); err != nil {
+		return nil, err
 	}
 	class, err := s.storageClass(ctx, s.Spec.Claim.StorageClassName)
 	if err != nil {
@@ -173,6 +171,10 @@ func (s *restore) step(ctx context.Context, r run) (*backupjob.Report, error) {
 		return nil, fault.New(fault.Precondition, "spec.claim.size is %s, but the block volume has %d bytes", size, found.Bytes)
 	}
 	spec := s.claimSpec(class.Provisioner)
+	if s.Spec.Claim.Size == nil { // the files may need more than the original request, because sizes are rounded up
+		spec.Resources.Requests[corev1.ResourceStorage] = *resource.NewQuantity(max(found.Bytes, spec.Resources.Requests.Storage().Value()),
+			resource.BinarySI)
+	}
 	if !slices.ContainsFunc(spec.AccessModes, func(m corev1.PersistentVolumeAccessMode) bool { return m != corev1.ReadOnlyMany }) {
 		spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce, corev1.ReadOnlyMany}
 	}
@@ -183,26 +185,13 @@ func (s *restore) step(ctx context.Context, r run) (*backupjob.Report, error) {
 	return nil, r.startJob(ctx, backupjob.Request{Selector: backup.Selector{ID: found.ID}, Dense: encrypted}, claim)
 }
 
-func (s *restore) claimSpec(driver string) corev1.PersistentVolumeClaimSpec {
-	wanted, mode := s.Spec.Claim, corev1.PersistentVolumeFilesystem
-	if s.Status.Backup.Block {
-		mode = corev1.PersistentVolumeBlock
-	}
-	if len(wanted.AccessModes) == 0 {
-		wanted.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
-		if backup.TypeOf(storage.Driver(driver)) == backup.TypeCephFS {
-			wanted.AccessModes[0] = corev1.ReadWriteMany
-		}
-	}
-	size := cmp.Or(wanted.Size, resource.NewQuantity(s.Status.Backup.Bytes, resource.BinarySI))
-	return corev1.PersistentVolumeClaimSpec{
-		StorageClassName: &wanted.StorageClassName, AccessModes: wanted.AccessModes, VolumeMode: &mode,
-		Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: *size}},
-	}
-}
-
 // record writes a run's progress or result to the status. An interrupted restore starts again, with a new volume.
 func (s *restore) record(ctx context.Context, r run, report *backupjob.Report) error {
+	if report != nil && report.Damaged {
+		if err := s.stopExpiry(ctx, report.RepositoryID); err != nil {
+			return err
+		}
+	}
 	switch {
 	case report == nil:
 		s.setState(v1alpha1.ReasonRestoring, "waiting for "+r.Waits)
@@ -210,8 +199,8 @@ func (s *restore) record(ctx context.Context, r run, report *backupjob.Report) e
 		r.Finished = true
 		s.Status.Interruptions++
 		s.events = append(s.events, event{corev1.EventTypeWarning, "RestoreInterrupted", report.Message + "; the restore starts again"})
-	case report.Damaged:
-		s.fail(r, "the repository is damaged, so set spec.suspend in its VolumeProtections to keep the older backups: "+report.Message)
+	case report.Damaged && !report.Done:
+		s.fail(r, "the repository is damaged, so its backups do not expire until a test passes: "+report.Message)
 	case !report.Done:
 		s.fail(r, report.Message)
 	case r.Action == backupjob.Find && report.ID == "":
@@ -220,7 +209,10 @@ func (s *restore) record(ctx context.Context, r run, report *backupjob.Report) e
 		r.Finished = true
 		s.Status.Backup = &v1alpha1.FoundBackup{
 			ID: report.ID, Time: metav1.NewTime(report.Time), Volume: report.Volume, Bytes: int64(report.Bytes), Block: report.Raw,
-			Encrypted: report.Encrypted,
+			Encrypted: report.Encrypted, Claim: originalClaim(report.Claim),
+		}
+		if report.Warning != "" {
+			s.events = append(s.events, event{corev1.EventTypeWarning, "RestoreWarning", report.Warning})
 		}
 		if report.Message != "" {
 			s.events = append(s.events, event{corev1.EventTypeWarning, "OtherBackupMatches", report.Message})

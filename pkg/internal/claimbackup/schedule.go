@@ -5,8 +5,10 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backupjob"
 	"github.com/holdfast-storage/holdfast/pkg/internal/retention"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // The delay after a failed run starts at firstRetry, and doubles up to a limit. A test reads much more than a backup that fails.
@@ -23,6 +25,16 @@ func mayRetry(f *v1alpha1.BackupFailure, limit time.Duration, now time.Time) boo
 	return now.Sub(f.Time.Time) >= min(firstRetry<<min(max(f.Count-1, 0), 20), limit) || retention.InFuture(f.Time.Time, now)
 }
 
+func optionsOf(spec v1alpha1.VolumeProtectionSpec) (options backup.Options) {
+	if o := spec.BackupOptions; o != nil {
+		options.At, _ = retention.ParseTimeOfDay(o.At) // the schema has checked it; "" is midnight
+		if options.Exclude = o.Exclude; o.BandwidthLimit != nil {
+			options.BandwidthLimit = storage.Bytes(o.BandwidthLimit.Value())
+		}
+	}
+	return options
+}
+
 // nextRun returns the action and the claims of the run that should start now, or nil. Requests come first, then backups, then the test.
 // Among the backups, the one that has waited longest since its last attempt comes first, so a failing claim does not block the others.
 func nextRun(p *v1alpha1.VolumeProtection, now time.Time) *v1alpha1.BackupRun {
@@ -34,7 +46,7 @@ func nextRun(p *v1alpha1.VolumeProtection, now time.Time) *v1alpha1.BackupRun {
 	for _, c := range slices.SortedStableFunc(slices.Values(p.Status.Claims), func(a, b v1alpha1.ProtectedClaim) int {
 		return lastAttempt(a).Compare(lastAttempt(b))
 	}) {
-		due := !p.Spec.Suspend && rule.Due(timeOf(c.LastScheduledBackup), now)
+		due := !p.Spec.Suspend && rule.Due(timeOf(c.LastScheduledBackup), optionsOf(p.Spec).At.Shift(now))
 		r := &v1alpha1.BackupRun{Action: backupjob.Backup, Claims: []string{c.Name}, Scheduled: due, Request: request}
 		if request != "" && request != c.BackupRequest {
 			r.Scheduled = false // it must not expire

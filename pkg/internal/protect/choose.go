@@ -14,13 +14,29 @@ import (
 )
 
 // candidates returns the backups that match a query at any time. It fails if a target cannot be read, because that may have a newer one.
-func (x *session) candidates(ctx context.Context, query backupapi.Query) ([]backupapi.Backup, error) {
-	query.At = time.Time{}
-	found, err := x.list(ctx, query)
-	if err != nil && len(found) > 0 {
-		err = fmt.Errorf("%w. To restore from another target anyway, name it with --from", err)
+func (x *session) candidates(ctx context.Context, query backupapi.Query) (listing, error) {
+	query.At, query.ID = time.Time{}, ""
+	found, err := x.listReadable(ctx, query)
+	if err != nil && len(found.backups) > 0 {
+		err = fmt.Errorf("%w. To use another target anyway, name it with --from", err)
 	}
-	return found, err
+	if err != nil {
+		return found, errors.Join(err, found.damage)
+	}
+	return found, nil
+}
+
+// chooseSome is choose with an error if nothing matches.
+func (x *session) chooseSome(found []backupapi.Backup, selector backup.Selector) ([]backupapi.Backup, error) {
+	found = slices.DeleteFunc(slices.Clone(found), func(b backupapi.Backup) bool { return !b.HasID(selector.ID) })
+	chosen, err := choose(found, selector, x.Now())
+	switch {
+	case len(chosen) > 0 || err != nil:
+		return chosen, err
+	case len(found) > 0:
+		return nil, fault.New(fault.NotFound, "no backup matches, because the oldest one is after that time: %s", describe(found[0].Backup))
+	}
+	return nil, fault.New(fault.NotFound, "no backup matches: `%s` shows all backups", x.Command("backup", "list"))
 }
 
 // choose returns the newest matching backup of each volume. The error names the volumes that it has left out.

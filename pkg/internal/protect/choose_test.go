@@ -49,3 +49,27 @@ func TestARestoreDoesNotGuessBetweenClusters(t *testing.T) {
 		}
 	}
 }
+
+func TestARestoreKeepsTheTargetOfTheSchedule(t *testing.T) {
+	on := func(name string, scheduled bool, rule backup.RuleTarget) backupapi.Backup {
+		return backupapi.Backup{Target: name, Backup: backup.Backup{Scheduled: scheduled, Volume: backup.Volume{Target: rule}}}
+	}
+	var unknown backup.RuleTarget
+	targets := []target{{Target: backupapi.Target{Name: "drawer", Repository: "1"}}, {Target: backupapi.Target{Name: "nas", Repository: "2"}}}
+	for name, c := range map[string]struct {
+		from   backupapi.Backup
+		others []backupapi.Backup
+		want   string
+	}{
+		"renamed":                     {from: on("drawer", false, backup.RuleTarget{Name: "old", Repository: "2"}), want: "nas"},
+		"not added yet":               {from: on("drawer", false, backup.RuleTarget{Name: "cloud", Repository: "3"}), want: "cloud"},
+		"the name is taken":           {from: on("drawer", false, backup.RuleTarget{Name: "nas", Repository: "3"})},
+		"older version, scheduled":    {from: on("nas", true, unknown), want: "nas"},
+		"older version, by hand":      {from: on("drawer", false, unknown), others: []backupapi.Backup{on("nas", true, unknown)}, want: "nas"},
+		"older version, only by hand": {from: on("drawer", false, unknown)},
+	} {
+		if got, problem := ruleTarget(c.from, c.others, targets); got != c.want || (problem == "") != (got != "") {
+			t.Errorf("%s: %q, %q", name, got, problem)
+		}
+	}
+}

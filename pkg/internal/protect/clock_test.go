@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -22,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/restic"
 	"github.com/holdfast-storage/holdfast/pkg/internal/retention"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/long"
@@ -152,6 +154,44 @@ func TestWhatARecoveryNeedsDoesNotExpire(t *testing.T) {
 		_, err := x.testByHand(ctx, backupapi.TestRequest{})
 		return errors.Join(err, setRollback(ctx, x, nil))
 	})
+}
+
+// TestAScheduledBackupOfAWipedVolumeRaisesACode also follows a rule with a time of day.
+func TestAScheduledBackupOfAWipedVolumeRaisesACode(t *testing.T) {
+	long.Only(t)
+	now, dir := noon, filepath.Join(t.TempDir(), "data")
+	s := takeOver(t, &now)
+	err := s.withSession(t.Context(), func(ctx context.Context, x *session) error {
+		expect := func(after time.Duration, backups int, want ...string) {
+			t.Helper()
+			var jobs sync.WaitGroup
+			now = now.Add(after)
+			s.pass(ctx, &jobs)
+			jobs.Wait()
+			list, err := x.list(ctx, backupapi.Query{})
+			if got := codesOf(s.seen, now); err != nil || len(list) != backups || !slices.Equal(got, want) {
+				t.Errorf("at %v: %d backups, and the codes %q: %v", now, len(list), got, err)
+			}
+		}
+		v, created := x.csi.Create(ctx, csiclient.Request{Name: "data", Driver: storage.CephFS})
+		mounted := x.csi.Mount(ctx, v, csiclient.MountOptions{Target: dir, Temporary: true})
+		written := os.WriteFile(filepath.Join(dir, "a"), nil, 0o600)
+		_, added := x.addTarget(ctx, backupapi.AddRequest{Name: "usb", Location: filepath.Join(t.TempDir(), "usb")})
+		_, set := x.protect(ctx, backupapi.ProtectRequest{
+			Volume: "data", Backups: &retention.Rule{Daily: 9}, At: new(retention.TimeOfDay(11 * 60)),
+		})
+		expect(0, 1)
+		wiped := os.Remove(filepath.Join(dir, "a"))
+		expect(22*time.Hour, 1)
+		expect(time.Hour, 2, string(codes.BackupEmpty))
+		expect(24*time.Hour, 3, string(codes.BackupEmpty))
+		_, confirmed := x.runByHand(ctx, backupapi.RunRequest{})
+		expect(24*time.Hour, 5)
+		return errors.Join(created, mounted, written, added, set, wiped, confirmed, x.csi.Unmount(ctx, v, ""))
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // setRollback changes the record of the volume "data" as the start or the end of a rollback does.

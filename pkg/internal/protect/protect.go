@@ -39,6 +39,8 @@ type Config struct {
 	Ready func() bool
 	// IsOwnS3 reports whether a host and port are those of this cluster's S3 gateway.
 	IsOwnS3 func(ctx context.Context, host, port string) bool
+	// RequireFormat returns an error unless all machines are known to read this format of the state. It may be nil.
+	RequireFormat func(ctx context.Context, format int) error
 	// Command returns a command line for advice.
 	Command func(words ...string) string
 	Runner  command.Runner
@@ -63,6 +65,8 @@ type Service struct {
 
 	wake     chan struct{}
 	mounting sync.Mutex // keeps a new mount point from being taken for a stale one
+	// commanding is held for reading while commands run, so that a file that is in use is not taken for a stale one.
+	commanding sync.RWMutex
 
 	mu       sync.Mutex
 	jobs     map[*job]bool
@@ -167,7 +171,7 @@ func (s *Service) pass(ctx context.Context, jobs *sync.WaitGroup) {
 			}
 		})
 	}
-	if mounts, _ := os.ReadDir(s.path("mounts")); len(v.volumes)+len(mounts) > 0 {
+	if mounts, _ := os.ReadDir(s.path("mounts")); len(v.volumes)+len(mounts)+len(s.commandFiles()) > 0 {
 		start("volumes", func(ctx context.Context, x *session) error { return x.tendVolumes(ctx, v.volumes) })
 	}
 	for _, t := range v.targets {
@@ -233,6 +237,7 @@ func (s *Service) Register(mux *http.ServeMux) {
 		return v.rows(s.Now()), err
 	})
 	backupapi.Protect.Handle(mux, quiet(serve(s, (*session).protect)))
+	backupapi.ProtectWithOptions.Handle(mux, quiet(serve(s, (*session).protect)))
 	backupapi.AddTarget.Handle(mux, serve(s, (*session).addTarget))
 	backupapi.Targets.Handle(mux, quiet(serve(s, (*session).listTargets)))
 	backupapi.Password.Handle(mux, quiet(serve(s, (*session).password)))
@@ -245,6 +250,8 @@ func (s *Service) Register(mux *http.ServeMux) {
 	})
 	backupapi.Test.Handle(mux, serve(s, (*session).testByHand))
 	backupapi.Delete.Handle(mux, serve(s, (*session).deleteBackup))
+	backupapi.Files.Handle(mux, serve(s, (*session).files))
+	backupapi.Find.Handle(mux, serve(s, (*session).find))
 }
 
 func serve[Q, A any](s *Service, do func(*session, context.Context, Q) (A, error)) func(context.Context, Q, func(string)) (A, error) {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -24,65 +23,93 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
+// restore restores what can be read. If a target is damaged, it also fails, unless the request names the backup: the unreadable ones may be
+// newer, or of further volumes.
 func (x *session) restore(ctx context.Context, request backupapi.RestoreRequest) (results []backupapi.Restored, err error) {
+	request.Path, request.Into = cmp.Or(string(request.PathBytes), request.Path), cmp.Or(string(request.IntoBytes), request.Into)
 	found, err := x.candidates(ctx, request.Query)
 	if err != nil {
 		return nil, err
 	}
-	chosen, err := choose(found, request.Selector, x.Now())
-	if len(chosen) == 0 && err == nil && len(found) > 0 {
-		return nil, fault.New(fault.NotFound, "no backup matches, because the oldest one is after that time: %s", describe(found[0].Backup))
-	}
-	if len(chosen) == 0 && err == nil {
-		return nil, fault.New(fault.NotFound, "no backup matches: `%s` shows all backups", x.Command("backup", "list"))
-	}
+	chosen, err := x.chooseSome(found.backups, request.Selector)
 	for _, b := range chosen {
-		result, failed := x.restoreOne(ctx, b, request)
-		if errors.Is(failed, restic.ErrDamaged) {
-			failed = x.reportDamage(ctx, b, failed)
-		}
+		result, failed := x.restoreOne(ctx, b, request, found.backups)
 		if failed != nil {
 			err = errors.Join(err, fmt.Errorf("restore volume %s: %w", b.Volume.Name, failed))
 			continue
 		}
-		result.Alternative = alternativeTo(b, found, request.Selector, x.Now())
-		result.WithFiles = b.LastWithFiles(withoutTargets(found))
+		if request.ID == "" {
+			result.Alternative = alternativeTo(b, found.backups, request.Selector, x.Now())
+			result.WithFiles = b.LastWithFiles(withoutTargets(found.backups))
+		} else if found.damage != nil {
+			result.Warnings = append(result.Warnings, errorText(found.damage))
+		}
 		results = append(results, result)
+	}
+	if found.damage != nil && (request.ID == "" || len(results) == 0) {
+		err = errors.Join(err, fmt.Errorf("newer backups, or those of other volumes, may be missing: %w", found.damage))
 	}
 	return results, err
 }
 
-// reportDamage records the damage that a restore has found like a failed test, and adds the next steps to the error.
-func (x *session) reportDamage(ctx context.Context, b backupapi.Backup, damage error) error {
-	now := x.Now().UTC()
-	return errors.Join(
-		fmt.Errorf("%w; nothing was restored from backup %s. Choose another one from `%s` with --id or --from, or restore intact files with "+
-			"--path and --into. docs/backups.md shows how restic restores all intact files",
-			damage, b.ShortID(), x.Command("backup", "list", b.Volume.Name)),
-		x.editTarget(ctx, b.Target, func(s *targetState) { s.recordTest(damage, 0, now, now) }))
-}
-
 func (x *session) restoreOne(
-	ctx context.Context, b backupapi.Backup, request backupapi.RestoreRequest,
+	ctx context.Context, b backupapi.Backup, request backupapi.RestoreRequest, others []backupapi.Backup,
 ) (result backupapi.Restored, err error) {
 	result.From = b
 	t, err := x.findTarget(ctx, b.Target)
 	if err != nil {
 		return result, err
 	}
-	repo, err := x.repository(t)
-	if err != nil {
-		return result, err
-	}
-	if request.Path != "" {
-		if result.Path = filepath.Join(request.Into, filepath.Base(request.Path)); !request.DryRun {
-			result.Path, err = backup.RestorePath(ctx, repo, b.Backup, request.Path, request.Into)
+	err = x.use(ctx, t, func(repo restic.Repository) error {
+		version, err := repo.Version(ctx)
+		if err != nil {
+			return err
 		}
-		return result, err
+		if result.Warnings = b.Limits(version); request.Path != "" {
+			result.Path, err = restorePath(ctx, repo, b.Backup, request)
+		} else if err = x.restoreWhole(ctx, repo, request, others, &result); errors.Is(err, fault.Exhausted) && !b.Volume.Raw {
+			err = fmt.Errorf("%w; if the volume is full, choose a larger one with --size%s", err, sparseAdvice(version))
+		}
+		if errors.Is(err, restic.ErrDamaged) {
+			return fmt.Errorf("%w; nothing was restored from backup %s. Choose another one from `%s` with --id or --from, or restore intact "+
+				"files with --path and --into", err, b.ShortID(), x.Command("backup", "list", b.Volume.Name))
+		}
+		return err
+	})
+	if errors.Is(err, backup.ErrNoPath) {
+		err = x.adviseOnPath(ctx, err, b, request.Path, others)
 	}
+	return result, err
+}
+
+func sparseAdvice(version restic.Version) string {
+	if version.RestoresHoles() {
+		return ""
+	}
+	return ". With restic " + version.String() + ", sparse files need their full size"
+}
+
+func restorePath(ctx context.Context, repo restic.Repository, b backup.Backup, request backupapi.RestoreRequest) (path string, err error) {
+	if request.DryRun {
+		_, path, err = backup.PlanPath(ctx, repo, b, request.Path, request.Into)
+	} else {
+		path, err = backup.RestorePath(ctx, repo, b, request.Path, request.Into)
+	}
+	return backup.Printable(path), err
+}
+
+// restoreWhole restores the backup result.From as a new volume.
+func (x *session) restoreWhole(
+	ctx context.Context, repo restic.Repository, request backupapi.RestoreRequest, others []backupapi.Backup, result *backupapi.Restored,
+) error {
+	b := result.From
 	volume, err := volumeRequest(b.Volume, request)
 	if err != nil {
-		return result, err
+		return err
+	}
+	rules, err := x.planRules(ctx, volume.Name, others, result)
+	if err != nil {
+		return err
 	}
 	result.Volume = volume.Name
 	exists := func(ctx context.Context) (bool, error) {
@@ -90,27 +117,29 @@ func (x *session) restoreOne(
 		if result.Skipped = r != nil; r != nil && request.Name != "" {
 			err = fault.New(fault.Exists, "volume %s exists, and a restore overwrites nothing: choose another name with --as", volume.Name)
 		}
+		if result.Skipped {
+			result.Schedule, result.Warnings = nil, nil
+		}
 		return r != nil, err
 	}
 	if request.DryRun {
 		_, err := exists(ctx)
-		return result, err
+		return err
 	}
 	waiting := sync.OnceFunc(func() { x.say("%s: waiting for other work on this volume", volume.Name) })
-	err = x.hold(ctx, volumeKey(b.Volume.Type, volume.Name), waiting, func(held context.Context) error {
+	return x.hold(ctx, volumeKey(b.Volume.Type, volume.Name), waiting, func(held context.Context) error {
 		if err := x.removeIncomplete(held, b.Volume.Type, volume.Name); err != nil {
 			return err
 		}
 		if found, err := exists(held); found || err != nil {
 			return err
 		}
-		err := x.restoreVolume(held, repo, b, volume)
+		err := x.restoreVolume(held, repo, b, volume, rules)
 		if err != nil && (held.Err() == nil || ctx.Err() != nil) { // unless the lease is lost
 			err = errors.Join(err, x.undoRestore(context.WithoutCancel(held), b.Volume.Type, volume.Name))
 		}
 		return err
 	})
-	return result, err
 }
 
 // volumeRequest describes the new volume. It is encrypted with this cluster's passphrase, whatever protected the old one's key.
@@ -134,7 +163,9 @@ func volumeRequest(v backup.Volume, request backupapi.RestoreRequest) (csiclient
 	return r, nil
 }
 
-func (x *session) restoreVolume(ctx context.Context, repo restic.Repository, b backupapi.Backup, request csiclient.Request) error {
+func (x *session) restoreVolume(
+	ctx context.Context, repo restic.Repository, b backupapi.Backup, request csiclient.Request, rules volumeState,
+) error {
 	node, err := x.csi.NodeID(ctx)
 	if err != nil {
 		return err
@@ -170,9 +201,8 @@ func (x *session) restoreVolume(ctx context.Context, repo restic.Repository, b b
 		if v.Restoring == nil || v.Restoring.Token != mark.Token {
 			return fault.New(fault.Aborted, "the lease of the restore expired, and another machine has removed the volume")
 		}
-		if v.ID, v.Restoring = lineageOf(created), nil; request.Name == b.Volume.Name { // a copy under another name gets no schedule
-			v.setRules(b.Volume.Snapshots, b.Volume.Backups, b.Target, x.Now())
-		}
+		*v = rules
+		v.ID = lineageOf(created)
 		return nil
 	})
 }
@@ -206,77 +236,5 @@ func (x *session) fill(
 			return false, nil
 		})
 	})
-	err := backup.RestoreFiles(ctx, repo, b, m.dir)
-	if errors.Is(err, fault.Exhausted) {
-		err = fmt.Errorf("%w; sparse files need their full size, so choose a larger volume with --size", err)
-	}
-	return err
-}
-
-// CheckRestored returns fault.Aborted if the restore of a volume is running or has failed.
-func (s *Service) CheckRestored(ctx context.Context, volume backupapi.Marked) error {
-	if volume.Mark == "" {
-		return nil
-	}
-	st, err := s.openStore(ctx)
-	if err != nil {
-		return err
-	}
-	v, err := load[volumeState](ctx, st, volumeKey(backup.TypeOf(volume.Driver), volume.Volume))
-	if v.Restoring != nil && v.Restoring.Token == volume.Mark {
-		return fault.New(fault.Aborted, "volume %s is incomplete: wait for `%s`, or repeat that command if it was interrupted",
-			volume.Volume, s.Command("backup", "restore"))
-	}
-	return err
-}
-
-// undoRestore removes the volume and the state of a restore that has ended. The caller holds the volume's lease, and loses it with the
-// state, because they are in one object.
-func (x *session) undoRestore(ctx context.Context, volumeType, name string) error {
-	if err := x.removeIncomplete(ctx, volumeType, name); err != nil {
-		return err
-	}
-	return x.updateVolume(ctx, volumeType, name, func(now *volumeState) error {
-		if now.Restoring == nil && now.ID != "" { // a new volume has taken the name
-			return nil
-		}
-		return errRemove
-	})
-}
-
-// removeIncomplete removes the volume of a restore that has ended. The caller holds the volume's lease.
-func (x *session) removeIncomplete(ctx context.Context, volumeType, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
-	v, err := load[volumeState](ctx, x.store, volumeKey(volumeType, name))
-	if err != nil || v.Restoring == nil {
-		return err
-	}
-	if err := x.removeStaleMounts(ctx); err != nil {
-		return err
-	}
-	r, err := x.lookUp(ctx, record.KindVolume, v.driver(), name)
-	if err != nil {
-		return err
-	}
-	if r != nil && r.Context[backupapi.RestoreMark] == v.Restoring.Token {
-		own, err := x.csi.NodeID(ctx)
-		if err != nil {
-			return err
-		}
-		volume, _ := x.csi.Find(ctx, r.ID, r.Driver) // one that is still being created has no mounts
-		// A user may have mounted the volume, which then stays. Only the machine of the restore can tell whose mount it has.
-		ended := func(node string) bool {
-			return node == own && own == v.Restoring.Node && len(volume.Mounts)+len(volume.Missing) == 0
-		}
-		if err := x.deleteVolume(ctx, r, ended); err != nil {
-			err = fmt.Errorf("the restore of volume %s was interrupted, and the incomplete volume cannot be removed yet: %w", name, err)
-			return errors.Join(err, x.editVolume(ctx, v, func(v *volumeState) {
-				if v.Restoring != nil {
-					v.Restoring.Error = errorText(err)
-				}
-			}))
-		}
-	}
-	return nil
+	return backup.RestoreFiles(ctx, repo, b, m.dir)
 }

@@ -3,6 +3,7 @@ package protect
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -77,11 +78,17 @@ func (x *session) protect(ctx context.Context, request backupapi.ProtectRequest)
 		return nil, err
 	}
 	result := volumeState{Name: r.Name, Type: backup.TypeOf(r.Driver)}
+	var commands commandPair
+	x.commanding.RLock()
+	defer x.commanding.RUnlock()
 	change := func(v *volumeState) error {
 		if err := v.claim(r); err != nil {
 			return err
 		}
 		err := x.applyRequest(ctx, v, request)
+		if err == nil {
+			commands, err = x.applyOptions(ctx, v, r, request)
+		}
 		result = *v
 		return err
 	}
@@ -94,7 +101,11 @@ func (x *session) protect(ctx context.Context, request backupapi.ProtectRequest)
 		err = x.updateVolume(ctx, result.Type, result.Name, change)
 		x.wakeUp()
 	}
-	return all.rowsOf(result, x.Now()), err
+	rows := all.rowsOf(result, x.Now())
+	if o := rows[0].Options; o != nil {
+		o.Before, o.After = commands.Before, commands.After
+	}
+	return rows, err
 }
 
 func (x *session) applyRequest(ctx context.Context, v *volumeState, request backupapi.ProtectRequest) error {
@@ -114,4 +125,43 @@ func (x *session) applyRequest(ctx context.Context, v *volumeState, request back
 		v.setRules(snapshots, backups, t.Name, x.Now())
 	}
 	return err
+}
+
+// applyOptions returns the volume's commands, if this machine has them.
+func (x *session) applyOptions(
+	ctx context.Context, v *volumeState, r *volumeapi.Record, request backupapi.ProtectRequest,
+) (commands commandPair, err error) {
+	o := &v.Options
+	o.At, o.Exclude = *cmp.Or(request.At, &o.At), *cmp.Or(request.Exclude, &o.Exclude)
+	o.BandwidthLimit = *cmp.Or(request.BandwidthLimit, &o.BandwidthLimit)
+	if err := o.Check(v.Backups); err != nil {
+		return commands, err
+	}
+	if r.Block && len(o.Exclude) > 0 {
+		return commands, fault.New(fault.Invalid, "volume %s is a raw block volume, so it has no paths to exclude", v.Name)
+	}
+	if commands, err = x.applyCommands(v, request); err != nil {
+		return commands, err
+	}
+	if v.Target != "" && v.Commands.Machine != "" {
+		t, err := x.findTarget(ctx, v.Target)
+		if err == nil && t.Machine != "" && t.Machine != v.Commands.Machine {
+			return commands, fault.New(fault.Precondition, "the commands run on %s, but only %s can reach target %s: choose another target, or "+
+				"set the commands there", v.Commands.Machine, t.Machine, t.Name)
+		}
+	}
+	if request.HasOptions() {
+		err = x.requireFormatOf(ctx, *v)
+	}
+	return commands, err
+}
+
+func (x *session) requireFormatOf(ctx context.Context, v volumeState) error {
+	if !v.needsNewestFormat() || x.RequireFormat == nil {
+		return nil
+	}
+	if err := x.RequireFormat(ctx, NewestFormat); err != nil {
+		return fmt.Errorf("all machines must be able to follow a time of day, excluded paths, a bandwidth limit and commands: %w", err)
+	}
+	return nil
 }

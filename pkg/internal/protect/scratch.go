@@ -1,8 +1,11 @@
 package protect
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -32,15 +35,55 @@ func (t target) scratchName() string {
 	return "holdfast-backup-" + t.Name + "-" + t.Repository[:min(len(t.Repository), 12)]
 }
 
-// mountScratch takes a snapshot of a volume, and mounts it read-only. A volume that was never mounted has no file system yet. It counts as
-// empty only if mayBeBlank is set, because a volume that was wiped looks the same.
-func (x *session) mountScratch(ctx context.Context, t target, r *volumeapi.Record, at mountPoint, mayBeBlank bool) (blank bool, err error) {
+// takeScratch takes a backup's snapshot. The evidence is nil unless the backup may skip unchanged files.
+func (x *session) takeScratch(ctx context.Context, t target, r *volumeapi.Record) (csiclient.Snapshot, *backup.Flush, error) {
+	var flush *backup.Flush
+	first := x.writerOf(ctx, r)
+	if first.epoch != "" {
+		flush = backup.BeginFlush(first.mount, func() string { return x.writerOf(ctx, r).epoch })
+	}
+	step, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	snapshot, err := x.csi.Snapshot(step, volumeOf(r), t.scratchName()) // it syncs a volume that is mounted here
+	if flush = flush.End(); flush != nil && x.writerOf(ctx, r) != first {
+		flush = nil
+	}
+	return snapshot, flush, err
+}
+
+// writer describes this machine's use of a volume. It is zero unless this machine is known to be the volume's only writer.
+type writer struct {
+	epoch   string // see backup.BeginFlush
+	mount   string
+	changed int64 // when the volume was last attached or released
+}
+
+func (x *session) writerOf(ctx context.Context, volume *volumeapi.Record) writer {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	r, err := x.lookUp(ctx, record.KindVolume, volume.Driver, volume.ID)
+	if err != nil || r == nil || r.Block || r.Tenure == nil {
+		return writer{}
+	}
+	node, err := x.csi.NodeID(ctx)
+	if err != nil || node != r.Tenure.Node {
+		return writer{}
+	}
+	interruption, mounts, err := x.csi.LastInterruption(ctx, volumeOf(r))
+	if err != nil || len(mounts) == 0 && len(r.Nodes) > 0 { // another program of this machine has attached the volume
+		return writer{}
+	}
+	sum := sha256.Sum256(fmt.Appendln(nil, r.ID, node, r.Tenure.Since.UnixNano(), interruption))
+	return writer{epoch: hex.EncodeToString(sum[:12]), mount: cmp.Or(mounts...), changed: r.Tenure.Latest.UnixNano()}
+}
+
+// mountScratch mounts a volume's snapshot read-only. A volume that was never mounted has no file system yet. It counts as empty only if
+// mayBeBlank is set, because a volume that was wiped looks the same.
+func (x *session) mountScratch(
+	ctx context.Context, t target, r *volumeapi.Record, snapshot csiclient.Snapshot, at mountPoint, mayBeBlank bool,
+) (blank bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*stepTimeout)
 	defer cancel()
-	snapshot, err := x.csi.Snapshot(ctx, volumeOf(r), t.scratchName())
-	if err != nil {
-		return false, err
-	}
 	request := csiclient.Request{
 		Name: t.scratchName(), Driver: r.Driver, Block: r.Block, FromSnapshot: snapshot.ID, Parameters: map[string]string{temporaryKey: "true"},
 	}

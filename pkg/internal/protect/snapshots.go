@@ -18,7 +18,7 @@ import (
 
 // tendVolumes takes and expires the scheduled snapshots, and cleans up after deleted volumes and killed work.
 func (x *session) tendVolumes(ctx context.Context, volumes []volumeState) error {
-	errs := []error{x.removeStaleMounts(ctx)}
+	errs := []error{x.removeStaleMounts(ctx), x.cleanUpCommands(ctx)}
 	for _, v := range volumes {
 		if err := x.tendVolume(ctx, v); err != nil && ctx.Err() == nil {
 			errs = append(errs, fmt.Errorf("volume %s: %w", v.Name, err))

@@ -33,7 +33,7 @@ func (s *Service) refresh(ctx context.Context) (v view, err error) {
 func (v view) rows(now time.Time) []localapi.Protected {
 	list := []localapi.Protected{}
 	for _, s := range v.volumes {
-		if !s.Snapshots.IsZero() || !s.Backups.IsZero() || len(s.History) > 0 {
+		if !s.Snapshots.IsZero() || !s.Backups.IsZero() || len(s.History) > 0 || s.needsNewestFormat() {
 			list = append(list, v.rowsOf(s, now)...)
 		}
 	}
@@ -51,7 +51,7 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []localapi.Protected) {
 		h, state, none := s.History[name], v.states[name], retention.Rule{}.String()
 		row := localapi.Protected{
 			Volume: s.Name, Type: s.Type, Snapshots: none, Backups: none, Target: name, LastBackup: h.Last, Error: h.Error, LastTest: h.Tested,
-			TestError: state.TestError,
+			TestError: state.TestError, Emptied: h.Emptied, Wiped: h.Wiped, Warning: h.Warning, AppendOnly: state.AppendOnly,
 		}
 		if len(v.scheduledTo(name)) > 0 { // no test is due for a disk that is only connected now and then
 			row.TestError = cmp.Or(row.TestError, state.OpenError)
@@ -60,6 +60,7 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []localapi.Protected) {
 			row.RunningOn = state.Running.Machine
 		}
 		if i == 0 {
+			row.Options = s.shownOptions()
 			row.Snapshots, row.LastSnapshot, row.SnapshotError = s.Snapshots.String(), s.lastSnapshot(), s.SnapshotError
 			if row.SnapshotError == "" && s.Snapshots.Late(latest(row.LastSnapshot, s.SnapshotsSince, now), now) {
 				row.SnapshotError = "the snapshot is overdue"
@@ -79,6 +80,17 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []localapi.Protected) {
 	return list
 }
 
+func (v volumeState) shownOptions() *localapi.BackupOptions {
+	if !v.needsNewestFormat() {
+		return nil
+	}
+	o := &localapi.BackupOptions{Exclude: v.Options.Exclude, BandwidthLimit: int64(v.Options.BandwidthLimit), CommandsOn: v.Commands.Machine}
+	if v.Options.At != 0 {
+		o.At = v.Options.At.String()
+	}
+	return o
+}
+
 // latest returns the time from which lateness is counted. A rule's start does not count if the clock was ahead then.
 func latest(last, since, now time.Time) time.Time {
 	if last.After(since) || !last.IsZero() && retention.InFuture(since, now) {
@@ -90,7 +102,7 @@ func latest(last, since, now time.Time) time.Time {
 // unreadableAfter is how long the state may be unreadable before that is a fault of its own.
 const unreadableAfter = 10 * time.Minute
 
-const testFailed = "the test of backup target %s has failed: %s"
+const testFailed = "backup target %s has failed a test or a check: %s"
 
 // Status returns the last known state and its problems. It does not wait for the cluster.
 func (s *Service) Status() (rows []localapi.Protected, checks []localapi.Check) {
@@ -124,6 +136,9 @@ func (s *Service) Status() (rows []localapi.Protected, checks []localapi.Check) 
 		if r.Error != "" {
 			note(codes.BackupFailed, "the backup of volume %s to %s has failed: %s", r.Volume, r.Target, r.Error)
 		}
+		if r.Wiped {
+			note(codes.BackupEmpty, "the last backup found volume %s empty, although it had files before", r.Volume)
+		}
 		if r.Late {
 			note(codes.BackupLate, "the backup of volume %s to %s is overdue", r.Volume, r.Target)
 		}
@@ -152,7 +167,8 @@ func (s *Service) check(code codes.Code, problems []string) localapi.Check {
 	if len(problems) > 1 {
 		c.Message += fmt.Sprintf(" (and %d more)", len(problems)-1)
 	}
-	if code == codes.BackupLocal || code == codes.BackupTestFailed { // `backup status` has no row for a target without volumes
+	// `backup status` has no advice on these, and no row for a target without volumes.
+	if code == codes.BackupLocal || code == codes.BackupEmpty || code == codes.BackupTestFailed {
 		c.Action = s.Command("explain", string(code))
 	}
 	if code == codes.BackupLocal {

@@ -26,6 +26,9 @@ const (
 	indexObject = "index"
 	// format is the version of the objects and of the stored targets.
 	format = 1
+	// NewestFormat is the version of the state of a volume that has options or commands. Older programs refuse it. They would otherwise back
+	// the volume up without these, and then drop them.
+	NewestFormat = 2
 
 	leaseTTL     = 30 * time.Second
 	leaseRetry   = 200 * time.Millisecond
@@ -41,6 +44,8 @@ type volumeState struct {
 	Snapshots retention.Rule `json:"snapshots,omitzero"`
 	Backups   retention.Rule `json:"backups,omitzero"`
 	Target    string         `json:"target,omitempty"`
+	Options   backup.Options `json:"options,omitzero"`
+	Commands  commandsRef    `json:"commands,omitzero"`
 	// Offset is the time zone of the schedule, in seconds east of UTC. All machines must agree on when a day starts.
 	Offset         int       `json:"offset,omitempty"`
 	SnapshotsSince time.Time `json:"snapshots_since,omitzero"`
@@ -66,6 +71,10 @@ type history struct {
 	Tested time.Time `json:"tested,omitzero"`
 	// Formatted is set once a backup has found a file system.
 	Formatted bool `json:"formatted,omitempty"`
+	// These describe the last good backup; see backup.Result.
+	Emptied bool   `json:"emptied,omitempty"`
+	Wiped   bool   `json:"wiped,omitempty"`
+	Warning string `json:"warning,omitempty"`
 }
 
 // restoring marks a volume that is incomplete.
@@ -81,6 +90,10 @@ func (v volumeState) key() string            { return volumeKey(v.Type, v.Name) 
 func (v volumeState) driver() storage.Driver { return backup.DriverOf(v.Type) }
 
 func (v volumeState) local(now time.Time) time.Time { return now.In(time.FixedZone("", v.Offset)) }
+
+func (v volumeState) needsNewestFormat() bool {
+	return !v.Options.IsZero() || v.Commands != commandsRef{}
+}
 
 func (v *volumeState) record(target string, change func(*history)) {
 	h := v.History[target]
@@ -104,6 +117,7 @@ type targetState struct {
 	PruneError   string               `json:"prune_error,omitempty"`
 	Pruned       time.Time            `json:"pruned,omitzero"`
 	NeedsPrune   bool                 `json:"needs_prune,omitempty"`
+	AppendOnly   bool                 `json:"append_only,omitempty"` // it refused deletions during the last backup
 }
 
 // run describes the holder of a target's lease.
@@ -124,14 +138,19 @@ type envelope[T any] struct {
 	Value  T   `json:"value"`
 }
 
-func encode[T any](value T) ([]byte, error) { return json.Marshal(envelope[T]{format, value}) }
+func encode[T any](value T) ([]byte, error) {
+	if v, ok := any(value).(volumeState); ok && v.needsNewestFormat() {
+		return json.Marshal(envelope[T]{NewestFormat, value})
+	}
+	return json.Marshal(envelope[T]{format, value})
+}
 
 func decode[T any](name string, data []byte) (T, error) {
 	var e envelope[T]
 	if err := json.Unmarshal(data, &e); err != nil { // the error could quote a password
 		return e.Value, fault.New(fault.Precondition, "the stored state of %s is damaged", name)
 	}
-	if e.Format != format {
+	if e.Format < format || e.Format > NewestFormat {
 		return e.Value, fault.New(fault.Unsupported, "a newer Holdfast has written the state of %s: upgrade this machine", name)
 	}
 	return e.Value, nil

@@ -3,12 +3,14 @@
 package restic
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -21,7 +23,8 @@ import (
 // Repository is a restic repository.
 //
 // Errors have these classes: fault.NotFound if there is no repository, fault.Denied for a wrong password or key, fault.Exhausted if the
-// storage is full, fault.Busy while another process has locked it, and fault.Unsupported if restic is not installed.
+// storage is full, fault.Busy while another process has locked it, and fault.Unsupported if restic is not installed. Any error may also
+// contain ErrDamaged.
 type Repository struct {
 	Runner command.Runner
 	// Location and Password override the process's own environment, unless Location is empty.
@@ -36,6 +39,34 @@ type Repository struct {
 	Abandoned func(Lock) bool
 	// LockWait is how long a command waits for the locks of other processes.
 	LockWait time.Duration
+
+	pinned *os.File // replaces Location; see Pin
+}
+
+// The paths by which restic reaches the files that it inherits.
+const (
+	patternsPath = "/proc/self/fd/3"
+	pinnedPath   = "/proc/self/fd/4"
+)
+
+// Pin ties a repository in a directory to the disk that has the directory now, until release is called. The disk cannot be unmounted
+// meanwhile. If it is detached anyway, restic does not continue on the file system below the mount point.
+func (r Repository) Pin() (pinned Repository, release func()) {
+	if !filepath.IsAbs(r.Location) {
+		return r, func() {}
+	}
+	dir, err := os.Open(r.Location)
+	if err != nil { // restic reports the cause
+		return r, func() {}
+	}
+	r.pinned = dir
+	return r, func() { _ = dir.Close() }
+}
+
+// WithoutWaiting returns a repository whose commands fail with fault.Busy at once if a running process has a conflicting lock.
+func (r Repository) WithoutWaiting() Repository {
+	r.LockWait = 0
+	return r
 }
 
 // Lock is a lock in the repository.
@@ -48,7 +79,7 @@ type Lock struct {
 const lockRetryInterval = 5 * time.Second
 
 // run runs a command. If the repository is locked, it removes the locks of dead processes and tries again. restic takes its lock before it
-// reads its standard input or writes any output.
+// writes any output.
 func (r Repository) run(ctx context.Context, cmd command.Cmd) error {
 	deadline := time.Now().Add(r.LockWait)
 	for first := true; ; first = false {
@@ -66,19 +97,30 @@ func (r Repository) run(ctx context.Context, cmd command.Cmd) error {
 		if err := r.Unlock(ctx); err != nil {
 			return err
 		}
+		if input, ok := cmd.Stdin.(io.Seeker); ok {
+			if _, err := input.Seek(0, io.SeekStart); err != nil {
+				return err
+			}
+		}
 	}
 }
 
+// runOnce also copies the error output to cmd.Stderr, if that is set.
 func (r Repository) runOnce(ctx context.Context, cmd command.Cmd) ([]byte, error) {
 	verb, cache := cmd.Args[0], "--no-cache"
 	if r.CacheDir != "" {
 		cache = "--cache-dir=" + r.CacheDir
 	}
 	stderr := &tail{}
-	cmd.Name, cmd.Args, cmd.Stderr = "restic", slices.Concat([]string{cache}, r.Flags, cmd.Args), stderr
-	cmd.Env = slices.Concat(r.Env, []string{"TZ=UTC", "RESTIC_PROGRESS_FPS=1"})
-	if r.Location != "" {
-		cmd.Env = append(cmd.Env, "RESTIC_REPOSITORY="+r.Location, "RESTIC_PASSWORD="+r.Password.Reveal(),
+	cmd.Name, cmd.Args = "restic", slices.Concat([]string{cache}, r.Flags, cmd.Args)
+	cmd.Stderr = io.MultiWriter(stderr, cmp.Or(cmd.Stderr, io.Discard))
+	cmd.Env = slices.Concat(r.Env, []string{"TZ=UTC", "RESTIC_PROGRESS_FPS=1", "RESTIC_HOST="})
+	location := r.Location
+	if r.pinned != nil {
+		location, cmd.Files = pinnedPath, []*os.File{cmp.Or(cmd.Files...), r.pinned}
+	}
+	if location != "" {
+		cmd.Env = append(cmd.Env, "RESTIC_REPOSITORY="+location, "RESTIC_PASSWORD="+r.Password.Reveal(),
 			"RESTIC_REPOSITORY_FILE=", "RESTIC_PASSWORD_FILE=", "RESTIC_PASSWORD_COMMAND=")
 	}
 	result, err := r.Runner.Run(ctx, cmd)
@@ -87,82 +129,39 @@ func (r Repository) runOnce(ctx context.Context, cmd command.Cmd) ([]byte, error
 	case command.IsMissing(err):
 		return nil, fault.New(fault.Unsupported, "backups need the program restic on this machine: run `apt install restic`")
 	case errors.As(err, &exit):
-		return result.Stdout, classify(verb, exit.Code, string(stderr.data))
+		return result.Stdout, classify(verb, exit.Code, r.readable(string(stderr.data)))
 	case err != nil && ctx.Err() != nil:
 		return nil, fmt.Errorf("restic %s was interrupted: %w", verb, context.Cause(ctx))
 	}
 	return result.Stdout, err
 }
 
-// tail stores the end of a program's error output, which has a line for each file that failed.
-type tail struct{ data []byte }
-
-const tailSize = 64 << 10
-
-func (t *tail) Write(p []byte) (int, error) {
-	if t.data = append(t.data, p...); len(t.data) > 2*tailSize {
-		t.data = bytes.Clone(t.data[len(t.data)-tailSize:])
-	}
-	return len(p), nil
+// readable replaces the pinned path in restic's messages.
+func (r Repository) readable(text string) string {
+	return strings.ReplaceAll(text, pinnedPath, r.Location)
 }
 
-// ErrUnreadable is part of the error of a backup that lacks some files. Its snapshot exists.
-var ErrUnreadable = errors.New("some files could not be read")
-
-// ErrWrongPassword is the error for a repository that exists.
-var ErrWrongPassword = fault.New(fault.Denied, "the password does not open the repository")
-
-// ErrDamaged is part of an error that shows damaged data, and not only a repository that is out of reach.
-var ErrDamaged = errors.New("damaged data")
-
-// exitUnreadable is restic's exit status for ErrUnreadable.
-const exitUnreadable = 3
-
-// classify gives a failure its class. It must match text, because restic before 0.17 exits with 1 for all of these causes.
-func classify(verb string, code int, stderr string) error {
-	has := func(texts ...string) bool {
-		return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(stderr, text) })
+// besideReaders runs a command that wants an exclusive lock. It waits for processes that may be deleting data, but not for those that only
+// read or add data. The lock of such a process keeps a prune from starting, so the command then runs without a lock of its own.
+func (r Repository) besideReaders(ctx context.Context, run func(Repository, context.Context, ...string) error, args ...string) error {
+	err := run(r.WithoutWaiting(), ctx, args...)
+	if errors.Is(err, errExclusive) {
+		if err = r.awaitDeletions(ctx); err == nil {
+			err = run(r.WithoutWaiting(), ctx, args...)
+		}
 	}
-	reason := summarize(stderr)
-	switch {
-	case code == exitUnreadable && verb == "backup":
-		return fault.New(fault.Precondition, "%w: %s", ErrUnreadable, reason)
-	case code < 0:
-		return fmt.Errorf("restic %s was killed by a signal, possibly because it ran out of memory", verb)
-	case has("wrong password or no key found"):
-		return ErrWrongPassword
-	case has("repository contains errors", "ciphertext verification failed"):
-		return fault.New(fault.Precondition, "restic %s found %w: %s", verb, ErrDamaged, reason)
-	case has("repository is already locked"):
-		return fault.New(fault.Busy, "restic %s: %s", verb, reason)
-	case has("no space left on device", "disk quota exceeded", "QuotaExceeded", "Insufficient Storage"):
-		return fault.New(fault.Exhausted, "restic %s: out of space: %s", verb, reason)
-	case has("Access Denied", "AccessDenied", "SignatureDoesNotMatch", "InvalidAccessKeyId", "401 Unauthorized"):
-		return fault.New(fault.Denied, "restic %s: the storage refuses access: %s", verb, reason)
-	case has("unable to open config file") && has("no such file", "does not exist"):
-		return fault.New(fault.NotFound, "there is no restic repository: %s", reason)
+	if errors.Is(err, fault.Busy) && !errors.Is(err, errExclusive) {
+		err = run(r.WithoutWaiting(), ctx, append(args, "--no-lock")...)
 	}
-	return fmt.Errorf("restic %s exited with %d: %s", verb, code, reason)
+	return err
 }
 
-// summarize returns the last few distinct lines of restic's error output, without stack traces.
-func summarize(stderr string) string {
-	const maxLines, maxLine = 4, 300
-	var lines []string
-	for line := range strings.Lines(stderr) {
-		var event struct{ Item, Message string }
-		if json.Unmarshal([]byte(line), &event) == nil {
-			line = event.Item + " " + event.Message
-		} else if !strings.Contains(line, " ") || strings.HasPrefix(line, "\t") {
-			continue
-		}
-		line = strings.ToValidUTF8(line[:min(len(line), maxLine)], "")
-		if line = strings.Join(strings.Fields(strings.TrimPrefix(line, "Fatal: ")), " "); line != "" && !slices.Contains(lines, line) &&
-			!strings.HasPrefix(line, "Is there a repository at") {
-			lines = append(lines[max(0, len(lines)-maxLines+1):], line)
-		}
+// awaitDeletions waits until no process has an exclusive lock. Other failures do not matter, such as that of a read-only repository.
+func (r Repository) awaitDeletions(ctx context.Context) error {
+	if err := r.do(ctx, "list", "keys"); errors.Is(err, fault.Busy) || ctx.Err() != nil {
+		return err
 	}
-	return strings.Join(lines, "; ")
+	return nil
 }
 
 func (r Repository) do(ctx context.Context, args ...string) error {
@@ -190,13 +189,19 @@ func (r Repository) ID(ctx context.Context) (string, error) {
 	return config.ID, err
 }
 
+// list returns the names of the repository's files of one kind, without reading them.
+func (r Repository) list(ctx context.Context, kind string) ([]string, error) {
+	out, err := r.runOnce(ctx, command.Cmd{Args: []string{"list", kind, "--no-lock"}})
+	return strings.Fields(string(out)), err
+}
+
 // Locks lists the repository's locks.
 func (r Repository) Locks(ctx context.Context) (locks []Lock, err error) {
-	out, err := r.runOnce(ctx, command.Cmd{Args: []string{"list", "locks", "--no-lock"}})
+	ids, err := r.list(ctx, "locks")
 	if err != nil {
 		return nil, err
 	}
-	for _, id := range strings.Fields(string(out)) {
+	for _, id := range ids {
 		lock, err := query[Lock](ctx, r, "cat", "lock", id)
 		if err != nil && ctx.Err() != nil {
 			return nil, err
@@ -216,19 +221,5 @@ func (r Repository) Unlock(ctx context.Context) error {
 		return err
 	}
 	_, err = r.runOnce(ctx, command.Cmd{Args: []string{"unlock", "--remove-all"}})
-	return err
-}
-
-// Check verifies the repository's structure, and reads the given percentage of its data.
-func (r Repository) Check(ctx context.Context, percent int) error {
-	return r.do(ctx, "check", fmt.Sprintf("--read-data-subset=%d%%", percent))
-}
-
-// Prune frees the space of data that no snapshot needs. If the storage is full, it only deletes files that it need not rewrite.
-func (r Repository) Prune(ctx context.Context) error {
-	err := r.do(ctx, "prune")
-	if errors.Is(err, fault.Exhausted) {
-		err = r.do(ctx, "prune", "--max-repack-size=0")
-	}
 	return err
 }

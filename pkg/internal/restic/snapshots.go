@@ -5,12 +5,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
 // Snapshot is one backup in a repository.
@@ -22,14 +24,53 @@ type Snapshot struct {
 	Original string `json:"original"`
 }
 
-// Snapshots lists the snapshots that have all of the tags, oldest first.
-func (r Repository) Snapshots(ctx context.Context, tags ...string) ([]Snapshot, error) {
-	return query[[]Snapshot](ctx, r, "snapshots", "--tag="+strings.Join(tags, ","))
+// listAttempts is how often Snapshots lists a repository in which other processes add or remove snapshots.
+const listAttempts = 3
+
+// Snapshots lists all snapshots. If some cannot be read, it returns the others with ErrDamaged.
+//
+// restic exits with 0 even if it could read no snapshot at all. After any warning, the result is therefore compared with the names of the
+// files in the storage.
+func (r Repository) Snapshots(ctx context.Context) (list []Snapshot, err error) {
+	var unread []string
+	var warnings *tail
+	for range listAttempts {
+		warnings = &tail{}
+		out, err := r.runOnce(ctx, command.Cmd{Args: []string{"snapshots", "--no-lock", "--json"}, Stderr: warnings})
+		if err != nil {
+			return nil, r.blameRepository(ctx, err)
+		}
+		list = nil
+		if err := json.Unmarshal(out, &list); err != nil {
+			return nil, fmt.Errorf("read the output of restic snapshots: %w", err)
+		}
+		if len(warnings.data) == 0 {
+			return list, nil
+		}
+		files, err := r.list(ctx, "snapshots")
+		if err != nil {
+			return nil, r.blameRepository(ctx, err)
+		}
+		before := unread
+		unread = slices.DeleteFunc(files, func(id string) bool { return slices.ContainsFunc(list, func(s Snapshot) bool { return s.ID == id }) })
+		if len(unread) == 0 {
+			return list, nil
+		}
+		if before = slices.DeleteFunc(before, func(id string) bool { return !slices.Contains(unread, id) }); len(before) > 0 {
+			return list, Damaged("%d of the repository's snapshot files cannot be read, such as snapshots/%s: %s",
+				len(before), before[0], summarize(r.readable(string(warnings.data))))
+		}
+	}
+	return nil, fault.New(fault.Unavailable, "the snapshots change while restic lists them: %s", summarize(string(warnings.data)))
 }
 
-// AddTags adds tags to a snapshot, which gives it a new ID.
-func (r Repository) AddTags(ctx context.Context, id string, tags ...string) error {
-	return r.do(ctx, "tag", "--add="+strings.Join(tags, ","), id)
+// Retag changes a snapshot's tags, which gives it a new ID. restic only warns if it cannot write, so the caller must check the result. If
+// the server refuses deletions, the error is ErrAppendOnly, and the snapshot exists with both its old and its new tags.
+//
+// Retag does not wait for processes that only read or add data. restic before 0.17 can work beside them, and otherwise the error is
+// fault.Busy.
+func (r Repository) Retag(ctx context.Context, id string, add, remove []string) error {
+	return r.besideReaders(ctx, Repository.delete, "tag", "--add="+strings.Join(add, ","), "--remove="+strings.Join(remove, ","), id)
 }
 
 // Forget removes snapshots. Prune frees their space.
@@ -37,73 +78,24 @@ func (r Repository) Forget(ctx context.Context, ids ...string) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	return r.do(ctx, append([]string{"forget"}, ids...)...)
+	return diagnose(r.delete(ctx, append([]string{"forget"}, ids...)...), func() error { return r.CheckStructure(ctx) })
 }
 
-// Source describes a backup.
-type Source struct {
-	// Name is the name in the snapshot: a subdirectory of Dir, or the file that gets the content of Stream.
-	Name   string
-	Dir    string
-	Stream io.Reader
-
-	Host   string
-	Time   time.Time
-	Tags   []string // without commas
-	Parent string   // the snapshot whose unchanged files are not read again; with "", all files are read
-}
-
-// Progress is the state of a running backup. The totals grow while restic scans the source, and are 0 for a stream.
-type Progress struct {
-	Bytes      storage.Bytes `json:"bytes_done"`
-	TotalBytes storage.Bytes `json:"total_bytes"`
-}
-
-// Summary is the result of a backup.
-type Summary struct {
-	Snapshot        string        `json:"snapshot_id"` // the ID, or its first characters
-	Files           int64         `json:"total_files_processed"`
-	FilesUnmodified int64         `json:"files_unmodified"`
-	Bytes           storage.Bytes `json:"total_bytes_processed"`
-	Added           storage.Bytes `json:"data_added"`
-}
-
-// Backup creates a snapshot. The snapshot may exist even after an error. progress is called about once a second.
-func (r Repository) Backup(ctx context.Context, s Source, progress func(Progress)) (summary Summary, err error) {
-	args := []string{"backup", "--json", "--host=" + s.Host, "--time=" + s.Time.UTC().Format(time.DateTime),
-		"--tag=" + strings.Join(s.Tags, ",")}
-	switch {
-	case s.Stream != nil:
-		if err := r.Unlock(ctx); err != nil { // the command cannot be repeated, because part of the stream is already in its pipe
-			return summary, err
+// delete runs a command that removes snapshot files. It stops restic as soon as a REST server refuses that, because restic before 0.17
+// would repeat the request for a minute.
+func (r Repository) delete(ctx context.Context, args ...string) error {
+	work, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	err := r.run(work, command.Cmd{Args: args, Stdout: io.Discard, Stderr: &lines{each: func(line []byte) {
+		if bytes.Contains(line, []byte("not removed, server response: 403")) ||
+			bytes.Contains(line, []byte("Remove(<snapshot/")) && bytes.Contains(line, []byte("response (403)")) {
+			stop(ErrAppendOnly)
 		}
-		args = append(args, "--stdin", "--stdin-filename="+s.Name)
-	case s.Parent != "":
-		args = append(args, "--parent="+s.Parent, s.Name)
-	default:
-		args = append(args, "--force", s.Name)
+	}}})
+	if errors.Is(context.Cause(work), ErrAppendOnly) {
+		return fault.As(fault.Denied, ErrAppendOnly)
 	}
-	cmd := command.Cmd{Args: args, Dir: s.Dir, Stdin: s.Stream, Stdout: &lines{each: func(line []byte) {
-		var event struct {
-			Type string `json:"message_type"`
-			Progress
-			Summary
-		}
-		if json.Unmarshal(line, &event) == nil && event.Type == "status" {
-			progress(event.Progress)
-		} else if event.Type == "summary" {
-			summary = event.Summary
-		}
-	}}}
-	if s.Stream != nil {
-		_, err = r.runOnce(ctx, cmd)
-	} else {
-		err = r.run(ctx, cmd)
-	}
-	if err == nil && summary.Snapshot == "" {
-		err = errors.New("restic backup reported no snapshot")
-	}
-	return summary, err
+	return err
 }
 
 // lines calls a function for each line that is written to it.
@@ -119,23 +111,7 @@ func (l *lines) Write(p []byte) (int, error) {
 		if !complete {
 			return len(p), nil
 		}
-		l.each(line[max(0, bytes.IndexByte(line, '{')):]) // a status may start with a control sequence
+		l.each(line)
 		l.pending = rest
 	}
-}
-
-// Restore writes a snapshot's files below a directory, and overwrites files that exist there. If path is not "", it restores only that
-// file or directory, with its parents; a path that does not exist is not an error. It takes no lock, so the repository may be read-only.
-func (r Repository) Restore(ctx context.Context, id, path, into string) error {
-	args := []string{"restore", id, "--no-lock", "--target=" + into}
-	if path != "" {
-		args = append(args, "--include="+strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(path))
-	}
-	return r.do(ctx, args...)
-}
-
-// Dump writes the content of one file. It takes no lock.
-func (r Repository) Dump(ctx context.Context, id, path string, to io.Writer) error {
-	_, err := r.runOnce(ctx, command.Cmd{Args: []string{"dump", "--no-lock", id, path}, Stdout: to})
-	return err
 }

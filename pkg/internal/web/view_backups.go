@@ -27,6 +27,8 @@ func (v *view) backupBadge(p localapi.Protected) badge {
 		return v.badge(bad, "backup.failed")
 	case p.Late:
 		return v.badge(careful, "backup.late")
+	case p.Emptied:
+		return v.badge(careful, "backup.empty")
 	case p.RunningOn != "":
 		return v.badge(careful, "backup.running")
 	case p.LastBackup.IsZero():

@@ -74,7 +74,9 @@ func All() []Alert {
 		{"HoldfastCoordinators", Warning, "10m", []codes.Code{codes.CoordinatorNoLeader, codes.CoordinatorDown, codes.BalancerOn},
 			checks("", codes.CoordinatorNoLeader, codes.BalancerOn) + "\nor " + memberDownQuery},
 		{"HoldfastCertificateExpires", Warning, "1h", []codes.Code{codes.CertificateExpires}, ""},
-		{"HoldfastBackup", Warning, "30m", []codes.Code{codes.BackupFailed, codes.BackupLate, codes.BackupTestFailed, codes.SnapshotFailed}, ""},
+		{"HoldfastBackup", Warning, "30m", []codes.Code{
+			codes.BackupFailed, codes.BackupLate, codes.BackupTestFailed, codes.BackupEmpty, codes.SnapshotFailed,
+		}, ""},
 		{"HoldfastFullSoon", Warning, "3h", []codes.Code{codes.PoolNearFull}, fullSoonQuery},
 	}
 }

@@ -67,6 +67,7 @@ const (
 	BackupFailed     Code = "HF-BACKUP-FAILED"
 	BackupLate       Code = "HF-BACKUP-LATE"
 	BackupTestFailed Code = "HF-BACKUP-TEST-FAILED"
+	BackupEmpty      Code = "HF-BACKUP-EMPTY"
 	BackupLocal      Code = "HF-BACKUP-LOCAL"
 )
 

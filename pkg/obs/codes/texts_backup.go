@@ -28,21 +28,31 @@ func backupTexts() map[Code]Text {
 			Verify: "`holdfast backup status` shows a recent backup.",
 		},
 		BackupTestFailed: {
-			Meaning: "The test of a backup target failed: restic found damage, a restored file differs from the volume's snapshot, or the " +
-				"target could not be opened.",
-			Impact: "Some backups on this target may not be restorable. New backups may share the damaged data.",
+			Meaning: "A test, a backup, a restore or a listing has found damage on a backup target: its files are unreadable, missing or " +
+				"changed. Or the weekly test could not open the target.",
+			Impact: "Some backups on this target may not be restorable. New backups may share the damaged data. After damage, no backup " +
+				"expires until a test has read all data.",
 			Diagnose: "`holdfast backup test TARGET --full` reads all data of the target. On Kubernetes, run `kubectl describe volumeprotection " +
 				"NAME`.",
 			Fix: "Check the target's disk. Add a new target and back up to it, and keep the damaged one until the new one has passed its " +
-				"test.",
+				"test. If the disk is sound, docs/backup-targets.md shows how to repair the repository.",
 			Verify: "`holdfast backup test TARGET` succeeds.",
+		},
+		BackupEmpty: {
+			Meaning:  "A scheduled backup found a volume empty that had files before. A raw volume has only zeros.",
+			Impact:   "The volume may have been wiped. Its earlier backups do not expire while it is empty.",
+			Diagnose: "`holdfast backup list NAME` shows each backup's files. On Kubernetes, run `kubectl describe volumeprotection NAME`.",
+			Fix: "Restore the last backup that has files. If the volume should be empty, confirm that with `holdfast backup run NAME`, or on " +
+				"Kubernetes with the annotation holdfast.io/backup-now.",
+			Verify: "`holdfast status` shows no HF-BACKUP-EMPTY.",
 		},
 		BackupLocal: {
 			Meaning:  "A backup target is stored in this cluster: on one of its volumes, or in its own S3 gateway. This is a reminder, not a fault.",
 			Impact:   "The backups help against deleted files, but are lost together with the cluster.",
-			Diagnose: "`holdfast backup target list` shows the locations.",
-			Fix:      "Add a target on another disk or at another site, and run `holdfast volume protect NAME --to TARGET`.",
-			Verify:   "`holdfast status` shows no HF-BACKUP-LOCAL.",
+			Diagnose: "`holdfast backup target list` shows the locations. On Kubernetes, see the VolumeProtection's spec.repository.",
+			Fix: "Add a target on another disk or at another site, and run `holdfast volume protect NAME --to TARGET`. On Kubernetes, " +
+				"change spec.repository.",
+			Verify: "`holdfast status` shows no HF-BACKUP-LOCAL.",
 		},
 	}
 }

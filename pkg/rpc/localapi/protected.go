@@ -20,4 +20,23 @@ type Protected struct {
 	RunningOn  string    `json:"running_on,omitempty"` // the machine that is writing a backup
 	LastTest   time.Time `json:"last_test,omitzero"`   // of the last test that succeeded
 	TestError  string    `json:"test_error,omitempty"`
+	// Emptied is set if the last backup has no files, although an earlier one has. Wiped is set too, until a backup by hand confirms it.
+	Emptied bool `json:"emptied,omitempty"`
+	Wiped   bool `json:"wiped,omitempty"`
+	// AppendOnly is set if the target refuses deletions, so that no backup expires.
+	AppendOnly bool `json:"append_only,omitempty"`
+	// Warning has the warnings of the last backup.
+	Warning string         `json:"warning,omitempty"`
+	Options *BackupOptions `json:"options,omitempty"`
+}
+
+// BackupOptions are the settings of a volume's backups in addition to their rule.
+type BackupOptions struct {
+	At             string   `json:"at,omitempty"` // the time of day, as HH:MM
+	Exclude        []string `json:"exclude,omitempty"`
+	BandwidthLimit int64    `json:"bandwidth_limit,omitempty"` // in bytes a second
+	// CommandsOn is the machine that runs commands before and after the snapshot. Only `holdfast volume protect` on that machine shows them.
+	CommandsOn string `json:"commands_on,omitempty"`
+	Before     string `json:"before,omitempty"`
+	After      string `json:"after,omitempty"`
 }

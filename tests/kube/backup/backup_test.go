@@ -159,6 +159,9 @@ selector: {matchLabels: {backup: "yes"}}, snapshots: {yearly: 2}, backups: {year
 		n.awaitReason(t, "volumerestore/"+name, v1alpha1.ReasonRestored)
 	}
 	n.kubectl(t, "delete", "volumerestores", "--all") // the claims must stay
+	for _, name := range names {
+		n.claim(t, name, classes[name], "yes") // the application's manifest must fit
+	}
 	n.startPod(t, 0, names...)
 	for _, name := range names {
 		if diff := cmp.Diff(want[name], n.files(t, "describe", name)); diff != "" {

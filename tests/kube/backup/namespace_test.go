@@ -89,7 +89,7 @@ func (n namespace) secret(t *testing.T, name, repository, password string) {
 // claim creates a claim with the label backup=LABEL. A claim whose name starts with "block" is a block device.
 func (n namespace) claim(t *testing.T, name, class, label string) {
 	t.Helper()
-	mode, access, size := "Filesystem", "ReadWriteOnce", "512Mi"
+	mode, access, size := "Filesystem", "ReadWriteOnce", "500M" // Ceph rounds this size up
 	if strings.HasPrefix(name, "block") {
 		mode, size = "Block", "64Mi"
 	}

@@ -27,6 +27,6 @@ func save(ctx context.Context, name, dir string) error {
 		return err
 	}
 	volume := backup.Volume{Cluster: "0b6f6f52-3d0c-4a53-9a55-7c1d2f0e8a11", Name: name, Type: "rbd", Bytes: storage.GiB, Filesystem: "ext4"}
-	_, err := backup.Save(ctx, repo, backup.Backup{Time: time.Now(), Volume: volume}, dir, func(restic.Progress) {})
+	_, err := backup.Save(ctx, repo, backup.Request{Backup: backup.Backup{Time: time.Now(), Volume: volume}, Source: dir})
 	return err
 }

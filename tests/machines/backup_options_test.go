@@ -1,0 +1,140 @@
+package machines
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// TestBackupsWithOptionsAndCommands follows one rule through commands that work, fail and are killed, and through restores.
+func TestBackupsWithOptionsAndCommands(t *testing.T) {
+	l := longLab(t, 1)
+	m, nas := l.m(1), filepath.Join(l.dir, "nas")
+	m.up("--osds", "1", "--osd-size", "2GiB")
+	m.must("sh", "-c", `cd "$0"; mkdir cache docs; touch cache/x docs/a.tmp docs/tax.pdf; echo latin > "$(printf 'm\374ll')"`,
+		m.mount("data", "rbd"))
+	password := m.addTarget("nas", nas)
+	m.addTarget("drawer", filepath.Join(l.dir, "drawer"))
+	protect := func(flags ...string) []string { return append([]string{"volume", "protect", "data"}, flags...) }
+	m.refused("has no time of day", protect("--backups", "hourly=1", "--to", "nas", "--at", "02:30")...)
+	m.holdfast(protect("--backups", "yearly=3", "--to", "nas", "--at", "02:30", "--exclude", "/cache", "--exclude", "*.tmp",
+		"--bandwidth-limit", "1MiB/s", "--before", "echo s3cret > /mnt/data/dump", "--after", "rm /mnt/data/dump")...)
+	m.awaitBackups("a tested backup", 1, isTested)
+	if got := m.holdfast("backup", "files", "data", "-o", "name") + m.holdfast("backup", "files", "data", "docs", "-o", "name"); got !=
+		"/docs/\n/dump\n/lost+found/\n/m\\xfcll\n/docs/tax.pdf\n" {
+		t.Errorf("the backup has\n%s", got)
+	}
+	m.must("test", "!", "-e", "/mnt/data/dump")
+	shared := m.must("restic", "--no-cache", "-r", nas, "-p", password, "snapshots", "--json") + m.holdfast("backup", "status", "-o", "json") +
+		m.must("sh", "-c", `rados -p .holdfast -N protect get volume/rbd/data - && cat "$0"/log/holdfastd.log`, m.dir)
+	if strings.Contains(shared, "s3cret") || !strings.Contains(m.holdfast(protect("-o", "json")...), "s3cret") {
+		t.Errorf("the command must be shown only by `volume protect`:\n%s", shared)
+	}
+	m.holdfast("backup", "restore", "data", "--path", "m\xfcll", "--into", "/mnt/f\xfcr")
+	m.must("cmp", "/mnt/f\xfcr/m\xfcll", "/mnt/data/m\xfcll")
+
+	for _, when := range []string{"before", "after"} {
+		m.holdfast(protect("--before", "true", "--after", "touch /mnt/after", "--"+when, "touch /mnt/"+when+"; exit 7")...)
+		m.refused("has failed with exit status 7", "backup", "run", "data")
+		m.must("rm", "/mnt/after")
+		if s := m.status(); !hasCheck(s, codes.BackupFailed) || len(m.backups()) != 1 {
+			t.Errorf("after a failure %s the snapshot, the checks are %+v", when, s.Checks)
+		}
+	}
+	m.holdfast(protect("--before", "", "--after", "")...)
+	m.awaitBackups("the repeated backup", 1, isTested)
+	m.holdfast(protect("--before", "touch /mnt/waiting; exec sleep 600", "--after", "touch /mnt/after")...)
+	m.interruptWhen("test -e /mnt/waiting", func() { m.kill("supervisor"); m.up() }, "backup", "run", "data")
+	m.awaitShell("test -e /mnt/after")
+	m.holdfast(protect("--before", "true")...)
+
+	older := m.backUp("data").ID
+	m.must("rm", "/mnt/data/docs/tax.pdf")
+	m.backUp("data", "--to", "drawer")
+	m.refused("--id "+older[:8], "backup", "restore", "data", "--path", "docs/tax.pdf", "--into", "/mnt/found", "--dry-run")
+	if found := m.holdfast("backup", "find", "data", "TAX.*", "-o", "name"); !strings.HasPrefix(found, older[:8]) {
+		t.Errorf("these backups have the file: %s", found)
+	}
+	m.holdfast("volume", "umount", "data")
+	m.withToken("volume", "delete", "data")
+	m.prints("set them again", "backup", "restore", "data")
+	m.prints("gets no schedule", "backup", "restore", "data", "--as", "copy")
+	m.awaitBackups("the restored rule", 1, func(p localapi.Protected) bool {
+		o := p.Options
+		return isTested(p) && p.Target == "nas" && o != nil && o.At == "02:30" && o.BandwidthLimit == 1<<20 && o.CommandsOn == "" &&
+			slices.Equal(o.Exclude, []string{"/cache", "*.tmp"})
+	})
+	m.awaitShell(`test -z "$(ls "$0"/backup-commands)"`)
+}
+
+// TestBackupsOnARESTServer uses a server that refuses deletions.
+func TestBackupsOnARESTServer(t *testing.T) {
+	l := longLab(t, 1)
+	m, login := l.m(1), filepath.Join(l.dir, "rest.env")
+	m.up("--osds", "1", "--osd-size", "2GiB")
+	const password, location = "p@ss/word #1", "rest:http://127.0.0.1:8000/holdfast"
+	m.start("", "rclone", "serve", "restic", "--config=", "--append-only", "--addr=127.0.0.1:8000", "--user=nas", "--pass="+password,
+		filepath.Join(l.dir, "rest"))
+	m.awaitShell("curl -s --noproxy '*' -o /dev/null http://127.0.0.1:8000/")
+	m.refused("refuses access", "backup", "target", "add", "rest", location)
+	m.refused("must not contain the login", "backup", "target", "add", "rest", "rest:http://nas:password@127.0.0.1:8000/")
+	l.must(os.WriteFile(login, []byte("\ufeffRESTIC_REST_USERNAME=nas\r\nexport RESTIC_REST_PASSWORD='"+password+"'\r\n"), 0o600))
+	m.addTarget("rest", location, "--env-file", login)
+	m.must("touch", m.mount("data", "cephfs")+"/precious")
+	m.prints("is append-only", "backup", "run", "data")
+	first := m.prints(`(?m)^([0-9a-f]{8}) .* 1 +0 ?B +rest`, "backup", "list")[1]
+	m.refused("is append-only", "backup", "delete", first, "--token", m.prints(`--token (\S+)`, "backup", "delete", first, "--dry-run")[1])
+	m.awaitBackups("the backup that remains", 1, func(p localapi.Protected) bool { return p.AppendOnly && !p.LastBackup.IsZero() })
+	m.must("rm", "/mnt/data/precious")
+	m.prints("volume data is empty", "backup", "run", "data")
+	m.holdfast("backup", "test", "--full")
+	m.holdfast("backup", "restore", "data", "--id", first, "--as", "copy")
+	m.must("test", "-e", m.mount("copy", "")+"/precious")
+}
+
+// TestBackupsOfAnOlderMember runs the last released version and this one in one cluster, on one repository.
+func TestBackupsOfAnOlderMember(t *testing.T) {
+	l := longLab(t, 2)
+	m1, m2, nas := l.m(1), l.m(2), filepath.Join(l.dir, "nas")
+	m2.useReleased()
+	l.grow(2)
+	password := m1.addTarget("nas", "sftp:backup@nas:"+nas, "--option", "sftp.command=/usr/lib/openssh/sftp-server")
+	m2.must("sh", "-c", fillScript, m2.mount("data", "rbd"))
+	m1.refused("m2 runs an older Holdfast", "volume", "protect", "data", "--exclude", "/cache")
+	m1.refused("m2 runs an older Holdfast", "volume", "protect", "data", "--before", "true")
+
+	m2.backUp("data")
+	other := m1.start("", "sh", "-c", `sleep 600 | restic --no-cache -r "$0" -p "$1" backup --stdin`, nas, password)
+	m1.awaitShell("ls " + nas + "/locks/* >/dev/null 2>&1")
+	m2.must("sh", "-c", "echo later > /mnt/data/later; sync /mnt/data/later")
+	m1.backUp("data")
+	m1.must("restic", "--no-cache", "-r", nas, "-p", password, "restore", "latest", "--tag", "volume=data,complete", "--target", "/mnt/alone")
+	m1.must("cat", "/mnt/alone/data/later")
+	other.kill()
+	_, _, _ = other.wait() // it was killed
+	m1.must("restic", "--no-cache", "-r", nas, "-p", password, "unlock", "--remove-all")
+	m2.backUp("data")
+	m1.backUp("data")
+	for _, m := range l.all() {
+		if m.holdfast("backup", "test", "--full"); len(m.backups()) != 4 {
+			t.Errorf("%s lists %d of 4 backups", m.name, len(m.backups()))
+		}
+	}
+	m2.holdfast("backup", "restore", "data", "--as", "copy")
+	if got, want := m2.describe(m2.mount("copy", "")), m2.describe("/mnt/data"); got != want {
+		t.Errorf("the older version restores\n%s\ninstead of\n%s", got, want)
+	}
+
+	m2.holdfast("down", "--force")
+	m2.must("sh", "-c", `rm "$0"/holdfast*`, m2.bin)
+	m2.up()
+	m1.awaitSettled(2, 2, 0)
+	m2.holdfast("volume", "protect", "data", "--exclude", "/cache", "--before", "true")
+	m1.refused("have commands on m2", "backup", "run", "data")
+	m2.backUp("data")
+}
