@@ -48,7 +48,7 @@ func (c *attributeCopy) Continue(ctx context.Context) (int, error) {
 	return call(ctx, c.group.cluster, "copy the attributes of a snapshot's files", func() (int, error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		fs, err := c.group.mountAt(c.group.directory(), "client_acl_type", "posix_acl")
+		fs, err := c.group.mountAt(c.group.directory())
 		if err != nil {
 			return 0, err
 		}
@@ -125,7 +125,7 @@ func (c *attributeCopy) complete(fs *cephfs.MountInfo, name string, stat *cephfs
 }
 
 func createSpecialFile(fs *cephfs.MountInfo, name string, stat *cephfs.CephStatx) error {
-	if stat.Rdev > math.MaxUint16 { // the limit of go-ceph
+	if stat.Rdev > math.MaxUint16 { // the limit of go-ceph; Ceph stores a device's major number above 20 bits
 		return errInexact
 	}
 	if err := fs.Mknod(name, stat.Mode, uint16(stat.Rdev)); err != nil && errno(err) != syscall.EEXIST {

@@ -237,6 +237,8 @@ func (d *Dialer) connect(to ceph.Endpoint, as ceph.Credentials, monTimeout time.
 		// complete_action_unlock). A second thread could close and free a clone's parent before that lock is taken, which made the process
 		// crash or hang.
 		{"librados_thread_count", "1"},
+		// Without it, libcephfs refuses to read and set ACLs. It cannot be changed once the connection is open.
+		{"client_acl_type", "posix_acl"},
 	}
 	for _, o := range options {
 		if err := conn.SetConfigOption(o[0], o[1]); err != nil {

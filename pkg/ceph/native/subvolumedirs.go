@@ -52,13 +52,10 @@ func (s *subvolumes) groupMount() *groupMount {
 	return c.groups[key]
 }
 
-// mount mounts subvolumeRoot. The cache is counted in entries, and is enough for 16 creations (see mountIdle).
-func (s *subvolumes) mount() (*cephfs.MountInfo, error) {
-	return s.mountAt(subvolumeRoot, "client_cache_size", "64")
-}
+func (s *subvolumes) mount() (*cephfs.MountInfo, error) { return s.mountAt(subvolumeRoot) }
 
-// mountAt mounts a directory as the root user, with one option.
-func (s *subvolumes) mountAt(dir, option, value string) (*cephfs.MountInfo, error) {
+// mountAt mounts a directory as the root user.
+func (s *subvolumes) mountAt(dir string) (*cephfs.MountInfo, error) {
 	fs, err := cephfs.CreateFromRados(s.cluster.conn)
 	if err != nil {
 		return nil, err
@@ -66,7 +63,7 @@ func (s *subvolumes) mountAt(dir, option, value string) (*cephfs.MountInfo, erro
 	root := cephfs.NewUserPerm(0, 0, nil)
 	defer root.Destroy()
 	for _, step := range []func() error{
-		func() error { return fs.SetConfigOption(option, value) },
+		func() error { return fs.SetConfigOption("client_cache_size", "64") }, // counted in entries; enough for 16 creations (see mountIdle)
 		func() error { return fs.SelectFilesystem(s.filesystem) },
 		fs.Init,
 		func() error { return fs.SetMountPerms(root) },
