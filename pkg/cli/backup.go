@@ -116,8 +116,8 @@ func backupRun() *cobra.Command {
 func printBackupWarnings(cmd *cobra.Command, s backupapi.Saved) {
 	out := cmd.ErrOrStderr()
 	if s.TargetDamaged {
-		fmt.Fprintf(out, "warning: damage was found on target %s, and backup %s may share the damaged data: see `%s explain %s`\n",
-			s.Target, s.ShortID(), self(cmd), codes.BackupTestFailed)
+		fmt.Fprintf(out, "warning: damage was found on target %s, so nothing expires there: see `%s explain %s`\n",
+			s.Target, self(cmd), codes.BackupTestFailed)
 	}
 	if s.Emptied {
 		fmt.Fprintf(out, "warning: volume %s is empty, although an earlier backup has files: `%s backup list %s` shows which one\n",

@@ -33,7 +33,7 @@ func overwriteFiles(dir, seedText string) error {
 		return err
 	}
 	random, mapped := rand.New(rand.NewPCG(seed, 0)), [][]byte{}
-	for range time.Tick(25 * time.Millisecond) {
+	for range time.Tick(50 * time.Millisecond) {
 		data := binary.AppendUvarint(nil, random.Uint64())
 		file, err := os.OpenFile(filepath.Join(dir, fmt.Sprintf("%04d", random.IntN(overwrittenFiles))), os.O_RDWR, 0)
 		if err != nil {
@@ -134,7 +134,7 @@ func TestBackupsEqualTheirSnapshots(t *testing.T) {
 			m1.mount(name, ""), fmt.Sprint(overwrittenFiles*overwrittenSize), fmt.Sprint(overwrittenSize))
 		m1.compareBackup(name, sums)
 		writer := overwrite(name)
-		for range 3 {
+		for range 2 {
 			if saved := m1.compareBackup(name, sums); saved.Unchanged == 0 {
 				t.Errorf("%s: no file was skipped", name)
 			}

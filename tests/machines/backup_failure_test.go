@@ -69,7 +69,7 @@ func TestBrokenTargets(t *testing.T) {
 		t.Errorf("the checks are %+v", s.Checks)
 	}
 	m.refused("the test has failed", "backup", "test", "usb") // a random part must not clear the failure
-	m.prints("may share the damaged data", "backup", "run", "data")
+	m.refused("cannot be read back", "backup", "run", "data")
 	m.refused("nothing was restored", "backup", "restore", "data", "--as", "copy")
 	m.refused("there is no volume", "volume", "show", "copy")
 

@@ -55,8 +55,8 @@ func save(t *testing.T, repo restic.Repository, b Backup, source string) (Result
 
 func mustSave(t *testing.T, repo restic.Repository, request Request) Result {
 	t.Helper()
-	if request.Backup.Time.IsZero() {
-		request.Backup.Time = time.Now()
+	if request.Backup.Time.IsZero() { // restic stores whole seconds, and the order must be clear
+		request.Backup.Time = time.Date(2026, 2, 1, 0, len(filesIn(t, repo, "snapshots/*")), 0, 0, time.UTC)
 	}
 	result, err := Save(t.Context(), repo, request)
 	must(t, err)

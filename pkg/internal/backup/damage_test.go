@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"os"
 	"path/filepath"
@@ -9,7 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/restic"
 	"github.com/holdfast-storage/holdfast/pkg/internal/retention"
 )
@@ -126,13 +130,67 @@ func TestABackupWhoseDataIsMissingDoesNotCount(t *testing.T) {
 	losing.Runner = runner(func(verb string, _ *command.Cmd) {
 		for _, pack := range filesIn(t, repo, "data/*/*") {
 			if verb == "check" && !slices.Contains(before, pack) {
-				must(t, os.Truncate(pack, 0)) // restic before 0.17 would wait a minute for a missing file
+				must(t, errors.Join(os.Remove(pack), os.WriteFile(pack, make([]byte, 9000), 0o600))) // restic waits a minute for a missing file
 			}
 		}
 	})
 	result, err := save(t, losing, daily(2), volumeWith(t, "b"))
 	if list, _ := List(t.Context(), repo); result.ID != "" || !errors.Is(err, restic.ErrDamaged) || len(list) != 1 || list[0].ID != first.ID {
 		t.Errorf("the backup returns %v, and these are listed: %+v", err, list)
+	}
+}
+
+func TestTheCacheHidesNoDamageFromABackup(t *testing.T) {
+	for _, files := range []string{"index/*", "snapshots/*"} {
+		t.Run(files, func(t *testing.T) {
+			repo, dir := newRepository(t), volumeWith(t, "a")
+			repo.CacheDir = t.TempDir()
+			mustSave(t, repo, Request{Backup: daily(1), Source: dir})
+			rot(t, filesIn(t, repo, files)[0])
+			if result, err := save(t, repo, daily(2), dir); !errors.Is(errors.Join(err, result.Damage), restic.ErrDamaged) || result.Removed > 0 {
+				t.Errorf("%+v: %v", result, err)
+			}
+		})
+	}
+}
+
+func TestABackupThatSharesKnownDamageFails(t *testing.T) {
+	repo, dir, other := newRepository(t), volumeWith(t, "a"), volumeWith(t, "b")
+	large := make([]byte, 256<<10)
+	_, _ = rand.Read(large)
+	must(t, os.WriteFile(filepath.Join(dir, DataDir, "a"), large, 0o600))
+	mustSave(t, repo, Request{Source: dir})
+	for _, pack := range filesIn(t, repo, "data/*/*") {
+		if info, _ := os.Stat(pack); info.Size() > int64(len(large)) {
+			rot(t, pack)
+		}
+	}
+	damaged := func() Policy { return Policy{Damaged: true} }
+	if result, err := Save(t.Context(), repo, Request{Source: dir, Policy: damaged}); result.ID != "" || !errors.Is(err, restic.ErrDamaged) {
+		t.Errorf("%+v: %v", result, err)
+	}
+	must(t, unix.Setxattr(filepath.Join(other, DataDir, "b"), "user.a=b", nil, 0)) // tar has no form for this name
+	mustSave(t, repo, Request{Source: other, Policy: damaged})
+}
+
+func TestADeletedBackupOrOneFailureIsNotDamage(t *testing.T) {
+	repo, failures := newRepository(t), 1
+	b := mustSave(t, repo, Request{Source: volumeWith(t, "a")}).Backup
+	flaky := repo
+	flaky.Runner = runner(func(_ string, cmd *command.Cmd) {
+		if failures--; failures == 0 {
+			cmd.Name, cmd.Args = "sh", []string{"-c", "echo TLS handshake timeout >&2; exit 1"}
+		}
+	})
+	if _, err := List(t.Context(), flaky); !errors.Is(err, fault.Unavailable) || errors.Is(err, restic.ErrDamaged) {
+		t.Errorf("after one failure: %v", err)
+	}
+	must(t, Delete(t.Context(), repo, b))
+	_, _, listed := Lookup(t.Context(), repo, b, "/")
+	for _, err := range []error{listed, testSamples(t.Context(), repo, b)} {
+		if !errors.Is(err, restic.ErrGone) || errors.Is(err, restic.ErrDamaged) {
+			t.Errorf("after the deletion: %v", err)
+		}
 	}
 }
 

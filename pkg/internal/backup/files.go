@@ -40,7 +40,7 @@ func (s *saver) saveFiles(ctx context.Context, earlier []Backup) error {
 		parent = nil
 	}
 	from := restic.Source{Dir: dir, Name: DataDir, Exclude: s.Backup.Volume.Options.patterns(root)}
-	if err := cmp.Or(s.writeFiles(ctx, from, parent, found.doubtful), scanErr); err != nil {
+	if err := cmp.Or(s.writeFiles(ctx, from, parent, &found), scanErr); err != nil {
 		return err
 	}
 	if s.result.samples, err = found.picks.sample(root, s.result.Size); err != nil {
@@ -72,8 +72,8 @@ func (s *saver) chooseParent(earlier []Backup) *Backup {
 
 // writeFiles reads the files that have changed since the parent, and the doubtful ones. restic has no list of files to read in any case,
 // so a first snapshot leaves these out, and is the parent of a second one.
-func (s *saver) writeFiles(ctx context.Context, from restic.Source, parent *Backup, doubtful []string) error {
-	again := cover(doubtful)
+func (s *saver) writeFiles(ctx context.Context, from restic.Source, parent *Backup, found *scan) error {
+	doubtful, again := found.doubtful, cover(found.doubtful, found.patternLimit())
 	if parent != nil && len(doubtful) == 0 {
 		from.Parent = parent.ID
 	}

@@ -96,9 +96,10 @@ func oldestOpenWrite(dir string, now time.Time) (time.Time, error) {
 	oldest := now
 	for _, p := range processes {
 		for _, link := range writableFiles(p, unix.Mkdev(mount.Dev_major, mount.Dev_minor)) {
-			var file unix.Statx_t // without a sync, because another file system may hang
+			var file unix.Statx_t // at first without a sync, because another file system may hang
 			if unix.Statx(unix.AT_FDCWD, link, unix.AT_STATX_DONT_SYNC, unix.STATX_CTIME, &file) != nil ||
-				file.Dev_major != mount.Dev_major || file.Dev_minor != mount.Dev_minor {
+				file.Dev_major != mount.Dev_major || file.Dev_minor != mount.Dev_minor ||
+				unix.Statx(unix.AT_FDCWD, link, 0, unix.STATX_CTIME, &file) != nil {
 				continue
 			}
 			if changed := time.Unix(file.Ctime.Sec, int64(file.Ctime.Nsec)); changed.Before(oldest) && now.Sub(changed) < longestWrite {

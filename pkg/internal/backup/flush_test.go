@@ -160,10 +160,10 @@ func TestAWriteThatMayBeInProgressCountsFromItsStart(t *testing.T) {
 
 func TestManyDoubtfulFilesAreCoveredByTheirDirectories(t *testing.T) {
 	deep, flat := []string{"top"}, []string{}
-	for i := range maxDoubtful + 1 {
+	for i := range 10 {
 		deep, flat = append(deep, fmt.Sprintf("a/%d/%d", i%2, i)), append(flat, fmt.Sprint(i))
 	}
-	if got := cover(deep); !slices.Equal(got, []string{"a/0", "a/1", "top"}) || cover(flat) != nil {
-		t.Errorf("got %q and %d", got, len(cover(flat)))
+	if got := cover(deep, 5); !slices.Equal(got, []string{"a/0", "a/1", "top"}) || cover(flat, 5) != nil {
+		t.Errorf("got %q and %d", got, len(cover(flat, 5)))
 	}
 }

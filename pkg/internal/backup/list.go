@@ -97,7 +97,7 @@ func (c contents) refusesDeletions() bool {
 // List returns the backups of all volumes, oldest first. If the error contains restic.ErrDamaged, the list has the backups that can be
 // read, and others may be newer. After any other error it is empty.
 func List(ctx context.Context, repo restic.Repository) ([]Backup, error) {
-	c, err := load(ctx, repo)
+	c, err := load(ctx, repo.WithoutCache())
 	return c.backups, err
 }
 

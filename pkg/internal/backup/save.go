@@ -35,8 +35,8 @@ type Request struct {
 // Policy is what the caller currently knows about the volume's rule and the repository.
 type Policy struct {
 	Keep retention.Rule
-	// Damaged is set if damage was found, and no test has read all data since. All files are then read, and nothing expires, because new
-	// backups may share the damaged data while older ones are intact.
+	// Damaged is set if damage was found, and no test has read all data since. All files are then read, the backup is read back, and
+	// nothing expires.
 	Damaged bool
 }
 
@@ -109,7 +109,7 @@ func Save(ctx context.Context, repo restic.Repository, request Request) (Result,
 	if s.Progress == nil {
 		s.Progress = func(Progress) {}
 	}
-	before, err := s.load(ctx)
+	before, err := s.load(ctx, repo)
 	if err != nil {
 		return Result{}, err
 	}
@@ -130,8 +130,8 @@ func Save(ctx context.Context, repo restic.Repository, request Request) (Result,
 }
 
 // load lists the repository. Damage does not stop the backup.
-func (s *saver) load(ctx context.Context) (contents, error) {
-	c, err := load(ctx, s.repo)
+func (s *saver) load(ctx context.Context, repo restic.Repository) (contents, error) {
+	c, err := load(ctx, repo)
 	if errors.Is(err, restic.ErrDamaged) {
 		s.result.Damage, err = cmp.Or(s.result.Damage, err), nil
 	}
@@ -151,14 +151,16 @@ func (s *saver) store(ctx context.Context, earlier []Backup) (err error) {
 		return err
 	}
 	s.Progress(Progress{Step: Checking})
-	err = s.repo.CheckStructure(ctx)
-	if !errors.Is(err, restic.ErrDamaged) {
+	if err = s.repo.CheckStructure(ctx); errors.Is(err, restic.ErrDamaged) {
+		s.result.Damage, err = cmp.Or(s.result.Damage, err), nil
+	}
+	if err != nil || !s.isDamaged() {
 		return err
 	}
-	// The check does not tell which snapshots are affected. One damaged old backup must not prevent all new ones.
-	s.result.Damage = cmp.Or(s.result.Damage, err)
+	// The backup may share damaged data, and restic does not tell which snapshots are affected. One damaged old backup must not prevent all
+	// new ones.
 	read := &counter{report: func(n storage.Bytes) { s.Progress(Progress{Step: ReadingBack, Done: n}) }}
-	if err := s.repo.ReadAll(ctx, s.snapshot(), "/", read); err != nil {
+	if err := s.repo.WithoutCache().Dump(ctx, s.snapshot(), "/", read); err != nil {
 		return fmt.Errorf("the new backup cannot be read back: %w", err)
 	}
 	return nil
@@ -187,9 +189,9 @@ func (s *saver) complete(ctx context.Context, before contents) (contents, error)
 	s.result.AppendOnly = errors.Is(err, restic.ErrAppendOnly)
 	switch {
 	case errors.Is(err, fault.Busy):
-		s.warn("another restic has locked the repository, so the backup gets the tag complete only with the next backup or test. " +
-			"Holdfast can restore it already")
-		err = s.writeReceipt(ctx, tags)
+		s.warn("another restic has locked the repository, so the backup gets the tag complete only with the next backup or test, " +
+			"and nothing expires until then. Holdfast can restore it already")
+		s.result.AppendOnly, err = before.refusesDeletions(), s.writeReceipt(ctx, tags)
 	case err == nil || s.result.AppendOnly:
 		err = nil
 		before.catchUp(ctx, s.repo)
@@ -197,7 +199,7 @@ func (s *saver) complete(ctx context.Context, before contents) (contents, error)
 	if err != nil {
 		return contents{}, err
 	}
-	now, err := s.load(ctx)
+	now, err := s.load(ctx, s.repo.WithoutCache())
 	i := slices.IndexFunc(now.backups, func(b Backup) bool { return b.HasID(s.snapshot()) })
 	if i < 0 {
 		return now, cmp.Or(err, fault.New(fault.Aborted, "the backup could not be marked as complete; the storage may be full"))
@@ -220,7 +222,7 @@ func (c contents) catchUp(ctx context.Context, repo restic.Repository) {
 }
 
 func (s *saver) writeReceipt(ctx context.Context, tags []string) error {
-	c, err := s.load(ctx)
+	c, err := s.load(ctx, s.repo)
 	i := slices.IndexFunc(c.unfinished, func(b Backup) bool { return b.HasID(s.snapshot()) })
 	if i < 0 {
 		return cmp.Or(err, restic.Damaged("the new snapshot has disappeared from the repository"))
@@ -247,7 +249,7 @@ func (s *saver) noteEmptiness(earlier []Backup) {
 }
 
 func (s *saver) expire(ctx context.Context, now contents) error {
-	if s.result.AppendOnly || s.isDamaged() {
+	if s.result.AppendOnly || s.isDamaged() || now.untagged[s.result.ID] != nil { // older versions cannot see a backup with a receipt
 		return nil
 	}
 	ids := slices.Clone(now.strayReceipts)

@@ -92,14 +92,19 @@ func isSpecialLink(link string) bool {
 	return !utf8.ValidString(target) || strings.ReplaceAll(string(names[:max(n, 0)]), "security.selinux\x00", "") != ""
 }
 
-// maxDoubtful limits the patterns, because restic compares each with every path.
-const maxDoubtful = 500
+// restic compares each pattern with every path, so a volume with many files gets few patterns.
+const (
+	maxComparisons = 500_000_000
+	minPatterns    = 500
+)
+
+func (r *scan) patternLimit() int { return max(minPatterns, maxComparisons/max(1, r.picks.seen)) }
 
 // cover returns a limited number of files and directories that contain all of the given files. It returns nil if only the root does.
-func cover(files []string) []string {
+func cover(files []string, limit int) []string {
 	paths := slices.Clone(files)
 	depth := func(name string) int { return strings.Count(name, "/") }
-	for len(paths) > maxDoubtful {
+	for len(paths) > limit {
 		deepest := depth(slices.MaxFunc(paths, func(a, b string) int { return depth(a) - depth(b) }))
 		if deepest == 0 {
 			return nil

@@ -48,7 +48,9 @@ func Test(ctx context.Context, repo restic.Repository, request TestRequest) (res
 	}
 	for _, b := range chosen {
 		request.Progress(b.Volume.Name + ": restoring sample files")
-		if err := testSamples(ctx, repo, b); err != nil {
+		if err := testSamples(ctx, repo, b); errors.Is(err, restic.ErrGone) { // another cluster's backup has expired
+			continue
+		} else if err != nil {
 			return result, fmt.Errorf("volume %s: %w", b.Volume.Name, err)
 		}
 		result.Backups, result.Files = result.Backups+1, result.Files+len(b.samples)

@@ -118,10 +118,10 @@ func (x *session) use(ctx context.Context, t target, work func(restic.Repository
 	if err != nil {
 		return err
 	}
-	repo, release := repo.Pin()
-	defer release()
 	if err = x.checkIdentity(ctx, t, repo); err == nil {
-		err = work(repo)
+		pinned, release := repo.Pin()
+		defer release()
+		err = work(pinned)
 	}
 	return x.reportDamage(ctx, t.Name, err)
 }

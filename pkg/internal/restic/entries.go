@@ -1,6 +1,7 @@
 package restic
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"io/fs"
@@ -33,7 +34,7 @@ func (r Repository) Entries(ctx context.Context, id, path string, recursive bool
 	}
 	inexact := map[int]Entry{} // by the first line in the plain listing
 	opened, line, warnings := false, 0, &tail{}
-	err := r.read(ctx, command.Cmd{Args: append(args, "--json"), Stderr: warnings, Stdout: &lines{each: func(text []byte) {
+	err := r.read(ctx, id, command.Cmd{Args: append(args, "--json"), Stderr: warnings, Stdout: &lines{each: func(text []byte) {
 		var entry Entry
 		if json.Unmarshal(text, &entry) != nil {
 			return
@@ -49,12 +50,12 @@ func (r Repository) Entries(ctx context.Context, id, path string, recursive bool
 		line += 1 + strings.Count(entry.Path, "\n")
 	}}})
 	if err == nil && !opened { // restic before 0.17 only warns
-		err = Damaged("snapshot %.8s cannot be read: %s", id, summarize(r.readable(string(warnings.data))))
+		err = cmp.Or(r.requireSnapshot(ctx, id), Damaged("snapshot %.8s cannot be read: %s", id, summarize(r.readable(string(warnings.data)))))
 	}
 	if err != nil || len(inexact) == 0 {
 		return err
 	}
-	return r.read(ctx, command.Cmd{Args: append(args, "--quiet"), Stdout: exactPaths(inexact, each)})
+	return r.read(ctx, id, command.Cmd{Args: append(args, "--quiet"), Stdout: exactPaths(inexact, each)})
 }
 
 // exactPaths reads a plain listing, and passes on the entries that start at the given lines, with the paths from there.

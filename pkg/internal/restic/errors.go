@@ -24,6 +24,9 @@ var ErrDamaged = errors.New("damaged data")
 // ErrAppendOnly is part of the error of a deletion that the server has refused.
 var ErrAppendOnly = errors.New("the server refuses deletions")
 
+// ErrGone is part of the error for a snapshot that was listed earlier.
+var ErrGone = errors.New("another command has deleted it, or changed its ID")
+
 // errExclusive is part of a fault.Busy if the other process may be deleting data.
 var errExclusive = errors.New("the repository is locked exclusively")
 
@@ -33,7 +36,7 @@ func Damaged(format string, args ...any) error {
 }
 
 // unexplainedError is a failure that neither the exit status nor the messages explain. restic has too many messages about damage to list
-// them, so a command that fails in this way is followed by one that only reads the repository; see diagnose.
+// them, so a command that fails in this way is followed by one that only reads the repository; see explain.
 type unexplainedError struct {
 	verb   string
 	code   int

@@ -50,7 +50,8 @@ const (
 )
 
 // Pin ties a repository in a directory to the disk that has the directory now, until release is called. The disk cannot be unmounted
-// meanwhile. If it is detached anyway, restic does not continue on the file system below the mount point.
+// meanwhile. If it is detached anyway, restic does not continue on the file system below the mount point. Pin blocks while a
+// network file system hangs, so call ID first.
 func (r Repository) Pin() (pinned Repository, release func()) {
 	if !filepath.IsAbs(r.Location) {
 		return r, func() {}
@@ -61,6 +62,12 @@ func (r Repository) Pin() (pinned Repository, release func()) {
 	}
 	r.pinned = dir
 	return r, func() { _ = dir.Close() }
+}
+
+// WithoutCache returns a repository whose commands read everything from the storage. The cache hides damage.
+func (r Repository) WithoutCache() Repository {
+	r.CacheDir = ""
+	return r
 }
 
 // WithoutWaiting returns a repository whose commands fail with fault.Busy at once if a running process has a conflicting lock.

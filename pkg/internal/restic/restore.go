@@ -29,11 +29,12 @@ func (r Repository) Restore(ctx context.Context, id, path, into string) error {
 // Dump writes the content of a file, or an archive of a directory. It takes no lock.
 func (r Repository) Dump(ctx context.Context, id, path string, to io.Writer) error {
 	output := &watchedWriter{Writer: to}
-	_, err := r.runOnce(ctx, command.Cmd{Args: []string{"dump", "--no-lock", id, path}, Stdout: output})
+	args := []string{"dump", "--no-lock", "--archive=zip", id, path} // tar cannot represent all names of extended attributes
+	_, err := r.runOnce(ctx, command.Cmd{Args: args, Stdout: output})
 	if output.err != nil {
 		return output.err
 	}
-	return r.blameRepository(ctx, err)
+	return r.explain(ctx, id, args, err)
 }
 
 // watchedWriter records a failure of the receiver, which must not count as one of the repository.

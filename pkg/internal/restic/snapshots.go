@@ -36,9 +36,10 @@ func (r Repository) Snapshots(ctx context.Context) (list []Snapshot, err error) 
 	var warnings *tail
 	for range listAttempts {
 		warnings = &tail{}
-		out, err := r.runOnce(ctx, command.Cmd{Args: []string{"snapshots", "--no-lock", "--json"}, Stderr: warnings})
+		args := []string{"snapshots", "--no-lock", "--json"}
+		out, err := r.runOnce(ctx, command.Cmd{Args: args, Stderr: warnings})
 		if err != nil {
-			return nil, r.blameRepository(ctx, err)
+			return nil, r.explain(ctx, "", args, err)
 		}
 		list = nil
 		if err := json.Unmarshal(out, &list); err != nil {
@@ -49,7 +50,7 @@ func (r Repository) Snapshots(ctx context.Context) (list []Snapshot, err error) 
 		}
 		files, err := r.list(ctx, "snapshots")
 		if err != nil {
-			return nil, r.blameRepository(ctx, err)
+			return nil, r.explain(ctx, "", []string{"list", "snapshots", "--no-lock"}, err)
 		}
 		before := unread
 		unread = slices.DeleteFunc(files, func(id string) bool { return slices.ContainsFunc(list, func(s Snapshot) bool { return s.ID == id }) })

@@ -30,8 +30,8 @@ func backupTexts() map[Code]Text {
 		BackupTestFailed: {
 			Meaning: "A test, a backup, a restore or a listing has found damage on a backup target: its files are unreadable, missing or " +
 				"changed. Or the weekly test could not open the target.",
-			Impact: "Some backups on this target may not be restorable. New backups may share the damaged data. After damage, no backup " +
-				"expires until a test has read all data.",
+			Impact: "Some backups on this target may not be restorable. A new backup fails if it shares the damaged data. After " +
+				"damage, no backup expires until a test has read all data.",
 			Diagnose: "`holdfast backup test TARGET --full` reads all data of the target. On Kubernetes, run `kubectl describe volumeprotection " +
 				"NAME`.",
 			Fix: "Check the target's disk. Add a new target and back up to it, and keep the damaged one until the new one has passed its " +
