@@ -182,13 +182,15 @@ func printTargetAdded(cmd *cobra.Command, added backupapi.Added) {
 	out := cmd.ErrOrStderr()
 	if added.Created {
 		fmt.Fprintf(out, "target %s was added, with a new, empty repository\n", added.Name)
+	} else if added.Damaged {
+		fmt.Fprintf(out, "target %s was added; it is damaged, and only %d of its backups can be read\n", added.Name, added.Backups)
 	} else {
 		fmt.Fprintf(out, "target %s was added; it has %s\n", added.Name, plural.Count(added.Backups, "backup"))
 	}
 	for _, warning := range added.Warnings {
 		fmt.Fprintln(out, "warning:", warning)
 	}
-	if added.Backups > 0 {
+	if added.Backups > 0 || added.Damaged {
 		fmt.Fprintf(out, "next: %s backup list\n", self(cmd))
 	} else {
 		fmt.Fprintf(out, "next: %s volume protect VOLUME --backups daily=30,monthly=12 --to %s\n", self(cmd), shell.Quote(added.Name))

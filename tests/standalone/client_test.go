@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -107,6 +108,27 @@ func (c client) requireContent(volume, want string) {
 	}
 }
 
+// checkRollback rolls a CephFS volume back with the client's limited keys, which cannot read the snapshot of a deleted file.
+func (c client) checkRollback(volume string) {
+	c.t.Helper()
+	link, deleted := c.file(volume)+"-link", c.file(volume)+"-deleted"
+	if err := errors.Join(os.Link(c.file(volume), link), os.WriteFile(deleted, nil, 0o600)); err != nil {
+		c.t.Fatal(err)
+	}
+	c.must("volume", "snapshot", "create", volume, "linked")
+	os.Remove(deleted)
+	c.must("volume", "umount", volume)
+	rollback := []string{"volume", "rollback", volume, "--to", "linked"}
+	token := regexp.MustCompile(`--token (\S+)`).FindStringSubmatch(c.must(append(rollback, "--dry-run")...))[1]
+	c.t.Log(c.must(append(rollback, "--token", token)...))
+	c.mount(volume)
+	one, _ := os.Stat(c.file(volume))
+	other, _ := os.Stat(link)
+	if _, err := os.Stat(deleted); err != nil || !os.SameFile(one, other) {
+		c.t.Errorf("the rollback has lost a hard link or a file: %v", err)
+	}
+}
+
 func (c client) requireUnwritable(volume string) {
 	c.t.Helper()
 	if durable.WriteFile(c.file(volume), []byte("late"), 0o600) == nil {
@@ -140,6 +162,7 @@ func TestClient(t *testing.T) {
 		c.create(kind, "--type", kind)
 		c.must("volume", "snapshot", "create", kind, kind)
 	}
+	c.checkRollback("cephfs")
 	c.requireVolumes(kinds...)
 	s.requireVolumes("private", "rbd")
 	c.requireNoOrphans()

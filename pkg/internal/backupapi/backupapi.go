@@ -113,7 +113,8 @@ type Added struct {
 
 	Password string   `json:"password,omitempty"` // unless the caller knows it
 	Created  bool     `json:"created"`
-	Backups  int      `json:"backups"` // the number that the repository has
+	Backups  int      `json:"backups"`           // the number that the repository has
+	Damaged  bool     `json:"damaged,omitempty"` // it has more, which cannot be read
 	Warnings []string `json:"warnings,omitempty"`
 }
 

@@ -42,6 +42,10 @@ func nextRun(p *v1alpha1.VolumeProtection, now time.Time) *v1alpha1.BackupRun {
 		return nil
 	}
 	rule, request := ruleOf(p.Spec.Backups), p.Annotations[v1alpha1.BackupNow]
+	retryLimit := maxBackupRetry
+	if p.Status.Repository.Damaged { // each attempt also reads the backup back
+		retryLimit = maxTestRetry
+	}
 	var backups []*v1alpha1.BackupRun
 	for _, c := range slices.SortedStableFunc(slices.Values(p.Status.Claims), func(a, b v1alpha1.ProtectedClaim) int {
 		return lastAttempt(a).Compare(lastAttempt(b))
@@ -52,7 +56,7 @@ func nextRun(p *v1alpha1.VolumeProtection, now time.Time) *v1alpha1.BackupRun {
 			r.Scheduled = false // it must not expire
 			return r
 		}
-		if c.BackupFailure == nil && due || c.BackupFailure != nil && !p.Spec.Suspend && mayRetry(c.BackupFailure, maxBackupRetry, now) {
+		if c.BackupFailure == nil && due || c.BackupFailure != nil && !p.Spec.Suspend && mayRetry(c.BackupFailure, retryLimit, now) {
 			backups = append(backups, r)
 		}
 	}

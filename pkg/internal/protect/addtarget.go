@@ -96,7 +96,7 @@ func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added 
 	}
 	backups, err := backup.List(ctx, repo)
 	if errors.Is(err, restic.ErrDamaged) { // the intact backups must be restorable
-		added.Warnings = append(added.Warnings, errorText(x.reportDamage(ctx, t.Name, err)))
+		added.Damaged, added.Warnings = true, append(added.Warnings, errorText(x.reportDamage(ctx, t.Name, err)))
 	} else if err != nil {
 		return added, err
 	}

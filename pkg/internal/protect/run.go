@@ -34,9 +34,12 @@ func elapsed(since, now time.Time, interval time.Duration) bool {
 }
 
 func (v volumeState) backupDue(now time.Time) bool {
-	h := v.History[v.Target]
+	h, pause := v.History[v.Target], retryAfter
+	if h.Damaged { // each attempt reads the whole volume, and then the backup
+		pause = failedTestInterval
+	}
 	return v.Restoring == nil && (v.Backups.Due(h.Last, v.Options.At.Shift(v.local(now))) || h.Error != "") &&
-		elapsed(h.Failed, now, retryAfter)
+		elapsed(h.Failed, now, pause)
 }
 
 // testDue is also true for a volume's first backup, so that a mistake shows at once.
@@ -103,7 +106,7 @@ func (x *session) shouldRun(ctx context.Context, t target, v volumeState, orphan
 		return v.Commands.Machine == x.Machine
 	}
 	h := v.History[t.Name]
-	if t.Machine != "" || orphaned || h.Last.IsZero() || h.Last.Before(x.Now().Add(-headStart)) && v.backupDue(x.Now().Add(-headStart)) {
+	if t.Machine != "" || orphaned || h.Last.IsZero() || elapsed(h.Last, x.Now(), headStart) && v.backupDue(x.Now().Add(-headStart)) {
 		return true
 	}
 	r, err := x.lookUp(ctx, record.KindVolume, v.driver(), v.Name)

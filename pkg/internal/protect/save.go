@@ -34,7 +34,7 @@ func (x *session) backUp(ctx context.Context, t target, v volumeState, scheduled
 				h.Last, h.Formatted = result.Time, !blank
 				h.Emptied, h.Wiped, h.Warning = result.Emptied, result.Wiped, strings.Join(result.Warnings, "; ")
 			}
-			if h.Error, h.Failed = "", (time.Time{}); err != nil && ctx.Err() == nil {
+			if h.Error, h.Failed, h.Damaged = "", (time.Time{}), errors.Is(err, restic.ErrDamaged); err != nil && ctx.Err() == nil {
 				h.Error, h.Failed = errorText(err), x.Now().UTC()
 			}
 		})

@@ -69,6 +69,8 @@ type history struct {
 	Error  string    `json:"error,omitempty"`
 	Failed time.Time `json:"failed,omitzero"`
 	Tested time.Time `json:"tested,omitzero"`
+	// Damaged is set if the error is about damage on the target.
+	Damaged bool `json:"damaged,omitempty"`
 	// Formatted is set once a backup has found a file system.
 	Formatted bool `json:"formatted,omitempty"`
 	// These describe the last good backup; see backup.Result.
