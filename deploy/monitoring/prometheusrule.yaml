@@ -433,12 +433,12 @@ spec:
           Changes since the last good backup are lost if the cluster is lost.{{ else
           if eq $labels.code "HF-BACKUP-LATE" }}Changes since the last good backup
           are lost if the cluster is lost.{{ else if eq $labels.code "HF-BACKUP-TEST-FAILED"
-          }}Some backups on this target may not be restorable. New backups may share
-          the damaged data. After damage, no backup expires until a test has read
-          all data.{{ else if eq $labels.code "HF-BACKUP-EMPTY" }}The volume may have
-          been wiped. Its earlier backups do not expire while it is empty.{{ else
-          if eq $labels.code "HF-SNAPSHOT-FAILED" }}The volume works, but it cannot
-          be rolled back to a recent state.{{ end }}'
+          }}Some backups on this target may not be restorable. A new backup fails
+          if it shares the damaged data. After damage, no backup expires until a test
+          has read all data.{{ else if eq $labels.code "HF-BACKUP-EMPTY" }}The volume
+          may have been wiped. Its earlier backups do not expire while it is empty.{{
+          else if eq $labels.code "HF-SNAPSHOT-FAILED" }}The volume works, but it
+          cannot be rolled back to a recent state.{{ end }}'
         runbook_url: '{{ if eq $labels.code "HF-BACKUP-FAILED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-backup-failed{{
           else if eq $labels.code "HF-BACKUP-LATE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-backup-late{{
           else if eq $labels.code "HF-BACKUP-TEST-FAILED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-backup-test-failed{{

@@ -210,6 +210,8 @@ func backupTest() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&request.Full, "full", false, "read all data")
+	cmd.Flags().BoolVar(&request.EachBackup, "each-backup", false, "like --full; after damage, read each backup and name those that "+
+		"cannot be restored")
 	addOutputFlag(cmd)
 	return cmd
 }

@@ -82,7 +82,7 @@ func describeOptions(o localapi.BackupOptions) string {
 			parts = append(parts, fmt.Sprintf(format, value))
 		}
 	}
-	add(o.At != "", "at %s", o.At)
+	add(o.At != "", "at %s", o.At+" UTC"+o.UTCOffset)
 	add(len(o.Exclude) > 0, "without %s", shell.Join(o.Exclude...))
 	add(o.BandwidthLimit > 0, "at most %s/s", storage.Bytes(o.BandwidthLimit))
 	add(o.CommandsOn != "", "with commands on %s", o.CommandsOn)

@@ -20,7 +20,8 @@ func volumeProtect() *cobra.Command {
 		Use: "protect NAME", Short: "Take snapshots and backups of a volume on a schedule",
 		Long: "A rule keeps one snapshot or backup for each of the last N hours, days, weeks, months and years. Its shortest period is also " +
 			"the " +
-			"schedule: daily=7,weekly=4 runs once a day, and keeps the last 7 days and the last 4 weeks. The first run starts at once.\n\n" +
+			"schedule: daily=7,weekly=4 runs once a day, and keeps the last 7 days and the last 4 weeks. The first run starts at once," +
+			" unless the current period has a backup already.\n\n" +
 			"Only what the schedule has created expires. A rule that keeps less deletes the surplus; \"none\" stops the schedule and deletes " +
 			"nothing. Without flags, the command shows the volume's rules. What a command does not name stays as it is.\n\n" +
 			"--before and --after run as root on this machine, around the snapshot of each backup. If one fails, the backup fails. They " +

@@ -89,9 +89,19 @@ func (b *bench) backupOf(ctx context.Context, driver storage.Driver) (err error)
 	first, bare := ours[len(ours)/2], alone[len(alone)/2]
 	fmt.Printf("%s: first backup of 2 GiB: %.1f s, plain restic %.1f s, ratio %.2f\n", name, first, bare, first/bare)
 
+	if err := writeRandomFiles(mount.Target, 100); err != nil {
+		return err
+	}
+	if err := b.laterBackup(ctx, name, target, "after 1 % of the files changed"); err != nil {
+		return err
+	}
 	if err := cmp.Or(writeRandomFiles(mount.Target, 100), b.client.Unmount(ctx, v, "")); err != nil {
 		return err
 	}
+	return b.laterBackup(ctx, name, target, "the same, but unmounted")
+}
+
+func (b *bench) laterBackup(ctx context.Context, name, target, situation string) error {
 	before, err := b.bytesRead(ctx)
 	if err != nil {
 		return err
@@ -102,8 +112,8 @@ func (b *bench) backupOf(ctx context.Context, driver storage.Driver) (err error)
 	}
 	took := time.Since(started)
 	after, err := b.bytesRead(ctx)
-	fmt.Printf("%s: after 1 %% of the files changed: %.1f s, and the OSDs sent %.1f %% of the bytes\n",
-		name, took.Seconds(), 100*(after-before)/(backupFiles*backupFileSize))
+	fmt.Printf("%s: %s: %.1f s, and the OSDs sent %.1f %% of the bytes\n",
+		name, situation, took.Seconds(), 100*(after-before)/(backupFiles*backupFileSize))
 	return err
 }
 

@@ -69,9 +69,11 @@ func TestBrokenTargets(t *testing.T) {
 		t.Errorf("the checks are %+v", s.Checks)
 	}
 	m.refused("the test has failed", "backup", "test", "usb") // a random part must not clear the failure
+	m.refused("cannot be restored whole", "backup", "test", "usb", "--each-backup")
 	m.refused("cannot be read back", "backup", "run", "data")
 	m.refused("nothing was restored", "backup", "restore", "data", "--as", "copy")
 	m.refused("there is no volume", "volume", "show", "copy")
+	m.withToken("backup", "delete", strings.Fields(m.holdfast("backup", "list", "-o", "name"))[0])
 
 	m.prints("does not protect against the loss of the cluster", "backup", "target", "add", "inside", m.mount("shared", "cephfs")+"/backups")
 	m.holdfast("volume", "protect", "data", "--to", "inside")

@@ -22,6 +22,7 @@ func TestBackupsWithOptionsAndCommands(t *testing.T) {
 	m.addTarget("drawer", filepath.Join(l.dir, "drawer"))
 	protect := func(flags ...string) []string { return append([]string{"volume", "protect", "data"}, flags...) }
 	m.refused("has no time of day", protect("--backups", "hourly=1", "--to", "nas", "--at", "02:30")...)
+	m.refused("not at its mount point", protect("--exclude", "/mnt/data/cache")...)
 	m.holdfast(protect("--backups", "yearly=3", "--to", "nas", "--at", "02:30", "--exclude", "/cache", "--exclude", "*.tmp",
 		"--bandwidth-limit", "1MiB/s", "--before", "echo s3cret > /mnt/data/dump", "--after", "rm /mnt/data/dump")...)
 	m.awaitBackups("a tested backup", 1, isTested)

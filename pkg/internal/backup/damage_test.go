@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -170,7 +171,13 @@ func TestABackupThatSharesKnownDamageFails(t *testing.T) {
 		t.Errorf("%+v: %v", result, err)
 	}
 	must(t, unix.Setxattr(filepath.Join(other, DataDir, "b"), "user.a=b", nil, 0)) // tar has no form for this name
-	mustSave(t, repo, Request{Source: other, Policy: damaged})
+	intact := mustSave(t, repo, Request{Source: other, Policy: damaged})
+	if list, err := Unrestorable(t.Context(), repo, func(string) {}); err != nil || len(list) != 1 || list[0].ID == intact.ID {
+		t.Errorf("these backups cannot be restored: %+v, %v", list, err)
+	}
+	if _, err := testAll(t, repo); err == nil || strings.Contains(err.Error(), "--forget") {
+		t.Errorf("the test returns %v", err)
+	}
 }
 
 func TestADeletedBackupOrOneFailureIsNotDamage(t *testing.T) {

@@ -16,7 +16,8 @@ import (
 // Options are the settings of a volume's backups in addition to their rule.
 type Options struct {
 	At retention.TimeOfDay `json:"at,omitempty"`
-	// Exclude has patterns of path.Match. One that starts with a slash starts at the volume's root, and the others match at any depth.
+	// Exclude has patterns of path.Match, which also match themselves. One that starts with a slash starts at the volume's root, and the
+	// others match at any depth.
 	Exclude []string `json:"exclude,omitempty"`
 	// BandwidthLimit is the most bytes that are sent to the target in a second, or 0.
 	BandwidthLimit storage.Bytes `json:"bandwidth_limit,omitempty"`
@@ -76,10 +77,11 @@ func problemOf(pattern string) string {
 // patterns returns restic's patterns for a volume that is mounted at root.
 func (o Options) patterns(root string) (list []string) {
 	for _, pattern := range o.Exclude {
-		if !strings.HasPrefix(pattern, "/") {
-			pattern = "/**/" + pattern
+		start := restic.Literal(root)
+		if pattern = strings.TrimRight(pattern, "/"); !strings.HasPrefix(pattern, "/") {
+			start += "/**/"
 		}
-		list = append(list, restic.Literal(root)+strings.TrimRight(pattern, "/"))
+		list = append(list, slices.Compact([]string{start + pattern, start + restic.Literal(pattern)})...)
 	}
 	return list
 }
@@ -95,7 +97,7 @@ func matchesPath(pattern, name string) bool {
 	if !strings.HasPrefix(pattern, "/") {
 		elements = elements[max(0, len(elements)-len(parts)):]
 	}
-	return slices.EqualFunc(parts, elements, func(part, element string) bool {
+	return slices.Equal(parts, elements) || slices.EqualFunc(parts, elements, func(part, element string) bool {
 		matched, _ := path.Match(part, element) // a wrong pattern matches nothing
 		return matched
 	})

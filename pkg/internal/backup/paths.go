@@ -99,16 +99,15 @@ func Printable(name string) string {
 // appearance is equal for names that a user cannot tell apart. macOS, for example, writes letters and their accents separately.
 func appearance(name string) string { return norm.NFC.String(Printable(name)) }
 
-// Find returns the entries that match a pattern as in Options.Exclude, but without regard to case and Unicode normalization. A name also
-// matches itself if it contains a wildcard character. Find stops after limit entries, and then reports that there are more.
+// Find returns the entries that match a pattern as in Options.Exclude, but without regard to case and Unicode normalization.
+// It stops after limit entries, and then reports that there are more.
 func Find(ctx context.Context, repo restic.Repository, b Backup, pattern string, limit int) (found []restic.Entry, more bool, err error) {
 	fold := func(name string) string { return strings.ToLower(appearance(name)) }
 	pattern = fold(path.Clean(pattern))
-	literal := restic.Literal(pattern)
 	listing, stop := context.WithCancel(ctx)
 	defer stop()
 	err = b.entries(listing, repo, "/", true, func(e restic.Entry) {
-		if name := fold(e.Path[1:]); name == "" || !matchesPath(pattern, name) && !matchesPath(literal, name) {
+		if name := fold(e.Path[1:]); name == "" || !matchesPath(pattern, name) {
 			return
 		}
 		if more = len(found) == limit; more {

@@ -94,8 +94,10 @@ func TestSparseFilesAndLinksComeBackOrAreReported(t *testing.T) {
 func TestExcludedPathsAreLeftOutOfTheBackupAndItsSamples(t *testing.T) {
 	kept := []string{"a/cache/x", "a/keep.tmp.txt", "b/logs/x", "data/x"}
 	repo := newRepository(t)
-	dir := volumeWith(t, append([]string{"cache/x", "x.tmp", "a/b/y.tmp", "a/logs/x", "b/a/logs/x", "$x "}, kept...)...)
-	options := Options{Exclude: []string{"/cache", "*.tmp", "a/logs/", "$x ", filepath.Base(dir)}, BandwidthLimit: storage.MiB}
+	dir := volumeWith(t, append([]string{"cache/x", "x.tmp", "a/b/y.tmp", "a/logs/x", "b/a/logs/x", "$x ", "a/Film [1080p].mkv"}, kept...)...)
+	options := Options{
+		Exclude: []string{"/cache", "*.tmp", "a/logs/", "$x ", "Film [1080p].mkv", filepath.Base(dir)}, BandwidthLimit: storage.MiB,
+	}
 	must(t, options.Check(retention.Rule{}))
 	saved := mustSave(t, repo, Request{Backup: Backup{Volume: Volume{Options: options}}, Source: dir})
 	var got []string

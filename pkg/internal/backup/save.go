@@ -189,8 +189,8 @@ func (s *saver) complete(ctx context.Context, before contents) (contents, error)
 	s.result.AppendOnly = errors.Is(err, restic.ErrAppendOnly)
 	switch {
 	case errors.Is(err, fault.Busy):
-		s.warn("another restic has locked the repository, so the backup gets the tag complete only with the next backup or test, " +
-			"and nothing expires until then. Holdfast can restore it already")
+		s.warn("another restic had locked the repository, so nothing has expired, and the tag complete was left to the next backup or test. " +
+			"Holdfast can restore the backup without it")
 		s.result.AppendOnly, err = before.refusesDeletions(), s.writeReceipt(ctx, tags)
 	case err == nil || s.result.AppendOnly:
 		err = nil
@@ -269,7 +269,7 @@ func (s *saver) expire(ctx context.Context, now contents) error {
 	err := forget(ctx, s.repo.WithoutWaiting(), ids)
 	switch {
 	case errors.Is(err, fault.Busy) && len(old) > 0:
-		s.warn("another restic has locked the repository, so older backups expire only after the next backup")
+		s.warn("another restic had locked the repository, so the expiry was left to the next backup")
 	case errors.Is(err, restic.ErrAppendOnly):
 		s.result.AppendOnly = true
 	case !errors.Is(err, fault.Busy):

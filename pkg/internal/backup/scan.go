@@ -123,7 +123,7 @@ func cover(files []string, limit int) []string {
 // Limits describes what a restore with this version of restic does not bring back as it was.
 func (b Backup) Limits(installed restic.Version) (list []string) {
 	if excluded := b.Volume.Options.Exclude; len(excluded) > 0 {
-		list = append(list, fmt.Sprintf("the backup lacks these excluded paths: %q", excluded))
+		list = append(list, fmt.Sprintf("the backup has no paths that match %q, because they were excluded", excluded))
 	}
 	const changed = "a target that is not UTF-8, or extended attributes"
 	if t := b.traits; t.holes > 0 && !installed.RestoresHoles() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/restic"
@@ -58,6 +59,24 @@ func Test(ctx context.Context, repo restic.Repository, request TestRequest) (res
 	result.AppendOnly = c.refusesDeletions()
 	c.catchUp(ctx, repo)
 	return result, nil
+}
+
+// Unrestorable reads each backup back, and returns those that have damaged data. That takes as long as restoring all of them.
+func Unrestorable(ctx context.Context, repo restic.Repository, progress func(string)) (damaged []Backup, err error) {
+	list, err := List(ctx, repo)
+	if err != nil && !errors.Is(err, restic.ErrDamaged) {
+		return nil, err
+	}
+	for i, b := range list {
+		progress(fmt.Sprintf("reading backup %d of %d", i+1, len(list)))
+		switch err := repo.WithoutCache().Dump(ctx, b.ID, "/", io.Discard); {
+		case errors.Is(err, restic.ErrDamaged):
+			damaged = append(damaged, b)
+		case err != nil && !errors.Is(err, restic.ErrGone):
+			return damaged, fmt.Errorf("read backup %s: %w", b.ShortID(), err)
+		}
+	}
+	return damaged, nil
 }
 
 // StaysDamaged reports whether a repository counts as damaged after a test. Only a test that has read all data clears that state.

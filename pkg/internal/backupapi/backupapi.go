@@ -208,6 +208,8 @@ type File struct {
 type TestRequest struct {
 	Target string `json:"target"`
 	Full   bool   `json:"full,omitempty"`
+	// EachBackup makes a test that finds damage name the backups that cannot be restored.
+	EachBackup bool `json:"each_backup,omitempty"`
 }
 
 // Tested is the result of a test that found no damage.

@@ -86,11 +86,18 @@ func (x *session) deleteBackup(ctx context.Context, q backupapi.Query) (none pee
 		if err := x.useHeld(ctx, t, func(repo restic.Repository) error { return x.deleteFrom(ctx, t, repo, q.ID) }); err != nil {
 			return err
 		}
-		if state, err := x.view(ctx); err != nil || state.restores() {
+		switch state, err := x.view(ctx); {
+		case state.states[t.Name].Damaged: // restic refuses to prune
+			x.say("the target is damaged, so the space is freed after a test has passed")
+		case err != nil || state.restores():
 			x.say("the space is freed after the restore that is running")
-			return x.editTarget(ctx, t.Name, func(s *targetState) { s.NeedsPrune = true })
+		default:
+			if err := x.prune(ctx, t); err != nil {
+				return fmt.Errorf("the backup was deleted, but its space was not freed: %w", err)
+			}
+			return nil
 		}
-		return x.prune(ctx, t)
+		return x.editTarget(ctx, t.Name, func(s *targetState) { s.NeedsPrune = true })
 	})
 }
 

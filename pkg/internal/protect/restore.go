@@ -71,8 +71,8 @@ func (x *session) restoreOne(
 			err = fmt.Errorf("%w; if the volume is full, choose a larger one with --size%s", err, sparseAdvice(version))
 		}
 		if errors.Is(err, restic.ErrDamaged) {
-			return fmt.Errorf("%w; nothing was restored from backup %s. Choose another one from `%s` with --id or --from, or restore intact "+
-				"files with --path and --into", err, b.ShortID(), x.Command("backup", "list", b.Volume.Name))
+			return fmt.Errorf("%w; nothing was restored from backup %s. Choose another one from `%s` with --id or --from, or restore only "+
+				"intact files with --path and --into", err, b.ShortID(), x.Command("backup", "list", b.Volume.Name))
 		}
 		return err
 	})

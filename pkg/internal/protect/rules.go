@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/record"
@@ -140,6 +143,11 @@ func (x *session) applyOptions(
 	if r.Block && len(o.Exclude) > 0 {
 		return commands, fault.New(fault.Invalid, "volume %s is a raw block volume, so it has no paths to exclude", v.Name)
 	}
+	if request.Exclude != nil {
+		if err := x.refuseMountPaths(ctx, r, o.Exclude); err != nil {
+			return commands, err
+		}
+	}
 	if commands, err = x.applyCommands(v, request); err != nil {
 		return commands, err
 	}
@@ -154,6 +162,24 @@ func (x *session) applyOptions(
 		err = x.requireFormatOf(ctx, *v)
 	}
 	return commands, err
+}
+
+// refuseMountPaths refuses an excluded path that starts at this machine's root, because it would exclude nothing.
+func (x *session) refuseMountPaths(ctx context.Context, r *volumeapi.Record, patterns []string) error {
+	volume, err := x.csi.Find(ctx, r.ID, r.Driver)
+	for _, mount := range volume.Mounts {
+		for _, pattern := range patterns {
+			rest, below := strings.CutPrefix(pattern, mount+"/")
+			if !below {
+				continue
+			}
+			first, _, _ := strings.Cut(strings.TrimPrefix(pattern, "/"), "/")
+			if _, missing := os.Lstat(filepath.Join(mount, first)); missing != nil {
+				return fault.New(fault.Invalid, "excluded paths start at the volume's root, not at its mount point %s: write %q", mount, "/"+rest)
+			}
+		}
+	}
+	return err
 }
 
 func (x *session) requireFormatOf(ctx context.Context, v volumeState) error {

@@ -86,7 +86,7 @@ func (v volumeState) shownOptions() *localapi.BackupOptions {
 	}
 	o := &localapi.BackupOptions{Exclude: v.Options.Exclude, BandwidthLimit: int64(v.Options.BandwidthLimit), CommandsOn: v.Commands.Machine}
 	if v.Options.At != 0 {
-		o.At = v.Options.At.String()
+		o.At, o.UTCOffset = v.Options.At.String(), v.local(time.Time{}).Format("-07:00")
 	}
 	return o
 }

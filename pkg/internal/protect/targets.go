@@ -88,6 +88,7 @@ func (x *session) repository(t target) (restic.Repository, error) {
 	repo := restic.Repository{
 		Runner: x.Runner, Location: t.locationWithLogin(), Password: storage.NewSecret(t.Access.Password), Env: t.Access.Env,
 		CacheDir: x.path("cache"), LockWait: lockWait,
+		Waiting: func() { x.say("waiting up to %s for another restic that has locked target %s", lockWait, t.Name) },
 	}
 	if !x.reaches(t) {
 		return repo, fault.New(fault.Precondition, "backup target %s is on %s: run the command there. To move the target, "+

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/backup"
@@ -112,8 +113,24 @@ func (x *session) testByHand(ctx context.Context, request backupapi.TestRequest)
 		return result, err
 	}
 	err = x.awaitTarget(ctx, t, func(ctx context.Context) (err error) {
-		result, err = x.test(ctx, t, request.Full, math.MaxInt64) // the user can interrupt it
+		result, err = x.test(ctx, t, request.Full || request.EachBackup, math.MaxInt64) // the user can interrupt it
+		if request.EachBackup && errors.Is(err, restic.ErrDamaged) {
+			err = errors.Join(err, x.useHeld(ctx, t, func(repo restic.Repository) error { return x.nameUnrestorable(ctx, repo) }))
+		}
 		return err
 	})
 	return result, err
+}
+
+// nameUnrestorable returns an error that lists the backups with damaged data.
+func (x *session) nameUnrestorable(ctx context.Context, repo restic.Repository) error {
+	damaged, err := backup.Unrestorable(ctx, repo, x.progress)
+	if len(damaged) == 0 {
+		return cmp.Or(err, errors.New("each backup that can be listed can also be restored"))
+	}
+	var lines strings.Builder
+	for _, b := range damaged {
+		fmt.Fprintf(&lines, "\n  %s  %s  %s", b.ShortID(), b.Time.Local().Format("2006-01-02 15:04 MST"), backup.Printable(b.Volume.Name))
+	}
+	return errors.Join(fmt.Errorf("these backups cannot be restored whole:%s", lines.String()), err)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -94,7 +95,11 @@ func classify(verb string, code int, stderr string) error {
 	return &unexplainedError{verb, code, reason}
 }
 
-// summarize returns the last few distinct lines of restic's error output, without stack traces.
+// advice matches the lines in which restic gives advice. Some of it deletes backups that a new backup could make whole again.
+var advice = regexp.MustCompile(
+	`^(Is there a repository at|restic repair |Please |Damaged pack files can|The repository (contains|is) damaged)`)
+
+// summarize returns the last few distinct lines of restic's error output, without stack traces and advice.
 func summarize(stderr string) string {
 	const maxLines, maxLine = 4, 300
 	var lines []string
@@ -110,7 +115,7 @@ func summarize(stderr string) string {
 		}
 		line = strings.ToValidUTF8(line[:min(len(line), maxLine)], "")
 		if line = strings.Join(strings.Fields(strings.TrimPrefix(line, "Fatal: ")), " "); line != "" && !slices.Contains(lines, line) &&
-			!strings.HasPrefix(line, "Is there a repository at") {
+			!advice.MatchString(line) {
 			lines = append(lines[max(0, len(lines)-maxLines+1):], line)
 		}
 	}

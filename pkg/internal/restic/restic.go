@@ -39,6 +39,8 @@ type Repository struct {
 	Abandoned func(Lock) bool
 	// LockWait is how long a command waits for the locks of other processes.
 	LockWait time.Duration
+	// Waiting is called while a command waits for a lock. It may be nil.
+	Waiting func()
 
 	pinned *os.File // replaces Location; see Pin
 }
@@ -95,6 +97,9 @@ func (r Repository) run(ctx context.Context, cmd command.Cmd) error {
 			return err
 		}
 		if !first {
+			if r.Waiting != nil {
+				r.Waiting()
+			}
 			select {
 			case <-ctx.Done():
 				return errors.Join(err, ctx.Err())

@@ -32,8 +32,8 @@ func backupTexts() map[Code]Text {
 				"changed. Or the weekly test could not open the target.",
 			Impact: "Some backups on this target may not be restorable. A new backup fails if it shares the damaged data. After " +
 				"damage, no backup expires until a test has read all data.",
-			Diagnose: "`holdfast backup test TARGET --full` reads all data of the target. On Kubernetes, run `kubectl describe volumeprotection " +
-				"NAME`.",
+			Diagnose: "`holdfast backup test TARGET --each-backup` reads all data, and names the backups that cannot be restored. On " +
+				"Kubernetes, run `kubectl describe volumeprotection NAME`.",
 			Fix: "Check the target's disk. Add a new target and back up to it, and keep the damaged one until the new one has passed its " +
 				"test. If the disk is sound, docs/backup-targets.md shows how to repair the repository.",
 			Verify: "`holdfast backup test TARGET` succeeds.",

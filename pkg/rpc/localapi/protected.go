@@ -32,7 +32,8 @@ type Protected struct {
 
 // BackupOptions are the settings of a volume's backups in addition to their rule.
 type BackupOptions struct {
-	At             string   `json:"at,omitempty"` // the time of day, as HH:MM
+	At             string   `json:"at,omitempty"`         // the time of day, as HH:MM
+	UTCOffset      string   `json:"utc_offset,omitempty"` // of At, such as +09:00
 	Exclude        []string `json:"exclude,omitempty"`
 	BandwidthLimit int64    `json:"bandwidth_limit,omitempty"` // in bytes a second
 	// CommandsOn is the machine that runs commands before and after the snapshot. Only `holdfast volume protect` on that machine shows them.

@@ -640,18 +640,26 @@ spec:
           If backups take too long, run them less often.{{ "{{" }} else if eq $labels.code
           "HF-BACKUP-TEST-FAILED" }}Check the target''s disk. Add a new target and
           back up to it, and keep the damaged one until the new one has passed its
-          test.{{ "{{" }} else if eq $labels.code "HF-SNAPSHOT-FAILED" }}Fix the cause in
-          the message. The snapshot is retried automatically.{{ "{{" }} end }}'
+          test. If the disk is sound, docs/backup-targets.md shows how to repair the
+          repository.{{ "{{" }} else if eq $labels.code "HF-BACKUP-EMPTY" }}Restore the last
+          backup that has files. If the volume should be empty, confirm that with
+          `holdfast backup run NAME`, or on Kubernetes with the annotation holdfast.io/backup-now.{{ "{{" }}
+          else if eq $labels.code "HF-SNAPSHOT-FAILED" }}Fix the cause in the message.
+          The snapshot is retried automatically.{{ "{{" }} end }}'
         impact: '{{ "{{" }} if eq $labels.code "HF-BACKUP-FAILED" }}Earlier backups are unchanged.
           Changes since the last good backup are lost if the cluster is lost.{{ "{{" }} else
           if eq $labels.code "HF-BACKUP-LATE" }}Changes since the last good backup
           are lost if the cluster is lost.{{ "{{" }} else if eq $labels.code "HF-BACKUP-TEST-FAILED"
-          }}Some backups on this target may not be restorable. New backups may share
-          the damaged data.{{ "{{" }} else if eq $labels.code "HF-SNAPSHOT-FAILED" }}The volume
-          works, but it cannot be rolled back to a recent state.{{ "{{" }} end }}'
+          }}Some backups on this target may not be restorable. A new backup fails
+          if it shares the damaged data. After damage, no backup expires until a test
+          has read all data.{{ "{{" }} else if eq $labels.code "HF-BACKUP-EMPTY" }}The volume
+          may have been wiped. Its earlier backups do not expire while it is empty.{{ "{{" }}
+          else if eq $labels.code "HF-SNAPSHOT-FAILED" }}The volume works, but it
+          cannot be rolled back to a recent state.{{ "{{" }} end }}'
         runbook_url: '{{ "{{" }} if eq $labels.code "HF-BACKUP-FAILED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-backup-failed{{ "{{" }}
           else if eq $labels.code "HF-BACKUP-LATE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-backup-late{{ "{{" }}
           else if eq $labels.code "HF-BACKUP-TEST-FAILED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-backup-test-failed{{ "{{" }}
+          else if eq $labels.code "HF-BACKUP-EMPTY" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-backup-empty{{ "{{" }}
           else if eq $labels.code "HF-SNAPSHOT-FAILED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-snapshot-failed{{ "{{" }}
           end }}'
         summary: '{{ "{{" }} if eq $labels.code "HF-BACKUP-FAILED" }}The last backup of a
@@ -659,11 +667,13 @@ spec:
           and a wrong password.{{ "{{" }} else if eq $labels.code "HF-BACKUP-LATE" }}A volume''s
           scheduled backup is overdue by more than half of its period, or the state
           of the backups cannot be read.{{ "{{" }} else if eq $labels.code "HF-BACKUP-TEST-FAILED"
-          }}The test of a backup target failed: restic found damage, a restored file
-          differs from the volume''s snapshot, or the target could not be opened.{{ "{{" }}
-          else if eq $labels.code "HF-SNAPSHOT-FAILED" }}A scheduled snapshot could
-          not be created or expired, or is overdue.{{ "{{" }} end }}'
-      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-BACKUP-FAILED|HF-BACKUP-LATE|HF-BACKUP-TEST-FAILED|HF-SNAPSHOT-FAILED"})
+          }}A test, a backup, a restore or a listing has found damage on a backup
+          target: its files are unreadable, missing or changed. Or the weekly test
+          could not open the target.{{ "{{" }} else if eq $labels.code "HF-BACKUP-EMPTY" }}A
+          scheduled backup found a volume empty that had files before. A raw volume
+          has only zeros.{{ "{{" }} else if eq $labels.code "HF-SNAPSHOT-FAILED" }}A scheduled
+          snapshot could not be created or expired, or is overdue.{{ "{{" }} end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-BACKUP-FAILED|HF-BACKUP-LATE|HF-BACKUP-TEST-FAILED|HF-BACKUP-EMPTY|HF-SNAPSHOT-FAILED"})
         > 0
       for: 30m
       labels:
