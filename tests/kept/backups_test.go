@@ -36,7 +36,7 @@ func TestBackupsOfTheReleasedVersionAreKept(t *testing.T) {
 	var before localapi.Protected
 	if err := poll.Until(ctx, time.Second, func() (bool, error) {
 		before = read[[]localapi.Protected](c, c.released, "backup", "status")[0]
-		return !before.LastTest.IsZero() && !before.LastSnapshot.IsZero(), nil
+		return !before.LastTest.IsZero() && !before.LastSnapshot.IsZero() && before.RunningOn == "", nil
 	}); err != nil {
 		t.Fatalf("the first backup was not tested: %+v", before)
 	}
