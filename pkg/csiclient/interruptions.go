@@ -37,7 +37,7 @@ func (c *Client) recordInterruption(ctx context.Context, v Volume) error {
 // LastInterruption returns a text that changes whenever a mount of the volume on this machine has ended without Unmount, and the places
 // where the volume is mounted. It fails unless all of its mounts work.
 func (c *Client) LastInterruption(ctx context.Context, v Volume) (id string, mounts []string, err error) {
-	unlock, err := c.lock(v.ID)
+	unlock, err := c.KeepMounts(ctx, v.ID)
 	if err != nil {
 		return "", nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -20,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/filelock"
+	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -53,6 +55,18 @@ func (c *Client) lock(id string) (unlock func(), err error) {
 // tryLock is like lock, but returns fault.Busy instead of waiting.
 func (c *Client) tryLock(id string, mode filelock.Mode) (unlock func(), err error) {
 	return c.lockWith(id, (*filelock.File).TryLock, mode)
+}
+
+// KeepMounts makes other programs wait with changes of a volume's mounts until release is called. An unmount would otherwise fail while the
+// caller accesses the volume.
+func (c *Client) KeepMounts(ctx context.Context, id string) (release func(), err error) {
+	err = poll.Until(ctx, 50*time.Millisecond, func() (done bool, err error) {
+		if release, err = c.tryLock(id, filelock.Shared); errors.Is(err, fault.Busy) {
+			return false, nil
+		}
+		return true, err
+	})
+	return release, err
 }
 
 func (c *Client) lockWith(id string, take func(*filelock.File, filelock.Mode) error, mode filelock.Mode) (unlock func(), err error) {

@@ -88,6 +88,14 @@ func requireEmptyDir(folder string) error {
 
 // sync flushes a volume that is mounted on this machine, so that a snapshot or clone has its cached data.
 func (c *Client) sync(ctx context.Context, id string) error {
+	if len(c.mounts(id).Targets) == 0 {
+		return nil
+	}
+	release, err := c.KeepMounts(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer release()
 	present, err := c.mountedTargets(id)
 	if err != nil || len(present) == 0 || c.mounts(id).ReadOnly {
 		return err

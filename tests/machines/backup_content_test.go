@@ -142,6 +142,14 @@ func TestBackupsEqualTheirSnapshots(t *testing.T) {
 		m2.compareBackup(name, sums)
 		stop(writer)
 		m1.compareBackup(name, sums)
+		running := m1.start("", "holdfast", "backup", "run", name)
+		for !running.hasExited() { // the backup's accesses must not make an unmount fail
+			m1.holdfast("volume", "umount", name)
+			m1.mount(name, "")
+		}
+		if _, stderr, err := running.wait(); err != nil {
+			t.Fatal(err, stderr)
+		}
 		m1.holdfast("volume", "umount", name)
 		m1.compareBackup(name, sums)
 		m1.mount(name, "")

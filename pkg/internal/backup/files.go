@@ -34,7 +34,7 @@ func (s *saver) saveFiles(ctx context.Context, earlier []Backup) error {
 	}
 	parent := s.chooseParent(earlier)
 	found, scanErr := s.scanFiles(ctx, root, parent) // restic's report of unreadable files is more complete
-	if s.Flush != nil && scanErr == nil && s.Flush.epochOf() == s.Flush.epoch {
+	if s.Flush != nil && scanErr == nil && s.Flush.writer.Epoch() == s.Flush.epoch {
 		s.result.flush = s.Flush.flushed
 	} else {
 		parent = nil

@@ -15,9 +15,28 @@ import (
 type Flush struct {
 	flushed
 
-	live    string
+	writer  Writer
 	started time.Time
-	epochOf func() string
+}
+
+// Writer describes the machine that writes to a volume, and runs its backup.
+type Writer struct {
+	// Epoch returns a text that stays the same as long as only this machine writes to the volume, and has never lost cached writes. It returns
+	// "" if that is unknown.
+	Epoch func() string
+	// Mount is the place where this machine has the volume mounted, or "" if no machine has.
+	Mount string
+	// Keep delays an unmount until release is called. The unmount would fail during an access to Mount.
+	Keep func() (release func(), err error)
+}
+
+func (w Writer) access(do func() error) error {
+	release, err := w.Keep()
+	if err != nil {
+		return err
+	}
+	defer release()
+	return do()
 }
 
 // flushed is the part of the evidence that a backup stores for its successor.
@@ -35,23 +54,19 @@ const (
 )
 
 // BeginFlush starts to collect the evidence. The caller must then sync the volume's file system, take the snapshot, and call End.
-//
-// live is the place where this machine has the volume mounted, or "" if no machine has. epoch returns a text that stays the same as long as
-// only this machine writes to the volume, and has never lost cached writes. It returns "" if that is unknown, and BeginFlush then returns
-// nil.
-func BeginFlush(live string, epoch func() string) *Flush {
-	f := &Flush{live: live, epochOf: epoch, flushed: flushed{epoch: epoch()}}
+// It returns nil if the epoch is unknown.
+func BeginFlush(w Writer) *Flush {
+	f := &Flush{writer: w, flushed: flushed{epoch: w.Epoch()}}
 	if f.epoch == "" {
 		return nil
 	}
 	f.started = time.Now()
 	f.from = f.started.Round(0)
-	if live != "" {
-		oldest, err := oldestOpenWrite(live, f.from)
-		if err != nil {
-			return nil
-		}
-		f.from = oldest
+	if w.Mount != "" && w.access(func() (err error) {
+		f.from, err = oldestOpenWrite(w.Mount, f.from)
+		return err
+	}) != nil {
+		return nil
 	}
 	f.from = f.from.Add(-clockLag)
 	return f
@@ -82,8 +97,8 @@ func (f flushed) contains(changed time.Time) bool {
 func (f *Flush) isStale(name string, inSnapshot *unix.Stat_t) bool {
 	const inodeBits = 1<<48 - 1 // ceph-fuse puts the snapshot into the other bits
 	var now unix.Stat_t
-	return f.live != "" && (unix.Lstat(filepath.Join(f.live, name), &now) != nil || now.Ctim != inSnapshot.Ctim ||
-		(now.Ino^inSnapshot.Ino)&inodeBits != 0)
+	lstat := func() error { return unix.Lstat(filepath.Join(f.writer.Mount, name), &now) }
+	return f.writer.Mount != "" && (f.writer.access(lstat) != nil || now.Ctim != inSnapshot.Ctim || (now.Ino^inSnapshot.Ino)&inodeBits != 0)
 }
 
 // oldestOpenWrite returns the earliest time at which a write to a file system may have started that is still in progress.

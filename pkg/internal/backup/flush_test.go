@@ -48,7 +48,9 @@ func changeTime(t *testing.T, dir, name string) time.Time {
 }
 
 func flushAt(epoch string, from, to time.Time) *Flush {
-	return &Flush{flushed: flushed{epoch, from, to}, epochOf: func() string { return epoch }}
+	return &Flush{flushed: flushed{epoch, from, to}, writer: Writer{
+		Epoch: func() string { return epoch }, Keep: func() (func(), error) { return func() {}, nil },
+	}}
 }
 
 // settled is the evidence for a snapshot that was taken long after the last write.
@@ -58,7 +60,7 @@ func settled(epoch string) *Flush {
 
 func TestWithoutEvidenceAllFilesAreRead(t *testing.T) {
 	changing := settled("a")
-	changing.epochOf = func() string { return "b" }
+	changing.writer.Epoch = func() string { return "b" }
 	for name, c := range map[string]struct {
 		first, second *Flush
 		damaged       bool
@@ -114,7 +116,7 @@ func TestAFileWhoseTimesAreMissingFromTheSnapshotIsRead(t *testing.T) {
 	mustSave(t, repo, Request{Source: dir, Flush: settled("a")})
 	copy(file, "new")
 	flush := settled("a")
-	flush.live = filepath.Join(live, DataDir)
+	flush.writer.Mount = filepath.Join(live, DataDir)
 	wantContent(t, filepath.Join(restored(t, repo, mustSave(t, repo, Request{Source: dir, Flush: flush}).Backup), "table"), "new")
 }
 
@@ -153,7 +155,7 @@ func TestAWriteThatMayBeInProgressCountsFromItsStart(t *testing.T) {
 	if got, err := oldestOpenWrite(dir, later); err != nil || !got.Equal(later) {
 		t.Errorf("with files that were last written hours ago: %v, %v", got, err)
 	}
-	if BeginFlush(dir, func() string { return "" }).End() != nil {
+	if BeginFlush(Writer{Epoch: func() string { return "" }}).End() != nil {
 		t.Error("there is evidence without an epoch")
 	}
 }

@@ -40,7 +40,10 @@ func (x *session) takeScratch(ctx context.Context, t target, r *volumeapi.Record
 	var flush *backup.Flush
 	first := x.writerOf(ctx, r)
 	if first.epoch != "" {
-		flush = backup.BeginFlush(first.mount, func() string { return x.writerOf(ctx, r).epoch })
+		flush = backup.BeginFlush(backup.Writer{
+			Epoch: func() string { return x.writerOf(ctx, r).epoch }, Mount: first.mount,
+			Keep: func() (func(), error) { return x.csi.KeepMounts(ctx, r.ID) },
+		})
 	}
 	step, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
