@@ -216,7 +216,7 @@ func testWrongPassword(t *testing.T, b bed) {
 	n := namespace{b.Cluster, "shop"}
 	n.secret(t, "wrong", b.server+"shop", "wrong")
 	n.restore(t, "never", rbdClass, "repository: {secretName: wrong}, backup: {volume: rbd}")
-	n.kubectl(t, "label", "persistentvolumeclaim/cephfs", "backup=again")
+	n.kubectl(t, "label", "--overwrite", "persistentvolumeclaim/cephfs", "backup=again")
 	n.apply(t, `{apiVersion: holdfast.io/v1alpha1, kind: VolumeProtection, metadata: {name: wrong}, spec: {
 selector: {matchLabels: {backup: again}}, backups: {yearly: 2}, repository: {secretName: wrong}}}`)
 	for object, reason := range map[string]string{
