@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
@@ -36,6 +38,11 @@ func startOSD(t *testing.T) (osd *exec.Cmd, path string) {
 	osd.ExtraFiles = []*os.File{file}
 	must(t, osd.Start(), file.Close())
 	t.Cleanup(func() { _ = osd.Wait() })
+	// Start returns before the kernel has set the arguments, which are part of a process's identity.
+	must(t, poll.Until(t.Context(), time.Millisecond, func() (bool, error) {
+		p, err := process.Identify(osd.Process.Pid)
+		return err == nil && len(p.Args) == len(osd.Args), err
+	}))
 	return osd, path
 }
 
