@@ -180,11 +180,12 @@ func printBackupSheet(w io.Writer, t backupapi.Added) {
 
 func printTargetAdded(cmd *cobra.Command, added backupapi.Added) {
 	out := cmd.ErrOrStderr()
-	if added.Created {
+	switch {
+	case added.Created:
 		fmt.Fprintf(out, "target %s was added, with a new, empty repository\n", added.Name)
-	} else if added.Damaged {
+	case added.Damaged:
 		fmt.Fprintf(out, "target %s was added; it is damaged, and only %d of its backups can be read\n", added.Name, added.Backups)
-	} else {
+	default:
 		fmt.Fprintf(out, "target %s was added; it has %s\n", added.Name, plural.Count(added.Backups, "backup"))
 	}
 	for _, warning := range added.Warnings {
@@ -208,11 +209,12 @@ func backupTargetList() *cobra.Command {
 			t := &Table{Header: []string{"NAME", "LOCATION", "MACHINE", "NOTE", "REPOSITORY"}, Wide: 1}
 			for _, one := range list {
 				note := "-"
-				if one.Repository == "" {
+				switch {
+				case one.Repository == "":
 					note = "incomplete: add it again"
-				} else if one.Local {
+				case one.Local:
 					note = "stored in this cluster"
-				} else if one.AppendOnly {
+				case one.AppendOnly:
 					note = "append-only: nothing expires"
 				}
 				t.Rows = append(t.Rows, []string{one.Name, one.Location, cmp.Or(one.Machine, "any"), note, orDash(one.Repository)})

@@ -95,7 +95,7 @@ type Access struct {
 // The variables in Access.Env with the login of a REST server.
 const (
 	RESTUser     = "RESTIC_REST_USERNAME"
-	RESTPassword = "RESTIC_REST_PASSWORD" //nolint:gosec // the name of a variable
+	RESTPassword = "RESTIC_REST_PASSWORD"
 )
 
 // AddRequest adds a target, or changes how an existing one is reached.
