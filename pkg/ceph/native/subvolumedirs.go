@@ -167,6 +167,7 @@ func write(ctx context.Context, fs *cephfs.MountInfo, outer string, spec ceph.Su
 		func() error {
 			var work errgroup.Group // run in parallel, because each step waits for the journal
 			work.Go(set(staged, "ceph.dir.subvolume", "1"))
+			work.Go(func() error { return fs.Chmod(path.Join(staged, id), spec.Mode) }) // with ACLs, libcephfs applies a umask
 			work.Go(set(path.Join(staged, id), layoutPool, spec.DataPool))
 			work.Go(func() error { return writeFile(fs, path.Join(staged, metaFile), metaOf(subvolumeRoot+inner)) })
 			return work.Wait()
