@@ -118,6 +118,7 @@ type Server struct {
 	boot   string
 	probes sync.Map // path -> *probe: the statfs calls in progress
 
+	evictions evictions
 	users     sync.Map // storage.ClusterID -> ceph.Credentials of the last stage call
 	unsettled atomic.Bool
 }

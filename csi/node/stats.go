@@ -40,10 +40,7 @@ func (s *Server) NodeGetVolumeStats(ctx context.Context, req *csi.NodeGetVolumeS
 		return abnormal(fmt.Errorf("this node was fenced at %s, because the volume was unpublished while it was still attached: "+
 			"writes are blocked; delete the pod on this node, or without Kubernetes unmount the volume", since.Format(time.RFC3339))), nil
 	}
-	if problem := s.checkStaged(ctx, v); problem != nil {
-		if errors.Is(problem, attach.ErrLost) {
-			_ = grpc.SetTrailer(ctx, metadata.Pairs(volumeapi.TrailerLost, "true")) // fails only outside of a gRPC call
-		}
+	if problem := s.checkAndAnnounce(ctx, v); problem != nil {
 		return abnormal(problem), nil
 	}
 	if path != v.Staging && !s.isMountedAt(v, path, false) { // otherwise statfs would describe the host's own disk
@@ -77,6 +74,22 @@ func (s *Server) NodeGetVolumeStats(ctx context.Context, req *csi.NodeGetVolumeS
 	return normal(usage...), nil
 }
 
+// checkAndAnnounce checks a staged volume, and sets the trailers that describe its problem.
+func (s *Server) checkAndAnnounce(ctx context.Context, v *staged) error {
+	problem, trailer := s.checkStaged(ctx, v), metadata.MD{}
+	if errors.Is(problem, attach.ErrLost) {
+		trailer.Set(volumeapi.TrailerLost, "true")
+	}
+	if v.Mount != nil {
+		if eviction := s.evictions.observe(v.Volume, problem, time.Now()); eviction != "" {
+			trailer.Set(volumeapi.TrailerEvicted, eviction)
+			problem = fmt.Errorf("%s: %w", eviction, problem)
+		}
+	}
+	_ = grpc.SetTrailer(ctx, trailer) // fails only outside of a gRPC call
+	return problem
+}
+
 func normal(usage ...*csi.VolumeUsage) *csi.NodeGetVolumeStatsResponse {
 	return &csi.NodeGetVolumeStatsResponse{Usage: usage, VolumeCondition: &csi.VolumeCondition{Message: "the volume is healthy"}}
 }
@@ -106,7 +119,7 @@ func (s *Server) volumeAt(volume, path string) (*staged, error) {
 func (s *Server) checkResponds(ctx context.Context, path string) error {
 	_, err := s.statfs(ctx, path)
 	if errors.Is(err, os.ErrNotExist) {
-		return attach.Lost("the root directory of the file system at %s is no longer accessible: %v", path, err)
+		return markRefused(attach.Lost("the root directory of the file system at %s is no longer accessible: %v", path, err), err)
 	}
 	return err
 }
@@ -133,7 +146,7 @@ func (s *Server) statfs(ctx context.Context, path string) (unix.Statfs_t, error)
 	select {
 	case <-p.done:
 		if isDead(p.st, p.err) {
-			return p.st, attach.Lost("the file system at %s is no longer accessible: %v", path, p.err)
+			return p.st, markRefused(attach.Lost("the file system at %s is no longer accessible: %v", path, p.err), p.err)
 		}
 		if p.err != nil {
 			return p.st, fault.As(fault.Unavailable, fmt.Errorf("statfs %s: %w", path, p.err))

@@ -32,6 +32,7 @@ func (s *Server) NodeUnstageVolume(ctx context.Context, req *csi.NodeUnstageVolu
 	if err != nil {
 		return nil, fmt.Errorf("unstage volume %s: %w", req.GetVolumeId(), err)
 	}
+	s.evictions.forget(req.GetVolumeId())
 	return &csi.NodeUnstageVolumeResponse{}, nil
 }
 

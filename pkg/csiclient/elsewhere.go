@@ -25,9 +25,10 @@ func (c *Client) OtherNodes(ctx context.Context, v Volume) ([]string, error) {
 	return without(v.Nodes, info.GetNodeId()), nil
 }
 
-// CheckPublished returns an error with ErrTaken if the volume is no longer published to this machine.
+// CheckPublished returns an error with ErrTaken if the volume is no longer published to this machine, and one with ErrDeleted or
+// ErrReplaced if it no longer exists.
 func (c *Client) CheckPublished(ctx context.Context, v Volume) error {
-	current, err := c.findByID(ctx, v.ID, v.Driver)
+	current, err := c.findRemembered(ctx, v)
 	if err != nil {
 		return err
 	}

@@ -25,8 +25,12 @@ func (c *Client) recordInterruption(ctx context.Context, v Volume) error {
 	if m := c.mounts(v.ID); len(m.Targets) == 0 || m.Block || m.ReadOnly || m.Temporary {
 		return nil
 	}
-	if check, err := c.checkMounts(ctx, v); err == nil && check.isIntact() {
+	check, err := c.checkMounts(ctx, v)
+	if err == nil && check.isIntact() {
 		return nil
+	}
+	if err := c.recordEviction(check); err != nil {
+		return err
 	}
 	if err := durable.WriteFile(c.interruptionFile(v.ID), []byte(rand.Text()), 0o600); err != nil {
 		return fmt.Errorf("record that the mount of volume %s was interrupted: %w", v.Name, err)

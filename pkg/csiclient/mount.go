@@ -158,7 +158,11 @@ func (c *Client) Mount(ctx context.Context, v Volume, o MountOptions) error {
 		return err
 	}
 	defer unlock()
-	return c.mount(ctx, v, o)
+	eviction := c.recordedEviction(v.ID)
+	if err := c.mount(ctx, v, o); err != nil || o.Temporary {
+		return err
+	}
+	return c.acknowledgeEviction(v.ID, eviction)
 }
 
 // mount implements Mount. The caller must hold the volume's lock.

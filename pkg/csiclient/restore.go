@@ -44,6 +44,8 @@ type MountCheck struct {
 	Flags   []string // `holdfast volume mount` flags that recreate this kind of mount
 	State   MountState
 	Reason  string // "" if the mounts work
+	// Eviction describes the last eviction of the volume's CephFS client, also after the mount has been repaired. Mount clears it.
+	Eviction string
 }
 
 // Expected returns the volumes that should be mounted on this machine, with outer mount points before inner ones. Only ID, Name and Driver
@@ -114,7 +116,8 @@ func (c *Client) requireUnclaimed(id, target string) error {
 	for place, m := range c.recordedMounts() {
 		if place != c.recordDir(id) && m.find(target) != "" {
 			return fault.New(fault.Precondition,
-				"%s is the mount point of another volume: run `holdfast volume umount %s` first, or choose another path",
+				"%s is the mount point of another volume, or of this one before a rollback: run `holdfast volume umount %s` first, or choose "+
+					"another path",
 				target, shell.Quote(cmp.Or(m.Name, "NAME")))
 		}
 	}
@@ -151,7 +154,7 @@ func (c *Client) checkMounts(ctx context.Context, v Volume) (MountCheck, error) 
 	}
 	m := c.mounts(v.ID)
 	v.Mounts, v.Missing = table.split(m, c.staging(v.ID))
-	check := MountCheck{Volume: v, Targets: m.Targets, State: MountWorks}
+	check := MountCheck{Volume: v, Targets: m.Targets, State: MountWorks, Eviction: c.recordedEviction(v.ID)}
 	if m.Block {
 		check.Flags = append(check.Flags, "--block")
 	}
@@ -170,6 +173,9 @@ func (c *Client) checkMounts(ctx context.Context, v Volume) (MountCheck, error) 
 		grpc.Trailer(&trailer))
 	if len(v.Mounts) > 0 && !m.Block && !m.ReadOnly {
 		check.Volume.Space = spaceOf(v.Driver, stats)
+	}
+	if evicted := trailer.Get(volumeapi.TrailerEvicted); len(evicted) > 0 && !m.ReadOnly {
+		check.Eviction = evicted[0]
 	}
 	lost := len(trailer.Get(volumeapi.TrailerLost)) > 0
 	switch {
@@ -190,8 +196,7 @@ func (c *Client) checkMounts(ctx context.Context, v Volume) (MountCheck, error) 
 func notMounted(targets []string) string { return "not mounted at " + strings.Join(targets, ", ") }
 
 // Restore mounts a volume again wherever it should be mounted, and reattaches it if its mount is dead. It returns fault.Busy if a process
-// uses a dead mount, and fault.Precondition if the volume is no longer published to this machine. If the volume was deleted, Restore
-// forgets its mounts.
+// uses a dead mount, and fault.Precondition if the volume no longer exists or is no longer published to this machine.
 func (c *Client) Restore(ctx context.Context, v Volume) error {
 	unlock, err := c.tryLock(v.ID, filelock.Exclusive)
 	if err != nil {
@@ -206,9 +211,7 @@ func (c *Client) Restore(ctx context.Context, v Volume) error {
 	if err != nil || check.State == MountWorks || check.State == MountFaulty {
 		return err
 	}
-	if v, err = c.findByID(ctx, v.ID, v.Driver); errors.Is(err, fault.NotFound) {
-		return removeMountRecord(c.recordDir(check.Volume.ID))
-	} else if err != nil {
+	if v, err = c.findRemembered(ctx, v); err != nil {
 		return err
 	}
 	if err := c.requirePublishedHere(ctx, v); err != nil {

@@ -57,6 +57,10 @@ func alertCases() []alertCase {
 		{"a volume's attacher has died", "HoldfastStorageDown", codes.VolumeDown, func(c *scene) {
 			c.s.mounts.last = []mountStatus{{MountCheck: csiclient.MountCheck{Targets: []string{"/mnt/data"}, State: csiclient.MountDead}}}
 		}},
+		{"a CephFS client was evicted", "HoldfastStorageDown", codes.VolumeEvicted, func(c *scene) {
+			check := csiclient.MountCheck{Targets: []string{"/mnt/data"}, State: csiclient.MountWorks, Eviction: "evicted"}
+			c.s.mounts.last = []mountStatus{{MountCheck: check}}
+		}},
 		{"the disk of an OSD is dead", "HoldfastDiskFailing", codes.OSDDiskDead, func(c *scene) { c.seen.dead = []deadDisk{{osd: 1}} }},
 		{"PGs are damaged", "HoldfastDataDamaged", codes.DataDamaged, cephSays("PG_DAMAGED")},
 		{"a volume's image was removed", "HoldfastDataDamaged", codes.VolumeLost, func(c *scene) { c.s.watch.orphans.lost = 1 }},

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 )
 
 // A member is a machine of a cluster that spans several machines, or is ready to. This file has its stored state. DESIGN.md explains how
@@ -42,6 +43,8 @@ type membership struct {
 	peers  peerWatch
 	own    ownReport
 	leader leaderState
+
+	replies mounts.DurableReplies
 
 	adopting       sync.Mutex                // serialises the writes of node.json
 	monitorRemoved atomic.Pointer[time.Time] // when this process last adopted a roster that drops a monitor; nil for never

@@ -94,6 +94,9 @@ func (s *Supervisor) registerMachines(mux *http.ServeMux) {
 	machineapi.Rescue.Handle(mux, s.rescueQuorum)
 	machineapi.Upgrade.Handle(mux, s.upgrade)
 	machineapi.WipeDisk.Handle(mux, s.wipeDiskOn)
+	machineapi.Mounted.Handle(mux, func(ctx context.Context, _ peer.None) (peer.None, error) {
+		return peer.None{}, ensureDurableReplies(ctx, &s.member.replies, s.connect)
+	})
 	mux.HandleFunc(machineapi.AgentPath("{machine}")+"/", s.passToAgent)
 }
 

@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -81,7 +82,10 @@ func (f facts) mountChecks() (list []localapi.Check) {
 		switch {
 		case m.State == csiclient.MountWorks:
 			continue
-		case m.wasTaken() && len(m.Targets) > 0:
+		case errors.Is(m.failure, csiclient.ErrDeleted):
+			check.Severity = localapi.HealthWarn
+			check.Action = fmt.Sprintf("run `%s` to remove the mount from this machine", f.command("volume", "umount", m.Volume.Name))
+		case changedElsewhere(m.failure) && len(m.Targets) > 0:
 			mount := slices.Concat([]string{"volume", "mount", m.Volume.Name, m.Targets[0]}, m.Flags, []string{"--take"})
 			check.Severity = localapi.HealthWarn
 			check.Action = fmt.Sprintf("run `%s` to remove the mount from this machine; to use the volume here again, then run `%s`",
@@ -97,6 +101,27 @@ func (f facts) mountChecks() (list []localapi.Check) {
 		list = append(list, check)
 	}
 	return list
+}
+
+// evictionChecks reports the CephFS volumes that may have lost their last changes.
+func (f facts) evictionChecks() (list []localapi.Check) {
+	for _, m := range f.mounts {
+		if m.Eviction == "" || len(m.Targets) == 0 {
+			continue
+		}
+		list = append(list, localapi.Check{
+			Code: string(codes.VolumeEvicted), Severity: localapi.HealthWarn,
+			Message: fmt.Sprintf("volume %q at %s: %s", m.Volume.Name, strings.Join(m.Targets, ", "), m.Eviction),
+			Action: fmt.Sprintf("check the files that programs changed just before that time, then run `%s` to clear this warning",
+				f.command("volume", "mount", m.Volume.Name, m.Targets[0])),
+		})
+	}
+	return list
+}
+
+// volumeChecks returns all checks of the volumes that this machine mounts.
+func (f facts) volumeChecks() []localapi.Check {
+	return slices.Concat(f.mountChecks(), f.evictionChecks(), f.fullVolumeChecks())
 }
 
 // crashLoopAction returns the advice for a daemon that has exited several times.

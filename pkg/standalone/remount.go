@@ -9,10 +9,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 
@@ -33,8 +35,10 @@ type mountStatus struct {
 	tried   time.Time
 }
 
-// wasTaken reports whether the volume was unpublished from this machine. Only the user may mount it again.
-func (m mountStatus) wasTaken() bool { return errors.Is(m.failure, csiclient.ErrTaken) }
+// changedElsewhere reports whether an error means that the volume was taken, deleted or replaced. Only the user may mount it again.
+func changedElsewhere(err error) bool {
+	return errors.Is(err, csiclient.ErrTaken) || errors.Is(err, csiclient.ErrDeleted) || errors.Is(err, csiclient.ErrReplaced)
+}
 
 // mountWatch restores the mounts of `holdfast volume mount`: at bring-up, and when an attacher has died.
 type mountWatch struct {
@@ -64,7 +68,29 @@ func (s *Supervisor) watchMounts(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			s.tools.Log.Debug("could not check the mounts", obs.KeyError, err)
 		}
+		if !s.isMember() { // without a network, no cut separates a client from its MDS
+			continue
+		}
+		if err := ensureDurableReplies(ctx, &s.member.replies, s.connect); err != nil && ctx.Err() == nil {
+			s.tools.Log.Debug("could not configure the MDS for ceph-fuse; will retry", obs.KeyError, err)
+		}
 	}
+}
+
+// connector returns the administrator's connection.
+type connector func(context.Context) (ceph.Cluster, error)
+
+func ensureDurableReplies(ctx context.Context, replies *mounts.DurableReplies, connect connector) error {
+	if due, err := replies.IsDue(); !due {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	c, err := connect(ctx)
+	if err != nil {
+		return err
+	}
+	return replies.Ensure(ctx, c)
 }
 
 // mountVolumes is the bring-up step that mounts the volumes. A volume that cannot be mounted is reported and retried, and does not fail the
@@ -129,7 +155,7 @@ func contains(outer, inner []string) bool {
 func (s *Supervisor) restoreMount(ctx context.Context, client *csiclient.Client, m mountStatus) {
 	failure := client.Restore(ctx, m.Volume)
 	if failure == nil && m.State == csiclient.MountFaulty { // Restore leaves such a mount as it is, and a fence is one of the causes
-		if err := client.CheckPublished(ctx, m.Volume); errors.Is(err, csiclient.ErrTaken) {
+		if err := client.CheckPublished(ctx, m.Volume); changedElsewhere(err) {
 			failure = err
 		}
 	}
@@ -187,7 +213,7 @@ func (s *Supervisor) checkMountsOf(ctx context.Context, client *csiclient.Client
 
 // refreshMounts rechecks the mounts, so that the status does not report a fault that the user has just repaired.
 func (s *Supervisor) refreshMounts(ctx context.Context) {
-	faulty := slices.ContainsFunc(s.mounts.snapshot(), func(m mountStatus) bool { return m.State != csiclient.MountWorks })
+	faulty := slices.ContainsFunc(s.mounts.snapshot(), func(m mountStatus) bool { return m.State != csiclient.MountWorks || m.Eviction != "" })
 	if !faulty || !s.mounts.restoring.TryLock() {
 		return
 	}
@@ -204,7 +230,7 @@ func (m mountStatus) message() string {
 	if m.Volume.Name == "" && m.Volume.ID == "" {
 		return m.Reason
 	}
-	if m.wasTaken() {
+	if changedElsewhere(m.failure) {
 		return fmt.Sprintf("volume %q is not available at %s: %v", m.Volume.Name, strings.Join(m.Targets, ", "), m.failure)
 	}
 	text := fmt.Sprintf("volume %q: %s", m.Volume.Name, m.Reason)

@@ -53,7 +53,7 @@ const (
 func (f facts) report() cluster.Report {
 	return cluster.Evidence{
 		Snapshot: f.observed.Snapshot, Err: f.err, Probe: f.probe, Starting: f.state != localapi.StateUp, Client: f.client != nil,
-		Causes: f.machineChecks(), Effects: slices.Concat(f.mountChecks(), f.fullVolumeChecks(), f.backups, f.undelivered),
+		Causes: f.machineChecks(), Effects: slices.Concat(f.volumeChecks(), f.backups, f.undelivered),
 		Absent: f.absentMachines(), Action: f.action,
 	}.Report()
 }

@@ -29,7 +29,8 @@ var layers = [][]string{
 		"pkg/stack/live", "pkg/internal/uibackend", "pkg/internal/web", "pkg/internal/certstore", "pkg/internal/notify",
 		"pkg/internal/nas", "pkg/internal/diskgrow", "pkg/internal/rookconvert", "pkg/internal/clientfile",
 		"pkg/internal/reconcile", "pkg/internal/roster", "pkg/internal/backup", "pkg/internal/backupapi", "pkg/internal/protect",
-		"pkg/internal/backupjob", "pkg/internal/claimbackup", "pkg/internal/osdfile"},
+		"pkg/internal/backupjob", "pkg/internal/claimbackup", "pkg/internal/osdfile",
+		"pkg/internal/supervisor/mounts"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",

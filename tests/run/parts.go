@@ -92,7 +92,7 @@ var computing = []string{
 	"./pkg/internal/clientfile", "./pkg/internal/roster", "./pkg/internal/peer", "./pkg/internal/reconcile", "./pkg/internal/machineapi",
 	"./pkg/internal/plural", "./pkg/internal/shell", "./pkg/kubejoin", "./pkg/layout", "./pkg/manual", "./pkg/obs/...", "./pkg/operator/...",
 	"./pkg/partition/...", "./pkg/plan", "./pkg/preflight", "./pkg/stack", "./pkg/storage",
-	"./pkg/internal/backup", "./pkg/internal/protect", "./pkg/internal/retention",
+	"./pkg/internal/backup", "./pkg/internal/protect", "./pkg/internal/retention", "./pkg/internal/supervisor/...",
 	"./pkg/internal/backupjob/...", "./tests/bench/start", "./tests/charts", "./tests/kube/backup",
 	"./pkg/internal/diskgrow", "./tests/arch", "./tests/dist", "./tests/image", "./tests/kept/...", "./tests/run",
 }

@@ -60,7 +60,7 @@ func All() []Alert {
 		{"HoldfastDataDamaged", Critical, "5m", []codes.Code{codes.DataDamaged, codes.VolumeLost},
 			checks("", codes.DataDamaged, codes.VolumeLost) + "\nor " + volumeLostQuery},
 		{"HoldfastFull", Critical, "1m", []codes.Code{codes.PoolFull, codes.HostFull}, ""},
-		{"HoldfastStorageDown", Critical, "2m", []codes.Code{codes.StackDown, codes.ArrayDown, codes.VolumeDown}, ""},
+		{"HoldfastStorageDown", Critical, "2m", []codes.Code{codes.StackDown, codes.ArrayDown, codes.VolumeDown, codes.VolumeEvicted}, ""},
 		{"HoldfastServiceDown", Critical, "5m", []codes.Code{codes.MDSDown, codes.CSIDown, codes.MgrDown, codes.AddressLost}, ""},
 		{"HoldfastBlind", Critical, "5m", []codes.Code{codes.MonUnreachable, codes.MetricsSilent}, unreachableQuery},
 		{"HoldfastDiskFailing", Warning, "5m", []codes.Code{codes.DiskFailing, codes.DiskGone, codes.OSDDiskDead}, ""},

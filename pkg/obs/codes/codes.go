@@ -51,6 +51,7 @@ const (
 	DataUnknown     Code = "HF-DATA-UNKNOWN"
 	OSDDiskDead     Code = "HF-OSD-DISK-DEAD"
 	VolumeDown      Code = "HF-VOLUME-DOWN"
+	VolumeEvicted   Code = "HF-VOLUME-EVICTED"
 	VolumeLost      Code = "HF-VOLUME-LOST"
 	VolumeNearFull  Code = "HF-VOLUME-NEARFULL"
 	VolumeFull      Code = "HF-VOLUME-FULL"

@@ -129,6 +129,14 @@ func storageTexts() map[Code]Text {
 				"`holdfast volume mount NAME PATH`. If you no longer need the mount, run `holdfast volume umount NAME`.",
 			Verify: "`holdfast volume list` shows the mount point and no fault.",
 		},
+		VolumeEvicted: {
+			Meaning: "Ceph has evicted a machine's client of a CephFS volume, usually because the machine could not reach the others.",
+			Impact: "Changes that the client made just before it lost contact may be lost. Holdfast mounts the volume again once no " +
+				"process uses the old mount.",
+			Diagnose: "`holdfast status` gives the time. Check the logs of the programs that use the volume, and the machine's network.",
+			Fix:      "Check the files that were changed at that time. Then repeat `holdfast volume mount NAME PATH` on that machine.",
+			Verify:   "`holdfast status` shows no HF-VOLUME-EVICTED.",
+		},
 		VolumeLost: {
 			Meaning: "The last search for orphans found a volume or snapshot whose data was removed outside of Holdfast, for example by " +
 				"`rbd rm` or with its pool.",

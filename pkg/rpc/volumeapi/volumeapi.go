@@ -284,3 +284,6 @@ type Failure struct {
 // TrailerLost is the gRPC trailer that NodeGetVolumeStats sets to report that restaging will repair an abnormal volume. It is needed
 // because CSI's VolumeCondition gives the cause only as free text.
 const TrailerLost = "holdfast-attachment-lost"
+
+// TrailerEvicted is the gRPC trailer in which NodeGetVolumeStats describes the eviction of a volume's CephFS client, with its time.
+const TrailerEvicted = "holdfast-evicted"

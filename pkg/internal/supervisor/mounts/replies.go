@@ -1,0 +1,47 @@
+// Package mounts has the supervisor's rules for the volumes that are mounted on its machine. It must not import the supervisor.
+package mounts
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/moby/sys/mountinfo"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+)
+
+const earlyReply = "mds_early_reply"
+
+// DurableReplies turns the early replies of the MDS off once a machine mounts CephFS with ceph-fuse.
+//
+// By default, the MDS confirms a rename before it has journalled it, and the client's fsync of the directory waits for the journal. If the
+// client is evicted meanwhile, ceph-fuse drops the rename and lets that fsync succeed (Client::ll_fsyncdir). Without early replies, the
+// rename itself waits and fails. The option applies to all clients and slows their changes of directories, so clusters with only kernel
+// clients, whose fsync fails, keep Ceph's default.
+type DurableReplies struct {
+	done atomic.Bool
+}
+
+// IsDue reports whether Ensure has work to do.
+func (d *DurableReplies) IsDue() (bool, error) {
+	if d.done.Load() {
+		return false, nil
+	}
+	list, err := mountinfo.GetMounts(mountinfo.FSTypeFilter("fuse.ceph-fuse"))
+	return len(list) > 0, err
+}
+
+// Ensure sets the option, unless an administrator has chosen a value.
+func (d *DurableReplies) Ensure(ctx context.Context, c cephadmin.Conn) error {
+	options, err := cephadmin.ConfigDump(ctx, c)
+	if err == nil && !slices.ContainsFunc(options, func(o cephadmin.Option) bool { return o.Name == earlyReply }) {
+		err = cephadmin.ConfigSet(ctx, c, "mds", earlyReply, "false")
+	}
+	if err != nil {
+		return fmt.Errorf("turn %s off: %w", earlyReply, err)
+	}
+	d.done.Store(true)
+	return nil
+}
