@@ -46,7 +46,7 @@ type coordinatorFlags struct {
 	cephUser, cephKeyFile             string
 	metrics                           string
 	recover                           bool
-	restored                          string
+	restored, history                 string
 	ca, join                          string
 }
 
@@ -89,6 +89,8 @@ func coordinatorCommand() *cobra.Command {
 		"member, keep its data, and exit. Then start it again without this flag")
 	flags.StringVar(&f.restored, "restored", "",
 		"like --recover, but keep running afterwards; the value is a unique name for this recovery, so that a restart does not repeat it")
+	flags.StringVar(&f.history, "history", "",
+		"name of the last recovery, in lower-case letters and digits; coordinators with another name cannot connect to this one")
 	flags.StringVar(&f.metrics, "metrics-listen", "", metricsAddress+", such as 127.0.0.1:9285 (default: none)")
 	flags.StringSliceVar(&f.monitors, "ceph-monitors", nil, "HOST:PORT of the monitors of the Ceph cluster to balance (default: none)")
 	flags.StringVar(&f.monitorsFile, "ceph-monitors-file", "", "use the monitors in this `FILE` instead of --ceph-monitors, one on each "+
@@ -171,7 +173,7 @@ func (f *coordinatorFlags) serve(ctx context.Context, store *certs.Store, log *s
 	work, ctx := errgroup.WithContext(ctx)
 	node, err := raftnode.Start(raftnode.Config{
 		Name: f.name, Dir: f.dir, Address: f.address, Listener: port.For(certs.Raft), Certs: store, Members: f.initialMembers(),
-		Discover: f.discover(ctx, log), Vet: f.checkBootstrap(ctx, store), Moved: f.moved,
+		Discover: f.discover(ctx, log), Vet: f.checkBootstrap(ctx, store), Moved: f.moved, History: f.history,
 		Heartbeat: f.heartbeat, Stall: f.stall, Log: log,
 		Stalled: func(err error) { // a graceful shutdown would also block on the disk
 			log.Error("exit", obs.KeyError, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/osdhold"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
@@ -36,6 +37,9 @@ func (p Processes) Start(_ context.Context, id int) error {
 	running, err := p.Running(id)
 	if err != nil || running {
 		return err
+	}
+	if hold, held := osdhold.Read(p.Paths.Data(daemon.OSDRef(id))); held {
+		return fault.New(fault.Precondition, "%s %s", name(id), hold)
 	}
 	if err := os.MkdirAll(p.Paths.Log(), 0o755); err != nil {
 		return fmt.Errorf("start %s: %w", name(id), err)

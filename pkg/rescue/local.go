@@ -2,13 +2,12 @@ package rescue
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
@@ -73,13 +72,9 @@ func (n *Node) NewestEpoch(ctx context.Context, o OSD) (uint64, error) {
 	if err := n.Prime(ctx, o, dir); err != nil {
 		return 0, err
 	}
-	tool := command.Cmd{Name: "ceph-objectstore-tool", Args: []string{"--data-path", dir, "--no-mon-config", "--op", "dump-super"}}
-	result, err := n.Runner.Run(ctx, tool) // the tool's exit status is arbitrary, even on success
-	var super struct {
-		Epoch uint64 `json:"current_epoch"`
+	_, newest, err := cephd.StoppedOSD{Runner: n.Runner, Dir: dir}.Epochs(ctx)
+	if err != nil {
+		return 0, fmt.Errorf("read the superblock of %s: %w", o.Disk, err)
 	}
-	if json.Unmarshal(result.Stdout, &super) != nil {
-		return 0, fault.New(fault.Invalid, "read the superblock of %s: %s exited with status %d", o.Disk, tool.Name, command.ExitCode(err))
-	}
-	return super.Epoch, nil
+	return newest, nil
 }

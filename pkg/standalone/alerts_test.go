@@ -20,7 +20,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/agent"
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
+	"github.com/holdfast-storage/holdfast/pkg/internal/osdhold"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
 	"github.com/holdfast-storage/holdfast/pkg/md"
 	"github.com/holdfast-storage/holdfast/pkg/obs/alerts"
@@ -43,6 +45,16 @@ func volumeHas(space csiclient.Space) func(*scene) {
 	return func(c *scene) {
 		c.s.mounts.last = []mountStatus{{MountCheck: csiclient.MountCheck{Volume: csiclient.Volume{Space: &space}, State: csiclient.MountWorks}}}
 	}
+}
+
+// addMember makes the scene's machine m1, and adds m2 with the result of the last contact.
+func (c *scene) addMember(report machineReport, err error) {
+	other := roster.Machine{Name: "m2", Key: "k"}
+	c.s.state.Member, c.s.member.own.checked = "m1", time.Now().Add(time.Hour)
+	c.s.member.roster.Store(&roster.Roster{
+		Machines: []roster.Machine{{Name: "m1"}, other}, Coordinators: []roster.Coordinator{{Name: "c1", Machine: "m1"}},
+	})
+	c.s.member.peers.record(other, report, err)
 }
 
 func alertCases() []alertCase {
@@ -74,12 +86,12 @@ func alertCases() []alertCase {
 		{"no manager runs", "HoldfastServiceDown", codes.MgrDown, cephSays("MGR_DOWN")},
 		{"the address is lost", "HoldfastServiceDown", codes.AddressLost, func(c *scene) { c.s.state.Address = "198.51.100.201" }},
 		{"a machine does not respond", "HoldfastOSDDown", codes.MachineDown, func(c *scene) {
-			other := roster.Machine{Name: "m2", Key: "k"}
-			c.s.state.Member, c.s.member.own.checked = "m1", time.Now().Add(time.Hour)
-			c.s.member.roster.Store(&roster.Roster{
-				Machines: []roster.Machine{{Name: "m1"}, other}, Coordinators: []roster.Coordinator{{Name: "c1", Machine: "m1"}},
-			})
-			c.s.member.peers.record(other, machineReport{}, errors.New("no route to host"))
+			c.addMember(machineReport{}, errors.New("no route to host"))
+		}},
+		{"an OSD has another history", "HoldfastOSDDown", codes.OSDDiverged, func(c *scene) {
+			c.addMember(machineReport{}, nil)
+			dir := c.s.paths.Data(daemon.OSDRef(0))
+			c.must(errors.Join(osdhold.Set(dir, osdhold.Hold{State: osdhold.Diverged}), os.WriteFile(dir+"/fsid", []byte("u"), 0o600)))
 		}},
 		{"a CSI socket is gone", "HoldfastServiceDown", codes.CSIDown, func(c *scene) { c.must(os.Remove(c.s.rbdSocket())) }},
 		{"the monitors are silent for a minute", "HoldfastBlind", codes.MonUnreachable, func(c *scene) { c.age = time.Minute }},

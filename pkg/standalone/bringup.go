@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/osdhold"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 )
 
@@ -261,6 +262,8 @@ func (s *Supervisor) whyOSDsCannotStart(ctx context.Context, down []osdEntry) (r
 		name := daemon.OSDRef(osd.ID).Name()
 		if i := slices.IndexFunc(dead, func(d deadDisk) bool { return d.osd == osd.ID }); i >= 0 {
 			reasons = append(reasons, fmt.Sprintf("%s cannot start: %s %s", name, dead[i].label, dead[i].why))
+		} else if hold, held := osdhold.Read(s.paths.Data(daemon.OSDRef(osd.ID))); held && hold.State != osdhold.Unverified {
+			reasons = append(reasons, fmt.Sprintf("%s %s", name, hold))
 		} else if c := s.children[name]; c != nil {
 			if d, looping := c.status(); looping {
 				reasons = append(reasons, fmt.Sprintf("%s cannot start: it has exited %d times; see %s. %s", name, d.Restarts, c.output, restoredHint))

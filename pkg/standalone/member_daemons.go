@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/osdhold"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -57,8 +59,9 @@ func (s *Supervisor) converge(ctx context.Context, start bool) error {
 		return nil
 	}
 	m.converged = roster.Version{}
+	held := historyOf(s).stopHeld(ctx) // first, because an OSD that loses its monitors looks for others
 	if err := errors.Join(s.writeConf(), s.stopUnlisted(ctx, r, me)); err != nil {
-		return err
+		return errors.Join(held, err)
 	}
 	files := s.writeMemberFiles(ctx) // Ceph's daemons do not need them
 	var err error
@@ -70,7 +73,7 @@ func (s *Supervisor) converge(ctx context.Context, start bool) error {
 	if err == nil {
 		m.own.paused.Store(me.Paused())
 	}
-	if err = errors.Join(files, err, s.startMemberCoordinators(ctx)); err == nil {
+	if err = errors.Join(held, files, err, s.startMemberCoordinators(ctx)); err == nil {
 		m.converged = r.Version
 	}
 	return err
@@ -207,7 +210,8 @@ func (s *Supervisor) startListed(ctx context.Context, r *roster.Roster, me roste
 		errs = append(errs, s.startMemberMonitor(ctx, r, m))
 	}
 	for _, o := range s.ownOSDs() {
-		if ref := daemon.OSDRef(o.ID); s.isCreated(ref) {
+		ref := daemon.OSDRef(o.ID)
+		if _, held := osdhold.Read(s.paths.Data(ref)); !held && s.isCreated(ref) {
 			_, err := s.startDaemon(ref)
 			errs = append(errs, err)
 		}
@@ -328,7 +332,7 @@ func (s *Supervisor) startMemberCoordinators(ctx context.Context) error {
 
 // memberCoordinatorArgs returns the arguments in which a member's coordinator differs from that of a single machine.
 func (s *Supervisor) memberCoordinatorArgs(c CoordinatorState) []string {
-	args := []string{"--ceph-monitors-file", s.monitorsFile()}
+	args := []string{"--ceph-monitors-file", s.monitorsFile(), "--history", strconv.FormatInt(s.roster().Rescued, 10)}
 	if all := s.roster().Coordinators; len(all) == 1 && all[0].Name == c.Name { // it can start a new log, if its own was lost
 		args = append(args, "--members", c.Name+"="+s.coordinatorAddress(c))
 	}

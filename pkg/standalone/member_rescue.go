@@ -68,18 +68,18 @@ func (s *Supervisor) rescueQuorum(ctx context.Context, request machineapi.Change
 	}
 	if len(silent) > 0 {
 		change.Warnings = append(change.Warnings, fmt.Sprintf("make sure that these machines are off, and not merely unreachable: %s. If they "+
-			"keep running, two clusters change the same data", strings.Join(silent, ", ")))
+			"keep running as a second cluster, their OSDs cannot return, and what is written there is lost", strings.Join(silent, ", ")))
 	}
 	if !plan.Whole {
 		change.Warnings = append(change.Warnings, "if this machine was off while the others kept running, its monitor and its copies are "+
-			"outdated: rather bring one of the others back")
+			"outdated, and the newer OSDs of the others cannot return: rather bring one of the others back")
 	}
 	if confirmed, err := s.confirmChange(&change, request, append(silent, "rescue", fmt.Sprint(r.Version))...); !confirmed {
 		return change, err
 	}
 	next := r.Clone()
 	next.KeepOnly(plan.From.ID, s.self(), time.Now())
-	for range skippedMonitorIDs {
+	for range skippedMonitorIDs * (1 + slices.IndexFunc(r.Machines, func(m roster.Machine) bool { return m.Name == s.state.Member })) {
 		next.Ceph.Last = fleet.NextID(next.Ceph.Last)
 	}
 	ctx = context.WithoutCancel(ctx)
@@ -129,7 +129,8 @@ func (s *Supervisor) rescueWrites(ctx context.Context, request machineapi.Change
 }
 
 // skippedMonitorIDs is the number of IDs that a rescue leaves out. A machine that is off may have a monitor that this one has not heard
-// of, and must not use that store for a new monitor of the same name.
+// of, and must not use that store for a new monitor of the same name. Each machine leaves out another multiple, because two machines
+// may be rescued separately.
 const skippedMonitorIDs = 5
 
 // adoptRescue stores the roster, after which every start of this machine continues the rescue. Monitors that have a quorum stop before
@@ -243,6 +244,9 @@ func (s *Supervisor) finishRescue(ctx context.Context, m cephd.Monitor) error {
 		return nil
 	}
 	if err := s.stopProcess(ctx, ref.Name(), s.config.Command(ref)); err != nil {
+		return err
+	}
+	if err := historyOf(s).RecordFork(ctx, ref); err != nil {
 		return err
 	}
 	alone := s.config

@@ -26,6 +26,11 @@ func (s *Supervisor) adopt(r *roster.Roster) error {
 	if !r.After(s.roster().Version) {
 		return nil
 	}
+	if r.Rescued != s.roster().Rescued && !r.WasRescuedOn(s.state.Member) {
+		if err := historyOf(s).HoldAll(); err != nil {
+			return err
+		}
+	}
 	if err := writeRoster(s.dir, r); err != nil {
 		return err
 	}

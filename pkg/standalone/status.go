@@ -51,7 +51,7 @@ func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration)
 	}
 	if s.isMember() {
 		st.Machines = s.machines(ctx, seen, err)
-		f.machines = st.Machines
+		f.machines, f.holds = st.Machines, historyOf(s).Holds()
 	}
 	if isAddressLost(s.state.Address) {
 		f.lostAddress = s.state.Address

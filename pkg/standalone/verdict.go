@@ -7,6 +7,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/clientfile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/osdhold"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -33,6 +34,8 @@ type facts struct {
 
 	client   *clientfile.File   // nil unless this machine is a client
 	machines *localapi.Machines // nil unless this machine is a member
+
+	holds map[int]osdhold.Hold // by the OSD's ID
 
 	certificates []localapi.Check
 	hung         []localapi.Check
@@ -71,7 +74,7 @@ func (f facts) machineChecks() (list []localapi.Check) {
 		add(codes.UpIncomplete, localapi.HealthWarn, "fix the cause given in the message; the step is retried automatically",
 			"startup is stuck: %v", f.startupErr)
 	}
-	list = slices.Concat(list, f.memberChecks(), f.deadDiskChecks())
+	list = slices.Concat(list, f.memberChecks(), f.deadDiskChecks(), f.holdChecks())
 	for _, d := range f.daemons {
 		switch {
 		case f.hasDeadDisk(d.Name): // the restarts are only a consequence of the dead disk

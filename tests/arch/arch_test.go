@@ -30,7 +30,7 @@ var layers = [][]string{
 		"pkg/internal/nas", "pkg/internal/diskgrow", "pkg/internal/rookconvert", "pkg/internal/clientfile",
 		"pkg/internal/reconcile", "pkg/internal/roster", "pkg/internal/backup", "pkg/internal/backupapi", "pkg/internal/protect",
 		"pkg/internal/backupjob", "pkg/internal/claimbackup", "pkg/internal/osdfile",
-		"pkg/internal/supervisor/mounts"},
+		"pkg/internal/supervisor/mounts", "pkg/internal/supervisor/members"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
@@ -42,7 +42,7 @@ var layers = [][]string{
 		"pkg/vdisk/internal/blob", "pkg/vdisk/internal/osfile", "pkg/vdisk/internal/unpack", "pkg/vdisk/internal/vhd",
 		"pkg/vdisk/vdi", "pkg/vdisk/vmdk", "pkg/internal/bay", "pkg/internal/overview",
 		"pkg/internal/acmedns", "pkg/internal/tlscert", "pkg/internal/dumpfile", "pkg/internal/peer", "pkg/internal/machineapi",
-		"pkg/internal/progress", "pkg/internal/restic",
+		"pkg/internal/progress", "pkg/internal/restic", "pkg/internal/osdhold",
 		"pkg/internal/filelock", "pkg/internal/pathid", "pkg/internal/datadir", "pkg/internal/keyexport"},
 	// Pure: no files, no network, no clock, no randomness.
 	{"csi/capability", "csi/parameter", "csi/topology", "csi/volumeid", "pkg/coordinator/fsm", "pkg/crush", "pkg/disk/signature",
@@ -88,9 +88,12 @@ var neighbours = map[string][]string{
 	"pkg/obs":     {"*"},
 	"pkg/keylock": {"pkg/flight"},
 	"pkg/process": {"deploy", "csi/attach/keeper", "pkg/replaced", "pkg/rpc/localapi", "pkg/internal/datadir"},
-	"pkg/cephd":   {"pkg/operator/pods", "pkg/rescue", "pkg/internal/reconcile", "pkg/internal/roster"}, // for the list of monitors
-	"pkg/rescue":  {"pkg/operator/pods"},
-	"pkg/certs":   {"pkg/coordinator/raftnode", "pkg/metrics", "pkg/rpc/coordinatorapi"},
+	"pkg/cephd": { // for the list of monitors, and the daemons' stores and sockets
+		"pkg/operator/pods", "pkg/rescue", "pkg/internal/reconcile", "pkg/internal/roster", "pkg/internal/supervisor/members",
+	},
+	"pkg/internal/roster": {"pkg/internal/supervisor/members"},
+	"pkg/rescue":          {"pkg/operator/pods"},
+	"pkg/certs":           {"pkg/coordinator/raftnode", "pkg/metrics", "pkg/rpc/coordinatorapi"},
 
 	"pkg/rpc/coordinatorapi/coordinatorv1": {"pkg/rpc/coordinatorapi"},
 	"pkg/preflight":                        {"pkg/cephd", "pkg/internal/osdfile"}, // to check free space

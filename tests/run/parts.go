@@ -94,5 +94,5 @@ var computing = []string{
 	"./pkg/partition/...", "./pkg/plan", "./pkg/preflight", "./pkg/stack", "./pkg/storage",
 	"./pkg/internal/backup", "./pkg/internal/protect", "./pkg/internal/retention", "./pkg/internal/supervisor/...",
 	"./pkg/internal/backupjob/...", "./tests/bench/start", "./tests/charts", "./tests/kube/backup",
-	"./pkg/internal/diskgrow", "./tests/arch", "./tests/dist", "./tests/image", "./tests/kept/...", "./tests/run",
+	"./pkg/internal/diskgrow", "./pkg/internal/osdhold", "./tests/arch", "./tests/dist", "./tests/image", "./tests/kept/...", "./tests/run",
 }

@@ -22,6 +22,7 @@ type layer struct {
 	certs   *certs.Store
 	address address
 	moved   map[string]string // see Config.Moved
+	history string            // see Config.History
 
 	mu           sync.Mutex
 	disconnected bool
@@ -37,7 +38,10 @@ func (address) Network() string  { return "tcp" }
 func (a address) String() string { return string(a) }
 
 func newLayer(cfg Config) *layer {
-	return &layer{Listener: cfg.Listener, certs: cfg.Certs, address: address(cfg.Address), moved: cfg.Moved, conns: map[net.Conn]struct{}{}}
+	return &layer{
+		Listener: cfg.Listener, certs: cfg.Certs, address: address(cfg.Address), moved: cfg.Moved, history: cfg.History,
+		conns: map[net.Conn]struct{}{},
+	}
 }
 
 // Addr returns the advertised address.
@@ -45,11 +49,16 @@ func (l *layer) Addr() net.Addr { return l.address }
 
 // Accept accepts a connection.
 func (l *layer) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err //nolint:wrapcheck // raft inspects the error
+	for {
+		c, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err //nolint:wrapcheck // raft inspects the error
+		}
+		if !hasOtherHistory(c, l.history) {
+			return l.track(c)
+		}
+		_ = c.Close()
 	}
-	return l.track(c)
 }
 
 // Dial connects to another member.
@@ -59,7 +68,8 @@ func (l *layer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, er
 	if now, ok := l.moved[string(to)]; ok {
 		to = raft.ServerAddress(now)
 	}
-	c, err := (&tls.Dialer{Config: l.certs.Client(certs.Raft, certs.Coordinator, "")}).DialContext(ctx, "tcp", string(to))
+	config := announceHistory(l.certs.Client(certs.Raft, certs.Coordinator, ""), l.history)
+	c, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", string(to))
 	if err != nil {
 		return nil, fmt.Errorf("connect to the coordinator at %s: %w", to, err)
 	}

@@ -52,6 +52,9 @@ type Config struct {
 	// Moved maps former addresses of members to their current ones. It lets members elect a leader after a majority has changed its
 	// addresses. The leader then stores the current addresses in the log.
 	Moved map[string]string
+	// History names the last recovery of the cluster, in lower-case letters and digits. A member refuses the connections of members with
+	// another history. "" accepts all, and is accepted by all.
+	History string
 	// Discover finds the members of a new cluster if Members is empty. It must return the same list on each member. It may be nil.
 	Discover func() ([]Member, error)
 	// Vet, if set, is called with the members of a new cluster before the bootstrap. It can prevent the bootstrap by returning an error.

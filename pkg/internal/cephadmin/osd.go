@@ -178,11 +178,24 @@ func OSDSetClass(ctx context.Context, c Conn, id int, class string) error {
 
 // SetNoOut sets or clears the flag noout for the OSDs of a CRUSH bucket, such as a host.
 func SetNoOut(ctx context.Context, c Conn, bucket string, on bool) error {
+	return setFlag(ctx, c, "noout", []string{bucket}, on)
+}
+
+// SetNoUp sets or clears the flag that keeps OSDs from being marked up.
+func SetNoUp(ctx context.Context, c Conn, ids []int, on bool) error {
+	var names []string
+	for _, id := range ids {
+		names = append(names, "osd."+strconv.Itoa(id))
+	}
+	return setFlag(ctx, c, "noup", names, on)
+}
+
+func setFlag(ctx context.Context, c Conn, flag string, who []string, on bool) error {
 	prefix := "osd unset-group"
 	if on {
 		prefix = "osd set-group"
 	}
-	return mon(ctx, c, prefix, args{"flags": "noout", "who": []string{bucket}})
+	return mon(ctx, c, prefix, args{"flags": flag, "who": who})
 }
 
 // RemoveBucket removes an empty bucket from the CRUSH map.

@@ -2,13 +2,16 @@ package cephadmin
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
+	"time"
 )
 
 // OSDMap is the response to "osd dump".
 type OSDMap struct {
 	Epoch             int                          `json:"epoch"`
+	Modified          string                       `json:"modified"`
 	Flags             []string                     `json:"flags_set"`
 	FullRatio         float64                      `json:"full_ratio"`
 	RequireOSDRelease string                       `json:"require_osd_release"`
@@ -61,6 +64,20 @@ type Pool struct {
 // OSDDump returns the current OSD map.
 func OSDDump(ctx context.Context, c Conn) (OSDMap, error) {
 	return monJSON[OSDMap](ctx, c, "osd dump", nil)
+}
+
+// OSDDumpAt returns an earlier OSD map, or fault.NotFound if the monitors do not have that epoch.
+func OSDDumpAt(ctx context.Context, c Conn, epoch uint64) (OSDMap, error) {
+	return monJSON[OSDMap](ctx, c, "osd dump", args{"epoch": epoch})
+}
+
+// ModifiedAt returns when the monitors proposed the map.
+func (m OSDMap) ModifiedAt() (time.Time, error) {
+	at, err := time.Parse("2006-01-02T15:04:05.999999-0700", m.Modified)
+	if err != nil {
+		return at, fmt.Errorf("read the time of OSD map %d: %w", m.Epoch, err)
+	}
+	return at, nil
 }
 
 // Pool returns the pool with the name.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
@@ -52,4 +53,11 @@ func (r *Roster) KeepOnly(monitor string, on Machine, now time.Time) {
 	r.FollowMonitors()
 	r.moveCoordinators(*m)
 	r.Managers, r.MetadataServers = []string{on.Name}, []string{on.Name}
+}
+
+// WasRescuedOn reports whether the last rescue has kept a monitor of this machine, which it still has.
+func (r *Roster) WasRescuedOn(machine string) bool {
+	return slices.ContainsFunc(r.Ceph.Monitors, func(m cephd.Monitor) bool {
+		return m.Node == machine && strings.HasSuffix(m.Restored, fmt.Sprint("-", r.Rescued))
+	})
 }

@@ -64,7 +64,9 @@ func All() []Alert {
 		{"HoldfastServiceDown", Critical, "5m", []codes.Code{codes.MDSDown, codes.CSIDown, codes.MgrDown, codes.AddressLost}, ""},
 		{"HoldfastBlind", Critical, "5m", []codes.Code{codes.MonUnreachable, codes.MetricsSilent}, unreachableQuery},
 		{"HoldfastDiskFailing", Warning, "5m", []codes.Code{codes.DiskFailing, codes.DiskGone, codes.OSDDiskDead}, ""},
-		{"HoldfastOSDDown", Warning, "15m", []codes.Code{codes.OSDDown, codes.MonDown, codes.DaemonCrashloop, codes.MachineDown}, ""},
+		{"HoldfastOSDDown", Warning, "15m", []codes.Code{
+			codes.OSDDown, codes.MonDown, codes.DaemonCrashloop, codes.MachineDown, codes.OSDDiverged,
+		}, ""},
 		{"HoldfastNearFull", Warning, "15m", []codes.Code{codes.PoolNearFull, codes.HostNearFull}, ""},
 		{"HoldfastVolumeFull", Warning, "5m", []codes.Code{codes.VolumeFull, codes.VolumeNearFull}, ""},
 		// Misplaced objects do not raise this alert. They have all their copies, and a plan may spend days moving them.

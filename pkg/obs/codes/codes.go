@@ -50,6 +50,7 @@ const (
 	WritesStalled   Code = "HF-WRITES-STALLED"
 	DataUnknown     Code = "HF-DATA-UNKNOWN"
 	OSDDiskDead     Code = "HF-OSD-DISK-DEAD"
+	OSDDiverged     Code = "HF-OSD-DIVERGED"
 	VolumeDown      Code = "HF-VOLUME-DOWN"
 	VolumeEvicted   Code = "HF-VOLUME-EVICTED"
 	VolumeLost      Code = "HF-VOLUME-LOST"

@@ -93,6 +93,15 @@ func storageTexts() map[Code]Text {
 				"When Ceph has copied the data, run `holdfast osd remove ID --yes` for the dead OSD.",
 			Verify: "`holdfast status -w` shows all OSDs up and the data redundant.",
 		},
+		OSDDiverged: {
+			Meaning: "An OSD has run in a second copy of the cluster, which formed while `holdfast rescue` could not reach its machine, or " +
+				"its history cannot be compared with the cluster's. Holdfast keeps it stopped.",
+			Impact:   "Its copies are missing. What was written in the second cluster is only on such OSDs. Starting one would crash the others.",
+			Diagnose: "`holdfast status` names the OSD and its machine.",
+			Fix: "To save that data, move the disks to a machine that cannot reach the cluster, and run `holdfast rescue` there. Otherwise " +
+				"run `holdfast osd remove ID` on its machine, wipe the disk with `holdfast disks wipe`, and add it with `holdfast osd prepare`.",
+			Verify: "`holdfast status -w` shows all OSDs up and the data safe.",
+		},
 		OSDDiskDead: {
 			Meaning: "The disk or the file of an OSD is missing, the file was replaced while the OSD was running, or the disk cannot be read, " +
 				"has shrunk or returns only zeros.",

@@ -1,0 +1,253 @@
+// Package members has the rules by which the machines of a cluster treat each other: who may return, whose reports count, and what each
+// reports about itself. It must not import the supervisor, which passes values and small interfaces.
+package members
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephjson"
+	"github.com/holdfast-storage/holdfast/pkg/internal/osdhold"
+)
+
+// History keeps OSDs with another history out of a rescued cluster.
+//
+// The machines that a rescue leaves behind can continue as a second cluster, which gives other OSD maps the same epoch numbers. Ceph takes
+// one epoch to mean one map, so an OSD from there makes its peers abort. There are two guards:
+//
+//   - The rescued machine sets noup on all other OSDs. That covers an OSD that reaches the monitor before its machine has heard of the rescue.
+//   - A machine that hears of a rescue stops its OSDs. It starts one, and clears its flag, only if the OSD's maps are the cluster's.
+type History struct {
+	Paths  daemon.Paths
+	Runner command.Runner
+}
+
+// fencePrefix and an OSD's UUID form the key that marks a noup flag as Holdfast's. The value is the last epoch before the rescue.
+const fencePrefix = "holdfast/rescued/"
+
+func (h History) dir(id int) string { return h.Paths.Data(daemon.OSDRef(id)) }
+
+// forkFile has the last epoch before this machine's rescue, until the other OSDs are fenced.
+func (h History) forkFile() string { return filepath.Join(h.Paths.Dir, "rescue-epoch") }
+
+// LocalOSDs returns the OSDs that have a store on this machine.
+func (h History) LocalOSDs() (ids []int) {
+	entries, _ := os.ReadDir(h.Paths.Dir) // an unreadable directory has no OSD that could start
+	for _, entry := range entries {
+		text, isOSD := strings.CutPrefix(entry.Name(), string(daemon.OSD)+".")
+		if id, err := strconv.Atoi(text); isOSD && err == nil && h.uuid(id) != "" {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+func (h History) uuid(id int) string {
+	text, _ := os.ReadFile(filepath.Join(h.dir(id), "fsid")) // missing until the store exists
+	return strings.TrimSpace(string(text))
+}
+
+// Holds returns the holds of this machine's OSDs.
+func (h History) Holds() map[int]osdhold.Hold {
+	holds := map[int]osdhold.Hold{}
+	for _, id := range h.LocalOSDs() {
+		if hold, held := osdhold.Read(h.dir(id)); held {
+			holds[id] = hold
+		}
+	}
+	return holds
+}
+
+// HoldAll must precede the adoption of a roster with another machine's rescue.
+func (h History) HoldAll() (err error) {
+	for _, id := range h.LocalOSDs() {
+		err = errors.Join(err, osdhold.Set(h.dir(id), osdhold.Hold{State: osdhold.Unverified}))
+	}
+	return err
+}
+
+// RecordFork must precede the first start of the rescued monitor.
+func (h History) RecordFork(ctx context.Context, monitor daemon.Ref) error {
+	if h.MustFence() { // the earlier epoch covers both rescues
+		return nil
+	}
+	epoch, err := cephd.OfflineStore{Runner: h.Runner, Dir: h.Paths.Data(monitor), Scratch: h.Paths.Run()}.OSDMapEpoch(ctx)
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(h.forkFile(), []byte(strconv.FormatUint(epoch, 10)), 0o644)
+}
+
+// MustFence reports whether Fence has work to do.
+func (h History) MustFence() bool {
+	_, err := os.Stat(h.forkFile())
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// Fence keeps the OSDs of the other machines from booting until those machines have verified them.
+func (h History) Fence(ctx context.Context, c cephadmin.Conn) error {
+	text, err := os.ReadFile(h.forkFile())
+	if err != nil {
+		return fmt.Errorf("read the epoch of the rescue: %w", err)
+	}
+	fork, _ := strconv.Atoi(string(text)) // with 0, only the newest maps are compared
+	m, err := cephadmin.OSDDump(ctx, c)
+	if err != nil {
+		return err
+	}
+	fenced, err := cephadmin.ConfigKeyDump(ctx, c, fencePrefix)
+	if err != nil {
+		return err
+	}
+	var ids []int
+	for _, o := range m.OSDs {
+		if h.uuid(o.ID) == o.UUID || o.Destroyed() || fork > 0 && o.UpFrom > fork {
+			continue
+		}
+		if _, earlier := fenced[fencePrefix+o.UUID]; !earlier {
+			if err := cephadmin.ConfigKeySet(ctx, c, fencePrefix+o.UUID, strconv.Itoa(fork)); err != nil {
+				return err
+			}
+		}
+		ids = append(ids, o.ID)
+	}
+	if len(ids) > 0 {
+		if err := cephadmin.SetNoUp(ctx, c, ids, true); err != nil {
+			return err
+		}
+	}
+	return os.Remove(h.forkFile())
+}
+
+// Flagged returns the local OSDs that have the flag noup and no hold, such as one that was moved here from a lost machine.
+func (h History) Flagged(m cephadmin.OSDMap) []int {
+	return slices.DeleteFunc(h.LocalOSDs(), func(id int) bool {
+		o, _ := m.OSD(id)
+		_, held := osdhold.Read(h.dir(id))
+		return held || !slices.Contains(o.State, "noup")
+	})
+}
+
+// HoldIfFenced holds an OSD if a rescue has set its flag.
+func (h History) HoldIfFenced(ctx context.Context, c cephadmin.Conn, id int) error {
+	_, fenced, err := h.fork(ctx, c, id)
+	if !fenced {
+		return err
+	}
+	return osdhold.Set(h.dir(id), osdhold.Hold{State: osdhold.Unverified})
+}
+
+func (h History) fork(ctx context.Context, c cephadmin.Conn, id int) (epoch uint64, fenced bool, err error) {
+	text, err := cephadmin.ConfigKeyGet(ctx, c, fencePrefix+h.uuid(id))
+	if errors.Is(err, fault.NotFound) {
+		return 0, false, nil
+	}
+	epoch, _ = strconv.ParseUint(string(text), 10, 64)
+	return epoch, err == nil, err
+}
+
+// Verify compares the maps of a stopped OSD with the cluster's. It reports whether it has released the OSD. After an error, the hold
+// records the error, and the call can be repeated.
+func (h History) Verify(ctx context.Context, c cephadmin.Conn, id int) (released bool, err error) {
+	hold, err := h.compare(ctx, c, id)
+	if err == nil && hold.State == "" {
+		if err = h.lift(ctx, c, id); err == nil {
+			return true, osdhold.Clear(h.dir(id))
+		}
+	}
+	if err != nil {
+		hold = osdhold.Hold{State: osdhold.Unverified, Detail: err.Error()}
+	}
+	return false, errors.Join(err, osdhold.Set(h.dir(id), hold))
+}
+
+// compare returns the zero value if the OSD may start.
+func (h History) compare(ctx context.Context, c cephadmin.Conn, id int) (hold osdhold.Hold, err error) {
+	now, err := cephadmin.OSDDump(ctx, c)
+	if err != nil {
+		return hold, err
+	}
+	if o, listed := now.OSD(id); !listed || o.UUID != h.uuid(id) || o.Destroyed() {
+		return osdhold.Hold{State: osdhold.Foreign, Detail: "this cluster does not list it"}, nil
+	}
+	store := cephd.StoppedOSD{Runner: h.Runner, Dir: h.dir(id)}
+	oldest, newest, err := store.Epochs(ctx)
+	if err != nil {
+		return hold, err
+	}
+	fork, _, err := h.fork(ctx, c, id)
+	if err != nil {
+		return hold, err
+	}
+	for _, epoch := range epochsToCompare(oldest, newest, fork) {
+		theirs, err := cephadmin.OSDDumpAt(ctx, c, epoch)
+		switch missing := errors.Is(err, fault.NotFound); {
+		case missing && epoch <= fork: // the monitors have trimmed a map from before the rescue
+			continue
+		case missing:
+			return osdhold.Hold{State: osdhold.Diverged, Detail: fmt.Sprintf("it has the OSD map %d, and the monitors do not", epoch)}, nil
+		case err != nil:
+			return hold, err
+		}
+		if same, err := hasMap(ctx, store, epoch, theirs); err != nil || !same {
+			return osdhold.Hold{State: osdhold.Diverged, Detail: fmt.Sprintf("its OSD map %d differs from the monitors'", epoch)}, err
+		}
+	}
+	return hold, nil
+}
+
+// epochsToCompare returns the newest epoch, and the first two after the rescue. The newest is not enough, because an OSD that has reached
+// the rescued monitor has added that monitor's maps to its own. The first is not enough either, because it may have been proposed before
+// the machines were separated.
+func epochsToCompare(oldest, newest, fork uint64) (epochs []uint64) {
+	for _, epoch := range []uint64{fork + 1, fork + 2} {
+		if epoch = max(epoch, oldest); fork > 0 && epoch < newest && !slices.Contains(epochs, epoch) {
+			epochs = append(epochs, epoch)
+		}
+	}
+	if newest == 0 { // the OSD has never run
+		return nil
+	}
+	return append(epochs, newest)
+}
+
+// hasMap compares the times at which the maps were committed, which have microseconds. The encoding of a map depends on its reader.
+func hasMap(ctx context.Context, store cephd.StoppedOSD, epoch uint64, wanted cephadmin.OSDMap) (bool, error) {
+	dump, err := store.Map(ctx, epoch)
+	if err != nil {
+		return false, err
+	}
+	var own cephadmin.OSDMap
+	if err := json.Unmarshal(cephjson.Repair(dump), &own); err != nil {
+		return false, fmt.Errorf("decode the OSD map %d: %w", epoch, err)
+	}
+	a, errA := own.ModifiedAt()
+	b, errB := wanted.ModifiedAt()
+	return a.Equal(b), errors.Join(errA, errB)
+}
+
+// lift clears the flag before its mark, so that an interruption leaves no flag that looks like an administrator's.
+func (h History) lift(ctx context.Context, c cephadmin.Conn, id int) error {
+	_, fenced, err := h.fork(ctx, c, id)
+	if !fenced {
+		return err
+	}
+	if err := cephadmin.SetNoUp(ctx, c, []int{id}, false); err != nil {
+		return err
+	}
+	return cephadmin.ConfigKeyRemove(ctx, c, fencePrefix+h.uuid(id))
+}
