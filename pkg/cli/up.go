@@ -56,7 +56,7 @@ func upCommand() *cobra.Command {
 		cmd.Flags().Lookup(f.name).DefValue = ""
 	}
 	cmd.Flags().StringArray("disk", nil, "use this blank disk instead of a file: its ID in \"holdfast disks list\", WWN, serial number, "+
-		"or name in /dev/disk/by-id or /dev/disk/by-path; can be repeated")
+		"name in /dev/disk/by-id or /dev/disk/by-path, or a loop device such as /dev/loop0; can be repeated")
 	cmd.Flags().Bool("no-csi", false, "run only Ceph, without the CSI services")
 	cmd.Flags().Bool("s3", false,
 		`also run an S3 gateway (can be added to a running cluster); create users and buckets with "holdfast bucket"`)

@@ -232,7 +232,7 @@ func (s *Supervisor) awaitOSDs(ctx context.Context) error {
 			return !slices.ContainsFunc(own, func(o OSDState) bool { return o.ID == osd.ID }) || booted(osd)
 		})
 		var reasons []string
-		if s.state.Formed {
+		if s.state.Formed || slices.ContainsFunc(own, func(o OSDState) bool { return o.Returned }) {
 			reasons = s.whyOSDsCannotStart(ctx, waiting)
 		}
 		if len(waiting) > len(reasons) {

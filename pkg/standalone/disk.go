@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 	inventory "github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/filelock"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -53,10 +55,27 @@ func resolve(ctx context.Context, given []string, osds []OSDState) ([]string, er
 	return paths, nil
 }
 
-// isStablePath reports whether a path names a disk by its identity or by its port.
+var loopDevice = regexp.MustCompile(`^/dev/loop[0-9]+$`)
+
+// loopDeviceNote explains what the loop devices among the disks need after a reboot. It returns "" if there are none.
+func loopDeviceNote(disks []string) string {
+	var commands []string
+	for _, name := range disks {
+		if file, err := os.ReadFile("/sys/block/" + filepath.Base(name) + "/loop/backing_file"); loopDevice.MatchString(name) && err == nil {
+			commands = append(commands, "`losetup "+shell.Join(name, strings.TrimSuffix(string(file), "\n"))+"`")
+		}
+	}
+	if len(commands) == 0 {
+		return ""
+	}
+	return "a loop device does not survive a reboot, and its OSD stays down until it is attached again with the same number: " +
+		strings.Join(commands, ", ")
+}
+
+// isStablePath reports whether a path names a disk by its identity or by its port. The user chooses the number of a loop device.
 func isStablePath(path string) bool {
 	dir := filepath.Dir(path)
-	return dir == "/dev/disk/by-id" || dir == "/dev/disk/by-path"
+	return dir == "/dev/disk/by-id" || dir == "/dev/disk/by-path" || loopDevice.MatchString(path)
 }
 
 // existingOSDPath returns the path of an existing OSD on the same disk, or else path.
@@ -97,8 +116,8 @@ func openDisk(name string) (disk, error) {
 	return d, nil
 }
 
-// disks returns a scanner for the cluster with the given fsid. The scanner includes this disk even if it is a loop device: udev gives loop
-// devices no by-id name, so the user must have created that name on purpose.
+// disks returns a scanner for the cluster with the given fsid. The scanner includes this disk even if it is a loop device, because the user
+// has named it.
 func (d disk) disks(fsid string) *inventory.Scanner {
 	return inventory.NewScanner(inventory.Config{MinSize: MinOSDSize, FSID: fsid, Asked: []string{d.name, d.dev}})
 }

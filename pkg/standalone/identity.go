@@ -116,9 +116,12 @@ func (s *State) adjust(o Options) error {
 	var disks []string
 	files := 0
 	for _, osd := range s.OSDs {
-		if osd.Disk != "" {
+		switch {
+		case osd.Returned: // naming its disk is optional
+			o.Disks = slices.DeleteFunc(slices.Clone(o.Disks), func(disk string) bool { return disk == osd.Disk })
+		case osd.Disk != "":
 			disks = append(disks, osd.Disk)
-		} else {
+		default:
 			files++
 		}
 	}
@@ -239,7 +242,7 @@ func (s *State) checkStores(ctx context.Context, o Options) (note string, err er
 	if files > 0 && s.Member == "" {
 		note = strings.TrimSpace(note + "\n" + earlierClusterNote(ctx, o.DataDir))
 	}
-	return note, nil
+	return strings.TrimSpace(note + "\n" + loopDeviceNote(o.Disks)), nil
 }
 
 var invalidNameChars = regexp.MustCompile(`[^a-zA-Z0-9.-]+`)

@@ -23,8 +23,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/passphrase"
 	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // This file has the cluster's side of a join. The new machine has no certificate yet: it proves that it has a token's secret.
@@ -47,6 +47,8 @@ type joinRequest struct {
 	Secret string `json:"secret"`
 	// Machine has no ports in the first check. In later calls, the caller listens on all of them.
 	Machine roster.Machine `json:"machine"`
+	Named   bool           `json:"named,omitempty"` // the user has chosen the machine's name
+	OSDs    []string       `json:"osds,omitempty"`  // the UUIDs of the OSDs on the machine's disks
 }
 
 // joinOffer describes the cluster to a machine that may join it. A check does not use up the token.
@@ -58,6 +60,10 @@ type joinOffer struct {
 	Listening map[string][]string `json:"listening"`
 	// Unreachable lists the new machine's ports that the server could not reach.
 	Unreachable []int `json:"unreachable,omitempty"`
+	// OSDs lists the cluster's OSDs if the request has any. It is nil if the server's version cannot take a machine back.
+	OSDs members.Placement `json:"osds"`
+	// Returns names the member that the machine was before it was reinstalled.
+	Returns string `json:"returns,omitempty"`
 }
 
 // welcome has everything that a new member stores.
@@ -111,12 +117,17 @@ func (s *Supervisor) joinHandler() http.Handler {
 // checkJoin tries the admission on a copy of the roster. A request without a valid secret causes no other work.
 func (s *Supervisor) checkJoin(ctx context.Context, request joinRequest) (joinOffer, error) {
 	r, m := s.roster(), request.Machine
-	if err := r.Clone().Admit(storage.NewSecret(request.Secret), m, time.Now()); err != nil {
+	a, err := decideAdmission(ctx, r, s.connect, request)
+	if err != nil {
 		s.tools.Log.Warn("join refused", obs.KeyError, err)
 		return joinOffer{}, err
 	}
 	installed, err := daemon.Installed(ctx, s.tools.Runner)
 	offer := joinOffer{FSID: s.state.FSID, Ceph: installed, PortBase: s.self().Ports.MonitorV2, Listening: map[string][]string{}}
+	if offer.OSDs = a.placement; a.returns {
+		offer.Returns = a.request.Machine.Name
+		offer.PortBase = r.Machine(offer.Returns).Ports.MonitorV2 // firewalls have these ports open
+	}
 	if m.Ports == (roster.Ports{}) {
 		return offer, err
 	}
@@ -175,16 +186,17 @@ func unreachablePorts(ctx context.Context, addresses []string) []int {
 
 // admit uses up the token, and returns the cluster's secrets.
 func (s *Supervisor) admit(ctx context.Context, request joinRequest) (w welcome, err error) {
-	admit := func(r *roster.Roster) error {
-		return r.Admit(storage.NewSecret(request.Secret), request.Machine, time.Now())
+	a, err := decideAdmission(ctx, s.roster(), s.connect, request)
+	if err != nil {
+		return w, err
 	}
-	if err := admit(s.roster().Clone()); err != nil {
+	if err := a.removeFormerMonitors(ctx, s.roster(), s.connect); err != nil {
 		return w, err
 	}
 	if w, err = s.secrets(); err != nil {
 		return welcome{}, err
 	}
-	if err := s.changeRoster(ctx, "admitted machine "+request.Machine.Name, admit); err != nil {
+	if err := s.changeRoster(ctx, "admitted machine "+request.Machine.Name, a.apply); err != nil {
 		return welcome{}, err
 	}
 	s.tools.Log.Info("admitted a machine", obs.KeyName, request.Machine.Name, "address", request.Machine.Address)

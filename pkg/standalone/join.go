@@ -88,6 +88,7 @@ type joiner struct {
 	installed daemon.Version
 	client    *http.Client
 	request   joinRequest
+	found     []foundOSD // the OSDs on this machine's disks
 }
 
 func (j *joiner) run(ctx context.Context, o Options) error {
@@ -106,13 +107,9 @@ func (j *joiner) run(ctx context.Context, o Options) error {
 	if m.Key, err = certs.KeyHash(csr); err != nil {
 		return err
 	}
-	offer, err := callCheck.Call(ctx, j.client, j.request)
+	offer, err := j.requestOffer(ctx, &o)
 	if err != nil {
 		return err
-	}
-	if offer.Ceph.Major != j.installed.Major {
-		return fault.New(fault.Precondition, "the cluster has Ceph %s, and this machine has Ceph %s: install the same release",
-			offer.Ceph, j.installed)
 	}
 	state, note, err := j.newState(ctx, o, offer)
 	if err != nil {
@@ -135,6 +132,29 @@ func (j *joiner) run(ctx context.Context, o Options) error {
 		return err
 	}
 	return j.store(state, key, admitted)
+}
+
+// requestOffer tells the cluster about this machine and its OSDs. It gives the disks of the options their stable names.
+func (j *joiner) requestOffer(ctx context.Context, o *Options) (offer joinOffer, err error) {
+	if o.Disks, err = resolve(ctx, o.Disks, nil); err != nil {
+		return offer, err
+	}
+	if j.found, err = findDiskOSDs(ctx, o.DataDir, o.Disks); err != nil {
+		return offer, err
+	}
+	for _, found := range j.found {
+		j.request.OSDs = append(j.request.OSDs, found.UUID)
+	}
+	j.request.Named = o.Join.Name != ""
+	if offer, err = callCheck.Call(ctx, j.client, j.request); err != nil {
+		return offer, err
+	}
+	if offer.Ceph.Major != j.installed.Major {
+		return offer, fault.New(fault.Precondition, "the cluster has Ceph %s, and this machine has Ceph %s: install the same release",
+			offer.Ceph, j.installed)
+	}
+	j.request.Machine.Name = cmp.Or(offer.Returns, j.request.Machine.Name)
+	return offer, nil
 }
 
 // greet connects to the cluster and verifies it. It returns the local address of the connection, and how far the clocks differ at least.
@@ -173,10 +193,14 @@ func (j *joiner) greet(ctx context.Context) (local string, skew time.Duration, e
 // newState chooses the ports and checks the disks. It writes nothing.
 func (j *joiner) newState(ctx context.Context, o Options, offer joinOffer) (state *State, note string, err error) {
 	m := &j.request.Machine
-	if o.Disks, err = resolve(ctx, o.Disks, nil); err != nil {
+	var returning []OSDState
+	if returning, o.Disks, err = returningOSDs(j.found, o.Disks, offer); err != nil {
 		return nil, "", err
 	}
 	diskless := o.OSDs == 0 && len(o.Disks) == 0
+	if diskless && len(returning) > DefaultOSDs {
+		o.OSDs = min(len(returning), maxOSDs) // only for the size of the port range
+	}
 	o.CephAddr = m.Address
 	// The same ports on all machines make for simple firewall rules.
 	size := blockSize(1, max(o.OSDs, len(o.Disks), DefaultOSDs))
@@ -199,6 +223,9 @@ func (j *joiner) newState(ctx context.Context, o Options, offer joinOffer) (stat
 	state.PortHigh, state.Mons, state.Coordinators = m.Ports.High, nil, nil
 	state.Version, state.FSID, state.Member, state.NodeName = memberStateVersion, offer.FSID, m.Name, m.Name
 	note, err = state.checkStores(ctx, o)
+	if state.OSDs = append(state.OSDs, returning...); offer.Returns != "" {
+		note = strings.TrimSpace(describeReturn(returning, offer) + "\n" + note)
+	}
 	return state, note, err
 }
 

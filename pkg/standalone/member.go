@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 )
 
@@ -189,6 +191,9 @@ func (s *Supervisor) chooseMemberAddress(ctx context.Context, to string) error {
 	changes := to != "" && to != s.state.Address
 	if ip, err := netip.ParseAddr(to); changes && err == nil && ip.IsLoopback() {
 		return fault.New(fault.Invalid, "--ceph-addr %s: other machines cannot reach a loopback address", to)
+	}
+	if err := members.CheckNotACopy(ctx, s.roster(), s.state.Member, cmp.Or(to, s.state.Address)); err != nil {
+		return err
 	}
 	if changes && !s.hasAllMonitors() {
 		if err := errors.Join(s.checkStopped(), s.state.checkNewAddress(to)); err != nil {

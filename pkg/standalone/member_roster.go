@@ -108,7 +108,7 @@ func (s *Supervisor) tryChangeRoster(
 	next.Revision = max(next.Revision, stored.Revision) + 1
 	update := coordinatorapi.Roster{Revision: next.Revision, Data: next.Encode(), Revoked: next.Revoked}
 	for _, m := range base.Machines {
-		if next.Machine(m.Name) == nil {
+		if now := next.Machine(m.Name); now == nil || now.Key != m.Key {
 			update.Gone = append(update.Gone, m.Name)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -36,6 +37,10 @@ func (s *Supervisor) memberSteps() []step {
 		step{name: "monitors", check: neverDone, do: s.awaitQuorum},
 		step{name: "changed keys", check: neverDone, do: throughElections(s.fetchKeys)},
 		step{name: "membership", check: s.isAnnounced, do: s.announce, independent: s.state.Formed})
+	if !s.state.Formed && s.state.hasReturnedOSDs() {
+		restore := func(ctx context.Context) error { return restoreOSDDirectories(ctx, s) }
+		list = append(list, step{name: "former OSDs", check: neverDone, do: throughElections(restore)})
+	}
 	if !s.state.Formed {
 		list = append(list, step{name: "OSD stores", check: neverDone, do: s.createMemberOSDs})
 	}
@@ -72,7 +77,7 @@ func (s *Supervisor) greetPeers(ctx context.Context) error {
 	if s.wasRemoved() {
 		return s.removedError()
 	}
-	return nil
+	return members.CheckNotACopy(ctx, s.roster(), s.state.Member, s.state.Address)
 }
 
 // startMemberDaemons reports a daemon that cannot start, and leaves the retries to followRoster.
@@ -189,6 +194,9 @@ func (s *Supervisor) createMemberOSDs(ctx context.Context) error {
 		return err
 	}
 	for i := range s.state.OSDs {
+		if s.state.OSDs[i].Returned {
+			continue
+		}
 		id, err := cluster.EnsureOSD(ctx, c, s.state.OSDs[i].UUID)
 		if err != nil {
 			return err
@@ -232,7 +240,9 @@ func (s *Supervisor) awaitMemberOSDs(ctx context.Context) error {
 	}
 	var ids []int
 	for _, o := range s.ownOSDs() {
-		ids = append(ids, o.ID)
+		if !o.Returned {
+			ids = append(ids, o.ID)
+		}
 	}
 	// `holdfast pool raise` may follow at once.
 	return pollWithTimeout(ctx, osdsTimeout, "the new OSDs have no size yet", s.paths.Log(), func(ctx context.Context) (bool, error) {

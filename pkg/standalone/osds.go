@@ -140,11 +140,17 @@ func (s *Supervisor) makeOnDisk(ctx context.Context, o OSDState) error {
 	if err := node.Make(ctx, osd.Request{UUID: o.UUID, Disk: found.ID}); err != nil {
 		return fmt.Errorf("create the BlueStore data of %s: %w", r.Name(), err)
 	}
-	link := s.paths.Block(o.ID) // after a boot the device may have another name
+	return finishOnDisk(s.paths, o)
+}
+
+// finishOnDisk prepares the directory of an OSD for the supervisor, which starts it without looking for its disk.
+func finishOnDisk(paths daemon.Paths, o OSDState) error {
+	r := daemon.OSDRef(o.ID)
+	link := paths.Block(o.ID) // after a boot the device may have another name
 	if err := errors.Join(os.Remove(link), os.Symlink(o.Disk, link)); err != nil {
 		return fmt.Errorf("link the block device of %s: %w", r.Name(), err)
 	}
-	return cephd.Mark(s.paths, r)
+	return cephd.Mark(paths, r)
 }
 
 // register adds the OSD to the OSD map. It is idempotent.

@@ -147,8 +147,9 @@ func adviseRescue(ctx context.Context, o Options, refusal error) error {
 			words = append(words, "--disk", found.stable)
 		}
 	}
-	return fmt.Errorf("%s contains the data of an earlier cluster. If you have lost that cluster's data directory (its configuration and "+
-		"keys), `%s` recovers the cluster.\n%w", osds[0].name(), facts{dir: o.DataDir}.command(words...), refusal)
+	return fmt.Errorf("%s contains the data of an earlier cluster. If that cluster has other machines, `holdfast join` takes the disk "+
+		"back. If this was its only machine and you have lost its data directory (its configuration and keys), `%s` recovers the "+
+		"cluster.\n%w", osds[0].name(), facts{dir: o.DataDir}.command(words...), refusal)
 }
 
 // earlierClusterNote returns a note for a user who creates a file-backed cluster while some disks hold an earlier cluster. It returns "" if
@@ -159,6 +160,6 @@ func earlierClusterNote(ctx context.Context, dir string) string {
 		return ""
 	}
 	return fmt.Sprintf("this is a new, empty cluster, and %s has the data of an earlier one. To get that data back, remove the new "+
-		"cluster with `%s`, which does not change the disks, and run `%s`",
+		"cluster with `%s`, which does not change the disks, and run `%s`, or `holdfast join` if it has other machines",
 		osds[0].name(), facts{dir: dir}.command("down", "--wipe"), facts{dir: dir}.command("rescue"))
 }

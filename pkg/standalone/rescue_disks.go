@@ -41,6 +41,11 @@ type foundOSD struct {
 
 func (o foundOSD) isFile() bool { return o.disk.Name == "" }
 
+// isPlainDisk reports whether the supervisor can start the OSD from a stable path, without the agent.
+func (o foundOSD) isPlainDisk() bool {
+	return o.stable != "" && !o.Encrypted && !o.SeparateDB && !o.disk.ID.OfPart()
+}
+
 func (o foundOSD) name() string {
 	switch {
 	case o.stable != "":
@@ -63,12 +68,24 @@ func (o foundOSD) store() rescue.OSD { return rescue.OSD{Disk: o.name(), Device:
 
 // findDiskOSDs lists the OSDs of all clusters on this machine's disks. The names argument holds paths below /dev/disk, which count as disks
 // even if they are loop devices. If several names lead to the same OSD, the first name is used.
-func findDiskOSDs(ctx context.Context, dir string, names []string) (list []foundOSD, err error) {
+func findDiskOSDs(ctx context.Context, dir string, names []string) ([]foundOSD, error) {
+	scanner, err := osdScanner(dir, "", names)
+	if err != nil {
+		return nil, err
+	}
+	return scanOSDs(ctx, scanner, names)
+}
+
+func osdScanner(dir, fsid string, names []string) (*inventory.Scanner, error) {
 	volumes, err := machine.VolumesOf(ledger.Of(dir))
 	if err != nil {
 		return nil, err
 	}
-	scanner := inventory.NewScanner(inventory.Config{MinSize: MinOSDSize, Asked: slices.Concat(names, storePaths(dir)), Volumes: volumes})
+	asked := slices.Concat(names, storePaths(dir))
+	return inventory.NewScanner(inventory.Config{MinSize: MinOSDSize, FSID: fsid, Asked: asked, Volumes: volumes}), nil
+}
+
+func scanOSDs(ctx context.Context, scanner *inventory.Scanner, names []string) (list []foundOSD, err error) {
 	all, err := scanner.Scan(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("search the disks for OSDs: %w", err)

@@ -164,7 +164,7 @@ func (r *rescuer) osdState(member cephadmin.OSD) OSDState {
 	state := OSDState{ID: member.ID, UUID: member.UUID}
 	switch o, ok := r.readable(member); {
 	case ok && o.isFile():
-	case ok && o.stable != "" && !o.Encrypted && !o.SeparateDB && !o.disk.ID.OfPart():
+	case ok && o.isPlainDisk():
 		state.Disk, state.DiskID, state.Taken = o.stable, identity(o.disk), true
 	default:
 		state.HandedOver = true

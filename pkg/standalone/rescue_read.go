@@ -64,6 +64,9 @@ func (r *rescuer) read(ctx context.Context) (err error) {
 			"the cluster %s was not created by `holdfast up` (it has no pool %s). On Kubernetes, set spec.adopt in a CephCluster instead",
 			r.fsid, daemon.PoolMeta)
 	}
+	if err := r.checkOtherMachinesAreOff(ctx); err != nil {
+		return err
+	}
 	return r.diagnose(ctx)
 }
 

@@ -75,6 +75,9 @@ func (r *rescuer) listOSDs() (list []localapi.RescuedOSD) {
 
 // warnings returns warnings about data that may stay unreadable.
 func (r *rescuer) warnings(osds []localapi.RescuedOSD) (list []string) {
+	if others := r.otherMachinesWarning(); others != "" && r.rebuild {
+		list = append(list, others)
+	}
 	var absent, pools []string
 	for _, o := range osds {
 		if member, _ := r.osdMap.OSD(o.ID); o.State != localapi.OSDFound && o.State != localapi.OSDRemoved && member.In == 1 {

@@ -73,6 +73,9 @@ type OSDState struct {
 	// HandedOver is set when the agent starts to remove or expand the OSD. If the OSD still exists at the next `up`, the supervisor manages it
 	// again. A removed OSD stays listed, because the cluster's settings depend on its original number of OSDs.
 	HandedOver bool `json:"handed_over,omitempty"`
+	// Returned marks an OSD that a reinstalled machine found on its disks when it joined. It starts as handed over, so that no version
+	// ever creates its store.
+	Returned bool `json:"returned,omitempty"`
 }
 
 const stateVersion = 1

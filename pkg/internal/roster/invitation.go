@@ -48,6 +48,48 @@ func (r *Roster) CheckInvitation(secret storage.Secret, key string, now time.Tim
 
 // Admit adds a machine that has a token. It replaces an earlier attempt of the same machine that was interrupted.
 func (r *Roster) Admit(secret storage.Secret, m Machine, now time.Time) error {
+	if _, err := r.CheckInvitation(secret, m.Key, now); err != nil {
+		return err
+	}
+	if m.Name == "localhost" { // only the first machine may keep it, because its data is placed under that name
+		return fault.New(fault.Invalid, `"localhost" cannot be the name of a machine, because every machine calls itself that: `+
+			"set a host name, or choose a name with --name")
+	}
+	return r.add(secret, m, now)
+}
+
+// Readmit lets a reinstalled machine take the place of the member with its name. The former key is revoked. The former monitors and
+// coordinators, whose stores are gone, belong to no machine until the leader has dropped them.
+func (r *Roster) Readmit(secret storage.Secret, m Machine, now time.Time) error {
+	listed := r.Machine(m.Name)
+	if listed == nil || listed.Stage == Removed {
+		return r.Admit(secret, m, now)
+	}
+	former := *listed
+	listed.Stage = Joining
+	if err := r.add(secret, m, now); err != nil {
+		return err
+	}
+	listed = r.Machine(m.Name)
+	listed.First, listed.Stays = former.First, former.Stays || former.Stage == Leaving
+	listed.NoMonitor = m.NoMonitor || former.NoMonitor
+	if former.Key != m.Key {
+		r.Revoked = append(r.Revoked, former.Key)
+	}
+	for i, monitor := range r.Ceph.Monitors {
+		if monitor.Node == m.Name {
+			r.Ceph.Monitors[i].Node = ""
+		}
+	}
+	for i, c := range r.Coordinators {
+		if c.Machine == m.Name {
+			r.Coordinators[i].Machine = ""
+		}
+	}
+	return nil
+}
+
+func (r *Roster) add(secret storage.Secret, m Machine, now time.Time) error {
 	invitation, err := r.CheckInvitation(secret, m.Key, now)
 	if err != nil {
 		return err
@@ -67,8 +109,8 @@ func (r *Roster) Admit(secret storage.Secret, m Machine, now time.Time) error {
 		case other.Name == m.Name && other.Stage == Removed:
 			return fault.New(fault.Busy, "the removal of the former machine %s has not finished: see `holdfast status` in the cluster", m.Name)
 		case other.Name == m.Name || other.Key == m.Key:
-			return fault.New(fault.Exists, "the cluster already has a machine named %s. Choose another name with --name; if this machine "+
-				"replaces it, first run `holdfast nodes remove %s` in the cluster", other.Name, shell.Quote(other.Name))
+			return fault.New(fault.Exists, "the cluster already has a machine named %s, and this one has none of its OSDs. Connect its disks, "+
+				"or choose another name with --name. If the disks are lost, first run `holdfast nodes remove %s` in the cluster", other.Name, shell.Quote(other.Name))
 		}
 	}
 	invitation.Key = m.Key

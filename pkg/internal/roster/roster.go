@@ -230,11 +230,18 @@ var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{0,62}$`)
 
 // CheckName returns an error if a machine cannot have this name.
 func CheckName(name string) error {
-	// "coordinator" is reserved in certificates, and "default" is the root of the CRUSH map.
-	if !validName.MatchString(name) || name == "coordinator" || name == "default" {
-		return fault.New(fault.Invalid, "%q cannot be the name of a machine: use up to 63 lower-case letters, digits, dots and hyphens", name)
+	reason := ""
+	switch {
+	case !validName.MatchString(name):
+		reason = "use up to 63 lower-case letters, digits, dots and hyphens"
+	case name == "coordinator":
+		reason = "it is reserved for the coordinators' certificates"
+	case name == "default":
+		reason = "it is the name of the root of Ceph's CRUSH map"
+	default:
+		return nil
 	}
-	return nil
+	return fault.New(fault.Invalid, "%q cannot be the name of a machine: %s", name, reason)
 }
 
 // Parse reads the result of Encode.

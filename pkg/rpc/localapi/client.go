@@ -65,7 +65,8 @@ func ReadIdentity(dir string) (Identity, error) {
 	data, err := os.ReadFile(StateFile(dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return id, fault.New(fault.NotFound, "there is no cluster in %s: `holdfast up --data-dir %s` creates one. "+
-			"If the directory was lost, run `holdfast rescue --data-dir %[2]s` instead", dir, shell.Quote(dir))
+			"If the directory was lost, run `holdfast join` instead if the cluster has other machines, and otherwise "+
+			"`holdfast rescue --data-dir %[2]s`", dir, shell.Quote(dir))
 	}
 	if err != nil {
 		return id, fmt.Errorf("read the cluster's record: %w", err)

@@ -42,7 +42,7 @@ const fencePrefix = "holdfast/rescued/"
 func (h History) dir(id int) string { return h.Paths.Data(daemon.OSDRef(id)) }
 
 // forkFile has the last epoch before this machine's rescue, until the other OSDs are fenced.
-func (h History) forkFile() string { return filepath.Join(h.Paths.Dir, "rescue-epoch") }
+func (h History) forkFile() string { return filepath.Join(h.Paths.Run(), "rescue-epoch") }
 
 // LocalOSDs returns the OSDs that have a store on this machine.
 func (h History) LocalOSDs() (ids []int) {
