@@ -91,7 +91,7 @@ func (f *standaloneFlags) run(cmd *cobra.Command) error {
 		err = reexec()
 	}
 	if err != nil {
-		_ = report(localapi.Event{State: localapi.EventFail, Text: err.Error()})
+		_ = report(localapi.Event{State: localapi.EventFail, Text: err.Error(), Locked: standalone.IsLocked(err)})
 	}
 	return err
 }

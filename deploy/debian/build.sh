@@ -21,6 +21,7 @@ for unit in holdfast holdfast-agent holdfast-watchdog; do
   sed -i -e 's|/usr/local/bin/|/usr/bin/|g' -e '/^# .*cp it to/d' -e '/^# (down first/d' "$root/usr/lib/systemd/system/$unit.service"
 done
 for file in deploy/monitoring/alerts.yaml deploy/monitoring/board-*.json; do put 644 "$file" "usr/share/holdfast/monitoring/${file##*/}"; done
+put 644 deploy/debian/needrestart.conf etc/needrestart/conf.d/holdfast.conf
 put 644 LICENSE usr/share/doc/holdfast/copyright
 
 go run ./cmd/holdfast/manual -man "$root/usr/share/man/man1" -completion "$work/completion"
@@ -55,6 +56,7 @@ Description: Ceph on the disks you have
  mounts and grows volumes in it. It also makes OSDs and storage stacks of disks
  of mixed sizes, and serves volumes to Kubernetes.
 END
+echo /etc/needrestart/conf.d/holdfast.conf > "$root/DEBIAN/conffiles"
 for script in postinst prerm postrm; do install -m 755 "deploy/debian/$script" "$root/DEBIAN/$script"; done
 
 mkdir -p "$out"

@@ -18,6 +18,11 @@ const maxResponseSize = 16 << 20
 // Ask sends a command to a daemon's admin socket. The request is JSON terminated by a zero byte, and the response is prefixed with its
 // length.
 func Ask(ctx context.Context, socket, prefix string) ([]byte, error) {
+	return send(ctx, socket, prefix, map[string]any{})
+}
+
+// send is Ask with arguments. It changes the map.
+func send(ctx context.Context, socket, prefix string, args map[string]any) ([]byte, error) {
 	conn, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
 	if err != nil {
 		return nil, fault.New(fault.Unavailable, "the daemon is not listening: %w", err)
@@ -28,7 +33,8 @@ func Ask(ctx context.Context, socket, prefix string) ([]byte, error) {
 			return nil, fmt.Errorf("set a deadline on the connection to the daemon: %w", err)
 		}
 	}
-	request, err := json.Marshal(map[string]string{"prefix": prefix, "format": "json"})
+	args["prefix"], args["format"] = prefix, "json"
+	request, err := json.Marshal(args)
 	if err != nil {
 		return nil, fmt.Errorf("encode %q: %w", prefix, err)
 	}

@@ -66,7 +66,15 @@ func runJoin(cmd *cobra.Command, _ []string) error {
 			err = localapi.NewClient(dir).Follow(cmd.Context(), show.event)
 		}
 	} else {
-		err = startJoin(cmd, dir, token, unit, show)
+		followed := true
+		err = startOrFollow(cmd.Context(), dir, show.event, func(report func(localapi.Event)) error {
+			err := startJoin(cmd, dir, token, unit, report)
+			followed = err != nil
+			return err
+		})
+		if err == nil && followed {
+			err = checkSameCluster(cmd, dir, token)
+		}
 	}
 	show.close()
 	return endUp(cmd, dir, unit, err)
@@ -83,7 +91,7 @@ func checkSameCluster(cmd *cobra.Command, dir string, token roster.Token) error 
 	return nil
 }
 
-func startJoin(cmd *cobra.Command, dir string, token roster.Token, unit bool, show *progress) error {
+func startJoin(cmd *cobra.Command, dir string, token roster.Token, unit bool, report func(localapi.Event)) error {
 	pipe, err := pipeWith([]byte(token.Reveal()))
 	if err != nil {
 		return err
@@ -96,5 +104,5 @@ func startJoin(cmd *cobra.Command, dir string, token roster.Token, unit bool, sh
 	if no, _ := cmd.Flags().GetBool("no-monitor"); no {
 		args = append(args, "--no-monitor")
 	}
-	return startSupervisor(cmd.Context(), args, unit, show.event, pipe)
+	return startSupervisor(cmd.Context(), args, unit, report, pipe)
 }

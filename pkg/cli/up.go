@@ -92,12 +92,12 @@ func runUp(cmd *cobra.Command, _ []string) error {
 		}
 	case err == nil && status.State == localapi.StateStopping:
 		if err = localapi.AwaitEnd(cmd.Context(), dir); err == nil {
-			err = startSupervisor(cmd.Context(), upArgs(cmd, dir), unit, show.event)
+			err = startCluster(cmd, dir, unit, show.event)
 		}
 	case err == nil:
 		err = localapi.NewClient(dir).Follow(cmd.Context(), show.event)
 	case errors.Is(err, fault.Unavailable):
-		err = startSupervisor(cmd.Context(), upArgs(cmd, dir), unit, show.event)
+		err = startCluster(cmd, dir, unit, show.event)
 	}
 	show.close()
 	return endUp(cmd, dir, unit, err)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,21 +28,33 @@ func needsUnit(ctx context.Context, dir string) bool {
 	if _, err := os.Stat("/run/systemd/system"); err != nil || !pathid.Same(dir, defaultDataDir) {
 		return false
 	}
-	if group, err := os.ReadFile("/proc/self/cgroup"); err != nil || strings.Contains(string(group), "/"+clusterUnit) {
+	if runsInUnit() {
 		return false
 	}
 	_, err := command.System{}.Run(ctx, command.Cmd{Name: "systemctl", Args: []string{"is-enabled", "--quiet", clusterUnit}})
 	return err == nil
 }
 
+// runsInUnit reports whether systemd runs this process as a command of Holdfast's unit.
+func runsInUnit() bool {
+	group, _ := os.ReadFile("/proc/self/cgroup") // systemd needs cgroups
+	return strings.Contains(string(group), "/"+clusterUnit)
+}
+
 // inScope wraps cmd so that it runs in a scope that systemd stops after the unit. If systemd refuses to create scopes, it returns cmd
 // unchanged.
 func inScope(ctx context.Context, cmd command.Cmd) command.Cmd {
-	scope := []string{"--scope", "--quiet", "--collect", "--description=Holdfast daemons", "--property=Before=" + clusterUnit, "--"}
-	if _, err := (command.System{}).Run(ctx, command.Cmd{Name: "systemd-run", Args: append(scope, "true")}); err != nil {
-		return cmd
+	base := []string{
+		"--scope", "--quiet", "--collect", "--description=Holdfast daemons", "--property=Before=" + clusterUnit, "--property=TasksMax=infinity",
 	}
-	return command.Cmd{Name: "systemd-run", Args: append(append(scope, cmd.Name), cmd.Args...)}
+	// By default, systemd stops the whole scope if the kernel kills one process for lack of memory. A version that refuses the property
+	// does not do that.
+	for _, scope := range [][]string{slices.Concat(base, []string{"--property=OOMPolicy=continue"}), base} {
+		if _, err := (command.System{}).Run(ctx, command.Cmd{Name: "systemd-run", Args: slices.Concat(scope, []string{"--", "true"})}); err == nil {
+			return command.Cmd{Name: "systemd-run", Args: slices.Concat(scope, []string{"--", cmd.Name}, cmd.Args)}
+		}
+	}
+	return cmd
 }
 
 // unitTimeout limits the wait for Holdfast's unit. If the caller runs inside another unit that must start first, the wait would otherwise

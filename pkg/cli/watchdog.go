@@ -22,8 +22,9 @@ func watchdogCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "watchdog", Short: "Restart the supervisor whenever it dies", Args: cobra.NoArgs, RunE: runWatchdog,
 		Long: "The command runs until it is stopped; holdfast-watchdog.service runs it for the default data directory. A new supervisor takes " +
-			"over the running daemons and mounts without interrupting them, and sends a notification about the gap. The watchdog never starts " +
-			"a cluster that `holdfast down` has stopped, or that has not been started since the last boot.",
+			"over the running daemons and mounts without interrupting them, and sends a notification about the gap. The watchdog also repeats " +
+			"a `holdfast up` that has failed at boot or for lack of the machine's address. It never starts a cluster that `holdfast down` has " +
+			"stopped, or for which `holdfast up` has not run since the last boot.",
 		Example: "  holdfast watchdog --data-dir /srv/hf",
 	}
 }
@@ -36,7 +37,9 @@ func runWatchdog(cmd *cobra.Command, _ []string) error {
 		if err != nil {
 			return err
 		}
-		if w.mustStart(time.Now(), datadir.NeedsSupervisor(dir), datadir.IsListening(ctx, localapi.Socket(dir))) {
+		// A start without the address would fail, and lengthen the pause.
+		needed := (datadir.NeedsSupervisor(dir) || datadir.IsStartPending(dir)) && !datadir.IsAddressMissing(localapi.CephAddress(dir))
+		if w.mustStart(time.Now(), needed, datadir.IsListening(ctx, localapi.Socket(dir))) {
 			fmt.Fprintf(out, "the supervisor of %s is not running; starting it\n", dir)
 			err = startSupervisor(ctx, append(baseArgs(dir), "--resume"), needsUnit(ctx, dir), func(localapi.Event) {})
 			if err != nil && ctx.Err() == nil {

@@ -1,16 +1,16 @@
 package preflight
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/prometheus/procfs"
 )
 
 // Listener is a listening TCP port and its process.
@@ -33,21 +33,15 @@ func (l Listener) String() string {
 // Listeners returns the listeners in this network namespace on the ports for which wanted returns true. The root parameter is the machine's
 // root directory.
 func Listeners(root string, wanted func(port int) bool) ([]Listener, error) {
+	sockets, err := tcpSockets(root)
+	if err != nil {
+		return nil, fmt.Errorf("list the listening sockets: %w", err)
+	}
 	ports := map[string]int{} // keyed by socket inode
-	for _, table := range [...]string{"tcp", "tcp6"} {
-		f, err := os.Open(filepath.Join(root, "proc/net", table))
-		if errors.Is(err, fs.ErrNotExist) { // a kernel without IPv6
-			continue
+	for _, s := range sockets {
+		if s.St == tcpListen && wanted(int(s.LocalPort)) {
+			ports[strconv.FormatUint(s.Inode, 10)] = int(s.LocalPort)
 		}
-		if err != nil {
-			return nil, fmt.Errorf("list the listening sockets: %w", err)
-		}
-		for inode, port := range listeningPorts(f) {
-			if wanted(port) {
-				ports[inode] = port
-			}
-		}
-		f.Close()
 	}
 	if len(ports) == 0 {
 		return nil, nil
@@ -55,21 +49,44 @@ func Listeners(root string, wanted func(port int) bool) ([]Listener, error) {
 	return socketOwners(root, ports), nil
 }
 
-// listeningPorts returns the listening ports, keyed by socket inode. It parses a table in the format of /proc/net/tcp (proc(5)), in which
-// field 1 is ADDRESS:PORT in hex, field 3 is the state (0A means listening), and field 9 is the inode.
-func listeningPorts(table io.Reader) map[string]int {
-	ports := map[string]int{}
-	for lines := bufio.NewScanner(table); lines.Scan(); {
-		fields := strings.Fields(lines.Text())
-		if len(fields) <= 9 || fields[3] != "0A" {
-			continue
+// The states of a socket, from the kernel's tcp_states.h.
+const tcpEstablished, tcpListen = 1, 10
+
+// tcpSockets returns the TCP sockets of this network namespace.
+func tcpSockets(root string) (sockets procfs.NetTCP, err error) {
+	system, err := procfs.NewFS(filepath.Join(root, "proc"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	for _, read := range []func() (procfs.NetTCP, error){system.NetTCP, system.NetTCP6} {
+		table, err := read()
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // IPv6 may be disabled
+			return nil, err
 		}
-		_, hex, _ := strings.Cut(fields[1], ":")
-		if port, err := strconv.ParseUint(hex, 16, 16); err == nil {
-			ports[fields[9]] = int(port)
+		sockets = append(sockets, table...)
+	}
+	return sockets, nil
+}
+
+// HasConnection reports whether a process in this network namespace has an established TCP connection to one of the ports.
+func HasConnection(pid int, ports []int) (bool, error) {
+	p, err := procfs.NewProc(pid)
+	if err != nil {
+		return false, err
+	}
+	files, err := p.FileDescriptorTargets()
+	if err != nil {
+		return false, err
+	}
+	sockets, err := tcpSockets("/")
+	for _, s := range sockets {
+		if s.St == tcpEstablished && slices.Contains(ports, int(s.RemPort)) && slices.Contains(files, fmt.Sprintf("socket:[%d]", s.Inode)) {
+			return true, nil
 		}
 	}
-	return ports
+	return false, err
 }
 
 // socketOwners finds the processes that have the sockets open, one for each port.

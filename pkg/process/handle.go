@@ -3,8 +3,10 @@ package process
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 
 	"golang.org/x/sys/unix"
 
@@ -75,5 +77,16 @@ func (h *Handle) Wait(ctx context.Context) error {
 		if fds[1].Revents != 0 {
 			return ctx.Err()
 		}
+	}
+}
+
+// Reap collects the process that Record saved, if it has exited and is a child of this process.
+func Reap(record string) {
+	var p Process
+	if data, err := os.ReadFile(record); err != nil || json.Unmarshal(data, &p) != nil || p.PID <= 1 {
+		return
+	}
+	if start, state, err := State(p.PID); err == nil && start == p.Start && state == 'Z' {
+		_, _ = unix.Wait4(p.PID, nil, unix.WNOHANG, nil) // ECHILD if another process has started it
 	}
 }

@@ -11,12 +11,13 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 )
 
 // This file checks and records a change of the cluster's IP address. The startup step in address_move.go carries it out.
 
 // isAddressLost reports whether this machine does not have an IP address.
-func isAddressLost(address string) bool { return errors.Is(checkPort(address, 0), fault.Invalid) }
+func isAddressLost(address string) bool { return datadir.IsAddressMissing(address) }
 
 // lostAddressAction tells the user how to continue without the cluster's address.
 func (f facts) lostAddressAction() string {

@@ -44,6 +44,14 @@ func checkReleaseGap(installed daemon.Version, release int, dir string) error {
 	return nil
 }
 
+// requiredRelease returns the release that a member's OSDs need, or 0. A machine without a monitor knows it only from the roster.
+func requiredRelease(s *Supervisor) int {
+	if r := s.roster(); r != nil && len(s.ownOSDs())+len(s.agentOSDs()) > 0 {
+		return r.Release
+	}
+	return 0
+}
+
 // lastRelease returns the release that the monitors last agreed on, from their stores, or 0.
 func (s *Supervisor) lastRelease() (int, error) {
 	last := 0
@@ -75,7 +83,7 @@ func (s *Supervisor) checkUpgrade() error {
 	if note, _ := preflight.CheckCeph(s.config.Ceph); note != "" {
 		s.notify(note)
 	}
-	return checkReleaseGap(s.config.Ceph, last, s.dir)
+	return checkReleaseGap(s.config.Ceph, max(last, requiredRelease(s)), s.dir)
 }
 
 // enableNewFeatures enables the features of the installed Ceph, once all daemons run it.

@@ -109,7 +109,7 @@ func (c *child) runOnce(ctx context.Context) (exit string, err error) {
 	err = h.Wait(ctx)
 	if err != nil {
 		if proc != nil {
-			_ = proc.Release() // the child outlives this supervisor
+			go func() { _, _ = proc.Wait() }() // the child is stopped next, or outlives this supervisor
 		}
 		h.Close()
 		return "", err
@@ -132,6 +132,9 @@ func (c *child) runOnce(ctx context.Context) (exit string, err error) {
 // open returns a handle for the child's process. Only fault.NotFound means that the child is not running.
 func (c *child) open() (*process.Handle, error) {
 	p, err := process.Find(c.record, c.cmd)
+	if errors.Is(err, fault.NotFound) {
+		process.Reap(c.record) // it may have exited while this process re-executed its program
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -169,6 +172,7 @@ func (c *child) obtain(ctx context.Context) (*process.Handle, *os.Process, error
 		return nil, nil, fmt.Errorf("%s exited immediately: %s; see %s", c.name, state, c.output)
 	}
 	if err != nil {
+		go func() { _, _ = proc.Wait() }()
 		return nil, nil, err // the child is running; the next round finds it by its command line
 	}
 	c.log.Info("started daemon", "pid", p.PID)

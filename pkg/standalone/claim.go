@@ -20,6 +20,9 @@ import (
 // errRunning means that the directory has a running supervisor.
 var errRunning = fault.New(fault.Busy, "a supervisor is already running in this directory")
 
+// IsLocked reports whether Open has failed because another process has the directory's lock.
+func IsLocked(err error) bool { return errors.Is(err, errRunning) }
+
 // lockTimeout is how long to wait for a supervisor that is about to exit.
 const lockTimeout = 5 * time.Second
 

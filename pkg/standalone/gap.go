@@ -20,7 +20,7 @@ const (
 
 // checkResumable refuses to resume a cluster that `holdfast down` has stopped.
 func (o Options) checkResumable() error {
-	if o.Resume && !datadir.NeedsSupervisor(o.DataDir) {
+	if o.Resume && !datadir.NeedsSupervisor(o.DataDir) && !datadir.IsStartPending(o.DataDir) {
 		return fault.New(fault.Precondition, "the cluster in %s has been stopped, so its supervisor is not restarted", o.DataDir)
 	}
 	return nil

@@ -150,6 +150,7 @@ func (s *Supervisor) leadOnce(ctx context.Context) (work []string) {
 	note(p.placeStandbys(ctx))
 	note(p.maintainMachines(ctx, settled))
 	note(p.limitCopies(ctx))
+	note(p.recordRelease(ctx))
 	for _, m := range s.roster().Machines {
 		switch {
 		case m.Stage == roster.Leaving:
@@ -179,6 +180,19 @@ func (p *pass) observe(ctx context.Context) (err error) {
 		p.osds, err = cluster.OSDHosts(ctx, p.ceph)
 	}
 	return err
+}
+
+// recordRelease tells the machines without a monitor which release of Ceph the cluster requires.
+func (p *pass) recordRelease(ctx context.Context) error {
+	seen, _, _ := p.watch.snapshot()
+	release := daemon.ReleaseNumber(seen.OSDMap.RequireOSDRelease)
+	if release <= p.roster().Release {
+		return nil
+	}
+	return p.changeRoster(ctx, "", func(r *roster.Roster) error {
+		r.Release = max(r.Release, release)
+		return nil
+	})
 }
 
 // busy returns an error that describes work in progress, or nil for "".

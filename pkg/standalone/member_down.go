@@ -54,7 +54,7 @@ func (s *Supervisor) prepareMemberDown(ctx context.Context, request localapi.Dow
 			_ = send(localapi.Event{State: localapi.EventNote, Text: text})
 		}
 		return s.stopOthers(ctx, running, request, send)
-	case len(running) == 0:
+	case len(running) == 0 || isAddressLost(s.state.Address): // no other machine reaches this one's daemons
 		return nil
 	case !request.Force:
 		reason := s.whyNeeded(ctx, send)

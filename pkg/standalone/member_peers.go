@@ -59,6 +59,8 @@ type machineReport struct {
 	Phase   string          `json:"phase"`
 	Paused  bool            `json:"paused,omitempty"` // its daemons have stopped for maintenance
 	Work    []string        `json:"work,omitempty"`   // from the leader
+	// HasActiveOSD is set if one of the machine's OSDs works, and can therefore report the failure of others.
+	HasActiveOSD bool `json:"has_active_osd,omitempty"`
 	// BackupFormat is the newest format of the backups' state that the supervisor reads. Older versions report none.
 	BackupFormat int `json:"backup_format,omitempty"`
 
@@ -77,12 +79,14 @@ type ownReport struct {
 	programs installedPrograms
 	checked  time.Time
 	paused   atomic.Bool
+
+	hasActiveOSD atomic.Bool
 }
 
 func (s *Supervisor) report(ctx context.Context, request reportRequest) machineReport {
 	r := s.roster()
 	report := machineReport{
-		Version: r.Version, Paused: s.member.own.paused.Load(), Work: s.member.leader.currentWork(),
+		Version: r.Version, Paused: s.member.own.paused.Load(), Work: s.member.leader.currentWork(), HasActiveOSD: s.member.own.hasActiveOSD.Load(),
 		BackupFormat: protect.NewestFormat, installedPrograms: s.programs(ctx, request.Fresh),
 	}
 	if r.After(request.Roster) {
@@ -139,7 +143,10 @@ func (s *Supervisor) stateOf(ctx context.Context, m roster.Machine) peerState {
 	if m.Name == s.state.Member {
 		return peerState{report: s.report(ctx, reportRequest{Roster: s.roster().Version}), seen: time.Now()}
 	}
-	w := &s.member.peers
+	return s.member.peers.state(m)
+}
+
+func (w *peerWatch) state(m roster.Machine) peerState {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.states[m.Key]

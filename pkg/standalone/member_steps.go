@@ -42,7 +42,7 @@ func (s *Supervisor) memberSteps() []step {
 		list = append(list, step{name: "former OSDs", check: neverDone, do: throughElections(restore)})
 	}
 	if !s.state.Formed {
-		list = append(list, step{name: "OSD stores", check: neverDone, do: s.createMemberOSDs})
+		list = append(list, step{name: "OSD stores", check: neverDone, do: afterLostQuorum(s.createMemberOSDs, s.reachMonitors, s.awaitQuorum)})
 	}
 	list = append(list,
 		step{name: "OSDs", check: neverDone, do: throughElections(s.awaitMemberOSDs)},
@@ -70,6 +70,29 @@ func throughElections(do func(context.Context) error) func(context.Context) erro
 	}
 }
 
+const (
+	quorumAttempts = 3
+	// slowFailure is a little less than the time after which Ceph's programs give up on the monitors.
+	slowFailure = 55 * time.Second
+)
+
+// afterLostQuorum repeats a step that may have failed for lack of a quorum, once there is one. The exit status of mkfs does not show that
+// cause, so a failure counts if the monitors do not respond now, or if it took as long as waiting for them does.
+func afterLostQuorum(do, reach, await func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		for attempt := 1; ; attempt++ {
+			started := time.Now()
+			err := do(ctx)
+			if err == nil || ctx.Err() != nil || attempt == quorumAttempts || time.Since(started) < slowFailure && reach(ctx) == nil {
+				return err
+			}
+			if waited := await(ctx); waited != nil {
+				return errors.Join(err, waited)
+			}
+		}
+	}
+}
+
 // greetPeers asks the other machines for a newer roster before any daemon starts. After a rescue elsewhere, this machine's monitor could
 // otherwise form a second quorum.
 func (s *Supervisor) greetPeers(ctx context.Context) error {
@@ -77,7 +100,8 @@ func (s *Supervisor) greetPeers(ctx context.Context) error {
 	if s.wasRemoved() {
 		return s.removedError()
 	}
-	return members.CheckNotACopy(ctx, s.roster(), s.state.Member, s.state.Address)
+	return errors.Join(members.CheckNotACopy(ctx, s.roster(), s.state.Member, s.state.Address),
+		checkReleaseGap(s.config.Ceph, requiredRelease(s), s.dir)) // the cluster may have been upgraded while this machine was off
 }
 
 // startMemberDaemons reports a daemon that cannot start, and leaves the retries to followRoster.

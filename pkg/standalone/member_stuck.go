@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"time"
 
-	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
@@ -17,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
@@ -34,7 +33,8 @@ func dropsMonitor(old, next *roster.Roster) bool {
 }
 
 // stuckWatch decides which daemons restart after the removal of a monitor: those that two consecutive checks find disconnected. An OSD
-// that checks its store is disconnected too, so a daemon restarts again only after a check has found it connected.
+// that checks its store is disconnected too, so a daemon restarts again only after a check has found it connected. The checks
+// continue until then.
 type stuckWatch struct {
 	removal      time.Time    // the latest removal
 	next         time.Time    // when the next check is due; zero if none is needed
@@ -57,7 +57,10 @@ func (w *stuckWatch) record(connected map[daemon.Ref]bool, err error, now time.T
 	if err != nil {
 		return nil
 	}
-	w.restarted = slices.DeleteFunc(w.restarted, func(r daemon.Ref) bool { return connected[r] })
+	w.restarted = slices.DeleteFunc(w.restarted, func(r daemon.Ref) bool {
+		is, exists := connected[r]
+		return is || !exists
+	})
 	for r, is := range connected {
 		switch {
 		case is || slices.Contains(w.restarted, r):
@@ -67,7 +70,7 @@ func (w *stuckWatch) record(connected map[daemon.Ref]bool, err error, now time.T
 			w.disconnected = append(w.disconnected, r)
 		}
 	}
-	if len(w.disconnected) == 0 {
+	if len(w.disconnected)+len(w.restarted) == 0 {
 		w.next = time.Time{}
 	}
 	return stuck
@@ -80,7 +83,7 @@ func (s *Supervisor) watchMonitorRemovals(ctx context.Context) {
 		if removal := s.member.monitorRemoved.Load(); removal == nil || !w.isDue(*removal, time.Now()) {
 			continue
 		}
-		connected, err := s.checkMonitorConnections(ctx, w.removal)
+		connected, err := s.checkMonitorConnections(ctx, w.removal, w.restarted)
 		if err != nil {
 			s.tools.Log.Debug("could not check whether a daemon waits for a removed monitor; will retry", obs.KeyError, err)
 		}
@@ -94,10 +97,10 @@ func (s *Supervisor) watchMonitorRemovals(ctx context.Context) {
 	}
 }
 
-// checkMonitorConnections reports for each daemon that was started before the removal whether it is connected to a monitor. It fails if
-// the monitors have no quorum. It reads the process's sockets, because Ceph's maps can list the daemon's dead predecessor for minutes.
-// An active OSD counts as connected, because volumes use it.
-func (s *Supervisor) checkMonitorConnections(ctx context.Context, removal time.Time) (map[daemon.Ref]bool, error) {
+// checkMonitorConnections reports for each daemon that was started before the removal, or that this watch has restarted, whether it is
+// connected to a monitor. It fails if the monitors have no quorum. It reads the process's sockets, because Ceph's maps can list the
+// daemon's dead predecessor for minutes. An active OSD counts as connected, because volumes use it.
+func (s *Supervisor) checkMonitorConnections(ctx context.Context, removal time.Time, restarted []daemon.Ref) (map[daemon.Ref]bool, error) {
 	if err := s.reachMonitors(ctx); err != nil {
 		return nil, err
 	}
@@ -109,12 +112,16 @@ func (s *Supervisor) checkMonitorConnections(ctx context.Context, removal time.T
 	}
 	connected := map[daemon.Ref]bool{}
 	for _, r := range append(s.daemons(), s.agentOSDs()...) {
-		p, err := s.findStartedBefore(r, removal)
+		before := removal
+		if slices.Contains(restarted, r) {
+			before, connected[r] = time.Now(), false
+		}
+		p, err := s.findStartedBefore(r, before)
 		if r.Kind == daemon.Mon || errors.Is(err, fault.NotFound) {
 			continue
 		}
 		if err == nil {
-			connected[r], err = hasConnection(p.PID, ports)
+			connected[r], err = preflight.HasConnection(p.PID, ports)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read the connections of %s: %w", r.Name(), err)
@@ -124,34 +131,6 @@ func (s *Supervisor) checkMonitorConnections(ctx context.Context, removal time.T
 		}
 	}
 	return connected, nil
-}
-
-// hasConnection reports whether a process in this network namespace has an established TCP connection to one of the ports.
-func hasConnection(pid int, ports []int) (bool, error) {
-	system, err := procfs.NewDefaultFS()
-	if err != nil {
-		return false, err
-	}
-	p, err := system.Proc(pid)
-	if err != nil {
-		return false, err
-	}
-	files, err := p.FileDescriptorTargets()
-	if err != nil {
-		return false, err
-	}
-	v4, err4 := system.NetTCP()
-	v6, err6 := system.NetTCP6()
-	if errors.Is(err6, os.ErrNotExist) { // IPv6 is disabled
-		err6 = nil
-	}
-	for _, socket := range slices.Concat(v4, v6) {
-		if socket.St == unix.BPF_TCP_ESTABLISHED && slices.Contains(ports, int(socket.RemPort)) &&
-			slices.Contains(files, fmt.Sprintf("socket:[%d]", socket.Inode)) {
-			return true, nil
-		}
-	}
-	return false, errors.Join(err4, err6)
 }
 
 // findStartedBefore returns fault.NotFound if the daemon does not run, or was started later.

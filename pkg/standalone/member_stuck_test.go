@@ -1,9 +1,6 @@
 package standalone
 
 import (
-	"net"
-	"net/netip"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -27,12 +24,12 @@ func TestADaemonRestartsOnceIfTwoConsecutiveChecksFindItDisconnected(t *testing.
 	for name, checks := range map[string][]check{
 		"all are connected":       {{}},
 		"one is late":             {first, {}},
-		"one of two is late":      {{disconnected: []daemon.Ref{a, b}}, second},
-		"one disconnects later":   {{disconnected: onlyB}, first, second},
-		"no quorum between":       {first, {err: fault.Unavailable}, first, second},
-		"another removal between": {first, {removal: true, disconnected: onlyA}, second},
-		"a slow start":            {first, second, {removal: true, disconnected: onlyA}},
-		"stuck again later":       {first, second, {removal: true}, {removal: true, disconnected: onlyA}, second},
+		"one of two is late":      {{disconnected: []daemon.Ref{a, b}}, second, {}},
+		"one disconnects later":   {{disconnected: onlyB}, first, second, {}},
+		"no quorum between":       {first, {err: fault.Unavailable}, first, second, {}},
+		"another removal between": {first, {removal: true, disconnected: onlyA}, second, {}},
+		"a slow start":            {first, second, first, {removal: true, disconnected: onlyA}, first, {}},
+		"stuck again later":       {first, second, {}, {removal: true, disconnected: onlyA}, second, {}},
 	} {
 		var w stuckWatch
 		removal := time.Unix(1000, 0)
@@ -54,30 +51,6 @@ func TestADaemonRestartsOnceIfTwoConsecutiveChecksFindItDisconnected(t *testing.
 			t.Errorf("%s: the checks continue", name)
 		}
 	}
-}
-
-func TestOnlyTheOwnEstablishedConnectionsOfAProcessCount(t *testing.T) {
-	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	port := int(netip.MustParseAddrPort(listener.Addr().String()).Port())
-	check := func(what string, pid int, want bool) {
-		t.Helper()
-		if got, err := hasConnection(pid, []int{1, port}); got != want || err != nil {
-			t.Errorf("%s: %v, %v, want %v", what, got, err, want)
-		}
-	}
-	check("a listener", os.Getpid(), false)
-	conn, err := net.Dial("tcp", listener.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	check("a connection", os.Getpid(), true)
-	check("another process", os.Getppid(), false)
-	conn.Close()
-	check("a closed connection", os.Getpid(), false)
 }
 
 func TestAReplacedMonitorCountsAsDroppedAndAnAddedOneDoesNot(t *testing.T) {

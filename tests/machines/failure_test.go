@@ -100,6 +100,7 @@ func TestAMonitorWithAStuckOperationIsRestarted(t *testing.T) {
 	monitors := func() [3]int { return [3]int{pidOf(m1, "mon."), pidOf(l.m(2), "mon."), pidOf(m3, "mon.")} }
 	before := monitors()
 	m1.ceph("tell", "mon.a", "config", "set", "mon_osd_min_down_reporters", "10")
+	m1.ceph("tell", "mon.a", "config", "set", "osd_heartbeat_stale", "600") // otherwise the report expires before the restart is due
 	m1.ceph("tell", "osd.2", "config", "set", "osd_debug_drop_ping_probability", "1")
 	m3.await("mon.a has slow operations", func(s localapi.Status) bool {
 		return slices.ContainsFunc(s.Checks, func(c localapi.Check) bool { return c.Ceph == "SLOW_OPS" && strings.Contains(c.Message, "mon.a") })

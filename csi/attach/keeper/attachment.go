@@ -119,7 +119,6 @@ func (k *server) await(ctx context.Context, r record) error {
 	ctx, cancel := context.WithTimeout(ctx, 60*time.Second)
 	defer cancel()
 	err := poll.Until(ctx, 5*time.Millisecond, func() (bool, error) {
-		r.Process.reap()
 		if !r.Process.alive() {
 			return false, fault.New(fault.Unavailable, "%s ended: %s", r.Process.Name, tail(filepath.Join(k.dir(r.Spec.ID), "log")))
 		}
@@ -211,7 +210,6 @@ func (k *server) clear(ctx context.Context, r record, dead bool) error {
 			return err
 		}
 	}
-	r.Process.reap()
 	if err := errors.Join(unmountAll(filepath.Join(k.dir(r.Spec.ID), "mnt")),
 		unmountAll(filepath.Join(k.dir(r.Spec.ID), "image"))); err != nil {
 		return err

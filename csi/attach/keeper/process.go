@@ -29,7 +29,7 @@ type process struct {
 }
 
 // launch starts argv in a new session, and appends its output to logPath. The child inherits the secrets as file descriptors from 3 on
-// (keyPath, unlockPath). The child may outlive this process, so nothing waits for it; reap collects it if it exits first.
+// (keyPath, unlockPath). The child may outlive this process.
 func launch(argv []string, secrets [][]byte, logPath string) (process, error) {
 	var files []*os.File
 	for _, content := range secrets {
@@ -63,7 +63,8 @@ func launch(argv []string, secrets [][]byte, logPath string) (process, error) {
 		_, state, err := processes.State(p.PID)
 		return p.alive() || state == 'Z' || err != nil, nil
 	})
-	return p, child.Release()
+	go func() { _, _ = child.Wait() }() // stops with the helper or with this process
+	return p, nil
 }
 
 // keyPath is the path from which a helper reads its keyring, and unlockPath is the path of an encrypted image's passphrase.
@@ -100,18 +101,9 @@ func (p process) alive() bool {
 	return err == nil && now.Boot == p.Boot && now.Start == p.Start && now.Args[0] == p.Name
 }
 
-// reap collects the process if it has exited and is a child of this process.
-func (p process) reap() {
-	start, state, err := processes.State(p.PID)
-	if err == nil && p.PID > 1 && start == p.Start && state == 'Z' {
-		_, _ = unix.Wait4(p.PID, nil, unix.WNOHANG, nil) // ECHILD if an earlier daemon started it
-	}
-}
-
 // wait returns when the process has exited or ctx is done.
 func (p process) wait(ctx context.Context) error {
 	return poll.Until(ctx, 20*time.Millisecond, func() (bool, error) {
-		p.reap()
 		return !p.alive(), nil
 	})
 }
@@ -119,7 +111,6 @@ func (p process) wait(ctx context.Context) error {
 // stop signals the process and waits for its exit. If ctx is done first, the process keeps running.
 func (p process) stop(ctx context.Context, signal syscall.Signal) error {
 	if !p.alive() {
-		p.reap()
 		return nil
 	}
 	if err := unix.Kill(p.PID, signal); err != nil && !errors.Is(err, unix.ESRCH) {

@@ -106,7 +106,7 @@ func (k *server) report() {
 	}
 }
 
-// sweep reaps helpers that exited, and logs each unexpected exit once.
+// sweep logs each unexpected exit of a helper once.
 func (k *server) sweep(ctx context.Context, served chan error) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -121,7 +121,6 @@ func (k *server) sweep(ctx context.Context, served chan error) {
 		case <-ticker.C:
 		}
 		for _, r := range k.records() {
-			r.Process.reap()
 			if !r.Process.alive() && !dead[r.Process] && r.Process.PID != 0 && !r.Stopping {
 				dead[r.Process] = true
 				k.cfg.Log.Error("the process that served an attached volume has died; the volume must be staged again", obs.KeyVolume, r.Spec.Volume,

@@ -52,7 +52,7 @@ func RecordDuty(dir string, exits bool) error {
 	if err != nil {
 		return err
 	}
-	return durable.WriteFile(dutyFile(dir), data, 0o644)
+	return errors.Join(endPendingStart(dir), durable.WriteFile(dutyFile(dir), data, 0o644))
 }
 
 // RenewDuty records a sign of life. It needs no free space.
@@ -60,6 +60,9 @@ func RenewDuty(dir string) error { return os.Chtimes(dutyFile(dir), time.Time{},
 
 // EndDuty records that the cluster stops on request.
 func EndDuty(dir string) error {
+	if err := endPendingStart(dir); err != nil {
+		return err
+	}
 	if err := os.Remove(dutyFile(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

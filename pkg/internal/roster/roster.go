@@ -53,6 +53,8 @@ type Roster struct {
 	Revoked []string `json:"revoked,omitempty"`
 	// SingleCopyWrites is the user's consent to writes that reach only one copy. It lasts until all copies are back.
 	SingleCopyWrites bool `json:"single_copy_writes,omitempty"`
+	// Release is the major version of Ceph that the cluster requires of its OSDs, or 0. An older program may drop it.
+	Release int `json:"release,omitempty"`
 }
 
 // Stage is the stage of a machine's membership.

@@ -176,6 +176,8 @@ type Event struct {
 	State string  `json:"state"` // one of the Event states below
 	Text  string  `json:"text,omitempty"`
 	Took  float64 `json:"took_seconds,omitempty"`
+	// Locked is set in an EventFail if another process has the data directory's lock.
+	Locked bool `json:"locked,omitempty"`
 }
 
 // States of an Event.
