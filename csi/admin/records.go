@@ -15,6 +15,11 @@ type indexed interface {
 	Count(ctx context.Context) (volumeapi.Counts, error)
 }
 
+// checking is implemented by a Controller that can check the data of all snapshots.
+type checking interface {
+	CheckedInventory(ctx context.Context) (volumeapi.Inventory, error)
+}
+
 func (s *Server) records(r *http.Request) (volumeapi.Inventory, error) {
 	found := volumeapi.Inventory{Records: []volumeapi.Record{}}
 	err := forEachController(s, func(c Controller) error {
@@ -28,6 +33,9 @@ func (s *Server) records(r *http.Request) (volumeapi.Inventory, error) {
 
 // recordsOf returns the records that match the request's query, or all records. The client filters them again.
 func recordsOf(c Controller, r *http.Request) (volumeapi.Inventory, error) {
+	if checker, ok := c.(checking); ok && !r.URL.Query().Has("name") && r.URL.Query().Get("condition") == "true" {
+		return checker.CheckedInventory(r.Context())
+	}
 	index, ok := c.(indexed)
 	if !ok || !r.URL.Query().Has("name") {
 		return c.Inventory(r.Context())

@@ -96,6 +96,10 @@ func (s *Server) eachSite(ctx context.Context, fn func(clustermap.Site) error) (
 
 // Inventory returns every record of the driver, on every cluster in the cluster map.
 func (s *Server) Inventory(ctx context.Context) (volumeapi.Inventory, error) {
+	return s.inventory(ctx, false)
+}
+
+func (s *Server) inventory(ctx context.Context, checked bool) (volumeapi.Inventory, error) {
 	var found volumeapi.Inventory
 	problems, err := s.eachSite(ctx, func(site clustermap.Site) error {
 		all, err := s.read(ctx, site)
@@ -108,18 +112,21 @@ func (s *Server) Inventory(ctx context.Context) (volumeapi.Inventory, error) {
 			addNames(names, k.record, site.Entry.ID)
 		}
 		described := make([]volumeapi.Record, len(all.list))
-		group, ctx := errgroup.WithContext(ctx)
+		group, describing := errgroup.WithContext(ctx)
 		group.SetLimit(batch)
 		for i, k := range all.list {
 			if ofCluster(k.record, site.Entry.ID) {
 				group.Go(func() (err error) {
-					described[i], err = s.describe(ctx, k, names)
+					described[i], err = s.describe(describing, k, names)
 					return err
 				})
 			}
 		}
 		if err := group.Wait(); err != nil {
 			return err
+		}
+		if checked {
+			s.addSnapshotConditions(ctx, all.list, described)
 		}
 		found.Records = append(found.Records, slices.DeleteFunc(described, func(r volumeapi.Record) bool { return r.ID == "" })...)
 		return nil

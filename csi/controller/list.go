@@ -143,7 +143,7 @@ func listedCondition(r *record.Record, existing error) *csi.VolumeCondition {
 	case r.State == record.Deleting:
 		c.Message = "the volume is being deleted"
 	case errors.Is(existing, record.ErrMissing):
-		c.Message = r.BackendName() + " is missing: it was removed outside of Holdfast"
+		c.Message = "lost: " + r.BackendName() + " is missing: it was removed outside of Holdfast"
 	case existing != nil:
 		c.Message = "unknown: " + existing.Error()
 	default:

@@ -83,8 +83,11 @@ func (s *Server) matching(ctx context.Context, site clustermap.Site, q volumeapi
 			return nil, err
 		}
 		if q.Condition && r.Kind == record.KindVolume && r.State != record.Creating {
-			c := listedCondition(r, s.Backend.Present(ctx, site, []*record.Record{r})[0])
-			d.Condition = &volumeapi.Condition{Abnormal: c.GetAbnormal(), Message: c.GetMessage()}
+			presence := s.Backend.Present(ctx, site, []*record.Record{r})[0]
+			c := listedCondition(r, presence)
+			d.Condition = &volumeapi.Condition{
+				Abnormal: c.GetAbnormal(), Message: c.GetMessage(), Lost: r.State == record.Ready && errors.Is(presence, record.ErrMissing),
+			}
 		}
 		list = append(list, d)
 	}

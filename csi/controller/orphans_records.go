@@ -53,6 +53,7 @@ func (s *Server) stale(ctx context.Context, v *survey) ([]orphan, error) {
 			ID: k.orphanID(), Kind: volumeapi.OrphanRecord, Driver: k.record.Driver, Cluster: site.Entry.ID, Name: k.record.Name, Where: record.Pool,
 			Why: cause.reason, Effect: cause.effect, Lost: cause.lost, Claim: claimOf(k.record), Touched: lease.Changed.UTC(), Bytes: k.record.Size,
 		}
+		o.Recovery = cause.kept
 		recent := s.Now().Sub(lease.Changed) < orphanMinAge
 		if lease.Held || recent && !isStillReady(ctx, k) {
 			if o.Lost {

@@ -4,6 +4,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -37,16 +38,13 @@ func adoptList() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				for _, problem := range found.Problems {
-					fmt.Fprintf(cmd.ErrOrStderr(), "! %s\n", problem)
-				}
 				list := []volumeapi.Adoptable{}
 				for _, a := range found.Volumes {
 					if driver == "" || a.Driver == driver {
 						list = append(list, a)
 					}
 				}
-				return emit(cmd, list, adoptTable(list), nil)
+				return errors.Join(emit(cmd, list, adoptTable(list), nil), volumeapi.Incomplete(found.Problems))
 			})
 		},
 	}

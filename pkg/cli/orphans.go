@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -72,10 +73,15 @@ func volumeOrphans() *cobra.Command {
 						list = append(list, o)
 					}
 				}
-				if !remove {
-					return emit(cmd, list, orphanTable(list), nil)
+				if remove {
+					err = deleteOrphans(cmd, c, list, consent, dryRun)
+				} else {
+					err = emit(cmd, list, orphanTable(list), nil)
 				}
-				return deleteOrphans(cmd, c, list, consent, dryRun)
+				if err == nil && len(found.Problems) > 0 {
+					err = fault.New(fault.Unavailable, "the search was incomplete, so there may be more orphans")
+				}
+				return err
 			})
 		},
 	}

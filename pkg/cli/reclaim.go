@@ -164,11 +164,11 @@ func encryptedRecords(ctx context.Context, c *csiclient.Client, driver storage.D
 		}
 		id = v.ID
 	}
-	inventory, err := c.Admin().Records(ctx)
+	all, err := c.Admin().AllRecords(ctx)
 	if err != nil {
 		return nil, err
 	}
-	wanted := slices.DeleteFunc(inventory.Records, func(r volumeapi.Record) bool {
+	wanted := slices.DeleteFunc(all, func(r volumeapi.Record) bool {
 		mine := id == "" || r.ID == id || r.Kind == "snapshot" && r.Origin != nil && r.Origin.ID == id
 		return r.Encryption == "" || r.State != "ready" || !mine
 	})

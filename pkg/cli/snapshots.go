@@ -46,15 +46,15 @@ type Snapshot struct {
 
 // snapshotsOf lists snapshots, filtered by driver and volume. An empty value disables that filter.
 func snapshotsOf(ctx context.Context, c *csiclient.Client, driver storage.Driver, volumeID string) ([]Snapshot, error) {
-	all, err := c.Admin().Records(ctx)
+	all, err := c.Admin().CheckedRecords(ctx)
 	if err != nil {
 		return nil, err
 	}
 	list, volume := []Snapshot{}, volumeapi.Record{ID: volumeID}
-	if i := slices.IndexFunc(all.Records, func(r volumeapi.Record) bool { return r.ID == volumeID }); i >= 0 {
-		volume = all.Records[i]
+	if i := slices.IndexFunc(all, func(r volumeapi.Record) bool { return r.ID == volumeID }); i >= 0 {
+		volume = all[i]
 	}
-	for _, r := range all.Records {
+	for _, r := range all {
 		if r.Kind != "snapshot" || driver != "" && r.Driver != driver || volumeID != "" && (r.Origin == nil || !volume.HadID(r.Origin.ID)) {
 			continue
 		}
@@ -67,6 +67,11 @@ func snapshotOf(r volumeapi.Record) Snapshot {
 	s := Snapshot{Name: r.Name, ID: r.ID, Driver: r.Driver, Bytes: r.Bytes, State: r.State, Created: r.Created, Claim: r.Claim.String()}
 	if r.Origin != nil {
 		s.Volume = r.Origin.Name
+	}
+	if c := r.Condition; c != nil && c.Lost {
+		s.State = "lost"
+	} else if c != nil && c.Abnormal {
+		s.State = "unknown"
 	}
 	return s
 }

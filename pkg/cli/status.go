@@ -14,8 +14,8 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -44,7 +44,6 @@ func statusCommand() *cobra.Command {
 const (
 	statusWatchInterval = 2 * time.Second
 	supervisorTimeout   = time.Minute
-	agentTimeout        = 20 * time.Second
 )
 
 func runStatus(cmd *cobra.Command, _ []string) error {
@@ -119,23 +118,20 @@ func currentStatus(ctx context.Context, dir string) (*localapi.Status, error) {
 	return localapi.Offline(dir)
 }
 
-// addAgentChecks adds the agent's health checks for disks, stacks and plans, if an agent is running.
+// addAgentChecks adds the health checks for disks, stacks and plans of the agents that are running.
 func addAgentChecks(ctx context.Context, dir string, status *localapi.Status) {
-	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
-	defer cancel()
-	agent, err := agentapi.NewClient(dir).Status(ctx)
-	reported := slices.ContainsFunc(status.Checks, func(c localapi.Check) bool { return c.Code == string(codes.DaemonDown) })
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) && !reported {
-		status.AddCheck(localapi.Check{
-			Code: string(codes.DaemonDown), Severity: localapi.HealthWarn, Message: "the agent does not respond, so the disks' health is unknown",
-			Action: "check `dmesg` for a hung disk, then restart the agent",
-		})
+	reported := slices.ContainsFunc(status.Checks, func(c localapi.Check) bool { return c.Code == string(codes.DaemonDown) && c.Machine == "" })
+	for _, c := range members.AgentChecks(ctx, dir) {
+		if !reported || c.Code != string(codes.DaemonDown) {
+			status.AddCheck(c)
+		}
 	}
-	if err != nil {
-		return // a cluster can run without an agent
-	}
-	for _, c := range agent.Checks {
-		status.AddCheck(localapi.Check{Code: c.Code, Severity: c.Severity, Message: c.Message, Action: c.Action})
+	if status.Machines != nil {
+		for _, m := range status.Machines.List {
+			for _, c := range m.AgentChecks {
+				status.AddCheck(c)
+			}
+		}
 	}
 }
 

@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -35,7 +36,7 @@ func volumeUnpublish() *cobra.Command {
 				}
 				r, node, err := findPublication(inventory.Records, driver, args[0], args[1])
 				if err != nil {
-					return err
+					return cmp.Or(volumeapi.Incomplete(inventory.Problems), err)
 				}
 				out := cmd.ErrOrStderr()
 				fmt.Fprintf(out, "~ volume %s: detach from node %s (attached since %s)\n",

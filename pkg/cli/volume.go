@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -195,8 +197,11 @@ func nameOrigins(ctx context.Context, c *csiclient.Client, list []csiclient.Volu
 		names[r.ID] = r.Name
 	}
 	for _, v := range list {
-		if v.Origin != nil {
-			v.Origin.Name = names[v.Origin.ID]
+		if v.Origin == nil {
+			continue
+		}
+		if v.Origin.Name = names[v.Origin.ID]; v.Origin.Name == "" && err == nil { // it would be shown as deleted
+			err = volumeapi.Incomplete(all.Problems)
 		}
 	}
 	return err
@@ -326,6 +331,7 @@ func volumeDelete() *cobra.Command {
 				if err := requireUnattached(ctx, cmd, c, v); err != nil {
 					return err
 				}
+				warnOfRecoverableData(ctx, cmd, c, v)
 				it := destroyTarget{what: fmt.Sprintf("volume %q and its data", v.Name), promptText: v.Name, token: v.ID}
 				if dryRun {
 					fmt.Fprintf(cmd.ErrOrStderr(), "- %s volume %q of %s (dry run: nothing was deleted)\n", v.Driver, v.Name, v.Bytes)
@@ -344,4 +350,21 @@ func volumeDelete() *cobra.Command {
 	consent.addFlags(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be deleted, and print the confirmation token")
 	return cmd
+}
+
+// warnOfRecoverableData tells a user who deletes a volume whose data is missing that the data may still be recovered.
+func warnOfRecoverableData(ctx context.Context, cmd *cobra.Command, c *csiclient.Client, v csiclient.Volume) {
+	if !v.Abnormal {
+		return
+	}
+	found, err := c.Admin().Orphans(ctx)
+	i := slices.IndexFunc(found.Orphans, func(o volumeapi.Orphan) bool {
+		return o.Recovery != "" && o.Name == v.Name && o.Driver == v.Driver && strings.Contains(o.ID, "/volume/")
+	})
+	if i >= 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s, but it can be recovered unless you delete the volume: %s\n",
+			found.Orphans[i].Why, found.Orphans[i].Recovery)
+	} else if err = cmp.Or(err, volumeapi.Incomplete(found.Problems)); err != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: it is unknown whether the volume's data can be recovered: %v\n", err)
+	}
 }

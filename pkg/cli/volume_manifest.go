@@ -36,9 +36,6 @@ func volumeManifest() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				for _, problem := range found.Problems {
-					fmt.Fprintf(cmd.ErrOrStderr(), "! %s\n", problem)
-				}
 				list, passed := volumesOf(found.Records, driver, secretsNamespace(cmd, namespace, podNamespaceFile), class)
 				for _, reason := range passed {
 					fmt.Fprintf(cmd.ErrOrStderr(), "! %s\n", reason)
@@ -50,7 +47,7 @@ func volumeManifest() *cobra.Command {
 					}
 					fmt.Fprintf(cmd.OutOrStdout(), "---\n%s", text)
 				}
-				return nil
+				return volumeapi.Incomplete(found.Problems) // after the others, which may be needed to recover from a disaster
 			})
 		},
 	}

@@ -126,7 +126,9 @@ func (c *clusterReconciler) notifySources(ctx context.Context, name types.Namesp
 		setHealthStatus(&status, &cluster, c.healthReport(ctx, &cluster, seen))
 		own := notify.Source{Name: notify.ClusterSource, FailedOSDs: seen.FailedOSDs()}
 		for _, check := range status.Checks {
-			own.Checks = append(own.Checks, localapi.Check(check))
+			own.Checks = append(own.Checks, localapi.Check{
+				Code: check.Code, Severity: check.Severity, Message: check.Message, Action: check.Action, Ceph: check.Ceph,
+			})
 		}
 		sources = append(sources, own)
 	}

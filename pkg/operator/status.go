@@ -117,7 +117,9 @@ func setHealthStatus(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephC
 		status.Verdict.Findings = append(status.Verdict.Findings, v1alpha1.Finding{Key: string(f.Key), Text: f.Text})
 	}
 	for _, c := range report.Checks {
-		status.Checks = append(status.Checks, v1alpha1.StatusCheck(c))
+		status.Checks = append(status.Checks, v1alpha1.StatusCheck{
+			Code: c.Code, Severity: c.Severity, Message: c.Message, Action: c.Action, Ceph: c.Ceph,
+		})
 	}
 	slices.SortStableFunc(status.Checks, func(a, b v1alpha1.StatusCheck) int { return moreSevereFirst(a.Severity, b.Severity) })
 

@@ -55,13 +55,13 @@ func resolve(ctx context.Context, given []string, osds []OSDState) ([]string, er
 	return paths, nil
 }
 
-var loopDevice = regexp.MustCompile(`^/dev/loop[0-9]+$`)
+var loopDevicePath = regexp.MustCompile(`^/dev/loop[0-9]+$`)
 
 // loopDeviceNote explains what the loop devices among the disks need after a reboot. It returns "" if there are none.
 func loopDeviceNote(disks []string) string {
 	var commands []string
 	for _, name := range disks {
-		if file, err := os.ReadFile("/sys/block/" + filepath.Base(name) + "/loop/backing_file"); loopDevice.MatchString(name) && err == nil {
+		if file, err := os.ReadFile("/sys/block/" + filepath.Base(name) + "/loop/backing_file"); loopDevicePath.MatchString(name) && err == nil {
 			commands = append(commands, "`losetup "+shell.Join(name, strings.TrimSuffix(string(file), "\n"))+"`")
 		}
 	}
@@ -75,7 +75,7 @@ func loopDeviceNote(disks []string) string {
 // isStablePath reports whether a path names a disk by its identity or by its port. The user chooses the number of a loop device.
 func isStablePath(path string) bool {
 	dir := filepath.Dir(path)
-	return dir == "/dev/disk/by-id" || dir == "/dev/disk/by-path" || loopDevice.MatchString(path)
+	return dir == "/dev/disk/by-id" || dir == "/dev/disk/by-path" || loopDevicePath.MatchString(path)
 }
 
 // existingOSDPath returns the path of an existing OSD on the same disk, or else path.

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/protect"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -53,12 +54,13 @@ type reportRequest struct {
 // machineReport is a supervisor's description of its machine.
 type machineReport struct {
 	// Revoked tells the caller that it was removed from the cluster. All other fields are then empty.
-	Revoked bool            `json:"revoked,omitempty"`
-	Version roster.Version  `json:"version"`
-	Roster  json.RawMessage `json:"roster,omitempty"` // if it is newer than the caller's
-	Phase   string          `json:"phase"`
-	Paused  bool            `json:"paused,omitempty"` // its daemons have stopped for maintenance
-	Work    []string        `json:"work,omitempty"`   // from the leader
+	Revoked  bool             `json:"revoked,omitempty"`
+	Version  roster.Version   `json:"version"`
+	Roster   json.RawMessage  `json:"roster,omitempty"` // if it is newer than the caller's
+	Phase    string           `json:"phase"`
+	Paused   bool             `json:"paused,omitempty"` // its daemons have stopped for maintenance
+	Work     []string         `json:"work,omitempty"`   // from the leader
+	Problems members.Problems `json:"problems,omitzero"`
 	// HasActiveOSD is set if one of the machine's OSDs works, and can therefore report the failure of others.
 	HasActiveOSD bool `json:"has_active_osd,omitempty"`
 	// BackupFormat is the newest format of the backups' state that the supervisor reads. Older versions report none.
@@ -81,6 +83,7 @@ type ownReport struct {
 	paused   atomic.Bool
 
 	hasActiveOSD atomic.Bool
+	problems     atomic.Pointer[members.Problems] // nil before the first check
 }
 
 func (s *Supervisor) report(ctx context.Context, request reportRequest) machineReport {
@@ -88,6 +91,9 @@ func (s *Supervisor) report(ctx context.Context, request reportRequest) machineR
 	report := machineReport{
 		Version: r.Version, Paused: s.member.own.paused.Load(), Work: s.member.leader.currentWork(), HasActiveOSD: s.member.own.hasActiveOSD.Load(),
 		BackupFormat: protect.NewestFormat, installedPrograms: s.programs(ctx, request.Fresh),
+	}
+	if problems := s.member.own.problems.Load(); problems != nil {
+		report.Problems = *problems
 	}
 	if r.After(request.Roster) {
 		report.Roster = r.Encode()

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/crush"
@@ -37,6 +38,9 @@ func (s *Supervisor) machines(ctx context.Context, seen observation, failed erro
 		if state.up() {
 			one.Ceph, one.Outdated = state.report.Ceph, state.report.Outdated
 			all.Work = append(all.Work, state.report.Work...)
+			if m.Name != s.state.Member {
+				one.AgentChecks = state.report.Problems.On(m.Name).Agent
+			}
 		}
 		all.List, outdated = append(all.List, one), outdated || runs && isAbsent(one)
 	}
@@ -143,17 +147,8 @@ func (f facts) memberChecks() (list []localapi.Check) {
 	for _, m := range f.machines.List {
 		switch m.State {
 		case localapi.MachineDown:
-			action := fmt.Sprintf("start %s and run `holdfast up` there, or check its network. If it is lost, run `%s`",
-				m.Name, f.command("nodes", "remove", m.Name))
-			if f.err != nil {
-				action = fmt.Sprintf("start %s and run `holdfast up` there, or check the network. If the monitors still have no quorum after a "+
-					"minute, and the machines that are down are lost, run `%s`", m.Name, f.command("rescue"))
-			} else if f.singleCopyHelps() {
-				action = fmt.Sprintf("start %s and run `holdfast up` there, or check its network. To continue without it with a single copy, "+
-					"run `%s`", m.Name, f.command("rescue"))
-			}
 			list = append(list, localapi.Check{
-				Code: string(codes.MachineDown), Severity: localapi.HealthWarn, Action: action,
+				Code: string(codes.MachineDown), Severity: localapi.HealthWarn, Action: f.machineDownAction(m.Name),
 				Message: fmt.Sprintf("machine %s (%s) does not respond", m.Name, m.Address),
 			})
 		case localapi.MachineMaintenance:
@@ -182,6 +177,38 @@ func (f facts) memberChecks() (list []localapi.Check) {
 	return append(list, check)
 }
 
+// machineDownAction returns the least dangerous step that helps while a machine does not respond.
+func (f facts) machineDownAction(name string) string {
+	start := fmt.Sprintf("start %s and run `holdfast up` there, or check its network", name)
+	resting := slices.IndexFunc(f.machines.List, func(m localapi.Machine) bool { return m.State == localapi.MachineMaintenance })
+	switch {
+	case resting >= 0:
+		other := f.machines.List[resting].Name
+		return fmt.Sprintf("end the maintenance of %s: start it if it is off, and run `%s`. Then %s",
+			other, f.command("nodes", "maintenance", other, "--end"), start)
+	case f.err != nil:
+		return fmt.Sprintf("%s. If the monitors still have no quorum after a minute, and the machines that are down are lost, run `%s`",
+			start, f.command("rescue"))
+	case f.singleCopyHelps():
+		return fmt.Sprintf("%s. To continue without it with a single copy, run `%s`", start, f.command("rescue"))
+	}
+	return fmt.Sprintf("%s. If it was reinstalled, run `holdfast join` there. If it is lost, run `%s`", start, f.command("nodes", "remove", name))
+}
+
+// plannedOutage describes the maintenance that explains Ceph's warnings. After maintenanceLimit, it explains none.
+func plannedOutage(all *localapi.Machines, r *roster.Roster, seen observation) (planned cluster.Maintenance) {
+	for _, m := range all.List {
+		if listed := r.Machine(m.Name); m.State == localapi.MachineMaintenance && listed != nil &&
+			time.Since(listed.Maintenance.Stopped) < maintenanceLimit {
+			planned.Hosts = append(planned.Hosts, m.Name)
+		}
+	}
+	planned.AllMissingMonitors = !slices.ContainsFunc(r.Ceph.Monitors, func(m cephd.Monitor) bool {
+		return !slices.Contains(seen.Status.Quorum, m.ID) && !slices.Contains(planned.Hosts, m.Node)
+	})
+	return planned
+}
+
 // singleCopyHelps reports whether data is blocked that `holdfast rescue` would make available. The status counts the PGs of all pools
 // together, so that is unknown if a pool is erasure-coded.
 func (f facts) singleCopyHelps() bool {
@@ -193,9 +220,13 @@ func (f facts) singleCopyHelps() bool {
 // memberAction returns the advice for a fault that a machine explains, or "".
 func (f facts) memberAction(code codes.Code) string {
 	explained := slices.Contains([]codes.Code{codes.MonUnreachable, codes.MonDown, codes.OSDDown, codes.DataDegraded}, code) ||
-		code == codes.DataUnavailable && f.singleCopyHelps()
+		code == codes.DataUnavailable && (f.singleCopyHelps() || len(f.absentMachines()) > 0)
 	if f.machines == nil || !explained {
 		return ""
+	}
+	isDown := func(m localapi.Machine) bool { return m.State == localapi.MachineDown }
+	if i := slices.IndexFunc(f.machines.List, isDown); i >= 0 && f.lostAddress == "" {
+		return f.machineDownAction(f.machines.List[i].Name)
 	}
 	if checks := f.memberChecks(); len(checks) > 0 && checks[0].Code == string(codes.MachineDown) && f.lostAddress == "" {
 		return checks[0].Action

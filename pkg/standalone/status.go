@@ -51,10 +51,7 @@ func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration)
 	}
 	if s.isMember() {
 		st.Machines = s.machines(ctx, seen, err)
-		f.machines, f.holds = st.Machines, historyOf(s).Holds()
-	}
-	if isAddressLost(s.state.Address) {
-		f.lostAddress = s.state.Address
+		f.machines, f.others, f.maintenance = st.Machines, problemsOfOthers(s), plannedOutage(st.Machines, s.roster(), seen)
 	}
 	f.noAgent = len(s.agentOSDs()) > 0 && !s.member.own.paused.Load() && !datadir.IsListening(ctx, agentapi.Socket(s.dir))
 	for _, id := range seen.DownOSDs() {
@@ -62,24 +59,9 @@ func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration)
 			f.absentOSDs = append(f.absentOSDs, daemon.OSDRef(id).Name())
 		}
 	}
-	s.mu.Lock()
-	st.State, f.startupErr = s.phase, s.startupErr
-	for _, name := range s.order {
-		d, looping := s.children[name].status()
-		st.Daemons = append(st.Daemons, d)
-		if looping {
-			f.looping = append(f.looping, name)
-		}
-	}
-	s.mu.Unlock()
-	if s.state.CSI && st.State == localapi.StateUp {
-		for _, socket := range []string{s.rbdSocket(), s.cephfsSocket()} {
-			if !datadir.IsListening(ctx, socket) {
-				f.unresponsiveSockets = append(f.unresponsiveSockets, socket)
-			}
-		}
-		s.refreshMounts(ctx)
-		f.orphans, f.mounts = s.watch.orphanCount(), s.mounts.snapshot()
+	f.readMachine(ctx, s)
+	if st.State, st.Daemons = f.state, f.daemons; s.state.CSI && st.State == localapi.StateUp {
+		f.orphans = s.watch.orphanCount()
 	}
 	untested := s.areKeysUntested()
 	f.unexported = s.unexportedKeys(ctx, err == nil && st.State == localapi.StateUp, extraAge)
@@ -87,15 +69,42 @@ func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration)
 	if untested && f.unexported.volumes > 0 { // these volumes may need an import instead of an export
 		f.unexported.volumes, f.lockedErr = 0, cmp.Or(f.lockedErr, errKeysUntested)
 	}
-	f.certificates = s.certificateChecks(time.Now())
-	f.undelivered = s.notifyChecks()
 	st.Protected, f.backups = s.protection.Status()
 	s.fill(st, seen)
 	st.S3 = s.buckets.status(s)
-	f.daemons, f.state, f.hung = st.Daemons, st.State, s.hangs.checks(st.Daemons)
 	report := f.report()
 	st.Health, st.Checks, st.Verdict = string(report.Health), report.Checks, report.Verdict
 	return st
+}
+
+// readMachine adds the facts that only this machine knows. It does not contact Ceph.
+func (f *facts) readMachine(ctx context.Context, s *Supervisor) {
+	if isAddressLost(s.state.Address) {
+		f.lostAddress = s.state.Address
+	}
+	if s.isMember() {
+		f.holds = historyOf(s).Holds()
+	}
+	s.mu.Lock()
+	f.state, f.startupErr = s.phase, s.startupErr
+	for _, name := range s.order {
+		d, looping := s.children[name].status()
+		f.daemons = append(f.daemons, d)
+		if looping {
+			f.looping = append(f.looping, name)
+		}
+	}
+	s.mu.Unlock()
+	if s.state.CSI && f.state == localapi.StateUp {
+		for _, socket := range []string{s.rbdSocket(), s.cephfsSocket()} {
+			if !datadir.IsListening(ctx, socket) {
+				f.unresponsiveSockets = append(f.unresponsiveSockets, socket)
+			}
+		}
+		s.refreshMounts(ctx)
+		f.mounts = s.mounts.snapshot()
+	}
+	f.certificates, f.undelivered, f.hung = s.certificateChecks(time.Now()), s.notifyChecks(), s.hangs.checks(f.daemons)
 }
 
 // fill copies Ceph's data into the status.

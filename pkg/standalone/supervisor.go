@@ -304,7 +304,8 @@ func (s *Supervisor) loops() []func(context.Context) {
 		return append(list, s.followMonitors)
 	}
 	if s.isMember() {
-		list = append(list, s.watchPeers, s.followRoster, s.lead, s.watchMonitorRemovals, historyOf(s).run, newTuningWatch(s).run)
+		list = append(list, s.watchPeers, s.followRoster, s.lead, s.watchMonitorRemovals, historyOf(s).run, newTuningWatch(s).run,
+			problemWatch{s}.run)
 	}
 	return append(list, s.renew, s.retryGateway, s.runUI, s.watchHangs, s.watchCertificates, s.protection.Run, s.watchLockedVolumes,
 		func(ctx context.Context) { s.buckets.run(ctx, s) })

@@ -2,7 +2,6 @@ package standalone
 
 import (
 	"context"
-	"errors"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
@@ -10,6 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -62,8 +62,8 @@ func (s *Supervisor) listVolumes(ctx context.Context) (all overview.Storage, err
 		all.Volumes = append(all.Volumes, describeVolume(ctx, client, v))
 	}
 	inventory, err := client.Admin().Records(ctx)
-	if err == nil && len(inventory.Problems) > 0 {
-		err = errors.New(strings.Join(inventory.Problems, "; "))
+	if err == nil {
+		err = volumeapi.Incomplete(inventory.Problems)
 	}
 	for _, r := range inventory.Records {
 		if r.Kind == "snapshot" && r.State == "ready" && r.Origin != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/osdhold"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
@@ -35,7 +36,9 @@ type facts struct {
 	client   *clientfile.File   // nil unless this machine is a client
 	machines *localapi.Machines // nil unless this machine is a member
 
-	holds map[int]osdhold.Hold // by the OSD's ID
+	holds       map[int]osdhold.Hold // by the OSD's ID
+	others      members.Problems
+	maintenance cluster.Maintenance
 
 	certificates []localapi.Check
 	hung         []localapi.Check
@@ -56,8 +59,9 @@ const (
 func (f facts) report() cluster.Report {
 	return cluster.Evidence{
 		Snapshot: f.observed.Snapshot, Err: f.err, Probe: f.probe, Starting: f.state != localapi.StateUp, Client: f.client != nil,
-		Causes: f.machineChecks(), Effects: slices.Concat(f.volumeChecks(), f.backups, f.undelivered),
-		Absent: f.absentMachines(), Action: f.action,
+		Causes:  slices.Concat(f.machineChecks(), f.others.Causes),
+		Effects: slices.Concat(f.volumeChecks(), f.backups, f.undelivered, f.others.Effects),
+		Absent:  f.absentMachines(), Maintenance: f.maintenance, Action: f.action,
 	}.Report()
 }
 

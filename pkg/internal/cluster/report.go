@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
@@ -32,6 +33,8 @@ type Evidence struct {
 	Client bool
 	// Absent lists the hosts that do not respond or were stopped, which the service may know before Ceph does.
 	Absent []string
+	// Maintenance replaces the warnings that a planned stop causes by the service's own check.
+	Maintenance Maintenance
 	// Causes and Effects hold the service's own health checks. Causes, such as a dead disk, can explain Ceph's checks. Effects, such as a
 	// volume that is down, can be explained by Ceph's checks. If several checks are equally severe, the first one determines the suggested
 	// next step.
@@ -54,6 +57,7 @@ func (e Evidence) Report() Report {
 	checks := slices.Concat(e.staleChecks(), e.Causes, e.cephChecks())
 	facts := e.facts(checks)
 	verdict := health.Of(facts)
+	checks = slices.DeleteFunc(checks, func(c localapi.Check) bool { return e.Maintenance.explains(e.Snapshot, c) })
 	checks = slices.Concat(checks, e.verdictChecks(verdict), e.Effects)
 	verdict = withoutAbsentHosts(verdict, facts.OSDs, e.Absent)
 	if e.Client {
@@ -118,12 +122,28 @@ func (e Evidence) cephChecks() (list []localapi.Check) {
 	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(adviceRank(a), adviceRank(b)) })
 	for _, name := range names {
 		code := codes.OfCeph(name)
+		severity := survey.Check(checks[name]).Weight(name)
+		if code == codes.DataUnavailable && severity == health.Warn && e.hasUnavailableData() {
+			severity = health.Err
+		}
 		list = append(list, localapi.Check{
-			Code: string(code), Ceph: name, Severity: string(survey.Check(checks[name]).Weight(name)),
-			Message: checks[name].Summary.Message, Action: e.action(code),
+			Code: string(code), Ceph: name, Severity: string(severity), Message: checks[name].Summary.Message, Action: e.action(code),
+		})
+	}
+	if _, reported := checks["PG_AVAILABILITY"]; !reported && e.hasUnavailableData() { // Ceph waits a minute before it reports that
+		list = append(list, localapi.Check{
+			Code: string(codes.DataUnavailable), Severity: string(health.Err), Action: e.action(codes.DataUnavailable),
+			Message: "some data can be neither read nor written, because too few of its copies are up",
 		})
 	}
 	return list
+}
+
+// hasUnavailableData reports whether PGs serve no requests until an OSD that is down returns. PGs that are only peering do not count.
+func (e Evidence) hasUnavailableData() bool {
+	failed := slices.ContainsFunc(e.Snapshot.OSDMap.OSDs, func(o cephadmin.OSD) bool { return o.Up == 0 && o.UpFrom > 0 })
+	blocked := func(s pgstate.State) bool { return s.Down() || s.BelowMinSize() || s.Stale() }
+	return !e.Starting && !e.Snapshot.Stale() && failed && e.Snapshot.Status.PGMap.Count(blocked) > 0
 }
 
 // adviceRank orders Ceph's checks so that neither a symptom nor a warning that can last for months hides the advice for a failure.
@@ -151,7 +171,9 @@ func (e Evidence) action(code codes.Code) string {
 	}
 	switch code {
 	case codes.DataDegraded:
-		own = cmp.Or(e.Snapshot.whyNoRecovery(), own)
+		if len(e.Absent) == 0 && !e.Starting { // otherwise the missing OSDs are expected back
+			own = cmp.Or(e.Snapshot.whyNoRecovery(), own)
+		}
 	case codes.DataUnavailable:
 		general = "restart the OSDs that are down"
 	case codes.PoolNearFull:
@@ -180,13 +202,18 @@ func (s Snapshot) whyNoRecovery() string {
 	case s.UpOSDs() < needed:
 		return fmt.Sprintf(
 			"Ceph cannot restore the missing copies: %d copies need %d OSDs, but only %d are up; %s", needed, needed, s.UpOSDs(), remedy)
-	case mayReturn, !s.hasStoppedRecovering():
+	case mayReturn, !s.hasStoppedRecovering(), s.hasOSDsForAllCopies():
 		return s.whyRecoveryIsTurnedOff()
 	case len(s.Copies.Weightless) > 0:
 		return stopped + "an OSD has no CRUSH weight: if it is new, `holdfast plan list` shows the plan that gives it one. Otherwise " + remedy
 	default:
 		return stopped + remedy
 	}
+}
+
+// hasOSDsForAllCopies reports whether the maps give every PG its full number of OSDs. The PGs' states lag behind the maps after a start.
+func (s Snapshot) hasOSDsForAllCopies() bool {
+	return !slices.ContainsFunc(s.OSDMap.Pools, func(p cephadmin.Pool) bool { return s.Copies.HostSpares[p.ID].Copies < p.Size })
 }
 
 // whyRecoveryIsTurnedOff names the flag that a PG with missing copies waits for, or returns "".

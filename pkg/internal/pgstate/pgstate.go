@@ -20,6 +20,9 @@ func (s State) has(flags ...string) bool {
 // Unknown reports whether the state is missing or outdated. The other flags of a stale PG are its last report, not its present state.
 func (s State) Unknown() bool { return s == "" || s.has("unknown", "stale") }
 
+// Stale reports whether no OSD that is up has the PG.
+func (s State) Stale() bool { return s.has("stale") }
+
 // Serving reports whether the PG handles reads and writes.
 func (s State) Serving() bool { return !s.Unknown() && s.has("active") }
 

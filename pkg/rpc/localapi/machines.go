@@ -30,6 +30,8 @@ type Machine struct {
 	Ceph string `json:"ceph,omitempty"`
 	// Outdated lists the daemons that were started before that version was installed.
 	Outdated []string `json:"outdated,omitempty"`
+	// AgentChecks lists the problems that the agent of another machine reports, such as a failing disk.
+	AgentChecks []Check `json:"agent_checks,omitempty"`
 }
 
 // States of a Machine.

@@ -91,7 +91,8 @@ type Check struct {
 	Severity string `json:"severity"` // HEALTH_WARN or HEALTH_ERR; "info" does not affect the health
 	Message  string `json:"message"`
 	Action   string `json:"action,omitempty"`
-	Ceph     string `json:"ceph,omitempty"` // the name of Ceph's health check
+	Ceph     string `json:"ceph,omitempty"`    // the name of Ceph's health check
+	Machine  string `json:"machine,omitempty"` // the other machine that has the problem
 }
 
 // SeverityInfo marks a check that is only informational.

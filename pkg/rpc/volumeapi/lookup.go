@@ -29,6 +29,7 @@ type Query struct {
 type Condition struct {
 	Abnormal bool   `json:"abnormal"`
 	Message  string `json:"message"`
+	Lost     bool   `json:"lost,omitempty"` // the data is missing
 }
 
 // ParseQuery reads a Query from the parameters of a URL.
@@ -86,12 +87,9 @@ func (c *Client) Counts(ctx context.Context) (Counts, error) {
 	if !errors.Is(err, fault.Unsupported) {
 		return counts, err
 	}
-	all, err := c.Records(ctx) // the services run an older version
-	if err == nil && len(all.Problems) > 0 {
-		err = fault.New(fault.Unavailable, "count volumes: %s", strings.Join(all.Problems, "; "))
-	}
+	all, err := c.AllRecords(ctx) // the services run an older version
 	counts = Counts{Volumes: map[storage.Driver]int{}, Encrypted: map[string]int{}}
-	for _, r := range all.Records {
+	for _, r := range all {
 		if r.Kind == "volume" && r.State != "creating" {
 			counts.Volumes[r.Driver]++
 		}

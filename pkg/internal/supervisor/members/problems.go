@@ -1,0 +1,60 @@
+package members
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// Problems are the health checks that only their machine can make. Every member shows those of all others.
+type Problems struct {
+	// Causes, such as a full disk, can explain Ceph's checks. Effects, such as a volume that is down, can be explained by them.
+	Causes  []localapi.Check `json:"causes,omitempty"`
+	Effects []localapi.Check `json:"effects,omitempty"`
+	// Agent has the checks of the machine's agent. Messages and alerts get them from the agents and coordinators instead.
+	Agent []localapi.Check `json:"agent,omitempty"`
+}
+
+// On returns the problems as another machine shows them. It omits notes.
+func (p Problems) On(machine string) Problems {
+	attribute := func(checks []localapi.Check) (list []localapi.Check) {
+		for _, c := range checks {
+			if c.Severity == localapi.SeverityInfo {
+				continue
+			}
+			if c.Machine, c.Message = machine, machine+": "+c.Message; c.Action != "" {
+				c.Action = "on " + machine + ": " + c.Action
+			}
+			list = append(list, c)
+		}
+		return list
+	}
+	return Problems{Causes: attribute(p.Causes), Effects: attribute(p.Effects), Agent: attribute(p.Agent)}
+}
+
+const agentTimeout = 20 * time.Second
+
+// AgentChecks returns the health checks of the agent that serves a data directory. A machine can run without an agent, but one that hangs
+// is a problem.
+func AgentChecks(ctx context.Context, dir string) (list []localapi.Check) {
+	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
+	defer cancel()
+	agent, err := agentapi.NewClient(dir).Status(ctx)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return []localapi.Check{{
+			Code: string(codes.DaemonDown), Severity: localapi.HealthWarn, Message: "the agent does not respond, so the disks' health is unknown",
+			Action: "check `dmesg` for a hung disk, then restart the agent",
+		}}
+	}
+	if err != nil {
+		return nil
+	}
+	for _, c := range agent.Checks {
+		list = append(list, localapi.Check{Code: c.Code, Severity: c.Severity, Message: c.Message, Action: c.Action})
+	}
+	return list
+}
