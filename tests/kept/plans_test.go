@@ -3,6 +3,7 @@ package kept
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -47,7 +48,24 @@ func (c *cluster) plan(v version) plans {
 	if p.PausedBy == "" || p.Status.Step >= p.Status.Steps-1 {
 		c.t.Fatalf("the plan is not paused in the middle: %+v", p)
 	}
+	c.awaitCleanPGs()
 	return plans{waits: waits.ID, paused: drain.ID}
+}
+
+// awaitCleanPGs waits for the end of the wave that a paused plan has started. Each PG of it is inactive for a moment when it has moved, and
+// the status would then differ between two calls. Ceph's figures lag, so they must stay the same for some seconds.
+func (c *cluster) awaitCleanPGs() {
+	c.t.Helper()
+	allClean := regexp.MustCompile(`^\d+ pgs: \d+ active\+clean;`)
+	for end, clean := time.Now().Add(limit), 0; clean < 5; time.Sleep(time.Second) {
+		stat := c.holdfast(c.today, "ceph", "--", "pg", "stat")
+		if clean++; !allClean.MatchString(stat) {
+			clean = 0
+		}
+		if time.Now().After(end) {
+			c.t.Fatalf("the paused plan's data keeps moving: %s", stat)
+		}
+	}
 }
 
 // await polls a plan until it meets a condition.
