@@ -2,6 +2,7 @@ package controller_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -61,7 +62,21 @@ func TestALostSnapshotIsReported(t *testing.T) {
 	images, image := b.fake.Connect().Images("rbd", ""), v.GetVolumeContext()["image"]
 	snapshots, err := images.Snapshots(t.Context(), image)
 	b.must(t, err)
+	expectCondition := func(abnormal, lost bool) {
+		t.Helper()
+		all, err := b.CheckedInventory(t.Context())
+		b.must(t, err)
+		c := all.Records[slices.IndexFunc(all.Records, func(r volumeapi.Record) bool { return r.Kind == "snapshot" })].Condition
+		if c == nil || c.Abnormal != abnormal || c.Lost != lost {
+			t.Errorf("the list has the condition %+v", c)
+		}
+	}
+	expectCondition(false, false)
+	b.failing("Images.Snapshots", fault.Unavailable)
+	expectCondition(true, false)
+	b.fake.Hook(nil)
 	b.must(t, images.RemoveSnapshot(t.Context(), image, snapshots[0].Name))
+	expectCondition(true, true)
 	if found := b.orphans(t); len(found) != 1 || !found[0].Lost || found[0].Kept == "" {
 		t.Errorf("right after its creation: %+v", found)
 	}

@@ -362,7 +362,7 @@ func warnOfRecoverableData(ctx context.Context, cmd *cobra.Command, c *csiclient
 		return o.Recovery != "" && o.Name == v.Name && o.Driver == v.Driver && strings.Contains(o.ID, "/volume/")
 	})
 	if i >= 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s, but it can be recovered unless you delete the volume: %s\n",
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s. Its data may be recovered, but only until you delete the volume: %s\n",
 			found.Orphans[i].Why, found.Orphans[i].Recovery)
 	} else if err = cmp.Or(err, volumeapi.Incomplete(found.Problems)); err != nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: it is unknown whether the volume's data can be recovered: %v\n", err)

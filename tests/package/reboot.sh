@@ -40,6 +40,14 @@ WantedBy=multi-user.target
 UNIT
   systemctl enable --quiet user.service
   systemctl is-active --quiet holdfast || fail "systemd would not stop the cluster at shutdown"
+  scope=$(sed -n 's|^0::.*/||p' "/proc/$(sed 's/.*"pid": *\([0-9]*\).*/\1/' /var/lib/holdfast/run/mon.a.pid)/cgroup")
+  for unit in "$scope" holdfast holdfast-agent holdfast-watchdog; do
+    [[ $(systemctl show --property=OOMPolicy --value "$unit") =~ ^(continue)?$ ]] || fail "one out-of-memory kill would stop $unit"
+    [ "$(systemctl show --property=TasksMax --value "$unit")" = infinity ] || fail "$unit limits its threads"
+  done
+  systemctl show --property=After holdfast | grep -q rbdmap.service || fail "rbdmap could unmap the volumes before Holdfast stops"
+  perl -e 'do "/etc/needrestart/conf.d/holdfast.conf"; exit !grep { "holdfast.service" =~ $_ } keys %{$nrconf{override_rc}}' ||
+    fail "needrestart would restart the cluster"
   restart_supervisor
   echo "written before boot 2" > /mnt/data/file # not synced: the shutdown must flush it
   exit

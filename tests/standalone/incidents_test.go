@@ -102,11 +102,23 @@ func TestIncidentOfARemovedImageIsReported(t *testing.T) {
 	c.tool(t, "", "rbd", "trash", "move", "rbd/"+volume.Context.Image)
 	expect("the status reports an image in the trash", true)
 	in.await(t, "problem", string(codes.VolumeLost))
+	if output := c.must("volume", "delete", "lost", "--dry-run"); !strings.Contains(output, "trash restore") {
+		t.Errorf("a deletion does not mention the recovery:\n%s", output)
+	}
 	id, _, _ := strings.Cut(c.tool(t, "", "rbd", "trash", "list", "rbd"), " ")
 	c.tool(t, "", "rbd", "trash", "restore", "rbd/"+id)
 	expect("the restored image is accepted", false)
 
+	c.must("volume", "snapshot", "create", "lost", "nightly")
+	c.tool(t, "", "rbd", "snap", "purge", "--no-progress", "rbd/"+volume.Context.Image)
 	c.tool(t, "", "rbd", "rm", "--no-progress", "rbd/"+volume.Context.Image)
+	if output := c.must("volume", "list", "-o", "json"); !strings.Contains(output, `"condition": "lost`) { // before any search
+		t.Errorf("the volumes:\n%s", output)
+	}
+	if output := c.must("volume", "snapshot", "list", "-o", "json"); !strings.Contains(output, `"state": "lost"`) {
+		t.Errorf("the snapshots:\n%s", output)
+	}
+	c.must("volume", "snapshot", "delete", "nightly", "--yes")
 	expect("the status reports a removed image", true)
 	c.must("volume", "delete", "lost", "--yes")
 	expect("the deleted volume is not reported", false)
@@ -126,8 +138,9 @@ func TestIncidentOfARemovedFileSystemIsReported(t *testing.T) {
 	c.must("volume", "umount", "files")
 	c.must("volume", "snapshot", "create", "files", "nightly")
 	removeFilesystem(t, c)
-	if output := c.must("volume", "orphans"); !strings.Contains(output, "nightly") || !strings.Contains(output, "docs/volumes.md") {
-		t.Errorf("the snapshot or the recovery is not named:\n%s", output)
+	c.refused([]string{"nightly", "docs/volumes.md"}, "volume", "orphans") // the snapshot cannot be checked
+	if output := c.must("volume", "snapshot", "list", "-o", "json"); !strings.Contains(output, `"unknown"`) {
+		t.Errorf("the snapshot of a removed file system:\n%s", output)
 	}
 	c.await("the status reports the volume", func(st *localapi.Status) bool { return check(st, string(codes.VolumeLost)) })
 

@@ -26,6 +26,7 @@ type cluster struct {
 	dir     string
 	members []raftnode.Member
 	moved   map[string]string
+	history string
 	nodes   map[string]*raftnode.Node
 	ports   map[string]*certs.Listener
 }
@@ -72,7 +73,7 @@ func (c *cluster) config(m raftnode.Member, members []raftnode.Member) raftnode.
 		c.t.Fatal(err)
 	}
 	return raftnode.Config{
-		Name: m.Name, Dir: dir, Address: m.Address, Certs: store, Members: members, Moved: c.moved,
+		Name: m.Name, Dir: dir, Address: m.Address, Certs: store, Members: members, Moved: c.moved, History: c.history,
 		Stall: time.Minute, Heartbeat: 2 * time.Second, // generous, so that a busy machine's slow disk does not fail the tests
 		SnapshotEvery: 200, Log: slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelInfo})),
 	}

@@ -174,3 +174,32 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestAReinstalledMachineReplacesItsKeyAndLosesItsMonitor(t *testing.T) {
+	r, token := three(), newToken(t, "10.0.0.2:1")
+	r.Machines[0].First = true
+	r.Invite(token, now, now.Add(time.Hour))
+	for range 2 { // the join may be repeated
+		if err := r.Readmit(token.Secret, Machine{Name: "m1", Address: "10.0.0.1", Key: "new"}, now); err != nil {
+			t.Fatal(err)
+		}
+	}
+	m := r.Machine("m1")
+	if len(r.Machines) != 3 || m.Key != "new" || !m.First || m.Stage != Joining || !slices.Equal(r.Revoked, []string{"key1"}) {
+		t.Errorf("the roster:\n%s", r.Encode())
+	}
+	if len(r.MonitorsOn(*m))+len(r.CoordinatorsOn(*m)) > 0 {
+		t.Errorf("the machine would start its former monitor or coordinator:\n%s", r.Encode())
+	}
+}
+
+func TestReservedNamesAreRefusedWithTheirReason(t *testing.T) {
+	r, token := three(), newToken(t, "10.0.0.2:1")
+	r.Invite(token, now, now.Add(time.Hour))
+	for name, reason := range map[string]string{"localhost": "--name", "default": "CRUSH", "coordinator": "certificates", "A_": "lower-case"} {
+		err := r.Admit(token.Secret, Machine{Name: name, Address: "10.0.0.4", Key: "new"}, now)
+		if !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), reason) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
