@@ -310,16 +310,23 @@ spec:
           `holdfast plan activate STACK`.{{ "{{" }} else if eq $labels.code "HF-VOLUME-DOWN"
           }}Stop the processes that use the mount point; the volume is then reattached
           automatically. If it is not, run `holdfast volume mount NAME PATH`. If you
-          no longer need the mount, run `holdfast volume umount NAME`.{{ "{{" }} end }}'
+          no longer need the mount, run `holdfast volume umount NAME`.{{ "{{" }} else if eq
+          $labels.code "HF-VOLUME-EVICTED" }}Check the files that were changed at
+          that time. Then repeat `holdfast volume mount NAME PATH` on that machine.{{ "{{" }}
+          end }}'
         impact: '{{ "{{" }} if eq $labels.code "HF-STACK-DOWN" }}The stack''s volume and file
           system cannot be used. The data is on the disks and is not modified.{{ "{{" }} else
           if eq $labels.code "HF-ARRAY-DOWN" }}If one array is missing, the stack''s
           volume cannot be used. The data is on the disks and is not modified.{{ "{{" }} else
           if eq $labels.code "HF-VOLUME-DOWN" }}Programs get errors at the mount point.
-          The data that the volume had stored is unchanged.{{ "{{" }} end }}'
+          The data that the volume had stored is unchanged.{{ "{{" }} else if eq $labels.code
+          "HF-VOLUME-EVICTED" }}Changes that the client made just before it lost contact
+          may be lost. Holdfast mounts the volume again once no process uses the old
+          mount.{{ "{{" }} end }}'
         runbook_url: '{{ "{{" }} if eq $labels.code "HF-STACK-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-stack-down{{ "{{" }}
           else if eq $labels.code "HF-ARRAY-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-array-down{{ "{{" }}
           else if eq $labels.code "HF-VOLUME-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-down{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-EVICTED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-evicted{{ "{{" }}
           end }}'
         summary: '{{ "{{" }} if eq $labels.code "HF-STACK-DOWN" }}A storage stack of this
           machine did not start. Too many of its disks are missing, or the present
@@ -327,8 +334,10 @@ spec:
           array of a storage stack is not running, or the agent could not read the
           state of the arrays.{{ "{{" }} else if eq $labels.code "HF-VOLUME-DOWN" }}A volume
           that `holdfast volume mount` mounted on this machine is not mounted, or
-          its mount does not work.{{ "{{" }} end }}'
-      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-STACK-DOWN|HF-ARRAY-DOWN|HF-VOLUME-DOWN"})
+          its mount does not work.{{ "{{" }} else if eq $labels.code "HF-VOLUME-EVICTED" }}Ceph
+          has evicted a machine''s client of a CephFS volume, usually because the
+          machine could not reach the others.{{ "{{" }} end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-STACK-DOWN|HF-ARRAY-DOWN|HF-VOLUME-DOWN|HF-VOLUME-EVICTED"})
         > 0
       for: 2m
       labels:
@@ -450,7 +459,11 @@ spec:
           "HF-MACHINE-DOWN" }}Start the machine and run `holdfast up` there, or end
           its maintenance with `holdfast nodes maintenance NAME --end`. If it is lost,
           run `holdfast nodes remove NAME`; if the others have no quorum without it,
-          run `holdfast rescue` first.{{ "{{" }} end }}'
+          run `holdfast rescue` first.{{ "{{" }} else if eq $labels.code "HF-OSD-DIVERGED"
+          }}To save that data, move the disks to a machine that cannot reach the cluster,
+          and run `holdfast rescue` there. Otherwise run `holdfast osd remove ID`
+          on its machine, wipe the disk with `holdfast disks wipe`, and add it with
+          `holdfast osd prepare`.{{ "{{" }} end }}'
         impact: '{{ "{{" }} if eq $labels.code "HF-OSD-DOWN" }}The copies on this OSD are
           missing, so the data has less redundancy. Writes stop for data that has
           fewer copies left than min_size.{{ "{{" }} else if eq $labels.code "HF-MON-DOWN"
@@ -458,20 +471,27 @@ spec:
           else if eq $labels.code "HF-DAEMON-CRASHLOOP" }}You cannot rely on this
           daemon. The supervisor waits longer before each restart, up to 30 s.{{ "{{" }} else
           if eq $labels.code "HF-MACHINE-DOWN" }}Its copies of the data are unavailable.
-          The other lines of `holdfast status` say whether writes continue.{{ "{{" }} end
-          }}'
+          The other lines of `holdfast status` say whether writes continue.{{ "{{" }} else
+          if eq $labels.code "HF-OSD-DIVERGED" }}Its copies are missing. What was
+          written in the second cluster is only on such OSDs. Starting one would crash
+          the others.{{ "{{" }} end }}'
         runbook_url: '{{ "{{" }} if eq $labels.code "HF-OSD-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-disk-dies{{ "{{" }}
           else if eq $labels.code "HF-MON-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mon-down{{ "{{" }}
           else if eq $labels.code "HF-DAEMON-CRASHLOOP" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-daemon-crashloop{{ "{{" }}
           else if eq $labels.code "HF-MACHINE-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-machine-down{{ "{{" }}
+          else if eq $labels.code "HF-OSD-DIVERGED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-osd-diverged{{ "{{" }}
           end }}'
         summary: '{{ "{{" }} if eq $labels.code "HF-OSD-DOWN" }}At least one OSD is not running,
           or does not respond to the other OSDs.{{ "{{" }} else if eq $labels.code "HF-MON-DOWN"
           }}One monitor is missing. The others still have a majority.{{ "{{" }} else if eq
           $labels.code "HF-DAEMON-CRASHLOOP" }}A daemon has exited three times or
           more within ten minutes.{{ "{{" }} else if eq $labels.code "HF-MACHINE-DOWN" }}A
-          machine of the cluster does not respond, or is in maintenance.{{ "{{" }} end }}'
-      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-OSD-DOWN|HF-MON-DOWN|HF-DAEMON-CRASHLOOP|HF-MACHINE-DOWN"})
+          machine of the cluster does not respond, or is in maintenance.{{ "{{" }} else if
+          eq $labels.code "HF-OSD-DIVERGED" }}An OSD has run in a second copy of the
+          cluster, which formed while `holdfast rescue` could not reach its machine,
+          or its history cannot be compared with the cluster''s. Holdfast keeps it
+          stopped.{{ "{{" }} end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-OSD-DOWN|HF-MON-DOWN|HF-DAEMON-CRASHLOOP|HF-MACHINE-DOWN|HF-OSD-DIVERGED"})
         > 0
       for: 15m
       labels:
