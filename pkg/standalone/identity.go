@@ -20,7 +20,10 @@ import (
 )
 
 // newClusterState returns the state of a new cluster. It writes nothing.
-func newClusterState(o Options) (*State, error) {
+func newClusterState(o Options) (*State, error) { return newClusterStateBeside(o, 0) }
+
+// newClusterStateBeside also reserves ports for a number of existing OSDs.
+func newClusterStateBeside(o Options, existing int) (*State, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
 	}
@@ -39,7 +42,7 @@ func newClusterState(o Options) (*State, error) {
 		}
 		s.OSDs = append(s.OSDs, osd)
 	}
-	size := blockSize(o.Mons, count)
+	size := blockSize(o.Mons, count+existing)
 	base, err := choosePorts(o.DataDir, o.CephAddr, o.PortBase, size)
 	if err != nil {
 		return nil, err

@@ -153,7 +153,6 @@ func (j *joiner) requestOffer(ctx context.Context, o *Options) (offer joinOffer,
 		return offer, fault.New(fault.Precondition, "the cluster has Ceph %s, and this machine has Ceph %s: install the same release",
 			offer.Ceph, j.installed)
 	}
-	j.request.Machine.Name = cmp.Or(offer.Returns, j.request.Machine.Name)
 	return offer, nil
 }
 
@@ -198,16 +197,13 @@ func (j *joiner) newState(ctx context.Context, o Options, offer joinOffer) (stat
 		return nil, "", err
 	}
 	diskless := o.OSDs == 0 && len(o.Disks) == 0
-	if diskless && len(returning) > DefaultOSDs {
-		o.OSDs = min(len(returning), maxOSDs) // only for the size of the port range
-	}
 	o.CephAddr = m.Address
 	// The same ports on all machines make for simple firewall rules.
-	size := blockSize(1, max(o.OSDs, len(o.Disks), DefaultOSDs))
+	size := blockSize(1, max(o.OSDs, len(o.Disks), DefaultOSDs)+len(returning))
 	if o.PortBase == 0 && isFreeRange(m.Address, offer.PortBase, size, machineClusters.usedBlocks(o.DataDir)) {
 		o.PortBase = offer.PortBase
 	}
-	if state, err = newClusterState(o); err != nil {
+	if state, err = newClusterStateBeside(o, len(returning)); err != nil {
 		return nil, "", err
 	}
 	if diskless {

@@ -29,23 +29,22 @@ type admission struct {
 }
 
 // decideAdmission does no other work for a request without a valid secret.
-func decideAdmission(ctx context.Context, r *roster.Roster, connect connector, request joinRequest) (admission, error) {
-	a := admission{request: request, placement: members.Placement{}}
+func decideAdmission(ctx context.Context, r *roster.Roster, connect connector, request joinRequest) (a admission, err error) {
+	a = admission{request: request, placement: members.Placement{}}
 	if _, err := r.CheckInvitation(storage.NewSecret(request.Secret), request.Machine.Key, time.Now()); err != nil {
 		return a, err
 	}
 	if len(request.OSDs) > 0 {
-		var err error
 		if a.placement, err = readPlacement(ctx, connect); err != nil {
 			return a, fmt.Errorf("check whether the machine has OSDs of this cluster: %w", err)
 		}
 	}
-	applicant := members.Applicant{Name: request.Machine.Name, Named: request.Named, OSDs: request.OSDs}
-	if name := a.placement.FormerName(r, applicant); name != "" {
-		a.returns, a.request.Machine.Name = true, name
-		if err := a.placement.CheckReplaceable(ctx, *r.Machine(name)); err != nil {
-			return a, err
-		}
+	a.returns, err = a.placement.Returns(r, members.Applicant{Name: request.Machine.Name, Named: request.Named, OSDs: request.OSDs})
+	if a.returns {
+		err = a.placement.CheckReplaceable(ctx, *r.Machine(request.Machine.Name))
+	}
+	if err != nil {
+		return a, err
 	}
 	return a, a.apply(r.Clone())
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/osdhold"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
@@ -37,18 +38,15 @@ func historyOf(s *Supervisor) historyWatch {
 
 // run fences the other machines' OSDs after this machine's rescue, and verifies its own after another's, until ctx is done.
 func (h historyWatch) run(ctx context.Context) {
-	checked := 0 // the last epoch whose flags were checked
 	for pause := historyInterval; sleep(ctx, pause); {
-		var flagged []int
 		seen, _, _ := h.s.watch.snapshot()
-		if seen.OSDMap.Epoch != checked {
-			flagged = h.Flagged(seen.OSDMap)
-		}
-		if err := h.pass(ctx, flagged); err != nil && ctx.Err() == nil {
+		flagged := h.Flagged(seen.OSDMap)
+		err := h.pass(ctx, flagged)
+		if err != nil && ctx.Err() == nil {
 			h.s.tools.Log.Debug("could not compare the OSDs' history with the cluster's; will retry", obs.KeyError, err)
+		}
+		if pause = historyInterval; (err != nil || len(flagged) > 0) && !h.MustFence() { // the flag may be an administrator's
 			pause = historyRetryInterval
-		} else {
-			pause, checked = historyInterval, seen.OSDMap.Epoch
 		}
 	}
 }
@@ -77,6 +75,9 @@ func (h historyWatch) pass(ctx context.Context, flagged []int) (err error) {
 	}
 	for _, id := range flagged {
 		err = errors.Join(err, h.HoldIfFenced(ctx, c, id))
+	}
+	if len(h.unverified()) == 0 {
+		return err
 	}
 	if stopping := h.s.withDaemons(ctx, func() error { return nil }); stopping != nil { // stops the held OSDs
 		h.s.tools.Log.Debug("not all daemons match the list of machines", obs.KeyError, stopping)
@@ -125,17 +126,19 @@ func (f facts) holdChecks() (list []localapi.Check) {
 	for _, id := range slices.Sorted(maps.Keys(f.holds)) {
 		hold := f.holds[id]
 		check := localapi.Check{Code: string(codes.OSDDiverged), Severity: localapi.HealthWarn, Message: fmt.Sprintf("osd.%d %s", id, hold)}
-		switch hold.State {
-		case osdhold.Diverged:
+		switch pgs := f.observed.Status.PGMap; {
+		case hold.State != osdhold.Unverified && !pgs.All(pgstate.State.Serving):
+			check.Action = fmt.Sprintf("keep its disk, which may have the only copy of data that is unavailable; see `%s`",
+				f.command("explain", string(codes.OSDDiverged)))
+		case hold.State == osdhold.Diverged:
 			check.Action = fmt.Sprintf("if the data that was written there is not needed, run `%s`, wipe the disk, and add it again; see `%s`",
 				f.command("osd", "remove", strconv.Itoa(id)), f.command("explain", string(codes.OSDDiverged)))
-		case osdhold.Foreign:
+		case hold.State == osdhold.Foreign:
 			check.Action = fmt.Sprintf("if its data is not needed, delete %s and wipe its disk; do not remove osd.%d from the cluster",
 				daemon.Paths{Dir: f.dir}.Data(daemon.OSDRef(id)), id)
-		case osdhold.Unverified:
-			if hold.Detail == "" {
-				continue
-			}
+		case hold.Detail == "":
+			continue
+		default:
 			check.Action = "check that the OSD's disk is connected; the comparison is repeated automatically"
 		}
 		list = append(list, check)

@@ -138,6 +138,15 @@ const skippedMonitorIDs = 5
 func (s *Supervisor) adoptRescue(ctx context.Context, next *roster.Roster, quorum bool, silent []string) error {
 	s.member.converging.Lock()
 	defer s.member.converging.Unlock()
+	if kept := next.Ceph.Monitors[0].Daemon().Ref; !quorum { // the silent machines may have one
+		s.member.converged = roster.Version{} // so that the monitor starts again after an error
+		if err := s.stopProcess(ctx, kept.Name(), s.config.Command(kept)); err != nil {
+			return err
+		}
+		if err := historyOf(s).RecordFork(ctx, kept); err != nil {
+			return err
+		}
+	}
 	if err := s.adopt(next); err != nil || !quorum {
 		return err
 	}
@@ -244,9 +253,6 @@ func (s *Supervisor) finishRescue(ctx context.Context, m cephd.Monitor) error {
 		return nil
 	}
 	if err := s.stopProcess(ctx, ref.Name(), s.config.Command(ref)); err != nil {
-		return err
-	}
-	if err := historyOf(s).RecordFork(ctx, ref); err != nil {
 		return err
 	}
 	alone := s.config

@@ -178,24 +178,20 @@ func OSDSetClass(ctx context.Context, c Conn, id int, class string) error {
 
 // SetNoOut sets or clears the flag noout for the OSDs of a CRUSH bucket, such as a host.
 func SetNoOut(ctx context.Context, c Conn, bucket string, on bool) error {
-	return setFlag(ctx, c, "noout", []string{bucket}, on)
+	return setFlag(ctx, c, "noout", bucket, on)
 }
 
-// SetNoUp sets or clears the flag that keeps OSDs from being marked up.
-func SetNoUp(ctx context.Context, c Conn, ids []int, on bool) error {
-	var names []string
-	for _, id := range ids {
-		names = append(names, "osd."+strconv.Itoa(id))
-	}
-	return setFlag(ctx, c, "noup", names, on)
+// SetNoUp sets or clears the flag that keeps an OSD from being marked up.
+func SetNoUp(ctx context.Context, c Conn, id int, on bool) error {
+	return setFlag(ctx, c, "noup", "osd."+strconv.Itoa(id), on)
 }
 
-func setFlag(ctx context.Context, c Conn, flag string, who []string, on bool) error {
+func setFlag(ctx context.Context, c Conn, flag, who string, on bool) error {
 	prefix := "osd unset-group"
 	if on {
 		prefix = "osd set-group"
 	}
-	return mon(ctx, c, prefix, args{"flags": flag, "who": who})
+	return mon(ctx, c, prefix, args{"flags": flag, "who": []string{who}})
 }
 
 // RemoveBucket removes an empty bucket from the CRUSH map.

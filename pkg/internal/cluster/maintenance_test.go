@@ -57,7 +57,7 @@ func TestAMaintenanceHidesOnlyTheWarningsThatItCauses(t *testing.T) {
 
 func TestUnavailableDataIsAnError(t *testing.T) {
 	for state, isError := range map[pgstate.State]bool{
-		"undersized+degraded+peered": true, "down": true, "stale+active+clean": true, "peering": false, "active+undersized": false,
+		"undersized+degraded+peered": true, "down": true, "stale+active+clean": false, "peering": false, "active+undersized": false,
 	} {
 		e := withoutM2(t, state)
 		if got := e.Report().Health; (got == health.Err) != isError {

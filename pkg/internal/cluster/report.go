@@ -142,7 +142,8 @@ func (e Evidence) cephChecks() (list []localapi.Check) {
 // hasUnavailableData reports whether PGs serve no requests until an OSD that is down returns. PGs that are only peering do not count.
 func (e Evidence) hasUnavailableData() bool {
 	failed := slices.ContainsFunc(e.Snapshot.OSDMap.OSDs, func(o cephadmin.OSD) bool { return o.Up == 0 && o.UpFrom > 0 })
-	blocked := func(s pgstate.State) bool { return s.Down() || s.BelowMinSize() || s.Stale() }
+	_, stuck := e.Snapshot.Status.Health.Checks["PG_AVAILABILITY"] // any stop of a primary makes its PGs stale for a moment
+	blocked := func(s pgstate.State) bool { return s.Down() || s.BelowMinSize() || s.Stale() && stuck }
 	return !e.Starting && !e.Snapshot.Stale() && failed && e.Snapshot.Status.PGMap.Count(blocked) > 0
 }
 

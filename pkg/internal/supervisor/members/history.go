@@ -80,7 +80,7 @@ func (h History) HoldAll() (err error) {
 	return err
 }
 
-// RecordFork must precede the first start of the rescued monitor.
+// RecordFork must precede a rescue without a quorum. The monitor must be stopped.
 func (h History) RecordFork(ctx context.Context, monitor daemon.Ref) error {
 	if h.MustFence() { // the earlier epoch covers both rescues
 		return nil
@@ -113,21 +113,18 @@ func (h History) Fence(ctx context.Context, c cephadmin.Conn) error {
 	if err != nil {
 		return err
 	}
-	var ids []int
 	for _, o := range m.OSDs {
-		if h.uuid(o.ID) == o.UUID || o.Destroyed() || fork > 0 && o.UpFrom > fork {
+		if h.uuid(o.ID) == o.UUID || o.Destroyed() {
 			continue
+		}
+		// The flag is first. Otherwise the OSD's machine could remove the mark before the flag is set, and the flag would stay.
+		if err := cephadmin.SetNoUp(ctx, c, o.ID, true); err != nil {
+			return err
 		}
 		if _, earlier := fenced[fencePrefix+o.UUID]; !earlier {
 			if err := cephadmin.ConfigKeySet(ctx, c, fencePrefix+o.UUID, strconv.Itoa(fork)); err != nil {
 				return err
 			}
-		}
-		ids = append(ids, o.ID)
-	}
-	if len(ids) > 0 {
-		if err := cephadmin.SetNoUp(ctx, c, ids, true); err != nil {
-			return err
 		}
 	}
 	return os.Remove(h.forkFile())
@@ -189,14 +186,14 @@ func (h History) compare(ctx context.Context, c cephadmin.Conn, id int) (hold os
 	if err != nil {
 		return hold, err
 	}
-	fork, _, err := h.fork(ctx, c, id)
+	fork, fenced, err := h.fork(ctx, c, id)
 	if err != nil {
 		return hold, err
 	}
 	for _, epoch := range epochsToCompare(oldest, newest, fork) {
 		theirs, err := cephadmin.OSDDumpAt(ctx, c, epoch)
 		switch missing := errors.Is(err, fault.NotFound); {
-		case missing && epoch <= fork: // the monitors have trimmed a map from before the rescue
+		case missing && epoch <= uint64(now.Epoch) && (!fenced || epoch <= fork): // trimmed, and not from a time with a second cluster
 			continue
 		case missing:
 			return osdhold.Hold{State: osdhold.Diverged, Detail: fmt.Sprintf("it has the OSD map %d, and the monitors do not", epoch)}, nil
@@ -246,7 +243,7 @@ func (h History) lift(ctx context.Context, c cephadmin.Conn, id int) error {
 	if !fenced {
 		return err
 	}
-	if err := cephadmin.SetNoUp(ctx, c, []int{id}, false); err != nil {
+	if err := cephadmin.SetNoUp(ctx, c, id, false); err != nil {
 		return err
 	}
 	return cephadmin.ConfigKeyRemove(ctx, c, fencePrefix+h.uuid(id))

@@ -55,19 +55,17 @@ func TestAMachineIsRecognisedByItsOSDs(t *testing.T) {
 	r := &roster.Roster{Machines: []roster.Machine{{Name: "m1"}, {Name: "m2"}, {Name: "gone", Stage: roster.Removed}}}
 	p := Placement{"a": {Machine: "m1"}, "b": {Machine: "m1"}, "c": {Machine: "m2"}, "d": {Machine: "gone"}}
 	for what, c := range map[string]struct {
-		applicant Applicant
-		want      string
+		applicant        Applicant
+		returns, refused bool
 	}{
-		"its name and one OSD":         {Applicant{Name: "m1", OSDs: []string{"a", "c"}}, "m1"},
-		"only its name":                {Applicant{Name: "m1", OSDs: []string{"other"}}, ""},
-		"a new host name, all OSDs":    {Applicant{Name: "debian", OSDs: []string{"a", "b"}}, "m1"},
-		"a new host name, one disk":    {Applicant{Name: "debian", OSDs: []string{"a"}}, ""},
-		"the disks of two machines":    {Applicant{Name: "debian", OSDs: []string{"a", "b", "c"}}, ""},
-		"the user chose a new name":    {Applicant{Name: "m9", Named: true, OSDs: []string{"c"}}, ""},
-		"the machine has been removed": {Applicant{Name: "gone", OSDs: []string{"d"}}, ""},
+		"its name and one OSD":         {Applicant{Name: "m1", OSDs: []string{"c", "a"}}, true, false},
+		"only its name":                {Applicant{Name: "m1", OSDs: []string{"other"}}, false, false},
+		"a new host name":              {Applicant{Name: "debian", OSDs: []string{"a", "b"}}, false, true},
+		"the user chose a new name":    {Applicant{Name: "m9", Named: true, OSDs: []string{"c"}}, false, false},
+		"the machine has been removed": {Applicant{Name: "gone", OSDs: []string{"d"}}, false, false},
 	} {
-		if got := p.FormerName(r, c.applicant); got != c.want {
-			t.Errorf("%s: %q, want %q", what, got, c.want)
+		if returns, err := p.Returns(r, c.applicant); returns != c.returns || (err != nil) != c.refused {
+			t.Errorf("%s: %v, %v", what, returns, err)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 )
 
 // A machine whose system was reinstalled has lost its key. The OSDs on its disks show which member it was.
@@ -46,29 +47,20 @@ type Applicant struct {
 	OSDs  []string // the UUIDs of the OSDs on its disks, of any cluster
 }
 
-// FormerName returns the member that an applicant was, or "". One OSD is enough under the same name. Under another host name it takes all
-// of that member's OSDs, because a single disk may merely have been moved.
-func (p Placement) FormerName(r *roster.Roster, a Applicant) string {
-	present, missing := map[string]bool{}, map[string]bool{}
-	for uuid, o := range p {
-		if m := r.Machine(o.Machine); m == nil || m.Stage == roster.Removed {
-			continue
-		}
-		if slices.Contains(a.OSDs, uuid) {
-			present[o.Machine] = true
-		} else {
-			missing[o.Machine] = true
+// Returns reports whether an applicant has an OSD of the member with its name. With the OSDs of other members only, it must choose between
+// their names and a new one, because the disks may merely have been moved.
+func (p Placement) Returns(r *roster.Roster, a Applicant) (bool, error) {
+	var owners []string
+	for _, uuid := range a.OSDs {
+		if m := r.Machine(p[uuid].Machine); m != nil && m.Stage != roster.Removed {
+			owners = append(owners, m.Name)
 		}
 	}
-	if present[a.Name] {
-		return a.Name
+	if slices.Contains(owners, a.Name) || len(owners) == 0 || a.Named {
+		return slices.Contains(owners, a.Name), nil
 	}
-	for name := range present {
-		if !a.Named && len(present) == 1 && !missing[name] {
-			return name
-		}
-	}
-	return ""
+	return false, fault.New(fault.Precondition, "this machine has OSDs of %s. If it is that machine, join with --name %s. If the disks "+
+		"were moved, join with --name %s, and then run `holdfast osd adopt`", owners[0], shell.Quote(owners[0]), shell.Quote(a.Name))
 }
 
 // CheckReplaceable refuses to give a member's place away while its supervisor or one of its OSDs runs.
@@ -80,8 +72,8 @@ func (p Placement) CheckReplaceable(ctx context.Context, m roster.Machine) error
 		}
 	}
 	if SupervisorResponds(ctx, m) || FindCeph(ctx, addresses) != "" {
-		return fault.New(fault.Precondition, "this machine has OSDs of %s, which is still running at %s, so the disks are copies. To add "+
-			"this machine as a new one, wipe them with `holdfast disks wipe`, and join with another --name", m.Name, m.Address)
+		return fault.New(fault.Precondition, "this machine has OSDs of %s, which is still running at %s: join with another --name. If "+
+			"`holdfast status` there shows these OSDs as up, the disks here are copies and must not be adopted", m.Name, m.Address)
 	}
 	return nil
 }
