@@ -120,7 +120,9 @@ func currentStatus(ctx context.Context, dir string) (*localapi.Status, error) {
 
 // addAgentChecks adds the health checks for disks, stacks and plans of the agents that are running.
 func addAgentChecks(ctx context.Context, dir string, status *localapi.Status) {
-	reported := slices.ContainsFunc(status.Checks, func(c localapi.Check) bool { return c.Code == string(codes.DaemonDown) && c.Machine == "" })
+	reported := slices.ContainsFunc(status.Checks, func(c localapi.Check) bool {
+		return c.Code == string(codes.DaemonDown) && c.Machine == ""
+	})
 	for _, c := range members.AgentChecks(ctx, dir) {
 		if !reported || c.Code != string(codes.DaemonDown) {
 			status.AddCheck(c)

@@ -50,7 +50,8 @@ func inScope(ctx context.Context, cmd command.Cmd) command.Cmd {
 	// By default, systemd stops the whole scope if the kernel kills one process for lack of memory. A version that refuses the property
 	// does not do that.
 	for _, scope := range [][]string{slices.Concat(base, []string{"--property=OOMPolicy=continue"}), base} {
-		if _, err := (command.System{}).Run(ctx, command.Cmd{Name: "systemd-run", Args: slices.Concat(scope, []string{"--", "true"})}); err == nil {
+		trial := command.Cmd{Name: "systemd-run", Args: slices.Concat(scope, []string{"--", "true"})}
+		if _, err := (command.System{}).Run(ctx, trial); err == nil {
 			return command.Cmd{Name: "systemd-run", Args: slices.Concat(scope, []string{"--", cmd.Name}, cmd.Args)}
 		}
 	}

@@ -99,7 +99,8 @@ func returningOSDs(found []foundOSD, disks []string, offer joinOffer) (returning
 		case o.FSID != offer.FSID:
 		case listed && offer.Returns != "" && placed.Machine == offer.Returns:
 			if slices.ContainsFunc(returning, func(twin OSDState) bool { return twin.UUID == o.UUID }) {
-				return nil, nil, fault.New(fault.Precondition, "two disks contain osd.%d, one of them %s: disconnect the older copy", placed.ID, o.name())
+				return nil, nil, fault.New(fault.Precondition, "two disks contain osd.%d, one of them %s: disconnect the older copy",
+					placed.ID, o.name())
 			}
 			returning = append(returning, OSDState{
 				ID: placed.ID, UUID: o.UUID, Disk: o.stable, DiskID: identity(o.disk), Taken: true, HandedOver: true, Returned: true,

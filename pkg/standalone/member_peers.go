@@ -89,8 +89,8 @@ type ownReport struct {
 func (s *Supervisor) report(ctx context.Context, request reportRequest) machineReport {
 	r := s.roster()
 	report := machineReport{
-		Version: r.Version, Paused: s.member.own.paused.Load(), Work: s.member.leader.currentWork(), HasActiveOSD: s.member.own.hasActiveOSD.Load(),
-		BackupFormat: protect.NewestFormat, installedPrograms: s.programs(ctx, request.Fresh),
+		Version: r.Version, Paused: s.member.own.paused.Load(), Work: s.member.leader.currentWork(),
+		HasActiveOSD: s.member.own.hasActiveOSD.Load(), BackupFormat: protect.NewestFormat, installedPrograms: s.programs(ctx, request.Fresh),
 	}
 	if problems := s.member.own.problems.Load(); problems != nil {
 		report.Problems = *problems

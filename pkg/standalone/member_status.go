@@ -192,7 +192,8 @@ func (f facts) machineDownAction(name string) string {
 	case f.singleCopyHelps():
 		return fmt.Sprintf("%s. To continue without it with a single copy, run `%s`", start, f.command("rescue"))
 	}
-	return fmt.Sprintf("%s. If it was reinstalled, run `holdfast join` there. If it is lost, run `%s`", start, f.command("nodes", "remove", name))
+	return fmt.Sprintf("%s. If it was reinstalled, run `holdfast join` there. If it is lost, run `%s`",
+		start, f.command("nodes", "remove", name))
 }
 
 // plannedOutage describes the maintenance that explains Ceph's warnings. After maintenanceLimit, it explains none.

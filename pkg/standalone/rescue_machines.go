@@ -50,7 +50,8 @@ func (r *rescuer) checkOtherMachinesAreOff(ctx context.Context) error {
 	}
 	if at := members.FindCeph(ctx, slices.Compact(slices.Sorted(slices.Values(addresses)))); at != "" {
 		return fault.New(fault.Precondition, "nothing was changed, because the cluster has several machines, and %s still runs it at %s. "+
-			"A rescue would create a second cluster. Instead, %s. If no machine has a monitor left, stop them all first", owners[at], at, rejoinAdvice)
+			"A rescue would create a second cluster. Instead, %s. If no machine has a monitor left, stop them all first",
+			owners[at], at, rejoinAdvice)
 	}
 	return nil
 }

@@ -87,6 +87,10 @@ func TestASecondClusterStaysOut(t *testing.T) {
 	kept := m3.write(m3.mount("data", "rbd"))
 	m3.cut()
 	m1.await("m3's OSD is down", func(s localapi.Status) bool { return s.Machines.Quorum && s.OSDs.Up == 2 })
+	l.eventually(settleLimit, "m1's CSI services have left m3's monitor", func() (bool, string) {
+		_, stderr, err := m1.run("holdfast", "volume", "list")
+		return err == nil, stderr
+	})
 	m1.write(m1.mount("second", "rbd")).stop()
 	m1.holdfast("volume", "umount", "second")
 	theirs, _ := m1.osdMap()

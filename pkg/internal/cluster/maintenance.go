@@ -42,5 +42,6 @@ func (m Maintenance) hasAllFlags(osds cephadmin.OSDMap) bool {
 		}
 	}
 	isFlag := func(state string) bool { return slices.Contains([]string{"noup", "nodown", "noin", "noout"}, state) }
-	return len(osds.ClassFlags) == 0 && !slices.ContainsFunc(osds.OSDs, func(o cephadmin.OSD) bool { return slices.ContainsFunc(o.State, isFlag) })
+	hasFlag := func(o cephadmin.OSD) bool { return slices.ContainsFunc(o.State, isFlag) }
+	return len(osds.ClassFlags) == 0 && !slices.ContainsFunc(osds.OSDs, hasFlag)
 }

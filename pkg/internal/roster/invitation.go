@@ -110,7 +110,8 @@ func (r *Roster) add(secret storage.Secret, m Machine, now time.Time) error {
 			return fault.New(fault.Busy, "the removal of the former machine %s has not finished: see `holdfast status` in the cluster", m.Name)
 		case other.Name == m.Name || other.Key == m.Key:
 			return fault.New(fault.Exists, "the cluster already has a machine named %s, and this one has none of its OSDs. Connect its disks, "+
-				"or choose another name with --name. If the disks are lost, first run `holdfast nodes remove %s` in the cluster", other.Name, shell.Quote(other.Name))
+				"or choose another name with --name. If the disks are lost, first run `holdfast nodes remove %s` in the cluster",
+				other.Name, shell.Quote(other.Name))
 		}
 	}
 	invitation.Key = m.Key

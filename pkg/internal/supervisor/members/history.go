@@ -29,7 +29,7 @@ import (
 // The machines that a rescue leaves behind can continue as a second cluster, which gives other OSD maps the same epoch numbers. Ceph takes
 // one epoch to mean one map, so an OSD from there makes its peers abort. There are two guards:
 //
-//   - The rescued machine sets noup on all other OSDs. That covers an OSD that reaches the monitor before its machine has heard of the rescue.
+//   - The rescued machine sets noup on all other OSDs. That covers an OSD that reaches the monitor before its machine has heard of it.
 //   - A machine that hears of a rescue stops its OSDs. It starts one, and clears its flag, only if the OSD's maps are the cluster's.
 type History struct {
 	Paths  daemon.Paths
