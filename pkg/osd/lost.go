@@ -12,19 +12,23 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/osdhold"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
 
-// An OSD is lost if its disk or its DB device is dead. A lost OSD has no data to move, so a plan may remove it before Ceph has recreated
-// its replicas elsewhere, provided that no PG needs the OSD. The replacement OSD then receives the replicas directly. This is also the only
-// way to recover for a cluster that has exactly as many hosts as replicas.
+// An OSD is lost if its disk or its DB device is dead, or if it has another history. A lost OSD has no data to move, so a plan may remove
+// it before Ceph has recreated its replicas elsewhere, provided that no PG needs the OSD. The replacement OSD then receives the replicas
+// directly. This is also the only way to recover for a cluster that has exactly as many hosts as replicas.
 
 // isLost reports whether a removal may skip the drain. An OSD whose disk is dead only qualifies if it is replaced before Ceph marks it out.
 func (n *Node) isLost(ctx context.Context, r Removal) (bool, error) {
 	e, err := n.byID(ctx, r.ID)
 	if err != nil || e.Up == 1 || e.Destroyed() {
 		return false, err
+	}
+	if n.hasDiverged(r.ID) {
+		return true, nil
 	}
 	if r.Disk != "" {
 		d, err := n.Disks.Find(ctx, r.Disk)
@@ -35,6 +39,12 @@ func (n *Node) isLost(ctx context.Context, r Removal) (bool, error) {
 		return false, nil
 	}
 	return n.RanHere(ctx, r.ID)
+}
+
+// hasDiverged reports whether an OSD can never start again, because it has run in a second copy of the cluster.
+func (n *Node) hasDiverged(id int) bool {
+	hold, _ := osdhold.Read(n.store(id))
+	return hold.State == osdhold.Diverged
 }
 
 // isInFile reports whether an OSD's data is in a file of its directory.
@@ -55,6 +65,9 @@ func (n *Node) noPGNeedsDownOSDs(ctx context.Context) (bool, error) {
 // checkStillLost returns an error if the dead device is back, or may be. The OSD's state does not show that, because an OSD cannot come up
 // while a plan is using its disk.
 func (n *Node) checkStillLost(ctx context.Context, r Removal) error {
+	if n.hasDiverged(r.ID) {
+		return nil
+	}
 	if r.Disk == "" {
 		inventory, err := n.Disks.Scan(ctx)
 		if err != nil {

@@ -131,7 +131,7 @@ func (f facts) holdChecks() (list []localapi.Check) {
 			check.Action = fmt.Sprintf("keep its disk, which may have the only copy of data that is unavailable; see `%s`",
 				f.command("explain", string(codes.OSDDiverged)))
 		case hold.State == osdhold.Diverged:
-			check.Action = fmt.Sprintf("if the data that was written there is not needed, run `%s`, wipe the disk, and add it again; see `%s`",
+			check.Action = fmt.Sprintf("if the data that was written there is not needed, run `%s` with its token, and add the disk again; see `%s`",
 				f.command("osd", "remove", strconv.Itoa(id)), f.command("explain", string(codes.OSDDiverged)))
 		case hold.State == osdhold.Foreign:
 			check.Action = fmt.Sprintf("if its data is not needed, delete %s and wipe its disk; do not remove osd.%d from the cluster",

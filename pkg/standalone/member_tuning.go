@@ -15,6 +15,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
+// slowJoin is how long a new monitor normally needs at most to reach the others.
+const slowJoin = 15 * time.Second
+
 // tuningWatch keeps the options of this machine's daemons in line with the number of working machines.
 type tuningWatch struct {
 	s         *Supervisor
@@ -69,7 +72,8 @@ func (w *tuningWatch) tune(ctx context.Context, r daemon.Ref, reporters int) err
 	if err == nil {
 		ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 		defer cancel()
-		err = w.tuning.Apply(ctx, r, p.PID, reporters)
+		joins := slices.ContainsFunc(w.s.roster().Ceph.Monitors, func(m cephd.Monitor) bool { return m.Joins && m.Daemon().Ref == r })
+		err = w.tuning.Apply(ctx, r, members.Wanted{PID: p.PID, Reporters: reporters, Retrying: joins && p.Age() > slowJoin})
 	}
 	w.settled[r] = r.Kind != daemon.Mon && (err == nil || errors.Is(err, fault.NotFound))
 	return err

@@ -119,10 +119,12 @@ func TestASecondClusterStaysOut(t *testing.T) {
 		}
 	}
 
-	m1.holdfast("osd", "remove", "0", "--yes")
-	m3.await("the removed OSD is no longer reported", func(s localapi.Status) bool {
-		return !hasCheckOf(s, "m1", codes.OSDDiverged) && s.OSDs.Total == 2
-	})
+	disk := m1.firstDisk() // the advice of the status
+	m1.startAgentFor(disk, " down ")
+	token := strings.Trim(m1.prints(`--token ('.*'|\S+)`, "osd", "remove", "0")[1], "'")
+	m1.holdfast("osd", "remove", "0", "--token", token)
+	m1.holdfast("osd", "prepare", disk, "--yes")
+	m3.await("m1 has a new OSD", func(s localapi.Status) bool { return !hasCheckOf(s, "m1", codes.OSDDiverged) && s.OSDs.Up == 2 })
 	kept.stop()
 	m3.verify("/mnt/data", kept)
 }

@@ -99,7 +99,7 @@ func storageTexts() map[Code]Text {
 			Impact:   "Its copies are missing. What was written in the second cluster is only on such OSDs. Starting one would crash the others.",
 			Diagnose: "`holdfast status` names the OSD and its machine.",
 			Fix: "To save that data, move the disks to a machine that cannot reach the cluster, and run `holdfast rescue` there. Otherwise " +
-				"run `holdfast osd remove ID` on its machine, wipe the disk with `holdfast disks wipe`, and add it with `holdfast osd prepare`.",
+				"run `holdfast osd remove ID` on its machine, with the token that also wipes the disk, and add the disk with `holdfast osd prepare`.",
 			Verify: "`holdfast status -w` shows all OSDs up and the data safe.",
 		},
 		OSDDiskDead: {

@@ -17,23 +17,30 @@ import (
 type Tuning struct {
 	Paths daemon.Paths
 
-	applied map[daemon.Ref]tuned
+	applied map[daemon.Ref]Wanted
 }
 
-type tuned struct{ pid, reporters int }
+// Wanted describes a running daemon and the options that change over time. Only a monitor has such options.
+type Wanted struct {
+	PID       int
+	Reporters int  // see Witnesses
+	Retrying  bool // the monitor is new, and has not joined the quorum at once
+}
 
-// Apply gives a daemon the timeouts for several machines if it was started with those for one. A monitor also gets the number of
-// reporters. Apply contacts the daemon only if its process or that number has changed.
-func (t *Tuning) Apply(ctx context.Context, r daemon.Ref, pid, reporters int) error {
-	if r.Kind != daemon.Mon {
-		reporters = 0
-	}
-	last, wanted := t.applied[r], tuned{pid, reporters}
+// A removed monitor that returns leaves a connection in the other monitors. They then take the connections of a new monitor at that
+// address for stale ones, until it has made more attempts than its predecessor (ProtocolV2::handle_existing_connection). With the default
+// pause between attempts, that takes longer than a new monitor may wait.
+const defaultBackoff, retryingBackoff = "15", "0.005"
+
+// Apply gives a daemon the timeouts for several machines if it was started with those for one, and a monitor the wanted options. It
+// contacts the daemon only if something has changed.
+func (t *Tuning) Apply(ctx context.Context, r daemon.Ref, wanted Wanted) error {
+	last := t.applied[r]
 	if last == wanted {
 		return nil
 	}
 	options := map[string]string{}
-	if last.pid != pid {
+	if last.PID != wanted.PID {
 		grace, err := cephd.GetOption(ctx, t.Paths, r, daemon.HeartbeatGrace)
 		if err != nil {
 			return err
@@ -41,8 +48,13 @@ func (t *Tuning) Apply(ctx context.Context, r daemon.Ref, pid, reporters int) er
 		options = daemon.MemberOptions(r.Kind, grace)
 	}
 	if r.Kind == daemon.Mon {
-		options["mon_osd_min_down_reporters"] = strconv.Itoa(reporters)
+		options["mon_osd_min_down_reporters"] = strconv.Itoa(wanted.Reporters)
 		options["osd_heartbeat_stale"] = strconv.Itoa(int(StaleReport.Seconds()))
+	}
+	if wanted.Retrying {
+		options["ms_max_backoff"] = retryingBackoff
+	} else if last.Retrying {
+		options["ms_max_backoff"] = defaultBackoff
 	}
 	// The grace is last, because it shows that the daemon has all options.
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(options)), func(name string) bool { return name == daemon.HeartbeatGrace })
@@ -58,7 +70,7 @@ func (t *Tuning) Apply(ctx context.Context, r daemon.Ref, pid, reporters int) er
 		refused = errors.Join(refused, err)
 	}
 	if t.applied == nil {
-		t.applied = map[daemon.Ref]tuned{}
+		t.applied = map[daemon.Ref]Wanted{}
 	}
 	t.applied[r] = wanted
 	return refused
