@@ -42,6 +42,9 @@ type OSD struct {
 // Destroyed reports whether the OSD was destroyed, which keeps its ID reserved for a replacement.
 func (o OSD) Destroyed() bool { return slices.Contains(o.State, "destroyed") }
 
+// Missing reports whether the OSD is down, although PGs are still mapped to it.
+func (o OSD) Missing() bool { return o.In == 1 && o.Up != 1 }
+
 // Pool is one pool of the OSD map.
 type Pool struct {
 	ID         int64  `json:"pool"`

@@ -219,11 +219,10 @@ func repeer(ctx context.Context, c cephadmin.Conn, pgs []cephadmin.PG) (accepted
 // that it is up. After the sixth time in ten minutes it exits instead (osd_max_markdown_count), and is restarted like any OSD that exits.
 func markDown(ctx context.Context, c cephadmin.Conn, pgs []cephadmin.PG, s Snapshot) (accepted []string, err error) {
 	id := pgs[0].Acting[0]
-	isMissing := func(osd cephadmin.OSD) bool { return osd.In == 1 && osd.Up != 1 }
 	switch {
 	case s.OSDMap.MayKeepDown(id):
 		return nil, fault.New(fault.Precondition, "osd.%d has to be marked down, and the flag noup could keep it down; unset the flag", id)
-	case s.UpOSDs() > 1 && (slices.ContainsFunc(s.OSDMap.OSDs, isMissing) || !s.Status.PGMap.All(pgstate.State.Complete)):
+	case s.UpOSDs() > 1 && (slices.ContainsFunc(s.OSDMap.OSDs, cephadmin.OSD.Missing) || !s.Status.PGMap.All(pgstate.State.Complete)):
 		return nil, fault.New(fault.Precondition, "osd.%[1]d has to be marked down, which could stop other pools while an OSD is down or data "+
 			"is degraded; to do so anyway, run `holdfast ceph -- osd down %[1]d`", id)
 	}

@@ -72,11 +72,11 @@ func (b BlockedPGs) CheckServing(ctx context.Context, c cephadmin.Conn) error {
 
 // AllowSingleCopyWrites lowers the min_size of all replicated pools to 1, until RestoreMinSizes.
 func AllowSingleCopyWrites(ctx context.Context, c cephadmin.Conn) error {
-	pools, former, err := readMinSizes(ctx, c)
+	m, former, err := readMinSizes(ctx, c)
 	if err != nil {
 		return err
 	}
-	pools = slices.DeleteFunc(pools, func(p cephadmin.Pool) bool { return !CanLowerMinSize(p) })
+	pools := slices.DeleteFunc(m.Pools, func(p cephadmin.Pool) bool { return !CanLowerMinSize(p) })
 	if len(pools) == 0 {
 		return nil
 	}
@@ -96,7 +96,7 @@ func AllowSingleCopyWrites(ctx context.Context, c cephadmin.Conn) error {
 
 // RestoreMinSizes undoes AllowSingleCopyWrites once all copies are back. Until then, it returns what it waits for.
 func RestoreMinSizes(ctx context.Context, c cephadmin.Conn) (waits string, err error) {
-	pools, former, err := readMinSizes(ctx, c)
+	m, former, err := readMinSizes(ctx, c)
 	if err != nil || len(former) == 0 {
 		return "", err
 	}
@@ -104,10 +104,12 @@ func RestoreMinSizes(ctx context.Context, c cephadmin.Conn) (waits string, err e
 	if err != nil {
 		return "", err
 	}
-	if !status.MgrMap.Available || !status.PGMap.All(pgstate.State.Complete) {
+	// A new manager first reports no PGs, or the states from before the failure. The OSD map does not depend on it.
+	isCurrent := status.MgrMap.Available && status.PGMap.PGs > 0 && !slices.ContainsFunc(m.OSDs, cephadmin.OSD.Missing)
+	if !isCurrent || !status.PGMap.All(pgstate.State.Complete) {
 		return "writes need only one copy until the missing copies are back", nil
 	}
-	for _, p := range pools {
+	for _, p := range m.Pools {
 		if was := min(former[p.ID], p.Size); p.MinSize == 1 && was > 1 {
 			if err := cephadmin.PoolSet(ctx, c, p.Name, "min_size", strconv.Itoa(was)); err != nil {
 				return "", fmt.Errorf("restore the min_size of pool %s: %w", p.Name, err)
@@ -117,11 +119,11 @@ func RestoreMinSizes(ctx context.Context, c cephadmin.Conn) (waits string, err e
 	return "", cephadmin.ConfigKeyRemove(ctx, c, minSizesKey)
 }
 
-func readMinSizes(ctx context.Context, c cephadmin.Conn) ([]cephadmin.Pool, map[int64]int, error) {
+func readMinSizes(ctx context.Context, c cephadmin.Conn) (cephadmin.OSDMap, map[int64]int, error) {
 	m, err := cephadmin.OSDDump(ctx, c)
 	if err != nil {
-		return nil, nil, fmt.Errorf("list the pools: %w", err)
+		return m, nil, fmt.Errorf("list the pools: %w", err)
 	}
 	former := map[int64]int{}
-	return m.Pools, former, loadJSON(ctx, c, minSizesKey, &former)
+	return m, former, loadJSON(ctx, c, minSizesKey, &former)
 }

@@ -65,3 +65,27 @@ func TestBlockedPGsServeOnlyWhenTheManagerReportsThemActive(t *testing.T) {
 		}
 	}
 }
+
+func TestMinSizeIsRestoredOnlyOnACurrentReport(t *testing.T) {
+	const clean = `{"num_pgs": 1, "pgs_by_state": [{"state_name": "active+clean", "count": 1}]}`
+	for name, c := range map[string]struct {
+		up       int
+		pgs      string
+		restored bool
+	}{
+		"all copies are back":              {1, clean, true},
+		"a new manager":                    {1, `{"num_pgs": 0}`, false},
+		"a report from before the failure": {0, clean, false},
+	} {
+		m := newMonitors(map[string]string{
+			"osd dump": fmt.Sprintf(`{"epoch": 1, "osds": [{"osd": 0, "in": 1, "up": %d}], "pools": [{"pool": 1, "pool_name": "a", "type": 1, `+
+				`"size": 2, "min_size": 1}]}`, c.up),
+			"status": `{"fsid": "f", "health": {"status": "HEALTH_OK"}, "mgrmap": {"available": true}, "pgmap": ` + c.pgs + `}`,
+		})
+		m.store[minSizesKey] = `{"1": 2}`
+		waits, err := RestoreMinSizes(t.Context(), m)
+		if err != nil || (waits == "") != c.restored || (len(m.sent) > 0) != c.restored {
+			t.Errorf("%s: got %q, %v, and the commands %q", name, waits, err, m.sent)
+		}
+	}
+}

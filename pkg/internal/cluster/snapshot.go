@@ -148,9 +148,11 @@ func (s Snapshot) State() fleet.State {
 		return fleet.State{}
 	}
 	pgs := s.Status.PGMap
+	isReported := pgs.PGs > 0 || len(s.OSDMap.Pools) == 0 // a new manager first reports no PGs
 	state := fleet.State{
 		Quorum: len(s.Status.Quorum), Manager: s.Status.MgrMap.Available, Serving: s.Status.RanksServe(),
-		Safe: pgs.All(pgstate.State.Safe), Damaged: pgs.Count(pgstate.State.Damaged) > 0, Unknown: pgs.Count(pgstate.State.Unknown) > 0,
+		Safe: isReported && pgs.All(pgstate.State.Safe), Damaged: pgs.Count(pgstate.State.Damaged) > 0,
+		Unknown: !isReported || pgs.Count(pgstate.State.Unknown) > 0,
 	}
 	for _, osd := range s.OSDMap.OSDs {
 		if osd.Up == 0 && osd.In == 1 {
