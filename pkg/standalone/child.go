@@ -193,16 +193,16 @@ func (c *child) start(out *os.File) (*os.Process, error) {
 }
 
 // identifyStarted identifies a process that was just started. Its command line is empty for a moment, because the parent learns of a
-// successful execve(2) before the kernel has set it.
+// successful execve(2) before the kernel has set it. A cancelled ctx does not end the wait: a stop that follows would miss the process.
 func identifyStarted(ctx context.Context, pid int, args []string) (p process.Process, err error) {
-	limited, cancel := context.WithTimeout(ctx, time.Second)
+	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
 	_ = poll(limited, time.Millisecond, func(context.Context) (bool, error) {
 		p, err = process.Identify(pid)
 		return err != nil || slices.Equal(p.Args, args), nil
 	})
 	if err == nil && p.PID == 0 {
-		return p, ctx.Err()
+		return p, limited.Err()
 	}
 	return p, err
 }

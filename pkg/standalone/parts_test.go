@@ -171,3 +171,18 @@ func TestEveryFollowerSeesAllEvents(t *testing.T) {
 		t.Errorf("saw %v", got)
 	}
 }
+
+func TestADaemonThatIsStoppedWhileItStartsIsStillIdentified(t *testing.T) {
+	proc, err := command.Start(command.Cmd{Name: "sleep", Args: []string{"61.0418"}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = proc.Kill(); _, _ = proc.Wait() }()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	for range 20 {
+		if p, err := identifyStarted(ctx, proc.Pid, []string{"sleep", "61.0418"}); err != nil || p.PID != proc.Pid {
+			t.Fatalf("got %+v, %v", p, err)
+		}
+	}
+}
