@@ -38,7 +38,7 @@ func TestRecoveryIsPromisedOnlyWithADiskToRecoverTo(t *testing.T) {
 		{2, "active+undersized+degraded", "Ceph cannot restore"}, {3, "active+undersized+degraded", "Ceph finds no OSD"},
 		{3, "active+undersized+degraded+remapped+backfilling", "Ceph restores"},
 	} {
-		f := facts{observed: look(t, c.up, degraded, map[string]int{c.state: 8})}
+		f := facts{observed: look(t, c.up, degraded, map[string]int{c.state: 8}), state: localapi.StateUp}
 		if next := f.report().Verdict.Next; !strings.HasPrefix(next, c.want) {
 			t.Errorf("%d OSDs are up, and the PGs are %s: %s", c.up, c.state, next)
 		}

@@ -31,7 +31,9 @@ func (d *DurableReplies) IsDue() (bool, error) {
 	if d.done.Load() {
 		return false, nil
 	}
-	list, err := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) { return !strings.HasPrefix(m.Source, keeper.Source("")), false })
+	list, err := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) {
+		return !strings.HasPrefix(m.Source, keeper.Source("")), false
+	})
 	return len(list) > 0, err
 }
 
