@@ -232,7 +232,7 @@ var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{0,62}$`)
 
 // CheckName returns an error if a machine cannot have this name.
 func CheckName(name string) error {
-	reason := ""
+	var reason string
 	switch {
 	case !validName.MatchString(name):
 		reason = "use up to 63 lower-case letters, digits, dots and hyphens"
