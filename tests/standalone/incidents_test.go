@@ -173,7 +173,7 @@ func testNoRecoveryWithoutTheDataPool(t *testing.T, c *cluster) {
 	c.tool(t, "", "ceph", "osd", "pool", "rename", daemon.PoolMeta, "old.meta")
 	c.must("down")
 	c.must("up")
-	c.must("volume", "orphans")
+	c.refused([]string{"nightly", "its data is lost"}, "volume", "orphans") // the snapshot cannot be checked
 	c.await("the volume is lost", func(st *localapi.Status) bool { return check(st, string(codes.VolumeLost)) })
 }
 
