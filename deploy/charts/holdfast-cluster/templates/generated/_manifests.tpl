@@ -462,8 +462,8 @@ spec:
           run `holdfast rescue` first.{{ "{{" }} else if eq $labels.code "HF-OSD-DIVERGED"
           }}To save that data, move the disks to a machine that cannot reach the cluster,
           and run `holdfast rescue` there. Otherwise run `holdfast osd remove ID`
-          on its machine, wipe the disk with `holdfast disks wipe`, and add it with
-          `holdfast osd prepare`.{{ "{{" }} end }}'
+          on its machine, with the token that also wipes the disk, and add the disk
+          with `holdfast osd prepare`.{{ "{{" }} end }}'
         impact: '{{ "{{" }} if eq $labels.code "HF-OSD-DOWN" }}The copies on this OSD are
           missing, so the data has less redundancy. Writes stop for data that has
           fewer copies left than min_size.{{ "{{" }} else if eq $labels.code "HF-MON-DOWN"
