@@ -132,12 +132,19 @@ func (o *targetOptions) complete(cmd *cobra.Command, name, location string) (err
 // restVariables finds the login for a REST server in the text of an environment file or a shell script. A server may need none.
 func restVariables(text string) (list []string, err error) {
 	found := map[string]string{}
+	quoted, comment := regexp.MustCompile(`^(?:"(.*?)"|'(.*?)')(?:\s+#.*)?$`), regexp.MustCompile(`\s#`)
 	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
 		name, value, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "export "), "=")
-		if value = strings.TrimSpace(value); len(value) >= 2 && value[0] == value[len(value)-1] && (value[0] == '"' || value[0] == '\'') {
-			value = value[1 : len(value)-1]
+		if name = strings.TrimSpace(name); name != backupapi.RESTUser && name != backupapi.RESTPassword {
+			continue
 		}
-		found[strings.TrimSpace(name)] = value
+		value = strings.TrimSpace(value)
+		if match := quoted.FindStringSubmatch(value); match != nil {
+			value = match[1] + match[2]
+		} else if comment.MatchString(value) { // a shell ends the value there, but systemd and Docker do not
+			return nil, fault.New(fault.Invalid, "the value of %s may end in a comment: put the value into quotes", name)
+		}
+		found[name] = value
 	}
 	switch user, password := found[backupapi.RESTUser], found[backupapi.RESTPassword]; {
 	case (user == "") != (password == ""):

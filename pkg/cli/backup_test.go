@@ -30,14 +30,17 @@ func TestTheLoginForARESTServerIsFoundInUsualFiles(t *testing.T) {
 	for text, want := range map[string]string{
 		"RESTIC_REST_USERNAME=a\nRESTIC_REST_PASSWORD=b=#' c\n":                      "[RESTIC_REST_USERNAME=a RESTIC_REST_PASSWORD=b=#' c]",
 		"\ufeffexport RESTIC_REST_USERNAME = \"a\"\r\nRESTIC_REST_PASSWORD=' b'\r\n": "[RESTIC_REST_USERNAME=a RESTIC_REST_PASSWORD= b]",
+		"RESTIC_REST_USERNAME='a' # checked\nRESTIC_REST_PASSWORD=\"b #c\"":          "[RESTIC_REST_USERNAME=a RESTIC_REST_PASSWORD=b #c]",
 		"# RESTIC_REST_USERNAME=a\nHOME=/root":                                       "[]",
 	} {
 		if got, err := restVariables(text); err != nil || fmt.Sprint(got) != want {
 			t.Errorf("%q: %v, %v", text, got, err)
 		}
 	}
-	if got, err := restVariables("RESTIC_REST_USERNAME=a"); err == nil {
-		t.Errorf("without a password: %v", got)
+	for _, text := range []string{"RESTIC_REST_USERNAME=a", "RESTIC_REST_USERNAME=a # checked\nRESTIC_REST_PASSWORD=b"} {
+		if got, err := restVariables(text); err == nil {
+			t.Errorf("%q gives %v", text, got)
+		}
 	}
 }
 
