@@ -70,6 +70,22 @@ func (c *Client) Expected(ctx context.Context) ([]Volume, error) {
 	return list, err
 }
 
+// NotMounted returns the volumes that should be mounted on this machine, but lack a mount. Only ID, Name, Driver and Missing are set. It
+// needs neither the CSI services nor Ceph.
+func (c *Client) NotMounted() (list []Volume, err error) {
+	table, err := readMountTable()
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range c.recordedMounts() {
+		if missing := slices.DeleteFunc(m.Targets, func(target string) bool { return table.at(target) != nil }); len(missing) > 0 {
+			list = append(list, Volume{ID: m.ID, Name: m.Name, Driver: m.Driver, Missing: missing})
+		}
+	}
+	slices.SortFunc(list, func(a, b Volume) int { return cmp.Compare(a.Missing[0], b.Missing[0]) })
+	return list, nil
+}
+
 // upgradeRecords adds the volume's identity to records written by older versions. Those records identify the volume only by their
 // directory's name, which is a hash of the ID.
 func (c *Client) upgradeRecords(ctx context.Context) error {

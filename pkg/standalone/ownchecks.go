@@ -82,6 +82,8 @@ func (f facts) mountChecks() (list []localapi.Check) {
 		switch {
 		case m.State == csiclient.MountWorks:
 			continue
+		case f.state == localapi.StateStarting:
+			check.Severity, check.Action = localapi.HealthWarn, "wait until the startup has finished"
 		case errors.Is(m.failure, csiclient.ErrDeleted):
 			check.Severity = localapi.HealthWarn
 			check.Action = fmt.Sprintf("run `%s` to remove the mount from this machine", f.command("volume", "umount", m.Volume.Name))

@@ -213,6 +213,29 @@ func (s *Supervisor) checkMountsOf(ctx context.Context, client *csiclient.Client
 	return list
 }
 
+// pendingMounts returns the volumes that the startup has not mounted yet.
+func pendingMounts(dir string) []mountStatus {
+	client, err := csiclient.Open(dir)
+	if errors.Is(err, fault.NotFound) { // the first startup
+		return nil
+	}
+	var volumes []csiclient.Volume
+	if err == nil {
+		defer client.Close()
+		volumes, err = client.NotMounted()
+	}
+	if err != nil {
+		return []mountStatus{{MountCheck: csiclient.MountCheck{State: csiclient.MountUnknown, Reason: "check the mounts: " + err.Error()}}}
+	}
+	list := make([]mountStatus, len(volumes))
+	for i, v := range volumes {
+		list[i].MountCheck = csiclient.MountCheck{
+			Volume: v, State: csiclient.MountDetached, Targets: v.Missing, Reason: "not mounted at " + strings.Join(v.Missing, ", ") + " yet",
+		}
+	}
+	return list
+}
+
 // refreshMounts rechecks the mounts, so that the status does not report a fault that the user has just repaired.
 func (s *Supervisor) refreshMounts(ctx context.Context) {
 	faulty := slices.ContainsFunc(s.mounts.snapshot(), func(m mountStatus) bool { return m.State != csiclient.MountWorks || m.Eviction != "" })

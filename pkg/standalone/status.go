@@ -103,6 +103,8 @@ func (f *facts) readMachine(ctx context.Context, s *Supervisor) {
 		}
 		s.refreshMounts(ctx)
 		f.mounts = s.mounts.snapshot()
+	} else if s.state.CSI && f.state == localapi.StateStarting {
+		f.mounts = pendingMounts(s.dir)
 	}
 	f.certificates, f.undelivered, f.hung = s.certificateChecks(time.Now()), s.notifyChecks(), s.hangs.checks(f.daemons)
 }
