@@ -111,6 +111,32 @@ func TestARenameFailsIfAnEvictionLosesIt(t *testing.T) {
 	l.requireNoZombies()
 }
 
+// TestCephFuseWithoutPageCacheReadsTheWritesOfOthers follows the note of `volume mount`. Both machines keep the file open.
+func TestCephFuseWithoutPageCacheReadsTheWritesOfOthers(t *testing.T) {
+	l := longLab(t, 2)
+	l.grow(2)
+	m1, m2 := l.m(1), l.m(2)
+	m1.holdfast("volume", "create", "shared", "--type", "cephfs", "--size", "64MiB", "--parameter", "mounter=fuse")
+	shared := m1.mount("shared", "")
+	m2.prints("also mounted on m1.*fuse_disable_pagecache", "volume", "mount", "shared", shared)
+	file := shared + "/file"
+	m1.must("sh", "-c", `printf 0 > "$0"`, file)
+	for _, m := range l.all() {
+		m.start("", "sh", "-c", `exec sleep infinity 3<> "$0"`, file)
+	}
+	m1.ceph("config", "set", "client", "fuse_disable_pagecache", "true")
+	l.eventually(settleLimit, "ceph-fuse has the option, and refuses a shared mmap", func() (bool, string) {
+		_, stderr, _ := m2.run("python3", "-c", `import mmap, sys; f = open(sys.argv[1], "r+b"); mmap.mmap(f.fileno(), 1)`, file)
+		return strings.Contains(stderr, "Errno 19"), stderr
+	})
+	for _, digit := range strings.Split("123456789", "") {
+		m1.must("sh", "-c", `printf $1 | dd of="$0" conv=notrunc,fsync`, file, digit)
+		if got := m2.must("cat", file); got != digit {
+			t.Fatalf("m2 reads %q after m1 has written %q", got, digit)
+		}
+	}
+}
+
 // requireNoZombies checks that Holdfast's processes have collected their children. A child is a zombie for a moment when it exits.
 func (l *lab) requireNoZombies() {
 	l.t.Helper()
