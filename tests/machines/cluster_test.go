@@ -109,14 +109,21 @@ func roles(s localapi.Status, kind string) (n int) {
 	return n
 }
 
+// isProblem reports whether a check keeps a cluster from counting as healthy. The machines share their clocks, but a busy host delays the
+// monitors' comparison. Ceph reports heartbeats that a fault has delayed for 15 minutes, because it averages them over that time.
+func isProblem(c localapi.Check, wereHeartbeatsDelayed bool) bool {
+	isEcho := wereHeartbeatsDelayed && strings.HasPrefix(c.Ceph, "OSD_SLOW_PING_TIME")
+	return c.Severity != localapi.SeverityInfo && c.Ceph != "MON_CLOCK_SKEW" && !isEcho
+}
+
 // awaitSettled waits for a healthy cluster of this many machines and monitors, in which nothing is changing.
 func (m *machine) awaitSettled(machines, monitors, mayFail int) {
 	m.lab.t.Helper()
 	m.await(fmt.Sprintf("%d machines have %d monitors, and %d may fail", machines, monitors, mayFail), func(s localapi.Status) bool {
 		notUp := func(one localapi.Machine) bool { return one.State != localapi.MachineUp }
-		fault := func(c localapi.Check) bool { // the clocks are shared, but a busy machine delays the monitors' comparison
+		fault := func(c localapi.Check) bool {
 			lasting := c.Code == string(codes.NoRedundancy) || m.lab.wasCut && c.Code == string(codes.VolumeEvicted) // until a user acts
-			return c.Severity != localapi.SeverityInfo && c.Ceph != "MON_CLOCK_SKEW" && !lasting
+			return isProblem(c, m.lab.wasCut) && !lasting
 		}
 		all := s.Machines
 		return len(all.List) == machines && !slices.ContainsFunc(all.List, notUp) && roles(s, "mon") == monitors && all.MayFail == mayFail &&

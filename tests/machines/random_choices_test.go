@@ -83,9 +83,15 @@ func ownFreeName[T fmt.Stringer](c *choices, prefix string, limit int, existing 
 }
 
 // killTime returns the time after which the step's main command is killed. For three steps in four it is 0, which means never.
-func (c *choices) killTime() time.Duration {
+func (c *choices) killTime() time.Duration { return c.killTimeIn(10 * time.Millisecond) }
+
+// lateKillTime is killTime for a command that takes many seconds.
+func (c *choices) lateKillTime() time.Duration { return c.killTimeIn(100 * time.Millisecond) }
+
+// killTimeIn draws at most 320 units, and prefers short times.
+func (c *choices) killTimeIn(unit time.Duration) time.Duration {
 	if c.step.Kill = c.given.Kill; c.random != nil && c.random.IntN(4) == 0 {
-		c.step.Kill = time.Duration(1+c.random.IntN(40<<c.random.IntN(4))) * 10 * time.Millisecond
+		c.step.Kill = time.Duration(1+c.random.IntN(40<<c.random.IntN(4))) * unit
 	}
 	return c.step.Kill
 }

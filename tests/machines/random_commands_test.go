@@ -15,9 +15,11 @@ import (
 
 const (
 	// repeatLimit is how long a command may keep failing after its first failure and after the end of the fault.
-	repeatLimit    = 3 * time.Minute
-	repeatInterval = 5 * time.Second
-	statusLimit    = 10 * time.Second
+	repeatLimit = 3 * time.Minute
+	// calmRepeatLimit applies without a fault. A concurrent step, or the work that a killed command has started, can be in the way.
+	calmRepeatLimit = time.Minute
+	repeatInterval  = 5 * time.Second
+	statusLimit     = 10 * time.Second
 )
 
 var (
@@ -69,11 +71,12 @@ func (r *randomRun) attempt(c userCommand) (stdout string, err error) {
 	args, limit := c.args, commandLimit
 	if c.preview != nil {
 		stdout, stderr, err := r.exec(c.on, limit, "", slices.Concat(args, c.preview)...)
-		token := tokenPattern.FindStringSubmatch(stdout + stderr)
-		if err != nil || token == nil {
-			return "", errors.Join(err, errors.New("the preview has no token"))
+		if err != nil {
+			return "", err
 		}
-		args = append(slices.Clone(args), "--token", token[1]+token[2])
+		if token := tokenPattern.FindStringSubmatch(stdout + stderr); token != nil { // a change that has started needs none
+			args = append(slices.Clone(args), "--token", token[1]+token[2])
+		}
 	}
 	if c.kill > 0 {
 		limit = c.kill
@@ -91,7 +94,7 @@ func (r *randomRun) do(c userCommand) string {
 	}
 	r.repeated++
 	c.kill = 0
-	for failed, last := r.now(), ""; err != nil && r.now() < max(failed, r.fault.end())+repeatLimit; {
+	for failed, last := r.now(), ""; err != nil && r.now() < r.repeatDeadline(failed); {
 		if err.Error() != last {
 			last = err.Error()
 			r.note("  # %s: %s", c, last)
@@ -108,6 +111,13 @@ func (r *randomRun) do(c userCommand) string {
 		r.check()
 	}
 	return stdout
+}
+
+func (r *randomRun) repeatDeadline(firstFailure time.Duration) time.Duration {
+	if r.fault == nil {
+		return firstFailure + calmRepeatLimit
+	}
+	return max(firstFailure, r.fault.until) + repeatLimit
 }
 
 // removeTakenMount follows a refusal that proposes to unmount a volume which another machine has taken.

@@ -12,12 +12,15 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
+	"github.com/holdfast-storage/holdfast/tests/model"
 )
 
 const (
 	randomDiskSize = "4GiB"
 	// faultDelay lets a fault hit the command of a concurrent step.
 	faultDelay = 400 * time.Millisecond
+	// heartbeatMemory is the time over which Ceph averages heartbeats, and two of its intervals.
+	heartbeatMemory = 17 * time.Minute
 )
 
 // fault is a fault or a planned change of the cluster. It runs in the background, and ends by itself. The manual promises that a cluster
@@ -26,14 +29,6 @@ type fault struct {
 	unusable *machine // or nil
 	until    time.Duration
 	done     <-chan struct{}
-}
-
-// end returns the time at which the fault ends or has ended. f may be nil.
-func (f *fault) end() time.Duration {
-	if f == nil {
-		return 0
-	}
-	return f.until
 }
 
 // startFault returns the work of a step that calls begin, and later end. The step's last argument is the time between the two.
@@ -54,9 +49,15 @@ func (r *randomRun) startFault(c *choices, unusable *machine, begin, end func())
 			r.sleep(duration)
 			r.note("  # %s ends", c.step.Operation)
 			end()
-			f.until = r.now()
+			if f.until = r.now(); delaysHeartbeats(c.step) {
+				r.slowHeartbeatsUntil = f.until + heartbeatMemory
+			}
 		})
 	}
+}
+
+func delaysHeartbeats(s model.Step) bool {
+	return s.Operation == "cut-cable" || s.Operation == "change-address" || s.Operation == "freeze" && slices.Contains(s.Arguments, "osd")
 }
 
 func recoverStep(r *randomRun, c *choices) func() {
@@ -68,8 +69,8 @@ func recoverStep(r *randomRun, c *choices) func() {
 // start starts Holdfast on a machine, as its systemd unit would.
 func (r *randomRun) start(m *machine, kill time.Duration, args ...string) {
 	r.do(holdfastOn(m, append([]string{"up"}, args...)...).killedAfter(kill))
-	if disk := r.addedDisks[m]; disk != "" {
-		m.startAgent(disk)
+	if disk := r.spareDisks[m]; disk != nil {
+		m.startAgent(disk.path)
 	}
 }
 
@@ -165,7 +166,7 @@ func unplugBackupDiskStep(r *randomRun, c *choices) func() {
 }
 
 func downStep(r *randomRun, c *choices) func() {
-	m, kill := r.pickMachine(c), c.killTime()
+	m, kill := r.pickMachine(c), c.lateKillTime()
 	return r.startFault(c, m, func() { r.do(holdfastOn(m, "down", "--force").killedAfter(kill)) }, func() { r.start(m, kill) })
 }
 
@@ -180,15 +181,18 @@ func maintenanceStep(r *randomRun, c *choices) func() {
 
 // leaveStep takes a machine out of the cluster, and lets it join again with a new disk. The first machine stays, for its backup disk.
 func leaveStep(r *randomRun, c *choices) func() {
-	c.alone()
-	m, kill := r.pickMachine(c, func(m *machine) bool { return m != r.m(1) && r.addedDisks[m] == "" }), c.killTime()
+	r.requireCalm(c)
+	m, kill := r.pickMachine(c, func(m *machine) bool { return m != r.m(1) && r.spareDisks[m] == nil }), c.lateKillTime()
 	return r.startFault(c, m, func() {
 		for _, p := range slices.Clone(r.mounts) {
 			if p.on == m {
 				r.unmount(p, 0)
 			}
 		}
-		r.do(holdfastOn(m, "leave").confirmed().killedAfter(kill))
+		r.do(holdfastOn(m, "leave").confirmed().killedAfter(kill).unless(func() bool {
+			s, _ := r.status(m)
+			return strings.Contains(s.Verdict.Next, "down --wipe")
+		}))
 		r.do(holdfastOn(m, "down", "--wipe").confirmed())
 	}, func() {
 		var invitation struct {
@@ -201,30 +205,53 @@ func leaveStep(r *randomRun, c *choices) func() {
 	})
 }
 
-// changeOSDs returns the work of a step that counts as a fault until "recover", which approves the plan that moves the data.
-func (r *randomRun) changeOSDs(c *choices, change func()) func() {
+// requireCalm must come before a pick that depends on the background work of a fault, which would make the seed depend on timing.
+func (r *randomRun) requireCalm(c *choices) {
 	c.alone()
 	c.require(r.fault == nil)
+}
+
+// spareDisk is a disk that a machine has got after its start. The test runs the agent for it.
+type spareDisk struct {
+	path   string
+	hasOSD bool
+}
+
+func (r *randomRun) hasAddedOSD(m *machine) bool {
+	return r.spareDisks[m] != nil && r.spareDisks[m].hasOSD
+}
+
+// changeOSDs returns the work of a step that counts as a fault until "recover", which approves the plan that moves the data.
+func (r *randomRun) changeOSDs(change func()) func() {
 	return func() { r.fault = &fault{until: r.now(), done: r.spawn(change)} }
 }
 
 func addOSDStep(r *randomRun, c *choices) func() {
-	m, kill := r.pickMachine(c, func(m *machine) bool { return r.addedDisks[m] == "" }), c.killTime()
-	return r.changeOSDs(c, func() {
-		disk := m.disk(randomDiskSize)
-		r.addedDisks[m] = disk
-		m.startAgent(disk)
-		r.do(holdfastOn(m, "osd", "prepare", disk, "--yes").killedAfter(kill).unless(func() bool { return r.addedOSD(m) != "" }))
+	r.requireCalm(c)
+	m, kill := r.pickMachine(c, func(m *machine) bool { return !r.hasAddedOSD(m) }), c.lateKillTime()
+	return r.changeOSDs(func() {
+		if r.spareDisks[m] == nil {
+			r.spareDisks[m] = &spareDisk{path: m.disk(randomDiskSize)}
+			m.startAgent(r.spareDisks[m].path)
+		}
+		disk := r.spareDisks[m]
+		r.do(holdfastOn(m, "osd", "prepare", disk.path, "--yes").killedAfter(kill).unless(func() bool { return r.addedOSD(m) != "" }))
+		disk.hasOSD = true
 	})
 }
 
 func removeOSDStep(r *randomRun, c *choices) func() {
-	m, kill := r.pickMachine(c, func(m *machine) bool { return r.addedDisks[m] != "" }), c.killTime()
-	return r.changeOSDs(c, func() {
-		remove := holdfastOn(m, "osd", "remove", r.addedOSD(m)).killedAfter(kill).unless(func() bool { return r.addedOSD(m) == "" })
+	r.requireCalm(c)
+	m, kill := r.pickMachine(c, r.hasAddedOSD), c.lateKillTime()
+	return r.changeOSDs(func() {
+		id := r.addedOSD(m)
+		if id == "" {
+			r.t.Fatalf("%s does not list the OSD that was added", m)
+		}
+		remove := holdfastOn(m, "osd", "remove", id).killedAfter(kill).unless(func() bool { return r.addedOSD(m) == "" })
 		remove.preview = []string{}
 		r.do(remove)
-		delete(r.addedDisks, m)
+		r.spareDisks[m].hasOSD = false
 	})
 }
 
@@ -232,8 +259,8 @@ func removeOSDStep(r *randomRun, c *choices) func() {
 func (r *randomRun) addedOSD(m *machine) string {
 	var list []agentapi.OSD
 	r.must(json.Unmarshal([]byte(r.do(holdfastOn(m, "osd", "list", "-o", "json"))), &list))
-	device := strings.TrimSpace(m.must("realpath", r.addedDisks[m]))
-	if i := slices.IndexFunc(list, func(o agentapi.OSD) bool { return o.Device == device }); i >= 0 {
+	device := filepath.Base(strings.TrimSpace(m.must("realpath", r.spareDisks[m].path)))
+	if i := slices.IndexFunc(list, func(o agentapi.OSD) bool { return o.Device == device && o.State != "removed" }); i >= 0 {
 		return strconv.Itoa(list[i].ID)
 	}
 	return ""

@@ -15,16 +15,20 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/holdfast-storage/holdfast/tests/model"
 )
 
-// A volume has blocks that are overwritten in place, names that are replaced by renames, and files that are written once. A raw volume has
-// only the blocks. Each contains one record.
+// A volume has blocks that are overwritten in place, names that are replaced by renames, and files that are written once, half of them by a
+// rename. A raw volume has only the blocks. Each contains one record.
 const (
-	loadBlocks, loadNames = 8, 4
+	// Half of the overwrites go to hotBlocks of the blocks. The others keep their values long enough for a later read to notice a loss.
+	loadBlocks, hotBlocks = 256, 8
+	loadNames             = 4
 	blocksFile            = "blocks"
 	// rawStride spreads the blocks of a raw volume over several of Ceph's objects.
-	rawStride    = 3 << 20
+	rawStride    = 120 << 10
 	loadInterval = 400 * time.Millisecond
 
 	patternWrite, patternOverwrite, patternRename = "write", "overwrite", "rename"
@@ -41,7 +45,8 @@ type loadSpec struct {
 	Count   int           `json:"count"`
 }
 
-// runLoad is a writer's process. It opens the files by their paths for each write, and continues after errors, as a service would.
+// runLoad is a writer's process. It opens the files by their paths for each write, and continues after errors, as a service would. A
+// writer with a count stops at the first error.
 func runLoad(text string) error {
 	var spec loadSpec
 	if err := json.Unmarshal([]byte(text), &spec); err != nil {
@@ -55,14 +60,18 @@ func runLoad(text string) error {
 			time.Sleep(loadInterval)
 			pattern = mix[random.IntN(len(mix))]
 		}
-		if err := spec.write(pattern, number, random.IntN(loadBlocks)); err != nil {
+		slot := random.IntN(loadBlocks)
+		if random.IntN(2) == 0 {
+			slot -= slot % (loadBlocks / hotBlocks)
+		}
+		if err := spec.write(pattern, number, slot); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// write makes one write, and returns only errors of the history.
+// write makes one write.
 func (s loadSpec) write(pattern string, number, slot int) error {
 	e, data := s.Event, record(s.Event.Writer, number)
 	e.Kind, e.Value, e.Start = model.Write, fmt.Sprint(e.Writer, " ", number), monotonic()-s.Started
@@ -74,15 +83,19 @@ func (s loadSpec) write(pattern string, number, slot int) error {
 		e.Key = "file-" + unique
 		file, offset = e.Key, 0
 	case pattern == patternRename:
-		e.Key = fmt.Sprint("name-", slot%loadNames)
+		if e.Key = "file-" + unique; number%2 == 0 {
+			e.Key = fmt.Sprint("name-", slot*loadNames/loadBlocks)
+		}
 		file, offset = "new-"+unique, 0
 	}
 	if err := s.History.Append(e); err != nil {
 		return err
 	}
 	written, err := s.writeFile(file, data, int64(offset), e.Key)
-	if err != nil {
+	if err != nil && s.Count == 0 {
 		return nil //nolint:nilerr // the write is just not acknowledged
+	} else if err != nil {
+		return err
 	}
 	ack := model.Event{Kind: model.Acknowledge, Value: e.Value, End: monotonic() - s.Started, OK: !isOnSystemDisk(written, s.Path)}
 	if !ack.OK {
@@ -136,28 +149,40 @@ func printContent(point string, isRaw bool) error {
 	}
 	content := map[string]string{}
 	var errs []error
-	read := func(key, file string, offset int) {
-		value, err := readValue(filepath.Join(point, file), int64(offset))
-		if errs = append(errs, err); value != "" {
-			content[key] = value
+	read := func(name string, offsets map[string]int) {
+		file, err := os.Open(filepath.Join(point, name))
+		if err != nil {
+			if !errors.Is(err, fs.ErrNotExist) {
+				errs = append(errs, err)
+			}
+			return
 		}
+		defer file.Close()
+		errs = append(errs, unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED)) // the cache can hide a loss, and ceph-fuse's can be old
+		for key, offset := range offsets {
+			value, err := readValue(file, int64(offset))
+			if errs = append(errs, err); value != "" {
+				content[key] = value
+			}
+		}
+	}
+	name, stride, blocks := blocksFile, recordSize, map[string]int{}
+	if isRaw {
+		name, stride = "", rawStride
 	}
 	for i := range loadBlocks {
-		if key := fmt.Sprint("block-", i); isRaw {
-			read(key, "", i*rawStride)
-		} else {
-			read(key, blocksFile, i*recordSize)
-		}
+		blocks[fmt.Sprint("block-", i)] = i * stride
 	}
+	read(name, blocks)
 	if !isRaw {
 		for i := range loadNames { // a listing can miss a name during its rename
-			read(fmt.Sprint("name-", i), fmt.Sprint("name-", i), 0)
+			read(fmt.Sprint("name-", i), map[string]int{fmt.Sprint("name-", i): 0})
 		}
 		entries, err := os.ReadDir(point)
 		errs = append(errs, err)
 		for _, e := range entries {
 			if strings.HasPrefix(e.Name(), "file-") {
-				read(e.Name(), e.Name(), 0)
+				read(e.Name(), map[string]int{e.Name(): 0})
 			}
 		}
 	}
@@ -168,14 +193,7 @@ func printContent(point string, isRaw bool) error {
 }
 
 // readValue returns the header of a record, "" if there is none, or a description of the damage.
-func readValue(path string, offset int64) (string, error) {
-	file, err := os.Open(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return "", nil
-	} else if err != nil {
-		return "", err
-	}
-	defer file.Close()
+func readValue(file *os.File, offset int64) (string, error) {
 	var last []byte
 	for { // a read during a write can return a mix of two records, but not the same mix twice
 		data := make([]byte, recordSize)

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/tests/model"
 )
 
@@ -73,11 +75,16 @@ func deleteStep(r *randomRun, c *choices) func() {
 
 // expandStep leaves ext4 out, whose growth needs a capability that containers often lack.
 func expandStep(r *randomRun, c *choices) func() {
-	v := pick(c, r.volumes, func(v *volume) bool { return !slices.Contains(v.flags, "ext4") })
+	v := own(c, r.volumes, func(v *volume) bool { return !slices.Contains(v.flags, "ext4") })
 	m, kill := r.pickMachine(c), c.killTime()
 	return func() {
 		v.mib += 16
 		r.do(holdfastOn(m, "volume", "expand", v.name, fmt.Sprint(v.mib, "MiB")).killedAfter(kill))
+		var list []csiclient.Volume
+		r.must(json.Unmarshal([]byte(r.do(holdfastOn(m, "volume", "list", "-o", "json"))), &list))
+		if !slices.ContainsFunc(list, func(listed csiclient.Volume) bool { return listed.Name == v.name && int(listed.Bytes>>20) == v.mib }) {
+			r.t.Fatalf("%s does not have %d MiB: %+v", v, v.mib, list)
+		}
 	}
 }
 
@@ -109,7 +116,8 @@ func takeStep(r *randomRun, c *choices) func() {
 	return func() { r.mount(v, m, kill, true) }
 }
 
-// mountTwiceStep tries to mount an RBD volume on a second machine. If that succeeds, both machines write.
+// mountTwiceStep tries to mount an RBD volume on a second machine. If that succeeds, both machines write. Otherwise it runs the
+// refusal's command on the holder, and tries again.
 func mountTwiceStep(r *randomRun, c *choices) func() {
 	v := own(c, r.volumes, r.isExclusive)
 	m := r.pickMachine(c, func(m *machine) bool { return r.mountOn(m, v.name) == nil })
@@ -122,17 +130,10 @@ func mountTwiceStep(r *randomRun, c *choices) func() {
 			return
 		}
 		if r.fault == nil && c.partner == nil && !c.step.Concurrent { // otherwise the next step can fail for another reason
-			r.followRefusal(m, err.Error())
-		}
-	}
-}
-
-// followRefusal follows the part of a refusal that proposes to take the volume.
-func (r *randomRun) followRefusal(m *machine, refusal string) {
-	r.note("  # refused: %s", refusal)
-	for part := range strings.SplitSeq(refusal, "`") {
-		if strings.HasPrefix(part, "holdfast ") && !strings.Contains(part, " umount ") {
-			r.follow(m, part, func() bool { return true })
+			if !r.follow(r.mountsOf(v)[0].on, err.Error(), func() bool { return true }) {
+				r.t.Fatalf("the refusal has no next step: %v", err)
+			}
+			r.mount(v, m, 0, false)
 		}
 	}
 }
@@ -171,18 +172,14 @@ func snapshotStep(r *randomRun, c *choices) func() {
 
 func cloneSnapshotStep(r *randomRun, c *choices) func() {
 	s, m, name, kill := pick(c, r.snapshots), r.pickMachine(c), ownFreeName(c, "v", maxVolumes, r.volumes), c.killTime()
-	return func() {
-		start := r.now()
-		r.do(holdfastOn(m, "volume", "clone", "--from-snapshot", s.name, name).killedAfter(kill))
-		r.addVolume(name, r.recordCopy(s.contents, name, start), m)
-	}
+	return func() { r.addVolume(name, r.cloneSnapshot(s, m, name, kill), m) }
 }
 
 func rollbackStep(r *randomRun, c *choices) func() {
 	v := own(c, r.volumes)
 	s, m, kill := pick(c, r.snapshots, func(s *savedCopy) bool { return s.of == v }), r.pickMachine(c), c.killTime()
 	return func() {
-		r.unmountEverywhere(v)
+		r.unmountAndCheck(v, m)
 		start, mib := r.now(), v.mib
 		r.do(holdfastOn(m, "volume", "rollback", v.name, "--to", s.name).confirmed().killedAfter(kill))
 		v.contents = r.recordCopy(s.contents, v.name, start)
@@ -194,6 +191,7 @@ func rollbackStep(r *randomRun, c *choices) func() {
 func deleteSnapshotStep(r *randomRun, c *choices) func() {
 	s, m, kill := own(c, r.snapshots), r.pickMachine(c), c.killTime()
 	return func() {
+		r.checkCopy(s, m)
 		isGone := r.lists(m, s.name, false, "volume", "snapshot")
 		r.do(holdfastOn(m, "volume", "snapshot", "delete", s.name).confirmed().killedAfter(kill).unless(isGone))
 		r.snapshots = slices.DeleteFunc(r.snapshots, func(other *savedCopy) bool { return other == s })
@@ -206,7 +204,8 @@ func (r *randomRun) pickBackupMachine(c *choices) *machine {
 }
 
 func backupStep(r *randomRun, c *choices) func() {
-	v, m, name, kill := pick(c, r.volumes, canBeCopied), r.pickBackupMachine(c), ownFreeName(c, "b", maxBackups, r.backups), c.killTime()
+	v, m, name := pick(c, r.volumes, canBeCopied), r.pickBackupMachine(c), ownFreeName(c, "b", maxBackups, r.backups)
+	kill := c.killTimeIn(30 * time.Millisecond)
 	return func() {
 		var saved []savedBackup
 		start := r.now()
@@ -218,20 +217,13 @@ func backupStep(r *randomRun, c *choices) func() {
 
 func restoreStep(r *randomRun, c *choices) func() {
 	b, m, name, kill := pick(c, r.backups), r.pickBackupMachine(c), ownFreeName(c, "v", maxVolumes, r.volumes), c.killTime()
-	return func() {
-		start := r.now()
-		isComplete := func() bool { // `volume mount` refuses an incomplete restore
-			_, err := r.attempt(mountCommand(&mountPoint{contents: b.contents, volume: name, on: m}))
-			return err == nil
-		}
-		r.do(holdfastOn(m, "backup", "restore", b.of.name, "--id", b.id, "--as", name).killedAfter(kill).unless(isComplete))
-		r.addVolume(name, r.recordCopy(b.contents, name, start), m)
-	}
+	return func() { r.addVolume(name, r.restore(b, m, name, kill), m) }
 }
 
 func deleteBackupStep(r *randomRun, c *choices) func() {
 	b, m, kill := own(c, r.backups), r.pickBackupMachine(c), c.killTime()
 	return func() {
+		r.checkCopy(b, m)
 		r.do(holdfastOn(m, "backup", "delete", b.id).confirmed().killedAfter(kill).unless(func() bool {
 			list, err := r.attempt(holdfastOn(m, "backup", "list", "-o", "json"))
 			return err == nil && !strings.Contains(list, b.id)

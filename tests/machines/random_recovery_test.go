@@ -29,6 +29,7 @@ var (
 )
 
 // recover waits for the end of the fault, and then for a healthy cluster. It helps only with the commands that the status prints.
+// Then it checks the content of each mount.
 func (r *randomRun) recover() {
 	if r.fault != nil {
 		r.join(r.fault.done)
@@ -51,23 +52,37 @@ func (r *randomRun) recover() {
 				clear(since)
 			}
 		}
+		if len(problems) == 0 {
+			problems = r.tryWrites()
+		}
 		if len(problems) == 0 || r.now() > start+recoveryLimit {
 			r.record(model.Event{Kind: model.Recovery, Start: start, OK: len(problems) == 0, Text: strings.Join(problems, "\n")})
 			r.check()
-			return
+			break
 		}
 		r.sleep(2 * time.Second)
 	}
+	for _, p := range slices.Clone(r.mounts) {
+		r.read(p)
+	}
+}
+
+// tryWrites writes to each mount, and returns the failures.
+func (r *randomRun) tryWrites() (problems []string) {
+	for _, p := range slices.Clone(r.mounts) {
+		if _, err := r.attempt(r.load(p, r.newName("w"), patternWrite, 1)); err != nil {
+			problems = append(problems, fmt.Sprintf("%s: the status is healthy, but a write to %s fails: %v", p.on.name, p.volume, err))
+		}
+	}
+	return problems
 }
 
 // isHealthy also requires that the machine's mounts of taken volumes are gone, so the status has to report each of them.
 func (r *randomRun) isHealthy(m *machine, s localapi.Status) bool {
-	isProblem := func(c localapi.Check) bool { // the clocks are shared, but a busy machine delays the monitors' comparison
-		return c.Severity != localapi.SeverityInfo && c.Ceph != "MON_CLOCK_SKEW"
-	}
+	counts := func(c localapi.Check) bool { return isProblem(c, r.now() < r.slowHeartbeatsUntil) }
 	writesWork := slices.ContainsFunc(s.Verdict.Findings, func(f health.Finding) bool { return f.Key == health.WritesWork })
 	hasTaken := slices.ContainsFunc(r.mounts, func(p *mountPoint) bool { return p.on == m && p.isTaken })
-	if s.State != localapi.StateUp || !writesWork || slices.ContainsFunc(s.Checks, isProblem) || hasTaken {
+	if s.State != localapi.StateUp || !writesWork || slices.ContainsFunc(s.Checks, counts) || hasTaken {
 		return false
 	}
 	isComplete := len(r.machines) == 1 || s.Machines != nil && s.Machines.MayFail == 1 && len(s.Machines.Work) == 0
@@ -127,15 +142,21 @@ true`
 const imageScript = `set -e
 holdfast rbd -- ls rbd
 holdfast rbd -- trash ls --all rbd
-for fs in $(holdfast ceph -- fs volume ls | grep -oP '"name": "\K[^"]+'); do
-	for group in $(holdfast ceph -- fs subvolumegroup ls "$fs" | grep -oP '"name": "\K[^_][^"]+'); do
-		holdfast ceph -- fs subvolume ls "$fs" "$group" | grep name || true
+list=$(holdfast ceph -- fs volume ls)
+for fs in $(echo "$list" | grep -oP '"name": "\K[^"]+'); do
+	list=$(holdfast ceph -- fs subvolumegroup ls "$fs")
+	for group in $(echo "$list" | grep -oP '"name": "\K[^_][^"]+'); do
+		list=$(holdfast ceph -- fs subvolume ls "$fs" "$group")
+		echo "$list" | grep name || true
 	done
 done`
 
-// deleteEverything checks and deletes all volumes and snapshots, stops the cluster, and searches for leftovers.
+// deleteEverything checks the backups, checks and deletes all volumes and snapshots, stops the cluster, and searches for leftovers.
 func (r *randomRun) deleteEverything() {
 	first := r.m(1)
+	for _, s := range slices.Concat(r.snapshots, r.backups) {
+		r.checkCopy(s, first)
+	}
 	for _, v := range slices.Clone(r.volumes) {
 		r.deleteVolume(v, first, 0)
 	}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -42,12 +43,13 @@ type randomRun struct {
 	faults, repeated int
 	violations       []model.Violation
 
-	volumes            []*volume
-	snapshots, backups []*savedCopy
-	mounts             []*mountPoint
-	fault              *fault
-	addedDisks         map[*machine]string
-	names              int // the number of objects and writers in the history
+	volumes             []*volume
+	snapshots, backups  []*savedCopy
+	mounts              []*mountPoint
+	fault               *fault
+	spareDisks          map[*machine]*spareDisk
+	slowHeartbeatsUntil time.Duration // until when Ceph may report the heartbeats that a fault has delayed
+	names               int           // the number of objects and writers in the history
 }
 
 // monotonic returns the time on a clock that all machines share.
@@ -63,7 +65,7 @@ func newRandomRun(t *testing.T, machines int) *randomRun {
 	l := newLab(t, machines)
 	l.addSystemDisks()
 	r := &randomRun{
-		lab: l, history: model.History(filepath.Join(l.dir, "history")), stopped: make(chan struct{}), addedDisks: map[*machine]string{},
+		lab: l, history: model.History(filepath.Join(l.dir, "history")), stopped: make(chan struct{}), spareDisks: map[*machine]*spareDisk{},
 	}
 	r.stop = sync.OnceFunc(func() { close(r.stopped) })
 	t.Cleanup(r.report)
@@ -170,16 +172,21 @@ func (r *randomRun) note(format string, args ...any) {
 }
 
 // watchStatus records whether the machine's status promises that writes work. A warning about one of the machine's mounts
-// withdraws that promise.
+// withdraws the promise for that volume.
 func (r *randomRun) watchStatus(m *machine) {
 	for ; ; r.sleep(statusInterval) {
 		start := r.now()
 		s, _ := r.status(m)
 		works := slices.ContainsFunc(s.Verdict.Findings, func(f health.Finding) bool { return f.Key == health.WritesWork })
-		warns := slices.ContainsFunc(s.Checks, func(c localapi.Check) bool {
-			return c.Machine == "" && c.Code == string(codes.VolumeDown)
-		})
-		r.record(model.Event{Kind: model.Status, Start: start, Machine: m.name, OK: works && !warns, Text: describeChecks(s)})
+		e := model.Event{Kind: model.Status, Start: start, Machine: m.name, OK: works, Text: describeChecks(s)}
+		for _, p := range r.mounts {
+			if p.on == m && slices.ContainsFunc(s.Checks, func(c localapi.Check) bool {
+				return c.Machine == "" && c.Code == string(codes.VolumeDown) && strings.Contains(c.Message, strconv.Quote(p.volume))
+			}) {
+				e.Warned = append(e.Warned, p.object)
+			}
+		}
+		r.record(e)
 	}
 }
 

@@ -160,11 +160,45 @@ func (r *randomRun) unmountEverywhere(v *volume) {
 	}
 }
 
-// deleteVolume first checks the content in a new mount, which has nothing in a cache.
-func (r *randomRun) deleteVolume(v *volume, m *machine, kill time.Duration) {
+// unmountAndCheck unmounts a volume, and checks its content in a new mount, which has nothing in a cache.
+func (r *randomRun) unmountAndCheck(v *volume, m *machine) {
 	r.unmountEverywhere(v)
 	r.mount(v, m, 0, false)
 	r.unmountEverywhere(v)
+}
+
+// cloneSnapshot returns the contents of the new volume.
+func (r *randomRun) cloneSnapshot(s *savedCopy, m *machine, name string, kill time.Duration) contents {
+	start := r.now()
+	r.do(holdfastOn(m, "volume", "clone", "--from-snapshot", s.name, name).killedAfter(kill))
+	return r.recordCopy(s.contents, name, start)
+}
+
+// restore returns the contents of the new volume.
+func (r *randomRun) restore(b *savedCopy, m *machine, name string, kill time.Duration) contents {
+	if taken := r.mountOn(m, name); taken != nil {
+		r.unmount(taken, 0)
+	}
+	start := r.now()
+	isComplete := func() bool { // `volume mount` refuses an incomplete restore
+		_, err := r.attempt(mountCommand(&mountPoint{contents: b.contents, volume: name, on: m}))
+		return err == nil
+	}
+	r.do(holdfastOn(m, "backup", "restore", b.of.name, "--id", b.id, "--as", name).killedAfter(kill).unless(isComplete))
+	return r.recordCopy(b.contents, name, start)
+}
+
+// checkCopy checks the content of a snapshot or backup in a temporary volume.
+func (r *randomRun) checkCopy(s *savedCopy, m *machine) {
+	name, create := "from-"+s.name, r.cloneSnapshot
+	if s.id != "" {
+		create = r.restore
+	}
+	r.deleteVolume(&volume{create(s, m, name, 0), name}, m, 0)
+}
+
+func (r *randomRun) deleteVolume(v *volume, m *machine, kill time.Duration) {
+	r.unmountAndCheck(v, m)
 	r.do(holdfastOn(m, "volume", "delete", v.name).confirmed().killedAfter(kill).unless(r.lists(m, v.name, false, "volume")))
 	r.volumes = slices.DeleteFunc(r.volumes, func(other *volume) bool { return other == v })
 }

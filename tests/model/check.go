@@ -103,7 +103,7 @@ func checkStatus(history []Event, objects map[string]*object) (found []Violation
 		}
 		slices.Sort(progress)
 		for i, from := range progress[:len(progress)-1] {
-			if promised := longestPromise(responses[e.Machine], from, progress[i+1]); promised > StatusDelay {
+			if promised := longestPromise(responses[e.Machine], e.Object, from, progress[i+1]); promised > StatusDelay {
 				found = append(found, violation(TrueStatus, "no write to %s on %s worked from %s to %s, and the status promised writes for %s of that",
 					e.Object, e.Machine, from, progress[i+1], promised))
 			}
@@ -112,14 +112,14 @@ func checkStatus(history []Event, objects map[string]*object) (found []Violation
 	return found
 }
 
-// longestPromise returns the longest time between from and to in which all responses of one machine were OK.
-func longestPromise(responses []Event, from, to time.Duration) (longest time.Duration) {
+// longestPromise returns the longest time between from and to in which all responses of one machine promised writes to an object.
+func longestPromise(responses []Event, object string, from, to time.Duration) (longest time.Duration) {
 	if to-from <= StatusDelay {
 		return 0
 	}
 	var first, last *Event
 	for _, r := range responses {
-		if !r.OK || r.Start < from || r.End > to {
+		if !r.OK || slices.Contains(r.Warned, object) || r.Start < from || r.End > to {
 			first = nil
 			continue
 		}

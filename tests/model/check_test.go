@@ -43,9 +43,9 @@ func mounted(at int, machine string) []Event {
 }
 
 // responses has a status of m1 every five seconds.
-func responses(from, to int, ok bool) (events []Event) {
+func responses(from, to int, ok bool, warned ...string) (events []Event) {
 	for at := from; at <= to; at += 5 {
-		events = append(events, during(at, at, Event{Kind: Status, Machine: "m1", OK: ok})...)
+		events = append(events, during(at, at, Event{Kind: Status, Machine: "m1", OK: ok, Warned: warned})...)
 	}
 	return events
 }
@@ -115,6 +115,8 @@ func TestAWrongPromiseOfWritesIsFound(t *testing.T) {
 	writing := during(4, 100, Event{Kind: Writing, Machine: "m1", Writer: "m1", Object: "v"})
 	checkCases(t, false, []historyCase{
 		{"the status never notices", TrueStatus, [][]Event{responses(0, 100, true), writing}},
+		{"the status warns about the volume", "", [][]Event{responses(0, 100, true, "v"), writing}},
+		{"the status warns about another volume", TrueStatus, [][]Event{responses(0, 100, true, "other"), writing}},
 		{"writes continue in time", "", [][]Event{responses(0, 70, true), written(35, "m1", "a", "2"), written(65, "m1", "a", "3"), writing}},
 		{"the status notices in time", "", [][]Event{responses(0, 30, true), responses(35, 75, false), responses(80, 100, true), writing}},
 		{"the status was not requested", "", [][]Event{responses(0, 20, true), responses(80, 100, true), writing}},

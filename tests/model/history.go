@@ -33,7 +33,7 @@ const (
 	Writing Kind = "writing"
 	// Read is the Content of Object, as Machine has read it.
 	Read Kind = "read"
-	// Status is a response of `holdfast status` on Machine. OK is true if it promises that writes work.
+	// Status is a response of `holdfast status` on Machine. OK is true if it promises that writes work, except to the objects in Warned.
 	Status Kind = "status"
 	// Repeat is a command that was repeated after an interruption or a refusal. OK is true if it has succeeded in the end.
 	Repeat Kind = "repeat"
@@ -61,6 +61,8 @@ type Event struct {
 	Key     string            `json:"key,omitempty"` // a file, or a block of a file or device
 	Value   string            `json:"value,omitempty"`
 	Content map[string]string `json:"content,omitempty"` // the values by key, without the keys that are absent or zero
+
+	Warned []string `json:"warned,omitempty"`
 
 	OK   bool   `json:"ok,omitempty"`
 	Text string `json:"text,omitempty"` // the command and its output, for the reader of a violation
