@@ -81,6 +81,7 @@ func (s *Supervisor) lead(ctx context.Context) {
 	api := coordinatorapi.New(store, nil)
 	defer api.Close()
 	for sleep(ctx, leadInterval) {
+		rescued := s.roster().Rescued
 		if l.leads.Store(s.readOwnCoordinators(ctx, api)); !l.leads.Load() {
 			l.setWork(nil)
 			l.absences.Reset()
@@ -93,7 +94,7 @@ func (s *Supervisor) lead(ctx context.Context) {
 		if now == situation && len(l.currentWork()) == 0 && time.Since(last) < idleLeadInterval {
 			continue
 		}
-		work := s.leadOnce(ctx)
+		work := s.leadOnce(ctx, rescued)
 		if l.setWork(work) && len(work) > 0 && ctx.Err() == nil {
 			s.tools.Log.Info("the cluster is changing", "work", strings.Join(work, "; "))
 		}
@@ -125,10 +126,39 @@ type pass struct {
 	ceph ceph.Cluster
 	api  *coordinatorapi.Client
 	osds map[int]string // each OSD's machine
+	// rescued identifies the cluster's history in which this machine was found to lead.
+	rescued int64
+}
+
+// requireHistory fails if this machine has adopted the roster of a rescue since it was found to lead. What the pass knows is then true only
+// for a second copy of the cluster: it would enter that copy's monitors into the rescued roster.
+func (p *pass) requireHistory(r *roster.Roster) error {
+	if r.Rescued != p.rescued {
+		return fault.New(fault.Precondition, "the cluster was rescued, so this machine no longer leads it")
+	}
+	return nil
+}
+
+// changeRoster is the supervisor's changeRoster within the history of the pass.
+func (p *pass) changeRoster(ctx context.Context, action string, change func(*roster.Roster) error) error {
+	if err := p.requireHistory(p.roster()); err != nil {
+		return err
+	}
+	return p.Supervisor.changeRoster(ctx, action, func(r *roster.Roster) error {
+		if err := p.requireHistory(r); err != nil {
+			return err
+		}
+		return change(r)
+	})
+}
+
+// changeMachine is the supervisor's changeMachine within the history of the pass.
+func (p *pass) changeMachine(ctx context.Context, name, action string, change func(*roster.Roster, *roster.Machine) error) error {
+	return p.changeRoster(ctx, action, ofMachine(name, change))
 }
 
 // leadOnce runs a pass, and returns what is in progress or has failed.
-func (s *Supervisor) leadOnce(ctx context.Context) (work []string) {
+func (s *Supervisor) leadOnce(ctx context.Context, rescued int64) (work []string) {
 	ctx, cancel := context.WithTimeout(ctx, leadTimeout)
 	defer cancel()
 	note := func(err error) {
@@ -136,7 +166,7 @@ func (s *Supervisor) leadOnce(ctx context.Context) (work []string) {
 			work = append(work, strings.Split(err.Error(), "\n")...)
 		}
 	}
-	p := &pass{Supervisor: s}
+	p := &pass{Supervisor: s, rescued: rescued}
 	var err error
 	if p.api, err = s.dialCoordinators(); err != nil {
 		return []string{err.Error()}
@@ -144,6 +174,9 @@ func (s *Supervisor) leadOnce(ctx context.Context) (work []string) {
 	defer p.api.Close()
 	if err := p.observe(ctx); err != nil {
 		return []string{"waiting for the monitors: " + err.Error()}
+	}
+	if err := p.requireHistory(s.roster()); err != nil { // otherwise both connections belong to that history
+		return []string{err.Error()}
 	}
 	settled, err := p.placeMonitors(ctx)
 	note(err)

@@ -120,13 +120,18 @@ func (s *Supervisor) tryChangeRoster(
 
 // changeMachine changes one machine's entry in the roster.
 func (s *Supervisor) changeMachine(ctx context.Context, name, action string, change func(*roster.Roster, *roster.Machine) error) error {
-	return s.changeRoster(ctx, action, func(r *roster.Roster) error {
+	return s.changeRoster(ctx, action, ofMachine(name, change))
+}
+
+// ofMachine turns a change of one machine into a change of the roster.
+func ofMachine(name string, change func(*roster.Roster, *roster.Machine) error) func(*roster.Roster) error {
+	return func(r *roster.Roster) error {
 		m := r.Machine(name)
 		if m == nil {
 			return unknownMachine(name)
 		}
 		return change(r, m)
-	})
+	}
 }
 
 func unknownMachine(name string) error {
