@@ -108,11 +108,11 @@ func TestAMonitorWithAStuckOperationIsRestarted(t *testing.T) {
 	m1.must("kill", "-9", strconv.Itoa(pidOf(m1, "osd.")))
 	m1.ceph("tell", "osd.2", "config", "set", "osd_debug_drop_ping_probability", "0")
 
+	m1.await("mon.a was restarted", func(s localapi.Status) bool { // the warning can vanish for a moment before that
+		return slices.ContainsFunc(s.Daemons, func(d localapi.Daemon) bool { return d.Name == "mon.a" && d.PID != 0 && d.PID != before[0] })
+	})
 	m3.awaitSettled(3, 3, 1)
 	now := monitors()
-	if now[0] == before[0] {
-		t.Error("mon.a was not restarted")
-	}
 	for i, id := range []string{"a", "b", "c"} { // Ceph may have lost a request of its own while mon.b or mon.c joined
 		if now[i] != before[i] {
 			checkRestartWasDue(l, l.m(i+1), "mon."+id)

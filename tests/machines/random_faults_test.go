@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
+	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/model"
 )
 
@@ -35,7 +36,8 @@ type fault struct {
 func (r *randomRun) startFault(c *choices, unusable *machine, begin, end func()) func() {
 	c.require(r.fault == nil)
 	c.isFault = true
-	duration := pick(c, []time.Duration{3 * time.Second, 20 * time.Second, 45 * time.Second, 80 * time.Second})
+	duration := pick(c, []time.Duration{3 * time.Second, 20 * time.Second, 45 * time.Second, 80 * time.Second},
+		func(d time.Duration) bool { return long.Wanted() || c.random == nil || d <= 20*time.Second })
 	return func() {
 		r.faults++
 		if c.partner != nil {
@@ -81,17 +83,21 @@ var daemonPatterns = map[string]string{
 	"attach": "holdfastd attach ", "attacher": "(ceph-fuse|qemu-storage-daemon) ",
 }
 
-// signalStep sends a signal to the oldest process of a kind, and SIGCONT at the end. A killed supervisor is restarted then.
+// signalStep sends a signal to the oldest process of a kind, and SIGCONT at the end. A killed supervisor is restarted then. If the
+// machine has no such process, the step takes that of another machine.
 func signalStep(r *randomRun, c *choices, signal string) func() {
 	m, daemon := r.pickMachine(c), pick(c, slices.Sorted(maps.Keys(daemonPatterns)))
 	pid := ""
 	return r.startFault(c, nil, func() {
-		found, _, _ := m.run("pgrep", "--oldest", "--full", "^[^ ]*"+daemonPatterns[daemon])
-		if pid = strings.TrimSpace(found); pid == "" {
+		for _, m = range append([]*machine{m}, r.machines...) {
+			found, _, _ := m.run("pgrep", "--oldest", "--full", "^[^ ]*"+daemonPatterns[daemon])
+			if pid = strings.TrimSpace(found); pid != "" {
+				m.must("kill", signal, pid)
+				return
+			}
 			r.note("  # %s has no %s", m.name, daemon)
-			return
 		}
-		m.must("kill", signal, pid)
+		r.faults--
 	}, func() {
 		if pid != "" {
 			_, _, _ = m.run("kill", "-CONT", pid) // the process may be gone

@@ -16,7 +16,7 @@ const (
 	timeVariable  = "HOLDFAST_RANDOM_TIME"  // how long a long run draws steps
 	stepsVariable = "HOLDFAST_RANDOM_STEPS" // a file with steps to run instead of random ones
 
-	shortRunSteps = 16
+	shortRunSteps, shortRunFaults = 16, 3
 )
 
 func TestRandomStepsOnThreeMachines(t *testing.T) { testRandomSteps(t, 3) }
@@ -49,7 +49,7 @@ func testRandomSteps(t *testing.T, machines int) {
 		case long.Wanted():
 			r.draw(seed, func() bool { return time.Now().Before(deadline) })
 		default:
-			r.draw(seed, func() bool { return len(r.steps) < shortRunSteps })
+			r.draw(seed, func() bool { return len(r.steps) < shortRunSteps || r.faults < shortRunFaults })
 		}
 	}) {
 		t.Error(v)
