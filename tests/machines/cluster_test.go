@@ -123,7 +123,8 @@ func (m *machine) awaitSettled(machines, monitors, mayFail int) {
 		notUp := func(one localapi.Machine) bool { return one.State != localapi.MachineUp }
 		fault := func(c localapi.Check) bool {
 			lasting := c.Code == string(codes.NoRedundancy) || m.lab.wasCut && c.Code == string(codes.VolumeEvicted) // until a user acts
-			return isProblem(c, m.lab.wasCut) && !lasting
+			looped := m.lab.looped != "" && c.Code == string(codes.DaemonCrashloop) && strings.Contains(c.Message, m.lab.looped)
+			return isProblem(c, m.lab.wasCut) && !lasting && !looped
 		}
 		all := s.Machines
 		return len(all.List) == machines && !slices.ContainsFunc(all.List, notUp) && roles(s, "mon") == monitors && all.MayFail == mayFail &&

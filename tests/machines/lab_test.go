@@ -28,6 +28,7 @@ type lab struct {
 	network  *holder
 	machines []*machine
 	mounts   []string // in the namespace of the test
+	looped   string   // a daemon that the test has made crash repeatedly, which the status reports for ten more minutes
 	wasCut   bool     // whether a machine has lost its network, so that Ceph may have evicted its clients
 }
 

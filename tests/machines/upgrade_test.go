@@ -151,6 +151,7 @@ func (l *lab) upgradeWithoutAStandby() {
 	m1.awaitStandbys()
 	m2.must("cp", "--remove-destination", "/usr/bin/false", filepath.Join(m2.bin, "ceph-mds"))
 	m2.kill("mds.on-m2")
+	l.looped = "mds.on-m2"
 	l.eventually(settleLimit, "the monitors have dropped the standby", func() (bool, string) {
 		dump := m1.ceph("fs", "dump")
 		return !strings.Contains(dump, "on-m2"), dump
