@@ -41,6 +41,10 @@ func (m *machine) startAgentFor(disk, listed string) {
 	m.lab.t.Helper()
 	m.startAgent(disk)
 	m.lab.eventually(settleLimit, "the new agent responds", func() (bool, string) {
+		agents, _, _ := m.run("pgrep", "--list-full", "--full", "^[^ ]*holdfastd agent ")
+		if strings.Count(agents, "\n") != 1 || !strings.Contains(agents, "--min-size 1GiB") { // the supervisor's agent responds until it stops
+			return false, agents
+		}
 		stdout, stderr, _ := m.run("holdfast", "osd", "list")
 		return strings.Contains(stdout, listed), stdout + stderr
 	})
