@@ -3,6 +3,7 @@ package kept
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/kept/fields"
@@ -53,6 +54,13 @@ func (c *cluster) said(v version) map[string]string {
 // saysStill fails the test if the given version omits or changes anything that the earlier output contained.
 func (c *cluster) saysStill(v version, before map[string]string, when string) {
 	c.t.Helper()
+	const balancer = `"manager_balancer"` // a coordinator that has just started does not know it yet
+	for end := time.Now().Add(limit); strings.Contains(before["coordinator status"], balancer) && time.Now().Before(end); {
+		if strings.Contains(c.holdfast(v, "coordinator", "status", "-o", "json"), balancer) {
+			break
+		}
+		time.Sleep(time.Second)
+	}
 	now := c.said(v)
 	for _, l := range lists() {
 		fields.Keep(c.t, "the "+v.name+" holdfast "+l.command+" "+when, []byte(before[l.command]), []byte(now[l.command]), l.moments...)
