@@ -45,7 +45,10 @@ func (c *Client) recordDir(id string) string {
 	return filepath.Join(c.dir, "mounts", hex.EncodeToString(sum[:8]))
 }
 
-func (c *Client) staging(id string) string { return filepath.Join(c.recordDir(id), "stage") }
+// stagingName is the mount point in a record's directory on which the volume is staged.
+const stagingName = "stage"
+
+func (c *Client) staging(id string) string { return filepath.Join(c.recordDir(id), stagingName) }
 
 // lock keeps two programs from working on one volume's mounts at once.
 func (c *Client) lock(id string) (unlock func(), err error) {

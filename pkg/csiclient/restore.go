@@ -77,8 +77,8 @@ func (c *Client) NotMounted() (list []Volume, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, m := range c.recordedMounts() {
-		if missing := slices.DeleteFunc(m.Targets, func(target string) bool { return table.at(target) != nil }); len(missing) > 0 {
+	for dir, m := range c.recordedMounts() { // the records of older versions have no ID
+		if _, missing := table.split(m, filepath.Join(dir, stagingName)); len(missing) > 0 {
 			list = append(list, Volume{ID: m.ID, Name: m.Name, Driver: m.Driver, Missing: missing})
 		}
 	}

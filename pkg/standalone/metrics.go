@@ -59,7 +59,7 @@ func setHostMetrics(v metrics.Values, st *localapi.Status) {
 // reportProbes adds the results of the supervisor's own tests.
 func (s *Supervisor) reportProbes(v metrics.Values) {
 	v.Set(writeProbeSuccess, metrics.Truth(s.probeResult() == health.ProbeWritten))
-	for _, m := range s.mounts.snapshot() {
+	for _, m := range s.mounts.current(s.dir, s.isUp()) {
 		if m.Volume.ID != "" && (len(m.Targets) > 0 || m.State != csiclient.MountWorks) {
 			v.Set(volumeMounted, metrics.Truth(m.State == csiclient.MountWorks), cmp.Or(m.Volume.Name, m.Volume.ID), driverLabel[m.Volume.Driver])
 		}

@@ -54,6 +54,15 @@ func (w *mountWatch) snapshot() []mountStatus {
 	return slices.Clone(w.last)
 }
 
+// current returns the result of the last check. The checks run only while the cluster is up, so at other times it returns the volumes
+// that the mount table lacks.
+func (w *mountWatch) current(dir string, isUp bool) []mountStatus {
+	if isUp {
+		return w.snapshot()
+	}
+	return pendingMounts(dir)
+}
+
 // watchMounts reattaches dead volumes until ctx is done. A mount point that the administrator has unmounted by hand stays unmounted.
 func (s *Supervisor) watchMounts(ctx context.Context) {
 	hasWarned := false

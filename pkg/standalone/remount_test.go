@@ -7,6 +7,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -23,15 +26,35 @@ func TestAStartupReportsTheVolumesThatAreNotMountedYet(t *testing.T) {
 		t.Errorf("the first startup reports %v", got)
 	}
 	c.must(os.WriteFile(filepath.Join(c.s.csiDir(), "secrets.yaml"), []byte("{}"), 0o600))
-	for name, target := range map[string]string{"mounted": "/", "data": c.s.dir + "/data"} {
-		dir, record := filepath.Join(c.s.dir, "mounts", name), `{"id": "1", "name": "`+name+`", "targets": ["`+target+`"]}`
+	// "/" stands for a mount point that has a file system: that of the volume if it is also the staging path, and otherwise a foreign one.
+	for name, target := range map[string]string{"mounted": "/", "covered": "/", "data": c.s.dir + "/data"} {
+		dir, record := filepath.Join(c.s.dir, "mounts", name), `{"id": "`+name+`", "name": "`+name+`", "targets": ["`+target+`"]}`
 		c.must(errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "mounts.json"), []byte(record), 0o600)))
 	}
-	want := localapi.Check{
-		Code: string(codes.VolumeDown), Severity: localapi.HealthWarn, Action: "wait until the startup has finished",
-		Message: `volume "data": not mounted at ` + c.s.dir + "/data yet",
+	c.must(os.Symlink("/", filepath.Join(c.s.dir, "mounts", "mounted", "stage")))
+	pending := func(message string) localapi.Check {
+		return localapi.Check{
+			Code: string(codes.VolumeDown), Severity: localapi.HealthWarn, Action: "wait until the startup has finished", Message: message,
+		}
 	}
-	if got := checks(); !slices.Equal(got, []localapi.Check{want}) {
+	want := []localapi.Check{
+		pending(`volume "covered": not mounted at / yet`), pending(`volume "data": not mounted at ` + c.s.dir + "/data yet"),
+	}
+	if got := checks(); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+
+	values := make(chan prometheus.Metric, 10)
+	c.s.reportProbes(values)
+	close(values)
+	unmounted := 0
+	for m := range values {
+		var value dto.Metric
+		if c.must(m.Write(&value)); m.Desc() == volumeMounted && value.GetGauge().GetValue() == 0 {
+			unmounted++
+		}
+	}
+	if unmounted != len(want) {
+		t.Errorf("holdfast_volume_mounted is 0 for %d volumes, want %d", unmounted, len(want))
 	}
 }

@@ -102,9 +102,9 @@ func (f *facts) readMachine(ctx context.Context, s *Supervisor) {
 			}
 		}
 		s.refreshMounts(ctx)
-		f.mounts = s.mounts.snapshot()
-	} else if s.state.CSI && f.state == localapi.StateStarting {
-		f.mounts = pendingMounts(s.dir)
+	}
+	if s.state.CSI && (f.state == localapi.StateUp || f.state == localapi.StateStarting) {
+		f.mounts = s.mounts.current(s.dir, f.state == localapi.StateUp)
 	}
 	f.certificates, f.undelivered, f.hung = s.certificateChecks(time.Now()), s.notifyChecks(), s.hangs.checks(f.daemons)
 }
