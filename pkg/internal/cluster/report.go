@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
@@ -126,8 +127,12 @@ func (e Evidence) cephChecks() (list []localapi.Check) {
 		if code == codes.DataUnavailable && severity == health.Warn && e.hasUnavailableData() {
 			severity = health.Err
 		}
+		action := e.action(code)
+		if isSlowHeartbeat(name) {
+			action = slowHeartbeatAction
+		}
 		list = append(list, localapi.Check{
-			Code: string(code), Ceph: name, Severity: string(severity), Message: checks[name].Summary.Message, Action: e.action(code),
+			Code: string(code), Ceph: name, Severity: string(severity), Message: checks[name].Summary.Message, Action: action,
 		})
 	}
 	if _, reported := checks["PG_AVAILABILITY"]; !reported && e.hasUnavailableData() { // Ceph waits a minute before it reports that
@@ -138,6 +143,12 @@ func (e Evidence) cephChecks() (list []localapi.Check) {
 	}
 	return list
 }
+
+// Ceph averages the round-trip times of heartbeats over up to 15 minutes, so its warning outlasts the cause.
+const slowHeartbeatAction = "if the network was interrupted or a machine was overloaded, this warning clears within 15 minutes; " +
+	"otherwise check the network between the OSDs that `ceph health detail` lists"
+
+func isSlowHeartbeat(check string) bool { return strings.HasPrefix(check, "OSD_SLOW_PING_TIME") }
 
 // hasUnavailableData reports whether PGs serve no requests until an OSD that is down returns. PGs that are only peering do not count.
 func (e Evidence) hasUnavailableData() bool {
@@ -152,6 +163,9 @@ func adviceRank(check string) int {
 	const cause, outage, other, symptom, lasting = 0, 1, 2, 3, 4
 	if check == "MON_DISK_LOW" {
 		return lasting
+	}
+	if isSlowHeartbeat(check) {
+		return symptom
 	}
 	switch codes.OfCeph(check) {
 	case codes.MonDown, codes.MgrDown, codes.OSDDown:

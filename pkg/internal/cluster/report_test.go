@@ -39,3 +39,14 @@ func TestTheAdviceSaysWhenRecoveryHasStopped(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowHeartbeatsHaveTheirOwnAdviceAndHideNoOtherWarning(t *testing.T) {
+	var e Evidence
+	const checks = `{"OSD_SLOW_PING_TIME_BACK": {"severity": "HEALTH_WARN"}, "PG_DEGRADED": {"severity": "HEALTH_WARN"}}`
+	if err := json.Unmarshal([]byte(checks), &e.Snapshot.Status.Health.Checks); err != nil {
+		t.Fatal(err)
+	}
+	if got := e.cephChecks(); len(got) != 2 || got[0].Ceph != "PG_DEGRADED" || !strings.Contains(got[1].Action, "clears within 15 minutes") {
+		t.Errorf("got %+v", got)
+	}
+}
