@@ -116,6 +116,11 @@ func isProblem(c localapi.Check, wereHeartbeatsDelayed bool) bool {
 	return c.Severity != localapi.SeverityInfo && c.Ceph != "MON_CLOCK_SKEW" && !isEcho
 }
 
+// isCausedCrashLoop reports whether a check is about the daemon that the test has made crash.
+func (l *lab) isCausedCrashLoop(c localapi.Check) bool {
+	return l.looped != "" && c.Code == string(codes.DaemonCrashloop) && strings.Contains(c.Message, l.looped)
+}
+
 // awaitSettled waits for a healthy cluster of this many machines and monitors, in which nothing is changing.
 func (m *machine) awaitSettled(machines, monitors, mayFail int) {
 	m.lab.t.Helper()
@@ -123,8 +128,7 @@ func (m *machine) awaitSettled(machines, monitors, mayFail int) {
 		notUp := func(one localapi.Machine) bool { return one.State != localapi.MachineUp }
 		fault := func(c localapi.Check) bool {
 			lasting := c.Code == string(codes.NoRedundancy) || m.lab.wasCut && c.Code == string(codes.VolumeEvicted) // until a user acts
-			looped := m.lab.looped != "" && c.Code == string(codes.DaemonCrashloop) && strings.Contains(c.Message, m.lab.looped)
-			return isProblem(c, m.lab.wasCut) && !lasting && !looped
+			return isProblem(c, m.lab.wasCut) && !lasting && !m.lab.isCausedCrashLoop(c)
 		}
 		all := s.Machines
 		return len(all.List) == machines && !slices.ContainsFunc(all.List, notUp) && roles(s, "mon") == monitors && all.MayFail == mayFail &&

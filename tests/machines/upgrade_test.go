@@ -156,6 +156,7 @@ func (l *lab) upgradeWithoutAStandby() {
 		dump := m1.ceph("fs", "dump")
 		return !strings.Contains(dump, "on-m2"), dump
 	})
+	m1.await("the crash loop on m2 is reported", func(s localapi.Status) bool { return slices.ContainsFunc(s.Checks, l.isCausedCrashLoop) })
 	active := m1.pidOf("mds.a")
 	upgrade, progress := m1.startUpgradeUntil("mds.on-m2")
 	if upgrade.hasExited() || m1.pidOf("mds.a") != active {
