@@ -141,7 +141,7 @@ func restVariables(text string) (list []string, err error) {
 		value = strings.TrimSpace(value)
 		if match := quoted.FindStringSubmatch(value); match != nil {
 			value = match[1] + match[2]
-		} else if comment.MatchString(value) { // a shell ends the value there, but systemd and Docker do not
+		} else if comment.MatchString(value) { // a shell ignores the comment, but systemd and Docker keep it in the value
 			return nil, fault.New(fault.Invalid, "the value of %s may end in a comment: put the value into quotes", name)
 		}
 		found[name] = value

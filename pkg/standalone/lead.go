@@ -139,7 +139,8 @@ func (p *pass) requireHistory(r *roster.Roster) error {
 	return nil
 }
 
-// changeRoster is the supervisor's changeRoster within the history of the pass.
+// changeRoster is the supervisor's changeRoster within the history of the pass. Both this machine's copy of the roster and the
+// coordinators' must belong to that history: the copy selects the coordinators, and either can change during the pass.
 func (p *pass) changeRoster(ctx context.Context, action string, change func(*roster.Roster) error) error {
 	if err := p.requireHistory(p.roster()); err != nil {
 		return err

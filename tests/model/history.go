@@ -39,7 +39,7 @@ const (
 	Repeat Kind = "repeat"
 	// Advice is a command that Holdfast has printed as the next step. OK is true if Holdfast has accepted it.
 	Advice Kind = "advice"
-	// Recovery is the wait for a healthy cluster after the faults have ended. OK is true if the cluster became healthy.
+	// Recovery is the wait for a healthy cluster once no fault is active. OK is true if the cluster became healthy.
 	Recovery Kind = "recovery"
 	// Cleanup is the search for leftovers after everything was deleted. OK is true if it found none.
 	Cleanup Kind = "cleanup"
