@@ -36,6 +36,14 @@ func withCeph(release int, shows string) part {
 	return p
 }
 
+// onMachines returns a part with some tests of tests/machines. It runs one test at a time, because three machines keep a CPU busy.
+func onMachines(name string, minutes float64, selection, shows string) part {
+	return part{
+		name: name, shows: shows, minutes: minutes, cores: 1, needs: []command{buildReleased},
+		run: []command{test("-timeout 90m -parallel 1 "+selection, "./tests/machines")},
+	}
+}
+
 // longParts returns the parts of `make test-long`, whose tests take long because they involve repetition, sampling or waiting. Each part
 // may take an hour.
 func longParts() []part {
@@ -141,11 +149,6 @@ func longParts() []part {
 			run: []command{test("-timeout 1h -run TestClient", "./tests/standalone")},
 		},
 		{
-			name: "machines", shows: "several machines in namespaces, with the cases that repeat or wait", minutes: 40, cores: 2,
-			needs: []command{buildReleased},
-			run:   []command{test("-timeout 2h -skip "+backupTests+"|"+randomTests, "./tests/machines")},
-		},
-		{
 			name: "random", minutes: 40, cores: 1.5,
 			shows: "30 minutes of random operations and faults on one machine and on three, against a model (HOLDFAST_RANDOM_SEED)",
 			run:   []command{test("-timeout 90m -run "+randomTests, "./tests/machines")},
@@ -183,9 +186,15 @@ func longParts() []part {
 			minutes: 28, cores: 0.7, needs: []command{buildReleased},
 			run: []command{
 				test("-timeout 1h", "./tests/kept"), test("-timeout 1h -run Released", "./pkg/internal/certstore", "./tests/uml"),
-				test("-timeout 1h -run TestReleasedMembers", "./tests/machines"),
+				test("-timeout 1h -run "+keptMemberTests, "./tests/machines"),
 			},
 		},
+		onMachines("outages", 35, "-run "+outageTests, "several machines: each one fails, cold boots, second failures, new addresses"),
+		onMachines("departures", 35, "-run "+departureTests, "several machines: they leave, are replaced or reinstalled, or are rescued"),
+		onMachines("upgrades", 25, "-run "+upgradeTests, "several machines: upgrades of Ceph under writes; a released cluster grows"),
+		onMachines("machines", 22,
+			"-skip "+strings.Join([]string{outageTests, departureTests, upgradeTests, keptMemberTests, backupTests, randomTests}, "|"),
+			"several machines: joining, the tutorial, commands, mounts and the status on each machine"),
 		{
 			name: "kept-operator", shows: "a cluster of the released operator, taken over by today's while pods write", minutes: 25, cores: 1,
 			needs: []command{buildReleased}, holds: "kubernetes",
@@ -284,6 +293,10 @@ func longParts() []part {
 }
 
 const (
-	backupTests  = "Backups|BrokenTargets|Rollbacks"
-	variantTests = "TestBuckets$|TestCeph18$|TestEncrypted$|TestOnTheHostsNetwork$"
+	backupTests     = "Backups|BrokenTargets|Rollbacks"
+	outageTests     = "EachMachineFails|ColdBoot|SecondFailures|StuckOperation|NewAddress"
+	departureTests  = "OneAtATime|ReplaceTheFirst|TwoMachines|Returns?$|SecondCluster|AfterARescue|RemovedMonitor"
+	upgradeTests    = "Upgrade|ReleasedClusterGrows"
+	keptMemberTests = "TestReleasedMembers"
+	variantTests    = "TestBuckets$|TestCeph18$|TestEncrypted$|TestOnTheHostsNetwork$"
 )
