@@ -290,8 +290,8 @@ func volumeShow() *cobra.Command {
 				}
 				return emit(cmd, shown, nil, func(out io.Writer) {
 					describeVolume(out, v, shown.Usage)
-					if member := memberName(cmd); member != "" && len(otherMachines(v, member)) > 0 {
-						fmt.Fprintf(out, "in use on   %s\n", strings.Join(otherMachines(v, member), ", "))
+					if member := memberName(cmd); member != "" && len(v.OtherMachines(member)) > 0 {
+						fmt.Fprintf(out, "in use on   %s\n", strings.Join(v.OtherMachines(member), ", "))
 					}
 				})
 			})

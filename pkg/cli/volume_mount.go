@@ -85,7 +85,7 @@ func requestDurableReplies(cmd *cobra.Command) {
 // noteSharedPageCache prints a limit of ceph-fuse, which cannot turn the kernel's cache off for a file that another client is changing.
 func noteSharedPageCache(cmd *cobra.Command, v csiclient.Volume, target string) {
 	var fs unix.Statfs_t
-	if others := otherMachines(v, memberName(cmd)); len(others) > 0 && unix.Statfs(target, &fs) == nil && fs.Type == unix.FUSE_SUPER_MAGIC {
+	if others := v.OtherMachines(memberName(cmd)); len(others) > 0 && unix.Statfs(target, &fs) == nil && fs.Type == unix.FUSE_SUPER_MAGIC {
 		fmt.Fprintf(cmd.ErrOrStderr(), "note: the volume is also mounted on %s. With ceph-fuse, programs here may read old data from a file "+
 			"that is being changed there, unless fuse_disable_pagecache is set (docs/volumes.md)\n", strings.Join(others, ", "))
 	}

@@ -160,11 +160,6 @@ func holderNames(holders []volumeapi.Node) string {
 	return strings.Join(csiclient.MachineNames(nodeIDs(holders)...), ", ")
 }
 
-// otherMachines names the machines other than this member that have the volume attached.
-func otherMachines(v csiclient.Volume, member string) []string {
-	return slices.DeleteFunc(csiclient.MachineNames(v.Nodes...), func(name string) bool { return name == member })
-}
-
 // memberVolumeTable is like volumeTable. On a member, it has a column for the other machines that have a volume attached.
 func memberVolumeTable(list []csiclient.Volume, member string) *Table {
 	t := volumeTable(list)
@@ -173,7 +168,7 @@ func memberVolumeTable(list []csiclient.Volume, member string) *Table {
 	}
 	others := map[string][]string{}
 	for _, v := range list {
-		others[v.ID] = otherMachines(v, member)
+		others[v.ID] = v.OtherMachines(member)
 	}
 	id, column := slices.Index(t.Header, "ID"), slices.Index(t.Header, "MOUNTED AT")+1
 	for i, row := range t.Rows {

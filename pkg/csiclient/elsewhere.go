@@ -39,6 +39,11 @@ func without(nodes []string, node string) []string {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return n == node })
 }
 
+// OtherMachines names the machines other than the given one that have the volume attached.
+func (v Volume) OtherMachines(machine string) []string {
+	return slices.DeleteFunc(MachineNames(v.Nodes...), func(name string) bool { return name == machine })
+}
+
 // MachineNames returns the names of the machines that have these node IDs. A node ID is a prefix, a colon and the name.
 func MachineNames(nodes ...string) []string {
 	names := slices.Clone(nodes)

@@ -46,7 +46,8 @@ type membership struct {
 	own    ownReport
 	leader leaderState
 
-	replies mounts.DurableReplies
+	replies   mounts.DurableReplies
+	pageCache mounts.PageCache
 
 	adopting       sync.Mutex                // serialises the writes of node.json
 	monitorRemoved atomic.Pointer[time.Time] // when this process last adopted a roster that drops a monitor; nil for never

@@ -123,7 +123,7 @@ func (f facts) evictionChecks() (list []localapi.Check) {
 
 // volumeChecks returns all checks of the volumes that this machine mounts.
 func (f facts) volumeChecks() []localapi.Check {
-	return slices.Concat(f.mountChecks(), f.evictionChecks(), f.fullVolumeChecks())
+	return slices.Concat(f.mountChecks(), f.evictionChecks(), f.fullVolumeChecks(), f.cached)
 }
 
 // crashLoopAction returns the advice for a daemon that has exited several times.

@@ -26,6 +26,8 @@ const (
 	// restoreRetryInterval is the pause after a failed attempt.
 	restoreRetryInterval = 15 * time.Second
 	mountConcurrency     = 16
+	// pageCacheInterval is the pause between two searches for volumes that other machines have mounted too.
+	pageCacheInterval = 20 * time.Second
 )
 
 // mountStatus is the result of the last check of a volume that should be mounted.
@@ -66,6 +68,7 @@ func (w *mountWatch) current(dir string, isUp bool) []mountStatus {
 // watchMounts reattaches dead volumes until ctx is done. A mount point that the administrator has unmounted by hand stays unmounted.
 func (s *Supervisor) watchMounts(ctx context.Context) {
 	hasWarned := false
+	var cacheChecked time.Time
 	for sleep(ctx, mountCheckInterval) {
 		if !s.state.CSI || !s.isUp() {
 			continue
@@ -85,6 +88,12 @@ func (s *Supervisor) watchMounts(ctx context.Context) {
 			s.tools.Log.Warn("could not configure the MDS for ceph-fuse; will retry", obs.KeyError, err)
 			hasWarned = true
 		}
+		if time.Since(cacheChecked) > pageCacheInterval && s.probeResult() == health.ProbeWritten {
+			cacheChecked = time.Now()
+			if err := updatePageCacheNotes(ctx, s); err != nil && ctx.Err() == nil {
+				s.tools.Log.Debug("could not check which machines share the CephFS volumes", obs.KeyError, err)
+			}
+		}
 	}
 }
 
@@ -102,6 +111,37 @@ func ensureDurableReplies(ctx context.Context, replies *mounts.DurableReplies, c
 		return err
 	}
 	return replies.Ensure(ctx, c)
+}
+
+func updatePageCacheNotes(ctx context.Context, s *Supervisor) error {
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	points, err := mounts.FuseMounts()
+	if err != nil {
+		return err
+	}
+	client, err := csiclient.Open(s.dir)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	var volumes []csiclient.Volume
+	for _, m := range s.mounts.snapshot() {
+		isFuse := func(target string) bool { return slices.Contains(points, pathid.Resolve(target)) }
+		if m.State != csiclient.MountWorks || !slices.ContainsFunc(m.Targets, isFuse) {
+			continue
+		}
+		v, err := client.Find(ctx, m.Volume.ID, m.Volume.Driver)
+		if err != nil {
+			return err
+		}
+		volumes = append(volumes, v)
+	}
+	c, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	return s.member.pageCache.Update(ctx, c, s.state.Member, volumes)
 }
 
 // mountVolumes is the bring-up step that mounts the volumes. A volume that cannot be mounted is reported and retried, and does not fail the

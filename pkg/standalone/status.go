@@ -83,7 +83,7 @@ func (f *facts) readMachine(ctx context.Context, s *Supervisor) {
 		f.lostAddress = s.state.Address
 	}
 	if s.isMember() {
-		f.holds = historyOf(s).Holds()
+		f.holds, f.cached = historyOf(s).Holds(), s.member.pageCache.Notes()
 	}
 	s.mu.Lock()
 	f.state, f.startupErr = s.phase, s.startupErr

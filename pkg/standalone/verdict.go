@@ -29,9 +29,10 @@ type facts struct {
 	orphans             orphanCounts
 	probe               health.Probe
 	mounts              []mountStatus
-	noAgent             bool     // OSDs need the agent, and none responds
-	absentOSDs          []string // the names of the OSDs that are down and have no directory here
-	lostAddress         string   // the cluster's address, if the machine no longer has it
+	cached              []localapi.Check // see mounts.PageCache
+	noAgent             bool             // OSDs need the agent, and none responds
+	absentOSDs          []string         // the names of the OSDs that are down and have no directory here
+	lostAddress         string           // the cluster's address, if the machine no longer has it
 
 	client   *clientfile.File   // nil unless this machine is a client
 	machines *localapi.Machines // nil unless this machine is a member

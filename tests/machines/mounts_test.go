@@ -124,7 +124,9 @@ func TestCephFuseWithoutPageCacheReadsTheWritesOfOthers(t *testing.T) {
 	for _, m := range l.all() {
 		m.start("", "sh", "-c", `exec sleep infinity 3<> "$0"`, file)
 	}
+	m1.await("it may read old data", func(s localapi.Status) bool { return hasCheck(s, codes.VolumeCached) })
 	m1.ceph("config", "set", "client", "fuse_disable_pagecache", "true")
+	m1.await("it reads current data", func(s localapi.Status) bool { return !hasCheck(s, codes.VolumeCached) })
 	l.eventually(settleLimit, "ceph-fuse has the option, and refuses a shared mmap", func() (bool, string) {
 		_, stderr, _ := m2.run("python3", "-c", `import mmap, sys; f = open(sys.argv[1], "r+b"); mmap.mmap(f.fileno(), 1)`, file)
 		return strings.Contains(stderr, "Errno 19"), stderr

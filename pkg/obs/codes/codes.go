@@ -53,6 +53,7 @@ const (
 	OSDDiverged     Code = "HF-OSD-DIVERGED"
 	VolumeDown      Code = "HF-VOLUME-DOWN"
 	VolumeEvicted   Code = "HF-VOLUME-EVICTED"
+	VolumeCached    Code = "HF-VOLUME-CACHED"
 	VolumeLost      Code = "HF-VOLUME-LOST"
 	VolumeNearFull  Code = "HF-VOLUME-NEARFULL"
 	VolumeFull      Code = "HF-VOLUME-FULL"

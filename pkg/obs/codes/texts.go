@@ -146,6 +146,15 @@ func storageTexts() map[Code]Text {
 			Fix:      "Check the files that were changed at that time. Then repeat `holdfast volume mount NAME PATH` on that machine.",
 			Verify:   "`holdfast status` shows no HF-VOLUME-EVICTED.",
 		},
+		VolumeCached: {
+			Meaning: "This machine has mounted a CephFS volume with ceph-fuse, and another machine has mounted it too.",
+			Impact: "A program on this machine may read old data from an open file that another machine is changing, even under a lock. " +
+				"Programs that do not share open files are not affected.",
+			Diagnose: "`holdfast volume list` shows the other machines.",
+			Fix: "If your programs share files in this way, use the kernel's client, or run " +
+				"`holdfast ceph config set client fuse_disable_pagecache true`. With that option, reads are slower and a shared mmap fails.",
+			Verify: "Within a minute, `holdfast status` shows no HF-VOLUME-CACHED.",
+		},
 		VolumeLost: {
 			Meaning: "The last search for orphans found a volume or snapshot whose data was removed outside of Holdfast, for example by " +
 				"`rbd rm` or with its pool.",

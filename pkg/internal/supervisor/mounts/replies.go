@@ -5,12 +5,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync/atomic"
 
-	"github.com/moby/sys/mountinfo"
-
-	"github.com/holdfast-storage/holdfast/csi/attach/keeper"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
@@ -26,14 +22,12 @@ type DurableReplies struct {
 	done atomic.Bool
 }
 
-// IsDue reports whether Ensure has work to do. Only the source identifies a ceph-fuse mount: with fsname, its type is plain "fuse".
+// IsDue reports whether Ensure has work to do.
 func (d *DurableReplies) IsDue() (bool, error) {
 	if d.done.Load() {
 		return false, nil
 	}
-	list, err := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) {
-		return !strings.HasPrefix(m.Source, keeper.Source("")), false
-	})
+	list, err := FuseMounts()
 	return len(list) > 0, err
 }
 
