@@ -46,14 +46,18 @@ func (s *Supervisor) memberSteps() []step {
 	}
 	list = append(list,
 		step{name: "OSDs", check: neverDone, do: throughElections(s.awaitMemberOSDs)},
-		step{name: "users", check: neverDone, do: s.ensureMemberUsers, independent: s.state.Formed})
+		step{name: "users", check: neverDone, do: throughElections(s.ensureMemberUsers), independent: s.state.Formed})
 	if s.state.CSI {
 		list = append(list, step{name: "mounts", check: neverDone, do: s.mountVolumes})
 	}
 	if s.lastGateway() != nil {
 		list = append(list, step{name: "gateway for S3", check: neverDone, do: s.bringUpGateway})
 	}
-	return append(list, step{name: "health", check: s.healthy, do: s.awaitMemberHealth})
+	isHealthy := func(ctx context.Context) (bool, error) {
+		healthy, err := s.healthy(ctx)
+		return healthy && err == nil, nil // awaitMemberHealth waits for monitors that are electing
+	}
+	return append(list, step{name: "health", check: isHealthy, do: s.awaitMemberHealth})
 }
 
 // throughElections repeats a step whose command has timed out. The monitors elect again when one of them returns, which may be after this

@@ -313,10 +313,14 @@ func (s *Supervisor) loops() []func(context.Context) {
 
 // bringUp repeats the steps until they succeed.
 func (s *Supervisor) bringUp(ctx context.Context) {
+	observe := func(ctx context.Context) error { return s.watch.pollOnce(ctx, observeTimeout) }
+	if s.isMember() {
+		observe = throughElections(observe)
+	}
 	for {
 		err := runSteps(ctx, s.steps(), s.publish)
 		if err == nil {
-			err = errors.Join(s.finish(), s.awaitChildren(ctx), s.watch.pollOnce(ctx, observeTimeout))
+			err = errors.Join(s.finish(), s.awaitChildren(ctx), observe(ctx))
 			s.awaitProbe(ctx, probeTimeout)
 			if s.state.CSI { // the last count may have failed a moment ago, before the services ran
 				s.watch.count(ctx)
