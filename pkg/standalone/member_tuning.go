@@ -18,6 +18,26 @@ import (
 // slowJoin is how long a new monitor normally needs at most to reach the others.
 const slowJoin = 15 * time.Second
 
+// watchConnections resets the monitors' stalled connections to the machines that respond, until ctx is done.
+func watchConnections(ctx context.Context, s *Supervisor) {
+	for hasWarned := false; sleep(ctx, peerInterval); {
+		var responding []string
+		for _, m := range s.otherMembers() {
+			if state := s.member.peers.state(m); state.up() && state.err == nil {
+				responding = append(responding, m.Address)
+			}
+		}
+		reset, err := members.ResetStalledConnections(s.roster().Ceph.Monitors, responding)
+		if len(reset) > 0 {
+			s.tools.Log.Info("reset stalled connections of the monitors", "to", reset)
+		}
+		if err != nil && !hasWarned {
+			s.tools.Log.Warn("a monitor may need two minutes to rejoin the quorum after an outage", obs.KeyError, err)
+			hasWarned = true
+		}
+	}
+}
+
 // tuningWatch keeps the options of this machine's daemons in line with the number of working machines.
 type tuningWatch struct {
 	s         *Supervisor

@@ -305,7 +305,7 @@ func (s *Supervisor) loops() []func(context.Context) {
 	}
 	if s.isMember() {
 		list = append(list, s.watchPeers, s.followRoster, s.lead, s.watchMonitorRemovals, historyOf(s).run, newTuningWatch(s).run,
-			problemWatch{s}.run)
+			problemWatch{s}.run, func(ctx context.Context) { watchConnections(ctx, s) })
 	}
 	return append(list, s.renew, s.retryGateway, s.runUI, s.watchHangs, s.watchCertificates, s.protection.Run, s.watchLockedVolumes,
 		func(ctx context.Context) { s.buckets.run(ctx, s) })

@@ -189,7 +189,7 @@ func longParts() []part {
 				test("-timeout 1h -run "+keptMemberTests, "./tests/machines"),
 			},
 		},
-		onMachines("outages", 31, "-run "+outageTests, "several machines: each one fails, cold boots, second failures, new addresses"),
+		onMachines("outages", 36, "-run "+outageTests, "several machines: each one fails, cold boots, second failures, new addresses"),
 		onMachines("departures", 27, "-run "+departureTests, "several machines: they leave, are replaced or reinstalled, or are rescued"),
 		onMachines("upgrades", 19, "-run "+upgradeTests, "several machines: upgrades of Ceph under writes; a released cluster grows"),
 		onMachines("machines", 20,
@@ -294,7 +294,7 @@ func longParts() []part {
 
 const (
 	backupTests     = "Backups|BrokenTargets|Rollbacks"
-	outageTests     = "EachMachineFails|ColdBoot|SecondFailures|StuckOperation|NewAddress"
+	outageTests     = "EachMachineFails|ColdBoot|SecondFailures|StuckOperation|NewAddress|LongOutage"
 	departureTests  = "OneAtATime|ReplaceTheFirst|TwoMachines|Returns?$|SecondCluster|AfterARescue|RemovedMonitor"
 	upgradeTests    = "Upgrade|ReleasedClusterGrows"
 	keptMemberTests = "TestReleasedMembers"

@@ -30,7 +30,11 @@ type Wanted struct {
 // A removed monitor that returns leaves a connection in the other monitors. They then take the connections of a new monitor at that
 // address for stale ones, until it has made more attempts than its predecessor (ProtocolV2::handle_existing_connection). With the default
 // pause between attempts, that takes longer than a new monitor may wait.
-const defaultBackoff, retryingBackoff = "15", "0.005"
+const retryingBackoff = "0.005"
+
+// usualBackoff is the longest pause, in seconds, between a monitor's attempts to reach another. A restarted monitor may be unable to join
+// until the others have reconnected to it, and Ceph's default is 15.
+const usualBackoff = "2"
 
 // Apply gives a daemon the timeouts for several machines if it was started with those for one, and a monitor the wanted options. It
 // contacts the daemon only if something has changed.
@@ -50,11 +54,10 @@ func (t *Tuning) Apply(ctx context.Context, r daemon.Ref, wanted Wanted) error {
 	if r.Kind == daemon.Mon {
 		options["mon_osd_min_down_reporters"] = strconv.Itoa(wanted.Reporters)
 		options["osd_heartbeat_stale"] = strconv.Itoa(int(StaleReport.Seconds()))
+		options["ms_max_backoff"] = usualBackoff
 	}
 	if wanted.Retrying {
 		options["ms_max_backoff"] = retryingBackoff
-	} else if last.Retrying {
-		options["ms_max_backoff"] = defaultBackoff
 	}
 	// The grace is last, because it shows that the daemon has all options.
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(options)), func(name string) bool { return name == daemon.HeartbeatGrace })

@@ -1,0 +1,60 @@
+package machines
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"testing"
+	"time"
+)
+
+// TCP retransmits about 104 and 224 seconds after a peer has disappeared. A machine that returns after longOutage would wait for the second
+// of these, much longer than rejoinLimit.
+const longOutage, rejoinLimit = 110 * time.Second, time.Minute
+
+// TestAMonitorRejoinsAfterALongOutage cuts the power and then the cable of the first machine.
+func TestAMonitorRejoinsAfterALongOutage(t *testing.T) {
+	l := longLab(t, 3)
+	l.grow(3)
+	m1, m2 := l.m(1), l.m(2)
+	w := m2.write(m2.mount("data", "rbd"))
+
+	// mon.a numbers its connections, and starts again from 1 after a restart. Its fast attempts to reach the stopped mon.b leave a number in
+	// mon.b that the restarted mon.a does not reach, as weeks of uptime would.
+	m1.ceph("--admin-daemon", filepath.Join(m1.dir, "run", "mon.a.asok"), "config", "set", "ms_max_backoff", "0.001")
+	m2.kill("mon.b")
+	m2.awaitFullQuorum(settleLimit)
+	m2.awaitSettled(3, 3, 1)
+
+	m1.off()
+	time.Sleep(longOutage)
+	m1.on()
+	up := m1.start("", "holdfast", "up")
+	m2.awaitFullQuorum(rejoinLimit)
+	if _, stderr, err := up.wait(); err != nil {
+		t.Fatalf("up: %v: %s", err, stderr)
+	}
+	m1.awaitSettled(3, 3, 1)
+
+	m1.cut()
+	time.Sleep(longOutage)
+	m1.mend()
+	m2.awaitFullQuorum(rejoinLimit)
+	w.awaitProgress(writeLimit)
+	w.stop()
+	m2.verify("/mnt/data", w)
+}
+
+// awaitFullQuorum waits until mon.b, which must run on this machine, is in a quorum of three.
+func (m *machine) awaitFullQuorum(limit time.Duration) {
+	m.lab.t.Helper()
+	started := time.Now()
+	m.lab.eventually(limit, "all monitors are in the quorum", func() (bool, string) {
+		var status struct {
+			State  string `json:"state"`
+			Quorum []int  `json:"quorum"`
+		}
+		text, stderr, _ := m.run("ceph", "--admin-daemon", filepath.Join(m.dir, "run", "mon.b.asok"), "mon_status")
+		return json.Unmarshal([]byte(text), &status) == nil && len(status.Quorum) == 3, status.State + stderr
+	})
+	m.lab.t.Logf("all monitors are in the quorum after %s", time.Since(started).Round(time.Second))
+}
