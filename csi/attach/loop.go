@@ -110,15 +110,24 @@ func taggedLoops(id string) ([]loopStatus, error) {
 		backing, _ := os.ReadFile(f)
 		path := strings.TrimSpace(string(backing))
 		// The export of a dead helper is unmounted: its path is "/", or "/ (deleted)".
-		if !strings.Contains(path, id) && !strings.HasPrefix(path, "/ ") && path != "/" {
+		isUnmounted := strings.HasPrefix(path, "/ ") || path == "/"
+		if !strings.Contains(path, id) && !isUnmounted {
 			continue
 		}
 		s, err := loopGet("/dev/" + filepath.Base(filepath.Dir(filepath.Dir(f))))
-		if err == nil && s.tag == tagPrefix+id {
+		if err == nil && s.tag == tagPrefix+id && (isUnmounted || !s.isOfAnotherNode(path)) {
 			list = append(list, s)
 		}
 	}
 	return list, nil
+}
+
+// isOfAnotherNode reports whether the device's export is mounted at this path only in another mount namespace. Nodes in containers share
+// the kernel's loop devices. If one freed the device of another, the other's raw mounts would lead to the next user of that device number.
+func (s loopStatus) isOfAnotherNode(export string) bool {
+	var st unix.Stat_t
+	err := unix.Stat(export, &st)
+	return errors.Is(err, unix.ENOENT) || err == nil && (st.Ino != s.inode || st.Dev != s.dev)
 }
 
 // isBackedBy reports whether the device is backed by exactly this file. A recreated FUSE mount has another device number.
