@@ -1,10 +1,12 @@
 package machines
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"testing"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/tests/model"
@@ -141,21 +143,39 @@ func (r *randomRun) draw(seed uint64, more func() bool) {
 	}
 }
 
-// replay runs the steps of a text. It skips those that do not fit, for example because the step that creates their volume was deleted.
-func (r *randomRun) replay(text string) {
+func operationOf(s model.Step) (operation, bool) {
+	i := slices.IndexFunc(operations(), func(o operation) bool { return o.name == s.Operation })
+	if i < 0 {
+		return operation{}, false
+	}
+	return operations()[i], true
+}
+
+// parseSteps needs no cluster, so that a typing error fails the test at once.
+func parseSteps(t *testing.T, text string) []model.Step {
+	t.Helper()
 	steps, err := model.ParseSteps(text)
-	r.must(err)
+	if err != nil || len(steps) == 0 {
+		t.Fatalf("read the steps: %v", cmp.Or(err, errors.New("there are none")))
+	}
+	for _, s := range steps {
+		if _, ok := operationOf(s); !ok {
+			t.Fatalf("%s: unknown operation; random_operations_test.go has the list", s)
+		}
+	}
+	return steps
+}
+
+// replay runs steps of parseSteps. It skips those that do not fit, for example because the step that creates their volume was deleted.
+func (r *randomRun) replay(steps []model.Step) {
 	var group []plannedStep
 	for _, s := range steps {
-		i := slices.IndexFunc(operations(), func(o operation) bool { return o.name == s.Operation })
-		if i < 0 {
-			r.t.Fatalf("%s: unknown operation", s)
-		}
+		o, _ := operationOf(s)
 		c := &choices{given: s}
 		if len(group) > 0 {
 			c.partner = group[0].choices
 		}
-		planned, ok := r.plan(operations()[i], c)
+		planned, ok := r.plan(o, c)
 		if ok {
 			group = append(group, planned)
 		} else {

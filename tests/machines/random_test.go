@@ -34,18 +34,20 @@ func testRandomSteps(t *testing.T, machines int) {
 	if err != nil {
 		t.Fatalf("%s: %v", timeVariable, err)
 	}
-	var steps []byte
+	var steps []model.Step
 	if file := os.Getenv(stepsVariable); file != "" {
-		if steps, err = os.ReadFile(file); err != nil {
+		text, err := os.ReadFile(file)
+		if err != nil {
 			t.Fatalf("%s: %v", stepsVariable, err)
 		}
+		steps = parseSteps(t, string(text))
 	}
 	r := newRandomRun(t, machines)
 	deadline := time.Now().Add(limit)
 	for _, v := range r.run(func() {
 		switch {
 		case steps != nil:
-			r.replay(string(steps))
+			r.replay(steps)
 		case long.Wanted():
 			r.draw(seed, func() bool { return time.Now().Before(deadline) })
 		default:
@@ -59,10 +61,9 @@ func testRandomSteps(t *testing.T, machines int) {
 func TestRandomStepsFindADamagedFile(t *testing.T) {
 	long.Only(t)
 	t.Parallel()
+	steps := parseSteps(t, "create v1 m1 ext4\nwrite v1 m1\ncheck v1 m1\ndamage v1 m1\ncheck v1 m1\nunmount v1 m1")
 	r := newRandomRun(t, 1)
-	found := r.run(func() {
-		r.replay("create v1 m1 ext4\nwrite v1 m1\ncheck v1 m1\ndamage v1 m1\ncheck v1 m1\nunmount v1 m1")
-	})
+	found := r.run(func() { r.replay(steps) })
 	if len(r.steps) != 5 || !slices.ContainsFunc(found, func(v model.Violation) bool { return v.Rule == model.NoLoss }) {
 		t.Errorf("after the steps %q, the model reports %q", r.steps, found)
 	}
