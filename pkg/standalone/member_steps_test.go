@@ -36,6 +36,26 @@ func TestMkfsIsRepeatedOnlyAfterALostQuorum(t *testing.T) {
 	}
 }
 
+func TestAStartupStepIsRepeatedOnlyWhileTheMonitorsDoNotRespond(t *testing.T) {
+	denied := fault.New(fault.Denied, "wrong key")
+	for name, c := range map[string]struct {
+		first, want error
+	}{
+		"a timeout":     {context.DeadlineExceeded, nil},
+		"no quorum":     {fault.New(fault.Unavailable, "no quorum"), nil},
+		"another error": {denied, denied},
+	} {
+		results := []error{c.first, nil}
+		got := throughElections(func(context.Context) (err error) {
+			err, results = results[0], results[1:]
+			return err
+		})(t.Context())
+		if !errors.Is(got, c.want) {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
+
 func TestAMemberWithoutAMonitorRefusesAnotherRelease(t *testing.T) {
 	dir := t.TempDir()
 	s := &Supervisor{dir: dir, paths: daemon.Paths{Dir: dir}, state: &State{}, events: newHub()}
