@@ -11,13 +11,11 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
-	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -57,8 +55,7 @@ func volumeMount() *cobra.Command {
 				}
 				fmt.Fprintf(cmd.ErrOrStderr(), "volume %s is mounted at %s\n", v.Name, target)
 				if v.Driver == storage.CephFS && memberName(cmd) != "" {
-					requestDurableReplies(cmd)
-					noteSharedPageCache(cmd, v, target)
+					reportMount(cmd, v)
 				}
 				if err := csiclient.Guard(target); err != nil {
 					fmt.Fprintf(cmd.ErrOrStderr(), "warning: while the volume is not mounted, writes to %s go to the underlying disk: %v\n", target, err)
@@ -74,20 +71,15 @@ func volumeMount() *cobra.Command {
 	return cmd
 }
 
-// requestDurableReplies reports a CephFS mount to the supervisor, which would otherwise notice it only some seconds later.
-func requestDurableReplies(cmd *cobra.Command) {
-	if _, err := callSupervisor(cmd, machineapi.Mounted, peer.None{}); err != nil {
+// reportMount reports a CephFS mount to the supervisor, which would otherwise notice it only some seconds later, and prints its notes.
+func reportMount(cmd *cobra.Command, v csiclient.Volume) {
+	notes, err := callSupervisor(cmd, machineapi.Mounted, machineapi.MountedRequest{VolumeID: v.ID})
+	if err != nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: with ceph-fuse, a network failure may lose a rename that succeeded: %v\n"+
 			"To prevent that, run `%s ceph config set mds mds_early_reply false`.\n", err, self(cmd))
 	}
-}
-
-// noteSharedPageCache prints a limit of ceph-fuse, which cannot turn the kernel's cache off for a file that another client is changing.
-func noteSharedPageCache(cmd *cobra.Command, v csiclient.Volume, target string) {
-	var fs unix.Statfs_t
-	if others := v.OtherMachines(memberName(cmd)); len(others) > 0 && unix.Statfs(target, &fs) == nil && fs.Type == unix.FUSE_SUPER_MAGIC {
-		fmt.Fprintf(cmd.ErrOrStderr(), "note: the volume is also mounted on %s. With ceph-fuse, programs here may read old data from a file "+
-			"that is being changed there, unless fuse_disable_pagecache is set (docs/volumes.md)\n", strings.Join(others, ", "))
+	for _, note := range notes {
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: %s; see `%s`\n", note.Message, note.Action)
 	}
 }
 

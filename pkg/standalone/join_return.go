@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
@@ -193,3 +194,6 @@ func restoreOSDDirectory(ctx context.Context, node *osd.Node, o OSDState, found 
 func (s *State) hasReturnedOSDs() bool {
 	return slices.ContainsFunc(s.OSDs, func(o OSDState) bool { return o.Returned })
 }
+
+// connector returns the administrator's connection.
+type connector func(context.Context) (ceph.Cluster, error)

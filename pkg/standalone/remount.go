@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
@@ -84,64 +83,21 @@ func (s *Supervisor) watchMounts(ctx context.Context) {
 		if !s.isMember() { // without a network, no cut separates a client from its MDS
 			continue
 		}
-		if err := ensureDurableReplies(ctx, &s.member.replies, s.connect); err != nil && ctx.Err() == nil && !hasWarned {
+		checking, cancel := context.WithTimeout(ctx, observeTimeout)
+		if err := s.member.replies.Ensure(checking, s.connect); err != nil && ctx.Err() == nil && !hasWarned {
 			s.tools.Log.Warn("could not configure the MDS for ceph-fuse; will retry", obs.KeyError, err)
 			hasWarned = true
 		}
 		if time.Since(cacheChecked) > pageCacheInterval && s.probeResult() == health.ProbeWritten {
 			cacheChecked = time.Now()
-			if err := updatePageCacheNotes(ctx, s); err != nil && ctx.Err() == nil {
-				s.tools.Log.Debug("could not check which machines share the CephFS volumes", obs.KeyError, err)
-			}
+			s.member.pageCache.Update(checking, mountingMachine(s))
 		}
+		cancel()
 	}
 }
 
-// connector returns the administrator's connection.
-type connector func(context.Context) (ceph.Cluster, error)
-
-func ensureDurableReplies(ctx context.Context, replies *mounts.DurableReplies, connect connector) error {
-	if due, err := replies.IsDue(); !due {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
-	defer cancel()
-	c, err := connect(ctx)
-	if err != nil {
-		return err
-	}
-	return replies.Ensure(ctx, c)
-}
-
-func updatePageCacheNotes(ctx context.Context, s *Supervisor) error {
-	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
-	defer cancel()
-	points, err := mounts.FuseMounts()
-	if err != nil {
-		return err
-	}
-	client, err := csiclient.Open(s.dir)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	var volumes []csiclient.Volume
-	for _, m := range s.mounts.snapshot() {
-		isFuse := func(target string) bool { return slices.Contains(points, pathid.Resolve(target)) }
-		if m.State != csiclient.MountWorks || !slices.ContainsFunc(m.Targets, isFuse) {
-			continue
-		}
-		v, err := client.Find(ctx, m.Volume.ID, m.Volume.Driver)
-		if err != nil {
-			return err
-		}
-		volumes = append(volumes, v)
-	}
-	c, err := s.connect(ctx)
-	if err != nil {
-		return err
-	}
-	return s.member.pageCache.Update(ctx, c, s.state.Member, volumes)
+func mountingMachine(s *Supervisor) mounts.Machine {
+	return mounts.Machine{Name: s.state.Member, Dir: s.dir, Connect: s.connect}
 }
 
 // mountVolumes is the bring-up step that mounts the volumes. A volume that cannot be mounted is reported and retried, and does not fail the

@@ -118,7 +118,7 @@ func TestCephFuseWithoutPageCacheReadsTheWritesOfOthers(t *testing.T) {
 	m1, m2 := l.m(1), l.m(2)
 	m1.holdfast("volume", "create", "shared", "--type", "cephfs", "--size", "64MiB", "--parameter", "mounter=fuse")
 	shared := m1.mount("shared", "")
-	m2.prints("also mounted on m1.*fuse_disable_pagecache", "volume", "mount", "shared", shared)
+	m2.prints("changed on m1.*explain HF-VOLUME-CACHED", "volume", "mount", "shared", shared)
 	file := shared + "/file"
 	m1.must("sh", "-c", `printf 0 > "$0"`, file)
 	for _, m := range l.all() {
@@ -127,6 +127,9 @@ func TestCephFuseWithoutPageCacheReadsTheWritesOfOthers(t *testing.T) {
 	m1.await("it may read old data", func(s localapi.Status) bool { return hasCheck(s, codes.VolumeCached) })
 	m1.ceph("config", "set", "client", "fuse_disable_pagecache", "true")
 	m1.await("it reads current data", func(s localapi.Status) bool { return !hasCheck(s, codes.VolumeCached) })
+	if _, stderr, err := m2.run("holdfast", "volume", "mount", "shared", shared); err != nil || strings.Contains(stderr, "note:") {
+		t.Errorf("a mount without the page cache: %v: %s", err, stderr)
+	}
 	l.eventually(settleLimit, "ceph-fuse has the option, and refuses a shared mmap", func() (bool, string) {
 		_, stderr, _ := m2.run("python3", "-c", `import mmap, sys; f = open(sys.argv[1], "r+b"); mmap.mmap(f.fileno(), 1)`, file)
 		return strings.Contains(stderr, "Errno 19"), stderr

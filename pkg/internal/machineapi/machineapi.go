@@ -27,9 +27,15 @@ const (
 	Rescue peer.Method[ChangeRequest, Change] = "/v1/machines/rescue"
 	// Upgrade restarts the next daemons that run an outdated Ceph. The caller repeats it until it is done.
 	Upgrade peer.Method[UpgradeRequest, UpgradeStep] = "/v1/machines/upgrade"
-	// Mounted reports that a CephFS volume was mounted. The call returns when the cluster has the settings that the mount needs.
-	Mounted peer.Method[peer.None, peer.None] = "/v1/machines/mounted"
+	// Mounted reports that a CephFS volume was mounted. When the cluster has the settings that the mount needs, the call returns the notes
+	// about the mount.
+	Mounted peer.Method[MountedRequest, []localapi.Check] = "/v1/machines/mounted"
 )
+
+// MountedRequest names the volume that was mounted.
+type MountedRequest struct {
+	VolumeID string `json:"volume_id"`
+}
 
 // AgentPath returns the prefix of the paths that the supervisor passes on to the agent of a machine.
 func AgentPath(machine string) string { return "/v1/machines/agent/" + machine }

@@ -23,7 +23,7 @@ type PageCache struct {
 	notes atomic.Pointer[[]localapi.Check]
 }
 
-// Notes returns the result of the last Update that succeeded.
+// Notes returns the result of the last Update.
 func (p *PageCache) Notes() []localapi.Check {
 	if notes := p.notes.Load(); notes != nil {
 		return *notes
@@ -31,29 +31,63 @@ func (p *PageCache) Notes() []localapi.Check {
 	return nil
 }
 
-// Update takes the volumes that the named machine has mounted with ceph-fuse. It contacts Ceph only if another machine has one of them too.
-func (p *PageCache) Update(ctx context.Context, c cephadmin.Conn, machine string, volumes []csiclient.Volume) error {
-	var notes []localapi.Check
-	for _, v := range volumes {
-		if others := v.OtherMachines(machine); len(others) > 0 {
-			notes = append(notes, localapi.Check{
-				Code: string(codes.VolumeCached), Severity: localapi.SeverityInfo, Action: "holdfast explain " + string(codes.VolumeCached),
-				Message: fmt.Sprintf("volume %q: with ceph-fuse, programs on %s may read old data from a file that is being changed on %s",
-					v.Name, machine, strings.Join(others, ", ")),
-			})
-		}
-	}
-	if len(notes) > 0 {
-		options, err := cephadmin.ConfigDump(ctx, c)
-		if err != nil {
-			return fmt.Errorf("read the option %s: %w", disablePageCache, err)
-		}
-		if isPageCacheOff(options) {
-			notes = nil
-		}
-	}
+// Update checks all volumes of a machine.
+func (p *PageCache) Update(ctx context.Context, m Machine) {
+	notes := m.CacheNotes(ctx, "")
 	p.notes.Store(&notes)
-	return nil
+}
+
+// Machine is the member on which the volumes are mounted.
+type Machine struct {
+	Name, Dir string
+	Connect   Connector
+}
+
+// CacheNotes returns a note for each volume from which the machine may read old data, or one that says that this is unknown. An ID selects
+// one volume.
+func (m Machine) CacheNotes(ctx context.Context, id string) []localapi.Check {
+	volumes, err := fuseVolumes(ctx, m.Dir, id)
+	if err != nil {
+		return unknownCache(err)
+	}
+	return m.notesOf(ctx, volumes)
+}
+
+func unknownCache(err error) []localapi.Check {
+	return []localapi.Check{cacheNote("it is unknown whether programs may read old data from volumes of ceph-fuse: " + err.Error())}
+}
+
+func cacheNote(message string) localapi.Check {
+	return localapi.Check{
+		Code: string(codes.VolumeCached), Severity: localapi.SeverityInfo, Action: "holdfast explain " + string(codes.VolumeCached),
+		Message: message,
+	}
+}
+
+// notesOf takes volumes that ceph-fuse has mounted. It contacts Ceph only if another machine has one of them too.
+func (m Machine) notesOf(ctx context.Context, volumes []csiclient.Volume) (notes []localapi.Check) {
+	for _, v := range volumes {
+		if others := v.OtherMachines(m.Name); len(others) > 0 {
+			notes = append(notes, cacheNote(fmt.Sprintf(
+				"volume %q: with ceph-fuse, programs on %s may read old data from a file that is being changed on %s",
+				v.Name, m.Name, strings.Join(others, ", "))))
+		}
+	}
+	if len(notes) == 0 {
+		return nil
+	}
+	c, err := m.Connect(ctx)
+	if err != nil {
+		return unknownCache(err)
+	}
+	options, err := cephadmin.ConfigDump(ctx, c)
+	if err != nil {
+		return unknownCache(fmt.Errorf("read the option %s: %w", disablePageCache, err))
+	}
+	if isPageCacheOff(options) {
+		return nil
+	}
+	return notes
 }
 
 // isPageCacheOff reports whether the option is true for all clients. Settings that contradict each other count as false.

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 // configDump is a cluster whose monitors return this text, or fail if it is empty.
 type configDump struct {
-	cephadmin.Conn
+	ceph.Cluster
 	text string
 }
 
@@ -21,6 +21,10 @@ func (c configDump) Mon(context.Context, map[string]any, []byte) ([]byte, error)
 		return nil, errors.New("no quorum")
 	}
 	return []byte(c.text), nil
+}
+
+func machineWith(c configDump) Machine {
+	return Machine{Name: "m1", Connect: func(context.Context) (ceph.Cluster, error) { return c, nil }}
 }
 
 func TestAVolumeOnSeveralMachinesIsNotedUntilThePageCacheIsOff(t *testing.T) {
@@ -40,18 +44,17 @@ func TestAVolumeOnSeveralMachinesIsNotedUntilThePageCacheIsOff(t *testing.T) {
 		"on again for clients":  {option("global", "", "true") + "," + option("client", "", "false"), true},
 		"another option is set": {`{"name": "client_quota", "section": "client", "value": "true"}`, true},
 	} {
-		var p PageCache
-		err := p.Update(t.Context(), configDump{text: "[" + test.options + "]"}, "m1", shared)
-		got := p.Notes()
+		got := machineWith(configDump{text: "[" + test.options + "]"}).notesOf(t.Context(), shared)
 		isNoted := len(got) == 1 && strings.Contains(got[0].Message, `"shared"`) && strings.HasSuffix(got[0].Message, "changed on m2")
-		if err != nil || isNoted != test.isNoted || !isNoted && len(got) > 0 {
-			t.Errorf("%s: got %v, %v", name, got, err)
+		if isNoted != test.isNoted || !isNoted && len(got) > 0 {
+			t.Errorf("%s: got %v", name, got)
 		}
-		if err := p.Update(t.Context(), configDump{}, "m1", shared); err == nil || len(p.Notes()) != len(got) {
-			t.Errorf("%s, without monitors: got %v, %v", name, p.Notes(), err)
-		}
-		if err := p.Update(t.Context(), configDump{}, "m1", shared[:1]); err != nil || len(p.Notes()) > 0 {
-			t.Errorf("%s, after the unmount: got %v, %v", name, p.Notes(), err)
-		}
+	}
+	cutOff := machineWith(configDump{})
+	if got := cutOff.notesOf(t.Context(), shared); len(got) != 1 || !strings.Contains(got[0].Message, "unknown") {
+		t.Errorf("without monitors: got %v", got)
+	}
+	if got := cutOff.notesOf(t.Context(), shared[:1]); len(got) > 0 {
+		t.Errorf("after the unmount: got %v", got)
 	}
 }

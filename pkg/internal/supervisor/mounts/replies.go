@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
@@ -22,17 +23,21 @@ type DurableReplies struct {
 	done atomic.Bool
 }
 
-// IsDue reports whether Ensure has work to do.
-func (d *DurableReplies) IsDue() (bool, error) {
-	if d.done.Load() {
-		return false, nil
-	}
-	list, err := FuseMounts()
-	return len(list) > 0, err
-}
+// Connector returns the administrator's connection.
+type Connector func(context.Context) (ceph.Cluster, error)
 
-// Ensure sets the option, unless an administrator has chosen a value.
-func (d *DurableReplies) Ensure(ctx context.Context, c cephadmin.Conn) error {
+// Ensure sets the option, unless no volume needs it or an administrator has chosen a value.
+func (d *DurableReplies) Ensure(ctx context.Context, connect Connector) error {
+	if d.done.Load() {
+		return nil
+	}
+	if points, err := fuseMounts(); len(points) == 0 {
+		return err
+	}
+	c, err := connect(ctx)
+	if err != nil {
+		return err
+	}
 	options, err := cephadmin.ConfigDump(ctx, c)
 	if err == nil && !slices.ContainsFunc(options, func(o cephadmin.Option) bool { return o.Name == earlyReply }) {
 		err = cephadmin.ConfigSet(ctx, c, "mds", earlyReply, "false")
