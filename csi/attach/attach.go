@@ -6,13 +6,12 @@
 package attach
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/csi/attach/keeper"
 	"github.com/holdfast-storage/holdfast/csi/luks"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/command"
@@ -133,10 +132,7 @@ type Config struct {
 
 // ID returns the name that identifies a volume's attachment in the attach daemon, in state files and in the loop device's tag. It consists
 // of 16 hex digits of a SHA-256 hash.
-func ID(volume string) string {
-	sum := sha256.Sum256([]byte(volume))
-	return hex.EncodeToString(sum[:8])
-}
+func ID(volume string) string { return keeper.ID(volume) }
 
 // ErrLost is returned by Check if an attachment is permanently unusable and the volume must be staged again. Any other error means that the
 // state is unknown, for example because the attach daemon is not responding.

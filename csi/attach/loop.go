@@ -100,6 +100,9 @@ func loopGet(path string) (loopStatus, error) {
 
 // taggedLoops lists the loop devices that are tagged with id. There can be several if a helper died while its device was mounted.
 // taggedLoops never opens the devices of other programs, because closing such a device can block while another cluster is unresponsive.
+//
+// It omits a device whose export is mounted only in another mount namespace. That device belongs to another node on the same kernel. If
+// it were freed, that node's raw mounts would lead to the next user of the device number.
 func taggedLoops(id string) ([]loopStatus, error) {
 	files, err := filepath.Glob("/sys/block/loop*/loop/backing_file")
 	if err != nil {
@@ -109,25 +112,17 @@ func taggedLoops(id string) ([]loopStatus, error) {
 	for _, f := range files {
 		backing, _ := os.ReadFile(f)
 		path := strings.TrimSpace(string(backing))
-		// The export of a dead helper is unmounted: its path is "/", or "/ (deleted)".
+		// The path is "/", or "/ (deleted)", if the export was unmounted, or if the container that opened it has exited.
 		isUnmounted := strings.HasPrefix(path, "/ ") || path == "/"
 		if !strings.Contains(path, id) && !isUnmounted {
 			continue
 		}
 		s, err := loopGet("/dev/" + filepath.Base(filepath.Dir(filepath.Dir(f))))
-		if err == nil && s.tag == tagPrefix+id && (isUnmounted || !s.isOfAnotherNode(path)) {
+		if err == nil && s.tag == tagPrefix+id && (isUnmounted || s.isBackedBy(path)) {
 			list = append(list, s)
 		}
 	}
 	return list, nil
-}
-
-// isOfAnotherNode reports whether the device's export is mounted at this path only in another mount namespace. Nodes in containers share
-// the kernel's loop devices. If one freed the device of another, the other's raw mounts would lead to the next user of that device number.
-func (s loopStatus) isOfAnotherNode(export string) bool {
-	var st unix.Stat_t
-	err := unix.Stat(export, &st)
-	return errors.Is(err, unix.ENOENT) || err == nil && (st.Ino != s.inode || st.Dev != s.dev)
 }
 
 // isBackedBy reports whether the device is backed by exactly this file. A recreated FUSE mount has another device number.

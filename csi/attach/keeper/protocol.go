@@ -7,6 +7,8 @@
 package keeper
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"regexp"
@@ -68,6 +70,12 @@ func (s Spec) same(o Spec) bool {
 	return s.Kind == o.Kind && s.Volume == o.Volume && s.Pool == o.Pool && s.Namespace == o.Namespace &&
 		s.Image == o.Image && s.Filesystem == o.Filesystem && s.Directory == o.Directory && s.ReadOnly == o.ReadOnly &&
 		s.Header == o.Header
+}
+
+// ID returns the ID of a volume's attachment.
+func ID(volume string) string {
+	sum := sha256.Sum256([]byte(volume))
+	return hex.EncodeToString(sum[:8])
 }
 
 // Source returns the source of an attachment's ceph-fuse mount in the mount table.
