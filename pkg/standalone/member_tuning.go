@@ -29,12 +29,12 @@ func watchConnections(ctx context.Context, s *Supervisor) {
 		}
 		reset, err := members.ResetStalledConnections(s.roster().Ceph.Monitors, responding)
 		if len(reset) > 0 {
-			s.tools.Log.Info("reset stalled connections of the monitors", "to", reset)
+			s.tools.Log.Info("reset stalled connections of the monitors", "addresses", reset)
 		}
 		if err != nil && !hasWarned {
 			s.tools.Log.Warn("a monitor may need two minutes to rejoin the quorum after an outage", obs.KeyError, err)
-			hasWarned = true
 		}
+		hasWarned = err != nil
 	}
 }
 

@@ -24,14 +24,16 @@ func (l *lab) ip(h *holder, commands ...string) {
 // connect sets up the network of a machine that has just booted. The MAC address is fixed, so the peers' ARP caches stay valid.
 func (m *machine) connect() {
 	m.lab.t.Helper()
-	m.lab.ip(m.lab.network, fmt.Sprintf("link add name %s up master bridge type veth peer name eth0 address 02:00:00:00:00:%02x netns %s",
-		m.name, m.number, m.boot.pid()))
+	m.lab.ip(m.lab.network, fmt.Sprintf("link add name %s up master bridge type veth peer name eth0 address %s netns %s",
+		m.name, m.mac(), m.boot.pid()))
 	m.lab.ip(m.boot, "link set lo up", "link set eth0 up", "address add "+m.address+"/24 dev eth0",
 		"rule add pref 100 lookup local", "rule delete pref 0") // the rules of block must precede local delivery
 	for port := range m.blocked {
 		m.lab.ip(m.boot, "rule add "+blockRule(port))
 	}
 }
+
+func (m *machine) mac() string { return fmt.Sprintf("02:00:00:00:00:%02x", m.number) }
 
 // cut disconnects the machine at the switch. The machine keeps its link and its address.
 func (m *machine) cut() {

@@ -1,13 +1,15 @@
 package machines
 
 import (
+	"bytes"
 	"encoding/json"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
 )
 
-// TCP retransmits about 104 and 224 seconds after a peer has disappeared. A machine that returns after longOutage would wait for the second
+// TCP retransmits about 104 and 208 seconds after a peer has disappeared. A machine that returns after longOutage would wait for the second
 // of these, much longer than rejoinLimit.
 const longOutage, rejoinLimit = 110 * time.Second, time.Minute
 
@@ -25,6 +27,8 @@ func TestAMonitorRejoinsAfterALongOutage(t *testing.T) {
 	m2.awaitFullQuorum(settleLimit)
 	m2.awaitSettled(3, 3, 1)
 
+	// A failed ARP request would shorten TCP's pause at random.
+	l.ip(m2.boot, "neighbour replace "+m1.address+" dev eth0 lladdr "+m1.mac()+" nud permanent")
 	m1.off()
 	time.Sleep(longOutage)
 	m1.on()
@@ -32,6 +36,9 @@ func TestAMonitorRejoinsAfterALongOutage(t *testing.T) {
 	m2.awaitFullQuorum(rejoinLimit)
 	if _, stderr, err := up.wait(); err != nil {
 		t.Fatalf("up: %v: %s", err, stderr)
+	}
+	if log, err := os.ReadFile(filepath.Join(m2.dir, "log", "holdfastd.log")); !bytes.Contains(log, []byte("reset stalled connections")) {
+		t.Errorf("m2 has reset no connection: %v", err)
 	}
 	m1.awaitSettled(3, 3, 1)
 

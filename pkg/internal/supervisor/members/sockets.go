@@ -11,14 +11,14 @@ import (
 )
 
 // Constants of linux/tcp_states.h and linux/inet_diag.h. See sock_diag(7).
-const tcpEstablished, retransmitTimer = 1, 1
+const tcpEstablished, retransmitTimer, probeTimer = 1, 1, 4
 
 // socketID is struct inet_diag_sockid. Ports and addresses are in network byte order.
 type socketID struct {
 	LocalPort, RemotePort [2]byte
 	Local, Remote         [16]byte
 	Interface             uint32
-	Cookie                [2]uint32 // tells the socket from a later one with the same addresses
+	Cookie                [2]uint32 // distinguishes the socket from a later one with the same addresses
 }
 
 // socketRequest is struct inet_diag_req_v2.
@@ -28,7 +28,8 @@ type socketRequest struct {
 	ID                     socketID
 }
 
-// socket is the beginning of struct inet_diag_msg, whose retransmissions /proc/net/tcp's parser does not return.
+// socket is the beginning of struct inet_diag_msg. With the probe timer, Retransmissions counts the probes without a
+// response.
 type socket struct {
 	Family, State, Timer, Retransmissions uint8
 	ID                                    socketID
@@ -61,11 +62,11 @@ func establishedSockets(family uint8) ([]socket, error) {
 	return list, nil
 }
 
-// reset ends the connection, as `ss --kill` does. The program that owns it gets ECONNABORTED.
+// reset closes the connection, as `ss --kill` does. The program that owns it gets ECONNABORTED.
 func (s socket) reset() error {
 	_, err := socketRequest{Family: s.Family, Protocol: unix.IPPROTO_TCP, ID: s.ID}.send(unix.SOCK_DESTROY, netlink.Acknowledge)
 	switch {
-	case err == nil, errors.Is(err, unix.ENOENT), errors.Is(err, unix.ESTALE): // it has ended meanwhile
+	case err == nil, errors.Is(err, unix.ENOENT), errors.Is(err, unix.ESTALE): // it has closed meanwhile
 		return nil
 	case errors.Is(err, unix.EOPNOTSUPP):
 		return fmt.Errorf("reset the connection to %s: the kernel lacks CONFIG_INET_DIAG_DESTROY: %w", s.remote(), err)

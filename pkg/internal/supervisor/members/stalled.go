@@ -19,7 +19,7 @@ const stalledAfter = 5
 // TCP doubles its pause after each retransmission, up to two minutes. For that long, a monitor does not notice that a machine is back
 // after a power cut or a network failure. It also takes the new connections of a restarted monitor for stale ones
 // (ProtocolV2::handle_existing_connection). If only one of two monitors is in that state, each election ends with another quorum, and the
-// monitors serve nobody. Ceph reconnects after a reset, and loses no message.
+// monitors serve no clients. After a reset, monitors continue their session, and their clients open a new one.
 func ResetStalledConnections(monitors []cephd.Monitor, responding []string) (reset []netip.AddrPort, err error) {
 	filter := newStallFilter(monitors, responding)
 	for _, family := range filter.families() {
@@ -70,6 +70,7 @@ func (f stallFilter) families() (list []uint8) {
 }
 
 func (f stallFilter) matches(s socket) bool {
-	return s.Timer == retransmitTimer && s.Retransmissions >= stalledAfter && slices.Contains(f.responding, s.remote().Addr()) &&
+	isWaiting := s.Timer == retransmitTimer || s.Timer == probeTimer // TCP probes if it could not send at all, as without a route
+	return isWaiting && s.Retransmissions >= stalledAfter && slices.Contains(f.responding, s.remote().Addr()) &&
 		(slices.Contains(f.monitors, s.local()) || slices.Contains(f.monitors, s.remote()))
 }

@@ -15,9 +15,10 @@ import (
 )
 
 func retransmitting(times uint8, local, remote string) socket {
-	s := socket{Family: unix.AF_INET6, Timer: retransmitTimer, Retransmissions: times}
+	s := socket{Family: unix.AF_INET, Timer: retransmitTimer, Retransmissions: times}
 	from, to := netip.MustParseAddrPort(local), netip.MustParseAddrPort(remote)
-	s.ID.Local, s.ID.Remote = from.Addr().As16(), to.Addr().As16()
+	copy(s.ID.Local[:], from.Addr().AsSlice())
+	copy(s.ID.Remote[:], to.Addr().AsSlice())
 	binary.BigEndian.PutUint16(s.ID.LocalPort[:], from.Port())
 	binary.BigEndian.PutUint16(s.ID.RemotePort[:], to.Port())
 	return s
@@ -27,13 +28,15 @@ func TestOnlyStalledMonitorConnectionsToRespondingMachinesAreReset(t *testing.T)
 	monitors := []cephd.Monitor{{Address: "10.0.0.1"}, {Address: "10.0.0.2", V2: 13600, V1: 13601}, {Address: "10.0.0.3"}}
 	filter := newStallFilter(monitors, []string{"10.0.0.2"})
 	idle := retransmitting(9, "10.0.0.1:3300", "10.0.0.2:40000")
-	idle.Timer = 2 // the count is then that of keepalive probes
+	unrouted := idle
+	idle.Timer, unrouted.Timer = 2, probeTimer // 2 is the keepalive timer
 	for name, test := range map[string]struct {
 		socket socket
 		want   bool
 	}{
 		"from this machine's monitor":   {retransmitting(5, "10.0.0.1:3300", "10.0.0.2:40000"), true},
 		"to the other monitor":          {retransmitting(9, "10.0.0.1:40000", "10.0.0.2:13601"), true},
+		"without a route":               {unrouted, true},
 		"a few lost packets":            {retransmitting(4, "10.0.0.1:3300", "10.0.0.2:40000"), false},
 		"a machine that is still off":   {retransmitting(9, "10.0.0.1:40000", "10.0.0.3:3300"), false},
 		"another program":               {retransmitting(9, "10.0.0.1:22", "10.0.0.2:40000"), false},

@@ -54,10 +54,11 @@ func (t *Tuning) Apply(ctx context.Context, r daemon.Ref, wanted Wanted) error {
 	if r.Kind == daemon.Mon {
 		options["mon_osd_min_down_reporters"] = strconv.Itoa(wanted.Reporters)
 		options["osd_heartbeat_stale"] = strconv.Itoa(int(StaleReport.Seconds()))
-		options["ms_max_backoff"] = usualBackoff
 	}
 	if wanted.Retrying {
 		options["ms_max_backoff"] = retryingBackoff
+	} else if r.Kind == daemon.Mon && (last.Retrying || last.PID != wanted.PID) {
+		options["ms_max_backoff"] = usualBackoff
 	}
 	// The grace is last, because it shows that the daemon has all options.
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(options)), func(name string) bool { return name == daemon.HeartbeatGrace })
