@@ -20,6 +20,7 @@ type volumeKind struct {
 
 func (k volumeKind) String() string { return k.name }
 func (k volumeKind) isShared() bool { return k.name == "cephfs" }
+func (k volumeKind) isRaw() bool    { return k.name == "raw" }
 
 func volumeKinds() []volumeKind {
 	cephfs := volumeKind{"cephfs", 64, []string{"--type", "cephfs"}}
@@ -71,8 +72,14 @@ type mountPoint struct {
 
 func (m *machine) String() string { return m.name }
 
-// path is on the system disk, where the guard of a mount point survives a power cut.
-func (p *mountPoint) path() string { return filepath.Join(p.on.home, "volumes", p.volume) }
+// path is on the system disk, where the guard of a mount point survives a power cut. A raw volume needs a file, and an earlier volume of
+// the same name may have left its directory.
+func (p *mountPoint) path() string {
+	if p.isRaw() {
+		return filepath.Join(p.on.home, "volumes", p.volume+".raw")
+	}
+	return filepath.Join(p.on.home, "volumes", p.volume)
+}
 
 // mountOn returns the machine's mount of a volume with this name, or nil.
 func (r *randomRun) mountOn(m *machine, name string) *mountPoint {
@@ -108,7 +115,7 @@ func byName[T fmt.Stringer](a, b T) int {
 
 func mountCommand(p *mountPoint) userCommand {
 	c := holdfastOn(p.on, "volume", "mount", p.volume, p.path())
-	if p.name == "raw" {
+	if p.isRaw() {
 		c.args = append(c.args, "--block")
 	}
 	return c
@@ -206,7 +213,7 @@ func (r *randomRun) deleteVolume(v *volume, m *machine, kill time.Duration) {
 // load returns the command of a writer, which makes count writes of one pattern, or mixes them until it is killed if count is 0.
 func (r *randomRun) load(p *mountPoint, name, pattern string, count int) userCommand {
 	spec, err := json.Marshal(loadSpec{
-		History: r.history, Started: r.started, Path: p.path(), IsRaw: p.name == "raw", Pattern: pattern, Count: count,
+		History: r.history, Started: r.started, Path: p.path(), IsRaw: p.isRaw(), Pattern: pattern, Count: count,
 		Event: model.Event{Machine: p.on.name, Object: p.object, Writer: name},
 	})
 	r.must(err)
