@@ -73,12 +73,12 @@ func volumeMount() *cobra.Command {
 
 // reportMount reports a CephFS mount to the supervisor, which would otherwise notice it only some seconds later, and prints its notes.
 func reportMount(cmd *cobra.Command, v csiclient.Volume) {
-	notes, err := callSupervisor(cmd, machineapi.Mounted, machineapi.MountedRequest{VolumeID: v.ID})
+	response, err := callSupervisor(cmd, machineapi.Mounted, machineapi.MountedRequest{VolumeID: v.ID})
 	if err != nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: with ceph-fuse, a network failure may lose a rename that succeeded: %v\n"+
 			"To prevent that, run `%s ceph config set mds mds_early_reply false`.\n", err, self(cmd))
 	}
-	for _, note := range notes {
+	for _, note := range response.Notes {
 		fmt.Fprintf(cmd.ErrOrStderr(), "note: %s; see `%s`\n", note.Message, note.Action)
 	}
 }

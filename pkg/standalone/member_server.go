@@ -94,13 +94,13 @@ func (s *Supervisor) registerMachines(mux *http.ServeMux) {
 	machineapi.Rescue.Handle(mux, s.rescueQuorum)
 	machineapi.Upgrade.Handle(mux, s.upgrade)
 	machineapi.WipeDisk.Handle(mux, s.wipeDiskOn)
-	machineapi.Mounted.Handle(mux, func(ctx context.Context, r machineapi.MountedRequest) ([]localapi.Check, error) {
+	machineapi.Mounted.Handle(mux, func(ctx context.Context, r machineapi.MountedRequest) (machineapi.MountNotes, error) {
 		ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 		defer cancel()
 		if err := s.member.replies.Ensure(ctx, s.connect); err != nil {
-			return nil, err
+			return machineapi.MountNotes{}, err
 		}
-		return mountingMachine(s).CacheNotes(ctx, r.VolumeID), nil
+		return machineapi.MountNotes{Notes: mountingMachine(s).CacheNotes(ctx, r.VolumeID)}, nil
 	})
 	mux.HandleFunc(machineapi.AgentPath("{machine}")+"/", s.passToAgent)
 }

@@ -29,12 +29,17 @@ const (
 	Upgrade peer.Method[UpgradeRequest, UpgradeStep] = "/v1/machines/upgrade"
 	// Mounted reports that a CephFS volume was mounted. When the cluster has the settings that the mount needs, the call returns the notes
 	// about the mount.
-	Mounted peer.Method[MountedRequest, []localapi.Check] = "/v1/machines/mounted"
+	Mounted peer.Method[MountedRequest, MountNotes] = "/v1/machines/mounted"
 )
 
 // MountedRequest names the volume that was mounted.
 type MountedRequest struct {
 	VolumeID string `json:"volume_id"`
+}
+
+// MountNotes has the limits that apply to a new mount.
+type MountNotes struct {
+	Notes []localapi.Check `json:"notes,omitempty"`
 }
 
 // AgentPath returns the prefix of the paths that the supervisor passes on to the agent of a machine.

@@ -147,7 +147,8 @@ func storageTexts() map[Code]Text {
 			Verify:   "`holdfast status` shows no HF-VOLUME-EVICTED.",
 		},
 		VolumeCached: {
-			Meaning: "This machine has mounted a CephFS volume with ceph-fuse, and another machine has mounted it too.",
+			Meaning: "This machine has mounted a CephFS volume with ceph-fuse, and another machine has mounted it too, or Holdfast " +
+				"could not check that.",
 			Impact: "A program on this machine may read old data from an open file that another machine is changing, even under a lock. " +
 				"Programs that do not share open files are not affected.",
 			Diagnose: "`holdfast volume list` shows the other machines.",

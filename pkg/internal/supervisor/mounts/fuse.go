@@ -11,27 +11,26 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/attach/keeper"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// fuseMounts returns the mount points of Holdfast's ceph-fuse processes. Only the source identifies such a mount: with fsname, its type is
-// plain "fuse".
-func fuseMounts() ([]string, error) {
+// fuseSources returns the sources of the mounts of Holdfast's ceph-fuse processes. Only the source identifies such a mount: with fsname,
+// its type is plain "fuse".
+func fuseSources() ([]string, error) {
 	list, err := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) {
 		return !strings.HasPrefix(m.Source, keeper.Source("")), false
 	})
-	points := make([]string, len(list))
+	sources := make([]string, len(list))
 	for i, m := range list {
-		points[i] = m.Mountpoint
+		sources[i] = m.Source
 	}
-	return points, err
+	return sources, err
 }
 
-// fuseVolumes returns the volumes of a data directory that ceph-fuse has mounted. An ID selects one volume.
+// fuseVolumes returns the volumes of a data directory that ceph-fuse has mounted. An ID selects one volume. It can return a partial list
+// together with an error.
 func fuseVolumes(ctx context.Context, dir, id string) (volumes []csiclient.Volume, err error) {
-	points, err := fuseMounts()
-	if err != nil || len(points) == 0 {
+	sources, err := fuseSources()
+	if err != nil || len(sources) == 0 {
 		return nil, err
 	}
 	client, err := csiclient.Open(dir)
@@ -40,21 +39,15 @@ func fuseVolumes(ctx context.Context, dir, id string) (volumes []csiclient.Volum
 	}
 	defer client.Close()
 	expected, err := client.Expected(ctx)
-	if err != nil {
-		return nil, err
-	}
-	isFuse := func(target string) bool { return slices.Contains(points, pathid.Resolve(target)) }
 	for _, e := range expected {
-		if e.Driver != storage.CephFS || id != "" && e.ID != id {
+		if id != "" && e.ID != id || !slices.Contains(sources, keeper.Source(keeper.ID(e.ID))) {
 			continue
 		}
-		v, err := client.Find(ctx, e.ID, e.Driver)
-		if err != nil && !errors.Is(err, fault.NotFound) { // another check reports a deleted volume
-			return nil, err
-		}
-		if slices.ContainsFunc(v.Mounts, isFuse) {
+		if v, failure := client.Find(ctx, e.ID, e.Driver); failure == nil {
 			volumes = append(volumes, v)
+		} else if err == nil && !errors.Is(failure, fault.NotFound) { // another check reports a deleted volume
+			err = failure
 		}
 	}
-	return volumes, nil
+	return volumes, err
 }

@@ -43,18 +43,11 @@ type Machine struct {
 	Connect   Connector
 }
 
-// CacheNotes returns a note for each volume from which the machine may read old data, or one that says that this is unknown. An ID selects
+// CacheNotes returns a note for each volume from which the machine may read old data, and one if the check is incomplete. An ID selects
 // one volume.
 func (m Machine) CacheNotes(ctx context.Context, id string) []localapi.Check {
 	volumes, err := fuseVolumes(ctx, m.Dir, id)
-	if err != nil {
-		return unknownCache(err)
-	}
-	return m.notesOf(ctx, volumes)
-}
-
-func unknownCache(err error) []localapi.Check {
-	return []localapi.Check{cacheNote("it is unknown whether programs may read old data from volumes of ceph-fuse: " + err.Error())}
+	return m.notesOf(ctx, volumes, err)
 }
 
 func cacheNote(message string) localapi.Check {
@@ -64,8 +57,8 @@ func cacheNote(message string) localapi.Check {
 	}
 }
 
-// notesOf takes volumes that ceph-fuse has mounted. It contacts Ceph only if another machine has one of them too.
-func (m Machine) notesOf(ctx context.Context, volumes []csiclient.Volume) (notes []localapi.Check) {
+// notesOf takes the result of fuseVolumes. It contacts Ceph only if there may be a note.
+func (m Machine) notesOf(ctx context.Context, volumes []csiclient.Volume, incomplete error) (notes []localapi.Check) {
 	for _, v := range volumes {
 		if others := v.OtherMachines(m.Name); len(others) > 0 {
 			notes = append(notes, cacheNote(fmt.Sprintf(
@@ -73,21 +66,27 @@ func (m Machine) notesOf(ctx context.Context, volumes []csiclient.Volume) (notes
 				v.Name, m.Name, strings.Join(others, ", "))))
 		}
 	}
-	if len(notes) == 0 {
+	if len(notes) == 0 && incomplete == nil {
 		return nil
 	}
-	c, err := m.Connect(ctx)
+	options, err := m.options(ctx)
 	if err != nil {
-		return unknownCache(err)
-	}
-	options, err := cephadmin.ConfigDump(ctx, c)
-	if err != nil {
-		return unknownCache(fmt.Errorf("read the option %s: %w", disablePageCache, err))
-	}
-	if isPageCacheOff(options) {
+		notes, incomplete = nil, fmt.Errorf("read the option %s: %w", disablePageCache, err)
+	} else if isPageCacheOff(options) {
 		return nil
+	}
+	if incomplete != nil {
+		notes = append(notes, cacheNote("it is unknown whether programs may read old data from volumes of ceph-fuse: "+incomplete.Error()))
 	}
 	return notes
+}
+
+func (m Machine) options(ctx context.Context) ([]cephadmin.Option, error) {
+	c, err := m.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return cephadmin.ConfigDump(ctx, c)
 }
 
 // isPageCacheOff reports whether the option is true for all clients. Settings that contradict each other count as false.

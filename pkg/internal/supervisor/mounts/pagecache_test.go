@@ -44,17 +44,24 @@ func TestAVolumeOnSeveralMachinesIsNotedUntilThePageCacheIsOff(t *testing.T) {
 		"on again for clients":  {option("global", "", "true") + "," + option("client", "", "false"), true},
 		"another option is set": {`{"name": "client_quota", "section": "client", "value": "true"}`, true},
 	} {
-		got := machineWith(configDump{text: "[" + test.options + "]"}).notesOf(t.Context(), shared)
+		got := machineWith(configDump{text: "[" + test.options + "]"}).notesOf(t.Context(), shared, nil)
 		isNoted := len(got) == 1 && strings.Contains(got[0].Message, `"shared"`) && strings.HasSuffix(got[0].Message, "changed on m2")
 		if isNoted != test.isNoted || !isNoted && len(got) > 0 {
 			t.Errorf("%s: got %v", name, got)
 		}
 	}
 	cutOff := machineWith(configDump{})
-	if got := cutOff.notesOf(t.Context(), shared); len(got) != 1 || !strings.Contains(got[0].Message, "unknown") {
+	if got := cutOff.notesOf(t.Context(), shared, nil); len(got) != 1 || !strings.Contains(got[0].Message, "unknown") {
 		t.Errorf("without monitors: got %v", got)
 	}
-	if got := cutOff.notesOf(t.Context(), shared[:1]); len(got) > 0 {
-		t.Errorf("after the unmount: got %v", got)
+	if got := cutOff.notesOf(t.Context(), shared[:1], nil); len(got) > 0 {
+		t.Errorf("without a shared volume: got %v", got)
+	}
+	slow := errors.New("timeout")
+	if got := machineWith(configDump{text: "[]"}).notesOf(t.Context(), shared, slow); len(got) != 2 {
+		t.Errorf("with an incomplete list: got %v", got)
+	}
+	if got := machineWith(configDump{text: "[" + option("client", "", "true") + "]"}).notesOf(t.Context(), nil, slow); len(got) > 0 {
+		t.Errorf("with an incomplete list, but without the page cache: got %v", got)
 	}
 }

@@ -31,7 +31,7 @@ func (d *DurableReplies) Ensure(ctx context.Context, connect Connector) error {
 	if d.done.Load() {
 		return nil
 	}
-	if points, err := fuseMounts(); len(points) == 0 {
+	if sources, err := fuseSources(); len(sources) == 0 {
 		return err
 	}
 	c, err := connect(ctx)
