@@ -164,7 +164,8 @@ func snapshotStep(r *randomRun, c *choices) func() {
 	v, m, name, kill := pick(c, r.volumes, canBeCopied), r.pickMachine(c), ownFreeName(c, "s", maxSnapshots, r.snapshots), c.killTime()
 	return func() {
 		start := r.now()
-		r.do(holdfastOn(m, "volume", "snapshot", "create", v.name, name).killedAfter(kill))
+		exists := r.lists(m, name, true, "volume", "snapshot") // the name of a finished snapshot is refused
+		r.do(holdfastOn(m, "volume", "snapshot", "create", v.name, name).killedAfter(kill).unless(exists))
 		r.snapshots = append(r.snapshots, &savedCopy{contents: r.recordCopy(v.contents, name, start), name: name, of: v})
 		slices.SortFunc(r.snapshots, byName)
 	}
