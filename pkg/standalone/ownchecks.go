@@ -126,14 +126,17 @@ func (f facts) volumeChecks() []localapi.Check {
 	return slices.Concat(f.mountChecks(), f.evictionChecks(), f.fullVolumeChecks(), f.cached)
 }
 
-// crashLoopAction returns the advice for a daemon that has exited several times.
-func (f facts) crashLoopAction(d localapi.Daemon) string {
+// crashLoopCheck reports a daemon that has exited several times.
+func (f facts) crashLoopCheck(d localapi.Daemon) localapi.Check {
 	const stable = 30 // seconds
-	if d.Uptime < stable {
-		return f.logHint(d.Name + ".out")
+	c := localapi.Check{
+		Code: string(codes.DaemonCrashloop), Severity: localapi.HealthWarn, Action: f.logHint(d.Name + ".out"),
+		Message: fmt.Sprintf("%s exited %d times (%s)", d.Name, d.Restarts, d.LastExit), SelfClearing: d.Uptime >= stable,
 	}
-	return fmt.Sprintf("%s is running again. If it keeps running, this warning clears within ten minutes; for the cause, %s", d.Name,
-		f.logHint(d.Name+".out"))
+	if c.SelfClearing {
+		c.Action = d.Name + " is running again. If it keeps running, this warning clears within ten minutes; for the cause, " + c.Action
+	}
+	return c
 }
 
 // unavailableAction returns advice only if every OSD that is down has a dead disk, because a restart cannot help then.

@@ -86,7 +86,7 @@ func (f facts) machineChecks() (list []localapi.Check) {
 		switch {
 		case f.hasDeadDisk(d.Name): // the restarts are only a consequence of the dead disk
 		case slices.Contains(f.looping, d.Name):
-			add(codes.DaemonCrashloop, localapi.HealthWarn, f.crashLoopAction(d), "%s exited %d times (%s)", d.Name, d.Restarts, d.LastExit)
+			list = append(list, f.crashLoopCheck(d))
 		case d.State == localapi.DaemonBackoff && f.state != localapi.StateStopping:
 			add(codes.DaemonDown, localapi.HealthWarn, "it will be restarted automatically; "+f.logHint(d.Name+".out"), "%s exited: %s",
 				d.Name, d.LastExit)

@@ -22,6 +22,8 @@ const (
 	faultDelay = 400 * time.Millisecond
 	// heartbeatMemory is the time over which Ceph averages heartbeats, and two of its intervals.
 	heartbeatMemory = 17 * time.Minute
+	// crashMemory is how long the status reports a daemon that has exited several times, and the longest pause before its restart.
+	crashMemory = 11 * time.Minute
 )
 
 // fault is a fault or a planned change of the cluster. It runs in the background, and ends by itself. The manual promises that a cluster
@@ -53,6 +55,9 @@ func (r *randomRun) startFault(c *choices, unusable *machine, begin, end func())
 			end()
 			if f.until = r.now(); delaysHeartbeats(c.step) {
 				r.slowHeartbeatsUntil = f.until + heartbeatMemory
+			}
+			if c.step.Operation == "kill" || c.step.Operation == "fill-system-disk" {
+				r.crashLoopsUntil = f.until + crashMemory
 			}
 		})
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/model"
 )
@@ -79,7 +80,10 @@ func (r *randomRun) tryWrites() (problems []string) {
 
 // isHealthy also requires that the machine's mounts of taken volumes are gone, so the status has to report each of them.
 func (r *randomRun) isHealthy(m *machine, s localapi.Status) bool {
-	counts := func(c localapi.Check) bool { return isProblem(c, r.now() < r.slowHeartbeatsUntil) }
+	counts := func(c localapi.Check) bool {
+		isPastCrashLoop := c.Code == string(codes.DaemonCrashloop) && c.SelfClearing && r.now() < r.crashLoopsUntil
+		return isProblem(c, r.now() < r.slowHeartbeatsUntil) && !isPastCrashLoop
+	}
 	writesWork := slices.ContainsFunc(s.Verdict.Findings, func(f health.Finding) bool { return f.Key == health.WritesWork })
 	hasTaken := slices.ContainsFunc(r.mounts, func(p *mountPoint) bool { return p.on == m && p.isTaken })
 	if s.State != localapi.StateUp || !writesWork || slices.ContainsFunc(s.Checks, counts) || hasTaken {

@@ -49,6 +49,7 @@ type randomRun struct {
 	fault               *fault
 	spareDisks          map[*machine]*spareDisk
 	slowHeartbeatsUntil time.Duration // until when Ceph may report the heartbeats that a fault has delayed
+	crashLoopsUntil     time.Duration // until when the status may report the exits of daemons that a fault has caused
 	names               int           // the number of objects and writers in the history
 }
 

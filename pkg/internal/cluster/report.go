@@ -65,19 +65,28 @@ func (e Evidence) Report() Report {
 		verdict = verdict.ForClient()
 	}
 	r := Report{Health: health.OK, Checks: append([]localapi.Check{}, slices.Concat(checks, infoChecks(verdict))...)}
-	next, worst := "", health.OK
-	if verdict.Raise != nil {
-		next = verdict.Raise.Command
-	}
 	for _, c := range r.Checks {
-		level := health.Level(c.Severity)
-		r.Health = health.Worse(r.Health, level)
-		if c.Action != "" && health.Worse(worst, level) != worst {
-			next, worst = c.Action, level
-		}
+		r.Health = health.Worse(r.Health, health.Level(c.Severity))
+	}
+	next := nextStep(r.Checks)
+	if next == "" && verdict.Raise != nil {
+		next = verdict.Raise.Command
 	}
 	r.Verdict = localapi.VerdictOf(verdict, next)
 	return r
+}
+
+// nextStep returns the action of the first of the most severe checks. A self-clearing check comes after the others of its severity.
+func nextStep(checks []localapi.Check) string {
+	next := localapi.Check{Severity: string(health.OK)}
+	for _, c := range checks {
+		worst := health.Level(next.Severity)
+		isWorse := health.Worse(worst, health.Level(c.Severity)) != worst
+		if c.Action != "" && (isWorse || next.SelfClearing && !c.SelfClearing && c.Severity == next.Severity) {
+			next = c
+		}
+	}
+	return next.Action
 }
 
 // withoutAbsentHosts drops the statements that still count on the OSDs of an absent host. Ceph needs some seconds to mark those OSDs as
@@ -127,13 +136,13 @@ func (e Evidence) cephChecks() (list []localapi.Check) {
 		if code == codes.DataUnavailable && severity == health.Warn && e.hasUnavailableData() {
 			severity = health.Err
 		}
-		action := e.action(code)
-		if isSlowHeartbeat(name) {
-			action = slowHeartbeatAction
+		c := localapi.Check{
+			Code: string(code), Ceph: name, Severity: string(severity), Message: checks[name].Summary.Message, Action: e.action(code),
 		}
-		list = append(list, localapi.Check{
-			Code: string(code), Ceph: name, Severity: string(severity), Message: checks[name].Summary.Message, Action: action,
-		})
+		if strings.HasPrefix(name, "OSD_SLOW_PING_TIME") {
+			c.Action, c.SelfClearing = slowHeartbeatAction, true
+		}
+		list = append(list, c)
 	}
 	if _, reported := checks["PG_AVAILABILITY"]; !reported && e.hasUnavailableData() { // Ceph waits a minute before it reports that
 		list = append(list, localapi.Check{
@@ -148,8 +157,6 @@ func (e Evidence) cephChecks() (list []localapi.Check) {
 const slowHeartbeatAction = "if the network was interrupted or a machine was overloaded, this warning clears within 15 minutes; " +
 	"otherwise check the network between the OSDs that `ceph health detail` lists"
 
-func isSlowHeartbeat(check string) bool { return strings.HasPrefix(check, "OSD_SLOW_PING_TIME") }
-
 // hasUnavailableData reports whether PGs serve no requests until an OSD that is down returns. PGs that are only peering do not count.
 func (e Evidence) hasUnavailableData() bool {
 	failed := slices.ContainsFunc(e.Snapshot.OSDMap.OSDs, func(o cephadmin.OSD) bool { return o.Up == 0 && o.UpFrom > 0 })
@@ -163,9 +170,6 @@ func adviceRank(check string) int {
 	const cause, outage, other, symptom, lasting = 0, 1, 2, 3, 4
 	if check == "MON_DISK_LOW" {
 		return lasting
-	}
-	if isSlowHeartbeat(check) {
-		return symptom
 	}
 	switch codes.OfCeph(check) {
 	case codes.MonDown, codes.MgrDown, codes.OSDDown:

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func TestTheAdviceSaysWhenRecoveryHasStopped(t *testing.T) {
@@ -46,7 +47,20 @@ func TestSlowHeartbeatsHaveTheirOwnAdviceAndHideNoOtherWarning(t *testing.T) {
 	if err := json.Unmarshal([]byte(checks), &e.Snapshot.Status.Health.Checks); err != nil {
 		t.Fatal(err)
 	}
-	if got := e.cephChecks(); len(got) != 2 || got[0].Ceph != "PG_DEGRADED" || !strings.Contains(got[1].Action, "clears within 15 minutes") {
+	got := e.cephChecks()
+	if len(got) != 2 || !strings.Contains(got[0].Action, "clears within 15 minutes") || nextStep(got) != got[1].Action {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestASelfClearingWarningHidesNoOtherNextStep(t *testing.T) {
+	loop := localapi.Check{Severity: localapi.HealthWarn, Action: "wait", SelfClearing: true}
+	mount := localapi.Check{Severity: localapi.HealthWarn, Action: "unmount"}
+	other := localapi.Check{Severity: localapi.HealthWarn, Action: "another step"}
+	note := localapi.Check{Severity: localapi.SeverityInfo, Action: "a note"}
+	for want, checks := range map[string][]localapi.Check{"unmount": {loop, mount, other}, "wait": {note, loop, note}, "": {note}} {
+		if got := nextStep(checks); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }

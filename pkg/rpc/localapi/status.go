@@ -93,6 +93,8 @@ type Check struct {
 	Action   string `json:"action,omitempty"`
 	Ceph     string `json:"ceph,omitempty"`    // the name of Ceph's health check
 	Machine  string `json:"machine,omitempty"` // the other machine that has the problem
+	// SelfClearing is set if the check outlasts its cause, and normally clears without help. The next step is then that of another check.
+	SelfClearing bool `json:"self_clearing,omitempty"`
 }
 
 // SeverityInfo marks a check that is only informational.
