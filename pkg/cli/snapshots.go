@@ -278,13 +278,15 @@ func volumeClone() *cobra.Command {
 						request.Driver, request.Name, request.Bytes, args[0])
 					return nil
 				}
-				v, err := c.Create(ctx, request)
+				v, err := newVolumeCopy(c, request).await(cmd.Context(), cmd.ErrOrStderr())
 				if errors.Is(err, fault.Exists) {
 					return fmt.Errorf("%w: choose another name", err)
 				}
 				if err != nil {
 					return fmt.Errorf("%w (`%s volume why-pending %s` shows the progress)", err, self(cmd), shell.Quote(args[1]))
 				}
+				ctx, cancel := context.WithTimeout(cmd.Context(), volumeTimeout) // a new timeout, because the copy may have taken long
+				defer cancel()
 				printMountHint(ctx, cmd, c, v, request.Block)
 				return emit(cmd, v, volumeTable([]csiclient.Volume{v}), nil)
 			})

@@ -152,3 +152,15 @@ func (l *lab) requireNoZombies() {
 		})
 	}
 }
+
+// TestACloneOutlastsTheTimeoutOfOneCall delays Ceph's copy, as many files would.
+func TestACloneOutlastsTheTimeoutOfOneCall(t *testing.T) {
+	m1 := longLab(t, 1).m(1)
+	m1.up("--disk", m1.disk("2GiB"))
+	m1.must("sh", "-c", `echo kept > "$0/file"`, m1.mount("shared", "cephfs"))
+	m1.ceph("config", "set", "mgr", "mgr/volumes/snapshot_clone_delay", "130")
+	m1.prints("being copied.*so far", "volume", "clone", "shared", "copy")
+	if got := m1.must("cat", m1.mount("copy", "")+"/file"); got != "kept\n" {
+		t.Errorf("the copy has %q", got)
+	}
+}

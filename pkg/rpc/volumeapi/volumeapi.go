@@ -146,6 +146,9 @@ type Fence struct {
 	By      string    `json:"by"`
 }
 
+// BeingCopied starts Work.What while Ceph copies the files of a new volume.
+const BeingCopied = "the volume is being copied: "
+
 // Work describes an operation in progress.
 type Work struct {
 	What    string    `json:"what"`              // "being made", "being copied: in-progress, 40 % done", ...
