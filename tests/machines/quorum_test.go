@@ -5,13 +5,15 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
 	"testing"
 	"time"
 )
 
-// TCP retransmits about 104 and 208 seconds after a peer has disappeared. A machine that returns after longOutage would wait for the second
-// of these, much longer than rejoinLimit.
-const longOutage, rejoinLimit = 110 * time.Second, time.Minute
+// After its ninth retransmission, TCP pauses for at least 100 seconds, which is much longer than rejoinLimit.
+const longStall, rejoinLimit = 9, time.Minute
 
 // TestAMonitorRejoinsAfterALongOutage cuts the power and then the cable of the first machine.
 func TestAMonitorRejoinsAfterALongOutage(t *testing.T) {
@@ -30,7 +32,7 @@ func TestAMonitorRejoinsAfterALongOutage(t *testing.T) {
 	// A failed ARP request would shorten TCP's pause at random.
 	l.ip(m2.boot, "neighbour replace "+m1.address+" dev eth0 lladdr "+m1.mac()+" nud permanent")
 	m1.off()
-	time.Sleep(longOutage)
+	m2.awaitLongStall(m1)
 	m1.on()
 	up := m1.start("", "holdfast", "up")
 	m2.awaitFullQuorum(rejoinLimit)
@@ -43,12 +45,26 @@ func TestAMonitorRejoinsAfterALongOutage(t *testing.T) {
 	m1.awaitSettled(3, 3, 1)
 
 	m1.cut()
-	time.Sleep(longOutage)
+	m2.awaitLongStall(m1)
 	m1.mend()
 	m2.awaitFullQuorum(rejoinLimit)
 	w.awaitProgress(writeLimit)
 	w.stop()
 	m2.verify("/mnt/data", w)
+}
+
+// awaitLongStall waits until the monitor's stalled connections to a machine have begun a long pause.
+func (m *machine) awaitLongStall(to *machine) {
+	m.lab.t.Helper()
+	timer := regexp.MustCompile(`"ceph-mon".*timer:\(on,[^,]*,(\d+)\)`)
+	m.lab.eventually(5*time.Minute, "TCP has backed off", func() (bool, string) {
+		list := m.must("ss", "-tnop", "state", "established", "dst", to.address)
+		stalled := timer.FindAllStringSubmatch(list, -1)
+		return len(stalled) > 0 && !slices.ContainsFunc(stalled, func(match []string) bool {
+			retransmissions, _ := strconv.Atoi(match[1]) // the pattern allows only digits
+			return retransmissions < longStall
+		}), list
+	})
 }
 
 // awaitFullQuorum waits until mon.b, which must run on this machine, is in a quorum of three.
