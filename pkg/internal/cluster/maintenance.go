@@ -30,6 +30,10 @@ func (m Maintenance) explains(s Snapshot, c localapi.Check) bool {
 		return onlyStopped
 	case c.Ceph == "OSD_FLAGS":
 		return onlyStopped && m.hasAllFlags(s.OSDMap)
+	case c.Ceph == "SLOW_OPS": // the manager keeps the last report of a stopped monitor
+		ids, _ := SlowMonitors(c.Message)
+		isRunning := func(id string) bool { return slices.Contains(s.Status.Quorum, id) }
+		return m.AllMissingMonitors && len(ids) > 0 && !slices.ContainsFunc(ids, isRunning)
 	}
 	return false
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // withoutM2 returns the evidence of three hosts, of which m2 is in maintenance.
@@ -51,6 +52,19 @@ func TestAMaintenanceHidesOnlyTheWarningsThatItCauses(t *testing.T) {
 		}
 		if slices.Sort(got); !slices.Equal(got, test.want) {
 			t.Errorf("%s: %v, want %v", name, got, test.want)
+		}
+	}
+}
+
+func TestAMaintenanceHidesTheLastSlowOpsOfItsMonitor(t *testing.T) {
+	e := withoutM2(t, "active+undersized+degraded")
+	e.Snapshot.Status.Quorum = []string{"a", "c"}
+	for daemons, want := range map[string]bool{
+		"mon.b has": true, "mon.a has": false, "daemons [mon.a,mon.b] have": false, "daemons [osd.0,mon.b] have": false, "osd.0 has": false,
+	} {
+		c := localapi.Check{Ceph: "SLOW_OPS", Message: "1 slow ops, oldest one blocked for 31 sec, " + daemons + " slow ops"}
+		if got := e.Maintenance.explains(e.Snapshot, c); got != want {
+			t.Errorf("%s: got %t", daemons, got)
 		}
 	}
 }

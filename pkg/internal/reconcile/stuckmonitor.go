@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 )
 
 const (
@@ -26,9 +24,6 @@ const (
 	minStuckQuorum = 3
 	slowOpsCheck   = "SLOW_OPS"
 )
-
-// slowMonitors matches the summary of SLOW_OPS if it names only monitors. Ceph reports this only as text.
-var slowMonitors = regexp.MustCompile(`blocked for (\d{1,9}) sec, (?:daemons \[)?(mon\.[\w-]+(?:,mon\.[\w-]+)*)\]? ha(?:s|ve) slow ops`)
 
 // StuckMonitor finds a monitor that has to be restarted. A monitor tracks each request until it has sent the response, and Ceph drops some
 // requests without a response, for example a log message that is forwarded while a monitor joins. The monitor then reports SLOW_OPS until
@@ -89,19 +84,12 @@ func IsSuspect(s cephadmin.Status, id string) bool { return slices.Contains(susp
 // suspectMonitors returns the IDs of the monitors with slow operations if one is stuck and no other daemon has slow operations.
 func suspectMonitors(s cephadmin.Status) []string {
 	check := s.Health.Checks[slowOpsCheck]
-	match := slowMonitors.FindStringSubmatch(check.Summary.Message)
-	if match == nil || check.Muted || len(s.Quorum) < minStuckQuorum {
+	ids, oldest := cluster.SlowMonitors(check.Summary.Message)
+	if check.Muted || len(s.Quorum) < minStuckQuorum || oldest < stuckAfter {
 		return nil
 	}
-	if oldest, _ := strconv.Atoi(match[1]); time.Duration(oldest)*time.Second < stuckAfter { // the expression allows only small numbers
-		return nil
-	}
-	ids := strings.Split(match[2], ",")
 	if len(ids) >= len(s.Quorum) { // the monitors are probably overloaded, and a restart would add to that
 		return nil
-	}
-	for i, name := range ids {
-		ids[i] = strings.TrimPrefix(name, "mon.")
 	}
 	return ids
 }
