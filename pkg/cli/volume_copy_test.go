@@ -7,17 +7,17 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
 func TestACloneWaitsOnlyWhileCephIsCopying(t *testing.T) {
 	late := fault.New(fault.Unavailable, "the call did not finish")
 	for work, want := range map[string]error{volumeapi.BeingCopied + "in-progress": nil, "being created": late} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			calls := 0
 			c := volumeCopy{
 				create: func(ctx context.Context) (csiclient.Volume, error) {
