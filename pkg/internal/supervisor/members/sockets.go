@@ -83,6 +83,6 @@ func (r socketRequest) send(kind netlink.HeaderType, flags netlink.HeaderFlags) 
 	if err != nil {
 		return nil, err
 	}
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	return c.Execute(netlink.Message{Header: netlink.Header{Type: kind, Flags: netlink.Request | flags}, Data: data})
 }
