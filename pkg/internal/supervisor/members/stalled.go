@@ -18,7 +18,7 @@ const stalledAfter = 5
 //
 // TCP doubles its pause after each retransmission, up to two minutes. For that long, a monitor does not notice that a machine is back
 // after a power cut or a network failure. It also takes the new connections of a restarted monitor for stale ones
-// (ProtocolV2::handle_existing_connection). If only one of two monitors is in that state, each election ends with another quorum, and the
+// (ProtocolV2::handle_existing_connection). If only one of two monitors is in that state, each election forms a different quorum, and the
 // monitors serve no clients. After a reset, monitors continue their session, and their clients open a new one.
 func ResetStalledConnections(monitors []cephd.Monitor, responding []string) (reset []netip.AddrPort, err error) {
 	filter := newStallFilter(monitors, responding)
