@@ -88,11 +88,13 @@ func (s *Supervisor) watchMounts(ctx context.Context) {
 			s.tools.Log.Warn("could not configure the MDS for ceph-fuse; will retry", obs.KeyError, err)
 			hasWarned = true
 		}
+		cancel()
 		if time.Since(cacheChecked) > pageCacheInterval && s.probeResult() == health.ProbeWritten {
 			cacheChecked = time.Now()
+			checking, cancel := context.WithTimeout(ctx, observeTimeout)
 			s.member.pageCache.Update(checking, mountingMachine(s))
+			cancel()
 		}
-		cancel()
 	}
 }
 
