@@ -12,7 +12,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -222,7 +221,8 @@ func (b *Backend) cloneCondition(ctx context.Context, site clustermap.Site, r *r
 	if errors.Is(err, fault.NotFound) {
 		return storage.Condition{Abnormal: true, Message: "the volume is being created; copying from its source has not started"}, nil
 	}
-	return storage.Condition{Abnormal: true, Message: volumeapi.BeingCopied + progress(status)}, err
+	states := map[ceph.CloneState]storage.CopyState{ceph.ClonePending: storage.CopyPending, ceph.CloneInProgress: storage.CopyRunning}
+	return storage.Condition{Abnormal: true, Message: "the volume is being copied: " + progress(status), Copy: states[status.State]}, err
 }
 
 // dropOwnSnapshot removes the temporary snapshot that was taken of a volume to clone it to r.

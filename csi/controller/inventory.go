@@ -189,7 +189,7 @@ func (s *Server) work(ctx context.Context, k storedRecord) (*volumeapi.Work, err
 		w.What = "being created"
 		if r.Kind == record.KindVolume && r.Origin != nil {
 			if c, err := s.Backend.Condition(ctx, k.site, r); err == nil {
-				w.What = c.Message
+				w.What, w.Copy = c.Message, c.Copy
 			}
 		}
 	case r.Flatten:

@@ -7,13 +7,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+const (
+	// copyPendingLimit is how long a command waits for Ceph to start a copy.
+	copyPendingLimit = 30 * time.Minute
+	// copyUnknownLimit is how long a command waits while it cannot read the state of a copy, as during a failover of the manager.
+	copyUnknownLimit = 5 * time.Minute
 )
 
 // volumeCopy creates a volume from a source. Ceph can need hours for the files of a CephFS volume, which is longer than one call lasts.
@@ -34,29 +41,38 @@ func newVolumeCopy(c *csiclient.Client, r csiclient.Request) volumeCopy {
 // await repeats the call for as long as Ceph reports that it is copying.
 func (c volumeCopy) await(ctx context.Context, progress io.Writer) (v csiclient.Volume, err error) {
 	started := time.Now()
+	var lastSeen time.Time
 	err = poll.Until(ctx, time.Second, func() (bool, error) {
 		limited, cancel := context.WithTimeout(ctx, volumeTimeout)
 		defer cancel()
 		if v, err = c.create(limited); !errors.Is(err, fault.Unavailable) {
 			return true, err
 		}
-		state := c.state(ctx)
-		if state == "" {
+		work := c.work(ctx)
+		switch {
+		case work.Copy == storage.CopyPending && time.Since(started) > copyPendingLimit:
+			return true, fault.New(fault.Unavailable, "Ceph has not started the copy in %s; it runs four copies at a time. "+
+				"Check `holdfast status`, and run this command again to keep waiting", copyPendingLimit)
+		case work.Copy != "":
+			lastSeen = time.Now()
+		case time.Since(lastSeen) > copyUnknownLimit:
 			return true, err
+		default:
+			work.What = "the state of the copy is unknown"
 		}
-		fmt.Fprintf(progress, "%s (%s so far)\n", state, time.Since(started).Round(time.Second))
+		fmt.Fprintf(progress, "%s (%s so far)\n", work.What, time.Since(started).Round(time.Second))
 		return false, nil
 	})
 	return v, err
 }
 
-// state returns the progress of the copy, or "" if there is no sign of one.
-func (c volumeCopy) state(ctx context.Context) string {
+// work returns the operation in progress for the new volume, or the zero value if there is none or the lookup fails.
+func (c volumeCopy) work(ctx context.Context) volumeapi.Work {
 	ctx, cancel := context.WithTimeout(ctx, volumeTimeout/4)
 	defer cancel()
 	found, _ := c.lookUp(ctx) // the caller reports the error of its call
-	if len(found) == 0 || found[0].Work == nil || !strings.HasPrefix(found[0].Work.What, volumeapi.BeingCopied) {
-		return ""
+	if len(found) == 0 || found[0].Work == nil {
+		return volumeapi.Work{}
 	}
-	return found[0].Work.What
+	return *found[0].Work
 }

@@ -4,37 +4,51 @@ package cli
 
 import (
 	"context"
-	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
 func TestACloneWaitsOnlyWhileCephIsCopying(t *testing.T) {
-	late := fault.New(fault.Unavailable, "the call did not finish")
-	for work, want := range map[string]error{volumeapi.BeingCopied + "in-progress": nil, "being created": late} {
+	const running, pending, unknown = storage.CopyRunning, storage.CopyPending, storage.CopyState("")
+	repeat := func(s storage.CopyState, n int) []storage.CopyState { return slices.Repeat([]storage.CopyState{s}, n) }
+	for name, test := range map[string]struct {
+		states []storage.CopyState // after each call that times out; the next call succeeds
+		want   string
+	}{
+		"a copy of hours":              {repeat(running, 100), "<nil>"},
+		"a queued copy":                {[]storage.CopyState{pending, pending, running}, "<nil>"},
+		"a failover of the manager":    {[]storage.CopyState{running, unknown, running}, "<nil>"},
+		"no copy":                      {repeat(unknown, 1), "the call did not finish"},
+		"a manager that stays away":    {append(repeat(running, 1), repeat(unknown, 5)...), "the call did not finish"},
+		"a copy that is never started": {repeat(pending, 100), "Ceph has not started the copy"},
+	} {
 		bubble.Test(t, func(t *testing.T) {
 			calls := 0
 			c := volumeCopy{
 				create: func(ctx context.Context) (csiclient.Volume, error) {
-					if calls++; calls > 3 {
+					if calls++; calls > len(test.states) {
 						return csiclient.Volume{Name: "copy"}, nil
 					}
 					<-ctx.Done()
-					return csiclient.Volume{}, late
+					return csiclient.Volume{}, fault.New(fault.Unavailable, "the call did not finish")
 				},
 				lookUp: func(context.Context) ([]volumeapi.Record, error) {
-					return []volumeapi.Record{{Work: &volumeapi.Work{What: work}}}, nil
+					return []volumeapi.Record{{Work: &volumeapi.Work{What: "working", Copy: test.states[calls-1]}}}, nil
 				},
 			}
 			var progress strings.Builder
 			v, err := c.await(t.Context(), &progress)
-			if !errors.Is(err, want) || want == nil && (v.Name != "copy" || strings.Count(progress.String(), work) != 3) {
-				t.Errorf("%s: got %v, %v after %q", work, v, err, &progress)
+			isComplete := v.Name == "copy" && strings.Count(progress.String(), "so far") == len(test.states)
+			if !strings.Contains(fmt.Sprint(err), test.want) || isComplete != (err == nil) {
+				t.Errorf("%s: got %v, %v after %q", name, v, err, &progress)
 			}
 		})
 	}

@@ -40,4 +40,14 @@ func (s Secret) MarshalText() ([]byte, error) { return []byte("[secret]"), nil }
 type Condition struct {
 	Abnormal bool
 	Message  string
+	Copy     CopyState // empty unless the storage copies a source into the volume in the background
 }
+
+// CopyState is the state of a copy that the storage makes in the background.
+type CopyState string
+
+// States of a copy.
+const (
+	CopyPending CopyState = "pending" // it waits for other copies
+	CopyRunning CopyState = "running"
+)

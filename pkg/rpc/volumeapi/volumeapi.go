@@ -146,14 +146,13 @@ type Fence struct {
 	By      string    `json:"by"`
 }
 
-// BeingCopied starts Work.What while Ceph copies the files of a new volume.
-const BeingCopied = "the volume is being copied: "
-
 // Work describes an operation in progress.
 type Work struct {
 	What    string    `json:"what"`              // "being made", "being copied: in-progress, 40 % done", ...
 	Holder  string    `json:"holder,omitempty"`  // the holder of the record's lease; empty if no controller is working on it
 	Touched time.Time `json:"touched,omitempty"` // when a controller last worked on the record
+
+	Copy storage.CopyState `json:"copy,omitempty"` // set while Ceph copies the files of a new volume
 }
 
 // Kinds of orphans.
