@@ -1,0 +1,47 @@
+package arch
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"testing"
+)
+
+const maxMethods = 180
+
+// methodExceptions lists the types that are still larger. A number may only fall.
+var methodExceptions = map[string]int{"pkg/standalone.Supervisor": 410}
+
+func TestNoTypeHasTooManyMethods(t *testing.T) {
+	counts := map[string]int{}
+	for name, p := range packages(t) {
+		for _, file := range p.GoFiles {
+			tree, err := parser.ParseFile(token.NewFileSet(), filepath.Join(p.Dir, file), nil, parser.SkipObjectResolution)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, declaration := range tree.Decls {
+				if f, ok := declaration.(*ast.FuncDecl); ok && f.Recv != nil {
+					counts[name+"."+receiverName(f.Recv.List[0].Type)]++
+				}
+			}
+		}
+	}
+	for name, n := range counts {
+		if limit := max(maxMethods, methodExceptions[name]); n > limit {
+			t.Errorf("%s has %d methods, and the limit is %d: give a part of its work a type of its own", name, n, limit)
+		}
+	}
+}
+
+// receiverName returns the name of a receiver's type, without a star or type parameters.
+func receiverName(receiver ast.Expr) (name string) {
+	ast.Inspect(receiver, func(n ast.Node) bool {
+		if identifier, ok := n.(*ast.Ident); ok && name == "" {
+			name = identifier.Name
+		}
+		return name == ""
+	})
+	return name
+}
