@@ -57,6 +57,9 @@ func printUpgrade(w io.Writer, step machineapi.UpgradeStep) {
 	for _, name := range step.Pending {
 		fmt.Fprintln(w, "~ restart", name)
 	}
+	for _, name := range step.RestoresRanks {
+		fmt.Fprintf(w, "~ give file system %s its active metadata servers back\n", name)
+	}
 	if step.Finalizes {
 		fmt.Fprintf(w, "~ finalize the upgrade to Ceph %s, which cannot be undone\n", step.Ceph)
 	}

@@ -32,6 +32,8 @@ type Daemon struct {
 	Missed bool
 	// Domain names the failure domain that its host shares with other hosts, such as "zone a". It is "" if each host is a domain of its own.
 	Domain string
+	// ID is the daemon's ID in Ceph, such as "3" for osd.3.
+	ID string
 }
 
 // Place returns the daemon's failure domain: Domain, or else Host.

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -33,9 +34,12 @@ type applyCache struct {
 	monitorsImage string
 	// heldImage holds the name of the daemons' image if that name now refers to a different Ceph release than before. Otherwise it is empty.
 	heldImage string
-	// batch is the batch of OSDs that may restart, and okToStop is Ceph's last response about them.
-	batch    restartBatch
-	okToStop okToStopResult
+	// batch is the batch of OSDs that may restart.
+	batch restartBatch
+	// decisions has the last step that needed Ceph, by the name of its first daemon.
+	decisions map[string]decision
+	// pause is the last restart during which volumes wait.
+	pause reconcile.Step
 	// certificates has the time at which each certificate's Secret was last verified.
 	certificates map[string]time.Time
 }

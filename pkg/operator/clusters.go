@@ -267,7 +267,7 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 		id.deletionWarning())
 	return status, cmp.Or(started, storage, withReason(v1alpha1.ReasonConfigNotApplied, wrong),
 		withReason(v1alpha1.ReasonImageRefused, image.refusalErr),
-		c.maintain(cluster, to, as, seen), c.reconcileCSI(ctx, cluster, id, described, seen),
+		c.maintain(name, objects.Image, seen), c.reconcileCSI(ctx, cluster, id, described, seen),
 		c.reconcileToolbox(ctx, cluster, objects, id, described))
 }
 

@@ -43,7 +43,7 @@ func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnect
 		}
 	}
 	wanted := fs.Spec.MetadataServer.ActiveCount
-	step, err := c.nextMDSStep(ctx, s.objects, fs, now)
+	step, err := c.planMetadataServers(ctx, s.objects, fs, now)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnect
 	}
 	var limited error // the file system still works with the ranks that it has
 	if now != nil {
-		if limited = cephcluster.EnsureRanks(ctx, s, now, step.ranks, step.replay); limited != nil &&
+		if limited = cephcluster.EnsureRanks(ctx, s, now, step.ranks.Active, step.ranks.Replay); limited != nil &&
 			!errors.Is(limited, cephcluster.ErrForgottenRank) && !errors.Is(limited, cephcluster.ErrRanksWait) {
 			return limited
 		}
@@ -79,7 +79,7 @@ func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnect
 	}
 	if active < wanted {
 		reason := c.explainDaemons(ctx, "mds."+fs.Name+"-")
-		if step.ranks < wanted {
+		if step.ranks.Active < wanted {
 			reason = ": the remaining metadata servers become active once all metadata servers have restarted with the same image"
 		}
 		return withReason(v1alpha1.ReasonDaemonsStarting,

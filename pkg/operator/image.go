@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -17,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -145,6 +147,11 @@ func keyTypeIn(text string) (kind daemon.KeyType) {
 		kind = min(cmp.Or(kind, version.KeyType()), version.KeyType())
 	}
 	return kind
+}
+
+// newestIn returns the newest version in the text, or the zero value.
+func newestIn(text string) daemon.Version {
+	return slices.MaxFunc(append(versionsIn(text), daemon.Version{}), cephcluster.CompareVersions)
 }
 
 // releasesIn returns the oldest and the newest release in the text, or zeros if the text contains no version.

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -149,7 +148,7 @@ func TestMonitorsGetANewReleaseFirstAndThenThereIsNoWayBack(t *testing.T) {
 			t.Errorf("%s is chosen for %s, and before the monitor others have %s", objects.Image, image, got)
 		}
 	}
-	c.applied.restartedAt = time.Time{}
+	allowMonitorRestarts(t, c, seen, objects.Image)
 	noError(t, c.apply(t.Context(), objects.Monitor(cephd.Monitor{ID: "a", Address: "10.0.0.1", Node: "n1"})))
 	c.observer.clusters[name].last.Versions = "18.2.7 (2), 20.2.4 (1)"
 	cluster.Spec.CephVersion.Image = "18.2.7"
@@ -243,6 +242,7 @@ func TestAnotherReleaseUnderTheSameNameRestartsNothing(t *testing.T) {
 		c.observer.clusters[name] = &watchedCluster{last: observed("a").withVersions(test.runs)}
 		c.Ceph, cluster.Spec.CephVersion.Image = daemon.Version{Major: test.operator}, test.spec
 		objects, message := choose(t, c, cluster)
+		allowMonitorRestarts(t, c, c.observer.clusters[name].last, objects.Image)
 		monitor, agent := objects.Monitor(cephd.Monitor{ID: "a", Address: "10.0.0.1", Node: "n1"}), objects.Agent("n1", pods.Selection{}, nil)
 		for object, pod := range map[client.Object]*corev1.PodSpec{monitor: &monitor.Spec.Template.Spec, agent: &agent.Spec.Template.Spec} {
 			pod.Hostname = "changed"

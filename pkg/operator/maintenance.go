@@ -2,43 +2,82 @@ package operator
 
 import (
 	"context"
-	"errors"
+	"fmt"
+	"slices"
+	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
 )
 
-// maintain runs the periodic work that only needs the monitors, in the background. It returns the error of the last attempt.
-func (c *clusterReconciler) maintain(cluster *v1alpha1.CephCluster, to ceph.Endpoint, as ceph.Credentials, seen observation) error {
-	if !seen.hasQuorum() || seen.UpOSDs() == 0 {
+// omittedDuties has the recurring repairs that the cluster's controller leaves out.
+var omittedDuties = map[reconcile.Duty]string{
+	reconcile.RecreateFilesystem: "each CephFilesystem recreates its own file system, with the pools of its spec",
+}
+
+// maintain runs the recurring repairs in the background. It returns the error of the last attempt.
+func (c *clusterReconciler) maintain(name types.NamespacedName, image string, seen observation) error {
+	upkeep := c.observer.upkeepOf(name)
+	if !seen.hasQuorum() || upkeep == nil {
 		return nil
 	}
-	name := client.ObjectKeyFromObject(cluster)
-	return c.jobs.do(c.lifetime, "maintenance of "+name.Name, seen.Versions, func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+	return c.jobs.do(c.lifetime, "maintenance of "+name.Name, fmt.Sprint(seen.Versions, seen.State()), func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, 2*cephTimeout)
 		defer cancel()
-		reached, err := c.Dialer.Dial(ctx, to, as)
+		reached, err := c.observer.dial(ctx, name)
 		if err != nil {
 			return err
 		}
-		ratio, err := cephcluster.RestoreFullRatio(ctx, reached, false)
-		if ratio > 0 {
-			c.Log.Info("restored the full ratio", "ratio", ratio)
-		}
-		return errors.Join(err, finishUpgrade(ctx, reached, seen))
+		// The observed versions are a limit, because chooseImage relies on them to refuse older images.
+		return upkeep.Run(ctx, reconcile.Round{
+			Ceph: reached, Seen: seen.Snapshot, Target: newestIn(seen.Versions), Runtime: deployedDaemons{c, name, image, reached},
+		})
 	}, func() { c.observer.notify(c.lifetime, name) })
 }
 
-// finishUpgrade enables the features of a newer Ceph once all daemons run it.
-func finishUpgrade(ctx context.Context, cluster ceph.Cluster, seen observation) error {
-	running, err := cephcluster.RunningVersions(ctx, cluster)
-	if err != nil {
-		return err
+// deployedDaemons is the reconcile.UpkeepRuntime of Kubernetes.
+type deployedDaemons struct {
+	c     *clusterReconciler
+	name  types.NamespacedName
+	image string
+	ceph  ceph.Cluster
+}
+
+// Rollout counts a daemon as pending if it has another image, or waits for a restart with new settings.
+func (d deployedDaemons) Rollout(ctx context.Context) (reconcile.Rollout, error) {
+	seen, _ := d.c.observer.last(d.name)
+	r, err := d.c.rolloutOf(ctx, d.name, seen, d.image)
+	r.Ceph, r.Pending = d.ceph, slices.DeleteFunc(slices.Clone(r.All), func(one fleet.Daemon) bool {
+		return one.Image == d.image && d.c.applied.whyWaiting(one.Name) == ""
+	})
+	return r, err
+}
+
+// RestartMonitor counts as a restart for the other daemons, and for drains.
+func (d deployedDaemons) RestartMonitor(ctx context.Context, monitor fleet.Daemon) error {
+	reason := d.c.applied.whyHeld(monitor.Image)
+	if reason == "" {
+		reason = d.c.applied.claim(reconcile.Step{})
 	}
-	// The observed versions are a limit, because chooseImage relies on them to refuse older images.
-	_, err = cephcluster.FinishUpgrade(ctx, cluster, running, seen.OSDMap.OSDs, keyTypeIn(seen.Versions))
-	return err
+	if reason != "" {
+		return fmt.Errorf("%w, because %s", reconcile.ErrNotNow, reason)
+	}
+	return restartPods(ctx, d.c.Client, d.name.Namespace, monitor.Name)
+}
+
+// restartPods restarts the pods of a Deployment, like `kubectl rollout restart`.
+func restartPods(ctx context.Context, c client.Client, namespace, name string) error {
+	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	patch := fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{"kubectl.kubernetes.io/restartedAt":%q}}}}}`,
+		time.Now().Format(time.RFC3339Nano))
+	if err := c.Patch(ctx, d, client.RawPatch(types.MergePatchType, patch), fieldOwner); err != nil {
+		return fmt.Errorf("restart %s: %w", name, err)
+	}
+	return nil
 }

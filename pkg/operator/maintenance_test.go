@@ -2,15 +2,20 @@ package operator
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
 )
 
 // cannedMonitors return fixed responses and record all other commands. Each record is the command prefix followed by the argument values,
@@ -40,15 +45,27 @@ func (m *cannedMonitors) Mon(_ context.Context, cmd map[string]any, _ []byte) ([
 	return nil, nil
 }
 
+func (m *cannedMonitors) TellMonitor(context.Context, string, map[string]any) ([]byte, error) {
+	return []byte(`{"ops": [{"description": "log(1 entries)", "age": 300}]}`), nil
+}
+
 // maintenanceOf returns the mutating commands of one maintenance run. Responses default to empty.
 func maintenanceOf(t *testing.T, seen observation, responses map[string]string) []string {
 	t.Helper()
-	m := &cannedMonitors{responses: map[string]string{"versions": "{}", "osd dump": "{}", "mon dump": "{}", "config-key dump": "{}"}}
+	return maintenanceWith(t, bed(t), seen, responses)
+}
+
+func maintenanceWith(t *testing.T, c *clusterReconciler, seen observation, responses map[string]string) []string {
+	t.Helper()
+	m := &cannedMonitors{responses: map[string]string{
+		"versions": "{}", "osd dump": "{}", "mon dump": "{}", "config-key dump": "{}", "auth ls": "{}",
+		"mgr dump": `{"available_modules": [{"name": "volumes", "can_run": true}]}`,
+	}}
 	maps.Copy(m.responses, responses)
-	c := bed(t)
-	c.Dialer, c.observer.changes = m, make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 2)
+	c.observer.dialer, c.observer.changes = m, make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 2)
+	c.observer.clusters[name] = &watchedCluster{last: seen, upkeep: reconcile.Upkeep{Log: c.Log, Omitted: omittedDuties}}
 	for range 2 { // the second call returns the result of the first
-		if err := c.maintain(theCluster(t, c), ceph.Endpoint{}, ceph.Credentials{}, seen); err != nil {
+		if err := c.maintain(name, c.Image, seen); err != nil {
 			t.Error(err)
 		}
 		c.jobs.running.Wait()
@@ -83,6 +100,7 @@ func TestTheNewerKeyTypeIsUsedAfterAnUpgrade(t *testing.T) {
 		"the operator stopped half way":             {after, up, 1, 2, both[1:]},
 		"one daemon is not upgraded":                {before + "," + after, up, 1, 1, nil},
 		"an OSD is down, so its version is unknown": {after, up.withDown(1), 1, 1, nil},
+		"data is degraded":                          {after, up.withPGs("active+undersized"), 1, 1, nil},
 		"an administrator prefers the older type":   {after, up, 2, 1, nil},
 		"an old daemon appears later":               {before + "," + after, up, 2, 2, nil},
 	} {
@@ -93,6 +111,31 @@ func TestTheNewerKeyTypeIsUsedAfterAnUpgrade(t *testing.T) {
 		})
 		if !slices.Equal(sent, c.want) {
 			t.Errorf("%s: sent %q, want %q", what, sent, c.want)
+		}
+	}
+}
+
+func TestOSDsAreAdmittedAfterAnUnfinishedUpgrade(t *testing.T) {
+	seen := observed("a").withOSDs("").withDown(0).withVersions("20.2.4")
+	seen.OSDMap.RequireOSDRelease = "pacific"
+	sent := maintenanceOf(t, seen, map[string]string{"osd dump": `{"require_osd_release": "pacific"}`})
+	if !slices.Equal(sent, []string{"osd require-osd-release reef true"}) {
+		t.Errorf("sent %q", sent)
+	}
+}
+
+func TestAMonitorWithAStuckOperationIsRestarted(t *testing.T) {
+	c, _ := appliedBed(t)
+	c.lifetime = t.Context()
+	seen := working().withCheck("SLOW_OPS", health.Warn, "1 slow ops, oldest one blocked for 290 sec, mon.b has slow ops")
+	status, err := json.Marshal(seen.Status)
+	noError(t, err)
+	maintenanceWith(t, c, seen, map[string]string{"status": string(status)})
+	for monitor, want := range map[string]bool{"ceph-mon-a": false, "ceph-mon-b": true} {
+		var d appsv1.Deployment
+		noError(t, c.Get(t.Context(), client.ObjectKey{Namespace: name.Namespace, Name: monitor}, &d))
+		if _, restarted := d.Spec.Template.Annotations["kubectl.kubernetes.io/restartedAt"]; restarted != want {
+			t.Errorf("%s has restarted: %t", monitor, restarted)
 		}
 	}
 }

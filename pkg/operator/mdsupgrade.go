@@ -12,25 +12,25 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// mdsStep describes the desired state of a file system's metadata servers at this point of an upgrade. Servers of two versions can crash
-// each other, so a file system has one rank and no standby-replay while their image changes (ceph: doc/cephfs/upgrading.rst). The step is
-// derived only from the Deployments and the FS map, so it survives a restart of the operator.
+// mdsStep describes the desired state of a file system's metadata servers at this point of an upgrade. It is derived only from the spec,
+// the Deployments and the FS map, so it survives a restart of the operator.
 type mdsStep struct {
-	ranks  int
-	replay bool
+	ranks cephcluster.Ranks
 	// oldImage is set while the servers must stay on their old image.
 	oldImage string
 }
 
-// nextMDSStep returns the next step for a file system's metadata servers. The caller passes the file system's current state, or nil if the
-// file system does not exist yet.
-func (c *clusterReconciler) nextMDSStep(
+// planMetadataServers describes the Deployments for reconcile.ServerUpgrade, and returns its decision. The caller passes the file system's
+// current state, or nil if the file system does not exist yet.
+func (c *clusterReconciler) planMetadataServers(
 	ctx context.Context, objects pods.Cluster, fs *v1alpha1.CephFilesystem, now *cephadmin.Filesystem,
-) (mdsStep, error) {
-	step := mdsStep{ranks: fs.Spec.MetadataServer.ActiveCount, replay: fs.Spec.MetadataServer.ActiveStandby}
+) (step mdsStep, err error) {
+	step.ranks = cephcluster.Ranks{Active: fs.Spec.MetadataServer.ActiveCount, Replay: fs.Spec.MetadataServer.ActiveStandby}
 	if now == nil {
 		return step, nil
 	}
@@ -39,34 +39,25 @@ func (c *clusterReconciler) nextMDSStep(
 	if err := c.List(ctx, &list, client.InNamespace(objects.Namespace), ours); err != nil {
 		return step, fmt.Errorf("list the daemons: %w", err)
 	}
-	oldImage, othersFirst, restarting := "", false, false
+	upgrade := reconcile.ServerUpgrade{Wanted: step.ranks}
 	for i := range list.Items {
 		d := &list.Items[i]
 		outdated, kind := imageOf(d) != objects.Image, fleet.Kind(d.Labels[pods.LabelKind])
 		switch own := metav1.IsControlledBy(d, fs); {
 		case own && outdated:
-			oldImage = imageOf(d)
+			upgrade.Outdated, step.oldImage = true, imageOf(d)
 		case own:
 			// The old pod may run until the new one exists.
-			restarting = restarting || d.Status.ObservedGeneration < d.Generation || d.Status.UpdatedReplicas == 0
+			upgrade.Restarting = upgrade.Restarting || d.Status.ObservedGeneration < d.Generation || d.Status.UpdatedReplicas == 0
 		case outdated && slices.Contains([]fleet.Kind{fleet.Mon, fleet.Mgr, fleet.OSD}, kind):
-			othersFirst = true
+			upgrade.OthersFirst = true
 		}
 	}
-	if oldImage != "" && !othersFirst {
-		step.ranks, step.replay = 1, false
-	} else if oldImage != "" || restarting {
-		step.ranks, step.replay = min(step.ranks, now.MDSMap.Max), step.replay && now.AllowsStandbyReplay()
-	}
-	if !hasSingleMDS(now) && len(now.MDSMap.Info) > 0 { // if no server is running, the new image may be the fix
-		step.oldImage = oldImage
+	ranks, mayChange := upgrade.Next(now)
+	if step.ranks = ranks; mayChange {
+		step.oldImage = ""
 	}
 	return step, nil
-}
-
-// hasSingleMDS reports whether the file system has at most one metadata server, and no second one can join.
-func hasSingleMDS(fs *cephadmin.Filesystem) bool {
-	return fs.MDSMap.Max == 1 && len(fs.MDSMap.In) <= 1 && len(fs.MDSMap.Info) <= 1 && !fs.AllowsStandbyReplay()
 }
 
 // applyMDS applies the Deployment of a metadata server, unless that would give it a new image too early.

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
 )
 
 const (
@@ -38,6 +39,8 @@ type observer struct {
 type watchedCluster struct {
 	stop          context.CancelFunc
 	to            ceph.Endpoint
+	as            ceph.Credentials
+	upkeep        reconcile.Upkeep
 	last          observation
 	osdsChangedAt time.Time // when the number of OSDs last changed
 }
@@ -51,13 +54,15 @@ func (o *observer) watch(ctx context.Context, name types.NamespacedName, to ceph
 		return w.last
 	}
 	ctx, stop := context.WithCancel(ctx)
-	o.clusters[name] = &watchedCluster{stop: stop, to: to}
-	o.running.Go(func() { o.run(ctx, name, as) })
+	w := &watchedCluster{stop: stop, to: to, as: as}
+	w.upkeep.Log, w.upkeep.Omitted = o.log, omittedDuties
+	o.clusters[name] = w
+	o.running.Go(func() { o.run(ctx, name, as, &w.upkeep) })
 	return observation{}
 }
 
-func (o *observer) run(ctx context.Context, name types.NamespacedName, as ceph.Credentials) {
-	src := observationSource{log: o.log}
+func (o *observer) run(ctx context.Context, name types.NamespacedName, as ceph.Credentials, upkeep *reconcile.Upkeep) {
+	src := observationSource{log: o.log, upkeep: upkeep}
 	defer src.probes.Wait()
 	for ctx.Err() == nil {
 		results := make(chan observation, 1)
@@ -81,7 +86,7 @@ type observationSource struct {
 	log       *slog.Logger
 	snapshots cephcluster.Observer
 	probe     cephcluster.WriteProbe
-	laggy     cephcluster.LaggyRepair
+	upkeep    *reconcile.Upkeep
 	probes    sync.WaitGroup
 	probed    chan struct{} // closed when the last probe has finished; nil before the first
 }
@@ -97,10 +102,8 @@ func (s *observationSource) next(ctx context.Context, dialer ceph.Dialer, to cep
 	if err != nil {
 		return observation{Err: fmt.Errorf("the monitors do not respond: %w", err)}
 	}
-	check, err := s.laggy.Run(limited, c, seen.Snapshot)
-	check.Log(s.log)
-	if err != nil {
-		s.log.Warn("could not repeer laggy PGs; will retry", "error", err)
+	if err := s.upkeep.RunUrgent(limited, reconcile.Round{Ceph: c, Seen: seen.Snapshot}); err != nil {
+		s.log.Warn("a recurring repair has failed; will retry", "error", err)
 	}
 	seen.Probe = s.testWrites(ctx, c, seen.Snapshot)
 	return seen
@@ -138,6 +141,27 @@ func (o *observer) endpoint(name types.NamespacedName) ceph.Endpoint {
 		return w.to
 	}
 	return ceph.Endpoint{}
+}
+
+// dial returns the administrator's connection to a cluster that is being observed.
+func (o *observer) dial(ctx context.Context, name types.NamespacedName) (ceph.Cluster, error) {
+	o.mu.Lock()
+	w := o.clusters[name]
+	o.mu.Unlock()
+	if w == nil {
+		return nil, errNotObserved
+	}
+	return o.dialer.Dial(ctx, o.endpoint(name), w.as)
+}
+
+// upkeepOf returns the state of a cluster's recurring repairs, or nil if the cluster is not being observed.
+func (o *observer) upkeepOf(name types.NamespacedName) *reconcile.Upkeep {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if w := o.clusters[name]; w != nil {
+		return &w.upkeep
+	}
+	return nil
 }
 
 // last returns the last observation of a cluster, and how long the number of OSDs has been unchanged.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
@@ -132,10 +131,10 @@ func testChangedCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
 	if got := theCluster(t, c).Status.ObservedGeneration; got != before {
 		t.Errorf("generation %d is reported before the monitors were queried", got)
 	}
-	for range 2 { // the first monitor has restarted already, and the last one ends the rollout
+	for range 3 { // the last monitor ends the rollout
 		finishWork(t, c, working())
 		step(working(), toolsWait, "must restart")
-		c.applied.restartedAt = time.Time{}
+		allowMonitorRestarts(t, c, working(), c.Image)
 		if _, err := c.Reconcile(t.Context(), ctrl.Request{NamespacedName: name}); err != nil {
 			t.Fatal(err)
 		}

@@ -35,6 +35,7 @@ func TestTheStatusNamesARejectedPodSettingBetweenAttempts(t *testing.T) {
 		s.Labels = map[string]v1alpha1.PodLabels{"mon": {"team": invalidLabel}}
 	})
 	finishWork(t, c, working())
+	allowMonitorRestarts(t, c, working(), c.Image)
 	if _, err := c.Reconcile(t.Context(), ctrl.Request{NamespacedName: name}); !apierrors.IsInvalid(err) {
 		t.Fatalf("the first attempt returned %v", err)
 	}

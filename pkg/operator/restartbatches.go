@@ -4,29 +4,21 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
+	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
-	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
-	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// restartBatch is the set of OSDs that may restart now for a change to their pods. They are all in one failure domain. The zero value
-// means no batch.
+// restartBatch is the set of OSDs whose turn it is to restart for a change to their pods. They are all in one failure domain. The zero
+// value means no batch.
 type restartBatch struct {
-	host string   // the name of the host, or of a wider failure domain
-	osds []string // the names of the OSDs' Deployments
-	// together is true if all OSDs of the batch may stop at once. Otherwise they restart one by one.
-	together bool
-	// why holds the reason that no OSD of the batch may restart yet, or "".
-	why string
+	place string   // the name of the host, or of a wider failure domain
+	osds  []string // the names of the OSDs' Deployments
+	step  reconcile.Step
 }
 
 // sortRank returns 0 for OSDs in the batch, and 1 for others.
@@ -37,39 +29,28 @@ func (t restartBatch) sortRank(name string) int {
 	return 1
 }
 
-// okToStopResult is Ceph's response to whether a set of OSDs may stop at once.
-type okToStopResult struct {
-	osds string
-	ok   bool
-	at   time.Time
-}
-
-// okToStopTTL is how long that response stays valid.
-const okToStopTTL = 20 * time.Second
-
-// whyNotInBatch returns why an OSD may not restart now, or "" if it may restart together with its batch. If decided is false, the caller
-// must check the OSD individually.
+// whyNotInBatch returns why an OSD may not restart now, or "" if it may. If decided is false, there is no batch.
 func (a *applyCache) whyNotInBatch(name string) (reason string, decided bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch t := a.batch; {
-	case t.host == "":
+	case len(t.osds) == 0:
 		return "", false
 	case t.sortRank(name) > 0:
-		return "the OSDs of " + t.host + " restart first", true
-	case t.why != "":
-		return t.why, true
-	case t.together:
-		a.restartedAt = time.Now()
-		return "", true
+		return "the OSDs of " + t.place + " restart first", true
+	case t.step.Kind != reconcile.Restart:
+		return t.step.Reason, true
+	case !slices.ContainsFunc(t.step.Daemons, func(d fleet.Daemon) bool { return d.Name == name }):
+		return "the OSDs of " + t.place + " restart one by one", true
 	default:
-		return "", false
+		a.restartedAt, a.pause = time.Now(), t.step
+		return "", true
 	}
 }
 
-// chooseRestartBatch chooses the next batch among the OSDs with changed pods. Ceph is queried in the background.
+// chooseRestartBatch decides once for all OSDs with changed pods, because the restart of the first would block the rest of its batch.
 func (c *clusterReconciler) chooseRestartBatch(
-	ctx context.Context, cluster *v1alpha1.CephCluster, to ceph.Endpoint, as ceph.Credentials, seen observation, wanted []*appsv1.Deployment,
+	ctx context.Context, cluster types.NamespacedName, seen observation, wanted []*appsv1.Deployment,
 ) error {
 	var pending []fleet.Daemon
 	image := ""
@@ -87,21 +68,15 @@ func (c *clusterReconciler) chooseRestartBatch(
 	}
 	var next restartBatch
 	if len(pending) > 0 {
-		all, state, err := c.daemons(ctx, client.ObjectKeyFromObject(cluster), seen)
+		r, err := c.rolloutOf(ctx, cluster, seen, image)
 		if err != nil {
 			return err
 		}
-		batch, waits := reconcile.NextRestart(pending, all, image, state)
-		next.host, next.why = batch[0].Place(), waits
-		for _, d := range batch {
-			next.osds = append(next.osds, d.Name)
+		r.Pending = pending
+		for _, d := range fleet.NextOSDs(pending, r.All) {
+			next.place, next.osds = d.Place(), append(next.osds, d.Name)
 		}
-		if next.why == "" && time.Since(c.applied.lastRestart()) < restartGap {
-			next.why = restartTooRecent
-		}
-		if next.why == "" && len(batch) > 1 {
-			next.together, next.why = c.canStopTogether(cluster, to, as, next)
-		}
+		next.step = c.nextRestart(cluster, r)
 	}
 	c.applied.mu.Lock()
 	defer c.applied.mu.Unlock()
@@ -109,41 +84,57 @@ func (c *clusterReconciler) chooseRestartBatch(
 	return nil
 }
 
-// canStopTogether reports whether all OSDs of a batch may stop at once, or returns the reason why the answer is not known yet.
-func (c *clusterReconciler) canStopTogether(
-	cluster *v1alpha1.CephCluster, to ceph.Endpoint, as ceph.Credentials, t restartBatch,
-) (ok bool, reason string) {
-	var osds []string
-	for _, name := range t.osds {
-		osds = append(osds, strings.TrimPrefix(name, pods.Cluster{Name: cluster.Name}.ObjectName(daemon.Ref{Kind: daemon.OSD})))
+// decision is a step that was chosen with Ceph's help.
+type decision struct {
+	question string // the daemons, their new image, and the time of the restart before them
+	step     reconcile.Step
+	at       time.Time
+}
+
+// decisionTTL is how long a decision stays valid.
+const decisionTTL = 20 * time.Second
+
+// nextRestart returns the next step for the pending daemons, which are of one kind. A reconcile must not wait for Ceph, so a step that
+// needs Ceph is chosen in the background, and a later reconcile finds it.
+func (c *clusterReconciler) nextRestart(cluster types.NamespacedName, r reconcile.Rollout) reconcile.Step {
+	step, isFinal := r.Peek()
+	restarted := c.applied.lastRestart()
+	switch {
+	case step.Kind == reconcile.Restart && time.Since(restarted) < restartGap:
+		return reconcile.Step{Kind: reconcile.Wait, Reason: restartTooRecent}
+	case isFinal || step.Kind == reconcile.Admit: // the upkeep admits OSDs
+		return step
 	}
-	requested := strings.Join(osds, " ")
+	first, question := step.Daemons[0].Name, fmt.Sprint(step.Daemons, r.Image, r.AllowPause, restarted.UnixNano())
 	c.applied.mu.Lock()
-	last := c.applied.okToStop
+	last := c.applied.decisions[first]
 	c.applied.mu.Unlock()
-	if last.osds == requested && time.Since(last.at) < okToStopTTL {
-		return last.ok, ""
+	age := time.Since(last.at)
+	if last.question == question && (age < retryInterval || age < decisionTTL && last.step.Kind == reconcile.Restart) {
+		return last.step
 	}
-	name := client.ObjectKeyFromObject(cluster)
-	err := c.jobs.do(c.lifetime, "stops of "+name.Name, fmt.Sprint(requested, last.at), func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
-		defer cancel()
-		reached, err := c.Dialer.Dial(ctx, to, as)
-		if err != nil {
-			return err
-		}
-		together, err := reconcile.MayRestartTogether(ctx, reached, osds)
-		if err != nil { // during an upgrade, the manager has just restarted
-			return err
-		}
-		now := okToStopResult{osds: requested, ok: together, at: time.Now()}
+	_ = c.jobs.do(c.lifetime, "restart of "+first, fmt.Sprint(question, last.at), func(ctx context.Context) error {
+		now := decision{question: question, step: c.decide(ctx, cluster, r), at: time.Now()}
 		c.applied.mu.Lock()
 		defer c.applied.mu.Unlock()
-		c.applied.okToStop = now
-		return nil
-	}, func() { c.observer.notify(c.lifetime, name) })
-	if err != nil {
-		return false, fmt.Sprintf("Ceph cannot confirm that the OSDs on %s can safely be stopped together: %v", t.host, err)
+		c.applied.decisions = withEntry(c.applied.decisions, first, now)
+		return nil // a failure is the reason of a Wait
+	}, func() { c.observer.notify(c.lifetime, cluster) })
+	if last.step.Kind == reconcile.Wait && age < decisionTTL {
+		return last.step
 	}
-	return false, fmt.Sprintf("checking whether the OSDs on %s can safely be stopped together", t.host)
+	return reconcile.Step{Kind: reconcile.Wait, Reason: "Ceph is checking whether it can safely be stopped"}
+}
+
+func (c *clusterReconciler) decide(ctx context.Context, cluster types.NamespacedName, r reconcile.Rollout) (step reconcile.Step) {
+	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+	defer cancel()
+	var err error
+	if r.Ceph, err = c.observer.dial(ctx, cluster); err == nil {
+		step, err = r.Next(ctx)
+	}
+	if err != nil {
+		return reconcile.Step{Kind: reconcile.Wait, Reason: err.Error()}
+	}
+	return step
 }

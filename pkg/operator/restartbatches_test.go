@@ -11,9 +11,13 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/event"
 
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -21,23 +25,53 @@ import (
 type stoppable struct {
 	ceph.Cluster
 
-	without []string // e.g. "0 1"
-	asked   chan string
-	err     error // if set, the result of every command
+	without  []string // e.g. "0 1"
+	needsAll bool     // not even one daemon may stop
+	err      error    // if set, the result of every command
 }
 
 func (s *stoppable) Dial(context.Context, ceph.Endpoint, ceph.Credentials) (ceph.Cluster, error) {
 	return s, nil
 }
 
+func (s *stoppable) Mon(ctx context.Context, command map[string]any, input []byte) ([]byte, error) {
+	if command["prefix"] == "mgr dump" {
+		return []byte(`{"available_modules": [{"name": "volumes", "can_run": true}]}`), nil
+	}
+	return s.Mgr(ctx, command, input)
+}
+
+// consult reconciles twice with a cluster that responds: the first call queries Ceph, and the second uses the response.
+func consult(t *testing.T, c *clusterReconciler, cluster ceph.Dialer, reconcile func()) {
+	t.Helper()
+	lifetime, dialer := c.lifetime, c.observer.dialer
+	c.lifetime, c.observer.dialer, c.observer.changes = t.Context(), cluster, make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 100)
+	reconcile()
+	c.jobs.running.Wait()
+	c.lifetime, c.observer.dialer = lifetime, dialer
+	reconcile()
+}
+
+// allowMonitorRestarts gives the reconciler Ceph's consent for each monitor.
+func allowMonitorRestarts(t *testing.T, c *clusterReconciler, seen observation, image string) {
+	t.Helper()
+	c.applied.restartedAt = time.Time{}
+	r, err := c.rolloutOf(t.Context(), name, seen, image)
+	noError(t, err)
+	for _, d := range r.All {
+		if r.Pending = []fleet.Daemon{d}; d.Kind == fleet.Mon {
+			consult(t, c, &stoppable{}, func() { c.nextRestart(name, r) })
+		}
+	}
+}
+
 func (s *stoppable) Mgr(_ context.Context, command map[string]any, _ []byte) ([]byte, error) {
 	ids, _ := command["ids"].([]string)
 	text := strings.Join(ids, " ")
-	s.asked <- fmt.Sprint(command["prefix"], " ", text)
 	if s.err != nil {
 		return nil, s.err
 	}
-	if slices.Contains(s.without, text) {
+	if slices.Contains(s.without, text) || len(ids) == 1 && !s.needsAll {
 		return []byte(`{"ok_to_stop": true}`), nil
 	}
 	return nil, fault.New(fault.Busy, "data needs them")
@@ -55,7 +89,7 @@ func TestTheOSDsOfAHostBeginAnewTogetherWhereCephLetsThem(t *testing.T) {
 		{"never two", nil, []string{"0", "0 2", "0 1 2", "0 1 2 3"}},
 	} {
 		t.Run(k.name, func(t *testing.T) {
-			s := &stoppable{without: k.without, asked: make(chan string, 100)}
+			s := &stoppable{without: k.without}
 			r := newRoll(t, s)
 			r.look(t, "one")
 			for i, want := range k.steps {
@@ -78,7 +112,7 @@ func TestTheOSDsOfAHostBeginAnewTogetherWhereCephLetsThem(t *testing.T) {
 }
 
 func TestAManagerThatDoesNotRespondIsAskedAgainBeforeOSDsRestart(t *testing.T) {
-	s := &stoppable{without: []string{"0 2"}, asked: make(chan string, 100), err: fault.New(fault.Unavailable, "ETIMEDOUT")}
+	s := &stoppable{without: []string{"0 2"}, err: fault.New(fault.Unavailable, "ETIMEDOUT")}
 	r := newRoll(t, s)
 	r.look(t, "one")
 	reconcileTwice := func() {
@@ -92,8 +126,9 @@ func TestAManagerThatDoesNotRespondIsAskedAgainBeforeOSDsRestart(t *testing.T) {
 		t.Fatalf("without a response, %q have the new image; want none, and the error in the status: %s", got, message)
 	}
 	s.err = nil
-	for _, job := range r.jobs.all {
-		job.finishedAt = job.finishedAt.Add(-retryInterval)
+	for first, last := range r.applied.decisions {
+		last.at = last.at.Add(-retryInterval)
+		r.applied.decisions[first] = last
 	}
 	reconcileTwice()
 	if got := r.have(t, "two"); got != "0 2" {
@@ -101,8 +136,30 @@ func TestAManagerThatDoesNotRespondIsAskedAgainBeforeOSDsRestart(t *testing.T) {
 	}
 }
 
+func TestAnOSDThatCephNeedsWaitsForMovingDataAndThenReportsThePause(t *testing.T) {
+	s := &stoppable{needsAll: true}
+	r := newRoll(t, s)
+	r.look(t, "one")
+	for _, step := range []struct {
+		pgs        pgstate.State
+		have, says string
+	}{
+		{"active+remapped+backfilling", "", "because stopping osd.0 would make data unavailable"},
+		{"active+clean", "0", "volumes pause while ceph-osd-0 restarts"},
+	} {
+		r.seen = r.seen.withPGs(step.pgs)
+		for range 2 { // the first call queries Ceph, the second uses the response
+			r.look(t, "two")
+			r.jobs.running.Wait()
+		}
+		if got, message := r.have(t, "two"), r.says(t); got != step.have || !strings.Contains(message, step.says) {
+			t.Errorf("with PGs that are %s, %q have the new image: %s", step.pgs, got, message)
+		}
+	}
+}
+
 func TestAnOSDWithABrokenImageDoesNotWaitForTheTurnOfItsHost(t *testing.T) {
-	r := newRoll(t, &stoppable{asked: make(chan string, 100)})
+	r := newRoll(t, &stoppable{})
 	r.look(t, "one")
 	r.seen = r.seen.withDown(3).withPGs("active+undersized")
 	r.look(t, "two")
@@ -126,7 +183,7 @@ type roll struct {
 func newRoll(t *testing.T, s *stoppable) *roll {
 	t.Helper()
 	r := &roll{clusterReconciler: bed(t), seen: observed("a").withOSDs("n1", "n2", "n1", "n2")}
-	r.Dialer = s
+	r.observer.dialer = s
 	go func() { // drains the change notifications
 		for {
 			select {
@@ -150,8 +207,7 @@ func (r *roll) look(t *testing.T, image string) {
 	for _, osd := range slices.Sorted(maps.Keys(nodes)) {
 		osds = append(osds, r.objects.OSD(osd, nodes[osd]))
 	}
-	if err := r.chooseRestartBatch(t.Context(), theCluster(t, r.clusterReconciler), ceph.Endpoint{}, ceph.Credentials{}, r.seen,
-		osds); err != nil {
+	if err := r.chooseRestartBatch(t.Context(), name, r.seen, osds); err != nil {
 		t.Fatal(err)
 	}
 	for _, osd := range osds {

@@ -21,6 +21,8 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
+	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -43,7 +45,7 @@ func (c *clusterReconciler) mustPostpone(ctx context.Context, d *appsv1.Deployme
 	}
 	reason := ""
 	if now != nil {
-		if reason, err = c.whyNotRestart(ctx, cluster, seen, now, d); err != nil {
+		if reason, err = c.claimRestart(ctx, cluster, seen, now, d); err != nil {
 			return false, err
 		}
 	}
@@ -145,9 +147,9 @@ func isDown(s observation, d *appsv1.Deployment) bool {
 	}
 }
 
-// whyNotRestart returns why a daemon may not restart now, or "" if it may. Allowing a restart has a side effect: for a while, it blocks the
-// restart of all daemons outside the same batch.
-func (c *clusterReconciler) whyNotRestart(
+// claimRestart returns why a daemon may not restart now, or "" if it may. For a while, that blocks the restart of all daemons outside the
+// same batch.
+func (c *clusterReconciler) claimRestart(
 	ctx context.Context, cluster types.NamespacedName, seen observation, now, next *appsv1.Deployment,
 ) (string, error) {
 	if reason := c.applied.whyHeld(imageOf(next)); reason != "" && now.Labels[pods.LabelKind] != "" {
@@ -158,20 +160,40 @@ func (c *clusterReconciler) whyNotRestart(
 			return reason, nil
 		}
 	}
-	all, state, err := c.daemons(ctx, cluster, seen)
+	r, err := c.rolloutOf(ctx, cluster, seen, imageOf(next))
 	if err != nil {
 		return "", err
 	}
-	if reason := fleet.WhyNotRestart(daemonOf(seen, now), imageOf(next), all, state); reason != "" {
-		return reason, nil
+	r.Pending = []fleet.Daemon{daemonOf(seen, now)}
+	step := c.nextRestart(cluster, r)
+	if step.Kind != reconcile.Restart {
+		return step.Reason, nil
 	}
-	c.applied.mu.Lock()
-	defer c.applied.mu.Unlock()
-	if time.Since(c.applied.restartedAt) < restartGap {
-		return restartTooRecent, nil
+	return c.applied.claim(step), nil
+}
+
+// claim records a restart, or returns why it must wait. Several controllers restart daemons.
+func (a *applyCache) claim(step reconcile.Step) string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if time.Since(a.restartedAt) < restartGap {
+		return restartTooRecent
 	}
-	c.applied.restartedAt = time.Now()
-	return "", nil
+	a.restartedAt, a.pause = time.Now(), step
+	return ""
+}
+
+// rolloutOf returns a rollout of an image, without pending daemons.
+func (c *clusterReconciler) rolloutOf(
+	ctx context.Context, cluster types.NamespacedName, seen observation, image string,
+) (r reconcile.Rollout, err error) {
+	r = reconcile.Rollout{
+		Image: image, Required: daemon.ReleaseNumber(seen.OSDMap.RequireOSDRelease), Target: newestIn(seen.Versions), RanksFromSpec: true,
+		// A cluster of one node must upgrade too. But while data moves, Ceph may only need the daemon until that has finished.
+		AllowPause: seen.Status.PGMap.Count(pgstate.State.Copying) == 0,
+	}
+	r.All, r.State, err = c.daemons(ctx, cluster, seen)
+	return r, err
 }
 
 // restartTooRecent is the reason reported while restartGap has not passed yet.
@@ -204,8 +226,9 @@ func (c *clusterReconciler) daemons(
 }
 
 func daemonOf(seen observation, d *appsv1.Deployment) fleet.Daemon {
+	_, id, _ := strings.Cut(d.Labels[pods.LabelDaemon], ".")
 	return fleet.Daemon{
-		Kind: fleet.Kind(d.Labels[pods.LabelKind]), Name: d.Name, Image: imageOf(d), Host: pods.NodeOf(d),
+		Kind: fleet.Kind(d.Labels[pods.LabelKind]), Name: d.Name, ID: id, Image: imageOf(d), Host: pods.NodeOf(d),
 		Ready: d.Status.AvailableReplicas > 0 && d.Status.ObservedGeneration >= d.Generation, Missed: isDown(seen, d),
 		Domain: seen.Copies.Domains[pods.NodeOf(d)],
 	}
@@ -222,7 +245,7 @@ func (a *applyCache) progress(all []fleet.Daemon) string {
 		return !slices.ContainsFunc(all, func(d fleet.Daemon) bool { return d.Name == name })
 	})
 	if len(a.waitReasons) == 0 {
-		return ""
+		return a.describePause(all)
 	}
 	var waiting []fleet.Daemon
 	for _, d := range all {
@@ -233,6 +256,20 @@ func (a *applyCache) progress(all []fleet.Daemon) string {
 	next := slices.MinFunc(waiting, func(x, y fleet.Daemon) int {
 		return cmp.Or(fleet.Order(x.Kind, y.Kind), a.batch.sortRank(x.Name)-a.batch.sortRank(y.Name), cmp.Compare(x.Name, y.Name))
 	})
-	return fmt.Sprintf("%d of %d daemons have been updated: %s is waiting, because %s",
-		len(all)-len(waiting), len(all), next.Name, a.waitReasons[next.Name])
+	return joinTasks(fmt.Sprintf("%d of %d daemons have been updated: %s is waiting, because %s",
+		len(all)-len(waiting), len(all), next.Name, a.waitReasons[next.Name]), a.describePause(all))
+}
+
+// describePause reports the restart of a daemon that the cluster cannot spare, until the daemon works again. The caller holds mu.
+func (a *applyCache) describePause(all []fleet.Daemon) string {
+	if a.pause.Need.Reason == "" {
+		return ""
+	}
+	name := a.pause.Daemons[0].Name
+	isStarting := slices.ContainsFunc(all, func(d fleet.Daemon) bool { return d.Name == name && (!d.Ready || d.Missed) })
+	if !isStarting && time.Since(a.restartedAt) > restartGap {
+		a.pause = reconcile.Step{}
+		return ""
+	}
+	return fmt.Sprintf("volumes pause while %s restarts, because %s", name, a.pause.Need.Reason)
 }

@@ -24,11 +24,11 @@ func TestDaemonsGetANewImageOneByOne(t *testing.T) {
 	roll := func(image string) (changed int) {
 		t.Helper()
 		cluster.Image = image
-		for id := range 3 {
-			if err := c.apply(t.Context(), cluster.OSD(id, "n1")); err != nil {
-				t.Fatal(err)
+		consult(t, c, &stoppable{}, func() {
+			for id := range 3 {
+				noError(t, c.apply(t.Context(), cluster.OSD(id, "n1")))
 			}
-		}
+		})
 		var list appsv1.DeploymentList
 		if err := c.List(t.Context(), &list); err != nil {
 			t.Fatal(err)

@@ -33,11 +33,7 @@ func (c *clusterReconciler) reconcileStorage(
 	for _, number := range slices.Sorted(maps.Keys(nodes)) {
 		osds = append(osds, objects.OSD(number, nodes[number]))
 	}
-	to, as, err := id.admin(described.Endpoints())
-	if err == nil {
-		err = c.chooseRestartBatch(ctx, cluster, to, as, seen, osds)
-	}
-	if err != nil {
+	if err := c.chooseRestartBatch(ctx, client.ObjectKeyFromObject(cluster), seen, osds); err != nil {
 		return err
 	}
 	var failed error // the first error; the other nodes still get their daemons

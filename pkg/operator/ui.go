@@ -5,13 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
@@ -145,14 +143,8 @@ func (c *clusterReconciler) endSessions(ctx context.Context, objects pods.Cluste
 	return c.restartUI(ctx, objects)
 }
 
-// restartUI restarts the page's pod, like `kubectl rollout restart`. Without a restart, kubelet would take a minute or more
+// restartUI restarts the page's pod. Without a restart, kubelet would take a minute or more
 // to give the running pod a new key.
 func (c *clusterReconciler) restartUI(ctx context.Context, objects pods.Cluster) error {
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: objects.Namespace, Name: overview.DeploymentName(objects.Name)}}
-	patch := fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{"kubectl.kubernetes.io/restartedAt":%q}}}}}`,
-		time.Now().Format(time.RFC3339Nano))
-	if err := c.Patch(ctx, d, client.RawPatch(types.MergePatchType, patch), fieldOwner); err != nil {
-		return fmt.Errorf("restart the web page: %w", err)
-	}
-	return nil
+	return restartPods(ctx, c.Client, objects.Namespace, overview.DeploymentName(objects.Name))
 }

@@ -51,7 +51,6 @@ func (s *Supervisor) steps() []step {
 		{name: "changed keys", check: neverDone, do: s.fetchKeys},
 		{name: "OSD stores", check: s.osdsCreated, do: s.makeOSDs},
 		{name: "daemons", check: neverDone, do: s.startDaemons, verify: s.awaitOSDs},
-		{name: "release", check: neverDone, do: s.enableNewFeatures},
 	}...)
 	if s.state.Rescue.Stage == rescueStarting {
 		list = append(list, step{name: "keys of OSDs", check: neverDone, do: s.storeRescuedKeys})
@@ -86,6 +85,7 @@ func (s *Supervisor) steps() []step {
 	}
 	return append(list,
 		step{name: "leader", check: neverDone, do: s.ensureCoordinatorKey, verify: s.awaitLeader, independent: s.state.Formed},
+		step{name: "release", check: neverDone, do: s.enableNewFeatures},
 		step{name: "health", check: s.healthy, do: s.awaitHealth})
 }
 

@@ -9,11 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
@@ -86,63 +85,17 @@ func (s *Supervisor) checkUpgrade() error {
 	return checkReleaseGap(s.config.Ceph, max(last, requiredRelease(s)), s.dir)
 }
 
-// enableNewFeatures enables the features of the installed Ceph, once all daemons run it.
+// enableNewFeatures enables the features of the installed Ceph, once all daemons run it and work.
 func (s *Supervisor) enableNewFeatures(ctx context.Context) error {
-	if old := s.outdated(); len(old) > 0 {
-		s.notify(
-			fmt.Sprintf("the daemons %s were started before Ceph %s was installed and still run the old version: run `holdfast down`, then "+
-				"`holdfast up` to restart them", strings.Join(old, ", "), s.config.Ceph))
-		return nil
-	}
-	running, err := s.finishUpgrade(ctx)
-	if err == nil && s.isOlderThanInstalled(running) && len(running["osd"]) > 0 {
-		s.notify(fmt.Sprintf("the monitors and OSDs run Ceph %s: the upgrade finishes when all of them run %s", running, s.config.Ceph))
-	}
-	return err
-}
-
-// resumeUpgrade finishes an upgrade that was waiting for OSDs run by the agent or by another machine. Members use
-// finishUpgradeOnce, which checks all machines first.
-func (s *Supervisor) resumeUpgrade(ctx context.Context) error {
-	if !s.upgradeWaits.Load() || s.isMember() {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
-	defer cancel()
-	_, err := s.finishUpgrade(ctx)
-	return err
-}
-
-// finishUpgrade raises the required release and the key type as far as all monitors and OSDs allow, and returns their versions.
-func (s *Supervisor) finishUpgrade(ctx context.Context) (cluster.Versions, error) {
 	c, err := s.connect(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	running, err := cluster.RunningVersions(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	// Consider only monitors and OSDs, because the monitors may still list old, stopped instances of the other daemons. Those daemons run
-	// only on this machine, so the method named outdated checks them instead.
-	running = running.Only("mon", "osd")
-	m, err := cephadmin.OSDDump(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	result, err := cluster.FinishUpgrade(ctx, c, running, m.OSDs, running.KeyType())
-	if result.Previous != 0 {
-		s.notify(fmt.Sprintf("the cluster now runs Ceph %s instead of %d: the upgrade cannot be undone", running, result.Previous))
-	}
-	if err != nil {
-		return nil, err
-	}
-	s.upgradeWaits.Store(result.Waits || s.isOlderThanInstalled(running))
-	return running, nil
+	return s.asSingleMachine(c).finalize(ctx, s.onlyFailedOSDsAreDown, s.notify)
 }
 
-func (s *Supervisor) isOlderThanInstalled(running cluster.Versions) bool {
-	return running.Release() < s.config.Ceph.Major || running.KeyType() < s.config.Ceph.KeyType()
+func (s *Supervisor) asSingleMachine(c ceph.Cluster) singleMachine {
+	return singleMachine{ceph: c, installed: s.config.Ceph, isUp: s.isUp(), daemons: append(s.daemons(), s.agentOSDs()...), outdated: s.outdated}
 }
 
 // outdated lists the daemons whose program file has been replaced.

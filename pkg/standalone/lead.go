@@ -47,11 +47,9 @@ type leaderState struct {
 	absences reconcile.Absences
 
 	// Only the lead loop uses these fields.
-	capsSet      bool
-	finishedCeph string // the version of Ceph whose features have been enabled
-	stuck        reconcile.StuckMonitor
-	stuckReason  string               // why the last pass could not restart a stuck monitor
-	resumed      map[string]time.Time // when each machine was last seen in maintenance
+	capsSet   bool
+	clonesSet daemon.Version       // the version of Ceph for which the options for clones have been set
+	resumed   map[string]time.Time // when each machine was last seen in maintenance
 
 	mu   sync.Mutex
 	work []string
@@ -128,6 +126,8 @@ type pass struct {
 	osds map[int]string // each OSD's machine
 	// rescued identifies the cluster's history in which this machine was found to lead.
 	rescued int64
+	// isSettled is set once the pass has found that no daemon is being moved or stopped.
+	isSettled bool
 }
 
 // requireHistory fails if this machine has adopted the roster of a rescue since it was found to lead. What the pass knows is then true only
@@ -200,10 +200,8 @@ func (s *Supervisor) leadOnce(ctx context.Context, rescued int64) (work []string
 		note(err)
 		l.capsSet = err == nil
 	}
-	if settled && len(work) == 0 {
-		note(p.restartStuckMonitor(ctx))
-		note(p.finishUpgradeOnce(ctx))
-	}
+	p.isSettled = settled && len(work) == 0
+	note(p.repair(ctx))
 	return work
 }
 

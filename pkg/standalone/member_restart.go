@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
@@ -14,15 +13,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
-	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
 )
 
-// restartForUpgrade restarts daemons of one kind on one machine. Unless the user accepts a pause, it first waits for Ceph's consent.
-func (s *Supervisor) restartForUpgrade(ctx context.Context, c cephadmin.Conn, daemons []fleet.Daemon, pause bool) ([]string, error) {
+// restartForUpgrade restarts daemons of one kind on one machine.
+func (s *Supervisor) restartForUpgrade(ctx context.Context, c cephadmin.Conn, daemons []fleet.Daemon) ([]string, error) {
 	renews, err := hasOutdatedKey(ctx, c, daemons)
-	if err == nil && !pause {
-		daemons, err = restartableWithoutPause(ctx, c, daemons)
-	}
 	if err == nil {
 		err = s.restartOn(ctx, daemons)
 	}
@@ -37,46 +32,6 @@ func (s *Supervisor) restartForUpgrade(ctx context.Context, c cephadmin.Conn, da
 		}
 	}
 	return names, err
-}
-
-// restartableWithoutPause returns the whole batch, or else its first daemon, once Ceph agrees.
-func restartableWithoutPause(ctx context.Context, c cephadmin.Conn, batch []fleet.Daemon) ([]fleet.Daemon, error) {
-	if len(batch) > 1 {
-		asking, cancel := context.WithTimeout(ctx, observeTimeout)
-		defer cancel()
-		if together, _ := reconcile.MayRestartTogether(asking, c, idsOf(batch, fleet.OSD)); together { // awaitConsent reports a lasting error
-			return batch, nil
-		}
-		batch = batch[:1]
-	}
-	return batch, awaitConsent(ctx, c, healthTimeout/2, idsOf(batch, fleet.OSD), idsOf(batch, fleet.Mon))
-}
-
-// whyRestartsPause returns Ceph's first objection to restarting the daemons one by one.
-func whyRestartsPause(ctx context.Context, c cephadmin.Conn, daemons []fleet.Daemon) reconcile.Need {
-	for one := range slices.Chunk(daemons, 1) {
-		asking, cancel := context.WithTimeout(ctx, observeTimeout)
-		need := reconcile.WhyNeeded(asking, c, idsOf(one, fleet.OSD), idsOf(one, fleet.Mon))
-		cancel()
-		if need.Reason != "" {
-			return need
-		}
-	}
-	return reconcile.Need{}
-}
-
-func idsOf(daemons []fleet.Daemon, kind fleet.Kind) (ids []string) {
-	for _, d := range daemons {
-		if d.Kind == kind {
-			ids = append(ids, refOf(d).ID)
-		}
-	}
-	return ids
-}
-
-func refOf(d fleet.Daemon) daemon.Ref {
-	_, id, _ := strings.Cut(d.Name, ".")
-	return daemon.Ref{Kind: daemon.Kind(d.Kind), ID: id}
 }
 
 // restartOn restarts daemons of one machine, and waits until they work again.
@@ -99,26 +54,6 @@ func (s *Supervisor) restartOn(ctx context.Context, daemons []fleet.Daemon) (err
 		return fmt.Errorf("restart %s on %s: %w", strings.Join(names, ", "), host, err)
 	}
 	return nil
-}
-
-// awaitConsent waits until Ceph agrees that the daemons may stop, which takes a moment after a manager has started.
-func awaitConsent(ctx context.Context, c cephadmin.Conn, limit time.Duration, osds, monitors []string) error {
-	var need reconcile.Need
-	err := pollWithTimeout(ctx, limit, "", "", func(ctx context.Context) (bool, error) {
-		now := reconcile.WhyNeeded(ctx, c, osds, monitors)
-		if need.Reason == "" || ctx.Err() == nil { // the end of the wait must not replace Ceph's reason
-			need = now
-		}
-		return now.Reason == "", nil
-	})
-	switch {
-	case err == nil || need.Reason == "":
-		return err
-	case need.Refused:
-		return fault.New(fault.Precondition, "%s. Add --allow-pause to let volumes wait during the restarts", need.Reason)
-	default:
-		return fault.New(fault.Precondition, "%s. Check `holdfast status`, and then try again", need.Reason)
-	}
 }
 
 // restartDaemons restarts daemons of this machine, and waits until they work again. The agent restarts its own OSDs.

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
 )
 
 // commonCeph returns the version of Ceph that is installed on all machines.
@@ -36,65 +37,53 @@ func (s *Supervisor) commonCeph(ctx context.Context) (installed daemon.Version, 
 	return installed, errors.Join(err, checkReleaseGap(installed, last, s.dir))
 }
 
-// upgradeView is the state of the cluster before one step of an upgrade.
-type upgradeView struct {
-	daemons  []fleet.Daemon // of all machines, without deadOSDs
-	deadOSDs []fleet.Daemon // they cannot restart with a new key
-	state    fleet.State
+// observeForUpgrade also counts a daemon with an old type of key as pending. It leaves out the OSDs that are down, which cannot restart
+// with a new key.
+func (s *Supervisor) observeForUpgrade(
+	ctx context.Context, installed daemon.Version,
+) (r reconcile.Rollout, deadOSDs []fleet.Daemon, err error) {
+	r, seen, err := s.memberRollout(ctx, installed)
+	if err != nil {
+		return r, nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	keys, _, err := cluster.OutdatedKeys(ctx, r.Ceph)
+	r.All = slices.DeleteFunc(r.All, func(d fleet.Daemon) bool {
+		isDown := func(osd cephadmin.OSD) bool { return osd.Up == 0 && daemon.OSDRef(osd.ID) == refOf(d) }
+		switch {
+		case slices.Contains(r.Pending, d):
+		case slices.ContainsFunc(seen.OSDMap.OSDs, isDown):
+			deadOSDs = append(deadOSDs, d)
+			return true
+		case needsNewKey(refOf(d), keys):
+			r.Pending = append(r.Pending, d)
+		}
+		return false
+	})
+	return r, deadOSDs, err
 }
 
-// observeForUpgrade also counts a daemon with an old type of key as outdated.
-func (s *Supervisor) observeForUpgrade(ctx context.Context, installed string) (view upgradeView, err error) {
+// memberRollout polls Ceph, and describes the daemons of all machines.
+func (s *Supervisor) memberRollout(ctx context.Context, installed daemon.Version) (r reconcile.Rollout, seen observation, err error) {
 	if err := s.watch.pollOnce(ctx, observeTimeout); err != nil {
-		return view, err
+		return r, seen, err
 	}
-	seen, _, _ := s.watch.snapshot()
-	view.state = seen.State()
+	seen, _, _ = s.watch.snapshot()
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
 	c, err := s.connect(ctx)
 	if err != nil {
-		return view, err
+		return r, seen, err
 	}
-	keys, _, err := cluster.OutdatedKeys(ctx, c)
-	if err != nil {
-		return view, err
-	}
-	for _, d := range s.allDaemons(ctx, c, seen, installed) {
-		ref := refOf(d)
-		isDown := func(osd cephadmin.OSD) bool { return osd.Up == 0 && daemon.OSDRef(osd.ID) == ref }
-		if d.Image != outdatedImage && slices.ContainsFunc(seen.OSDMap.OSDs, isDown) {
-			view.deadOSDs = append(view.deadOSDs, d)
-			continue
-		}
-		if needsNewKey(ref, keys) {
-			d.Image = outdatedImage
-		}
-		view.daemons = append(view.daemons, d)
-	}
-	return view, ctx.Err()
-}
-
-// allDaemons lists the daemons of all machines. A manager or MDS is ready if the monitors list it. The other kinds always count as
-// ready; fleet.State reports failed monitors and OSDs.
-func (s *Supervisor) allDaemons(ctx context.Context, c cephadmin.Conn, seen observation, installed string) (all []fleet.Daemon) {
-	r := s.roster()
-	for _, m := range r.Members() {
+	r = newRollout(c, seen.Snapshot, installed)
+	for _, m := range s.roster().Members() {
 		outdated := s.stateOf(ctx, m).report.Outdated
-		refs := append(memberDaemons(r, m), osdsOn(seen, m.Name)...)
+		refs := append(memberDaemons(s.roster(), m), osdsOn(seen, m.Name)...)
 		if slices.Contains(outdated, gatewayRef().Name()) {
 			refs = append(refs, gatewayRef())
 		}
-		for _, ref := range refs {
-			d := fleet.Daemon{Kind: fleet.Kind(ref.Kind), Name: ref.Name(), Host: m.Name, Image: installed, Ready: true}
-			if slices.Contains(outdated, d.Name) {
-				d.Image = outdatedImage
-			}
-			if d.Kind == fleet.Mgr || d.Kind == fleet.MDS {
-				d.Ready = cluster.CheckRegistered(ctx, c, ref, 0) == nil
-			}
-			all = append(all, d)
-		}
+		addDaemons(ctx, &r, m.Name, refs, outdated)
 	}
-	return all
+	return r, seen, ctx.Err()
 }

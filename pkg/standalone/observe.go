@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -46,10 +47,7 @@ type observer struct {
 	admitted []string
 	modules  moduleWatch // used only by run()
 
-	ratioCheckedAt time.Time // when the full ratio was last checked; used only by run()
-
-	laggy   cluster.LaggyRepair // used only by run()
-	stalled atomic.Int64        // when a test write was last slow, in Unix seconds
+	stalled atomic.Int64 // when a test write was last slow, in Unix seconds
 
 	pollMu sync.Mutex // one poll at a time
 
@@ -95,40 +93,45 @@ func (o *observer) maintain(ctx context.Context) {
 		o.s.tools.Log.Debug("the monitors still listen on their former address; will retry", obs.KeyError, err)
 	}
 	if o.s.isMember() && !o.s.member.leader.leads.Load() {
-		o.laggy = cluster.LaggyRepair{} // otherwise a former leader would keep polling at the fast interval
+		o.s.upkeep.Suspend()
 		return
 	}
-	if err := o.repairLaggy(ctx); err != nil && ctx.Err() == nil {
-		o.s.tools.Log.Warn("could not repeer laggy PGs; will retry", obs.KeyError, err)
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	o.runUpkeep(ctx, o.s.upkeep.RunUrgent)
+}
+
+// repair does the recurring repairs of a single machine until ctx is done. They have their own goroutine, because some wait for OSDs.
+func (o *observer) repair(ctx context.Context) {
+	for pause := observeInterval; sleep(ctx, pause); {
+		if pause = observeInterval; o.runUpkeep(ctx, o.s.upkeep.Run) {
+			pause = upkeepInterval
+		}
 	}
-	if err := o.restoreRatio(ctx); err != nil && ctx.Err() == nil {
-		o.s.tools.Log.Warn("could not restore the full ratio; will retry", obs.KeyError, err)
+}
+
+// runUpkeep runs repairs with the last observation, and reports whether there was one.
+func (o *observer) runUpkeep(ctx context.Context, run func(context.Context, reconcile.Round) error) bool {
+	last, _, failed := o.snapshot()
+	if failed != nil || last.At.IsZero() { // the status reports a failed poll
+		return false
 	}
-	if err := o.s.resumeUpgrade(ctx); err != nil && ctx.Err() == nil {
-		o.s.tools.Log.Warn("could not finish the upgrade; will retry", obs.KeyError, err)
+	connecting, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	c, err := o.s.connect(connecting)
+	if err == nil {
+		err = run(ctx, reconcile.Round{Ceph: c, Seen: last.Snapshot, Runtime: o.s.asSingleMachine(c), Target: o.s.config.Ceph})
 	}
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		o.s.tools.Log.Warn("a recurring repair has failed; will retry", obs.KeyError, err)
+	}
+	return true
 }
 
 // idle reports whether the cluster can be polled at the slow interval. It returns false for a while after a slow test write, because the
 // stall may have left PGs laggy.
 func (o *observer) idle() bool {
-	return o.s.isUp() && !o.laggy.Waiting() && time.Since(time.Unix(o.stalled.Load(), 0)) > staleAfter
-}
-
-func (o *observer) repairLaggy(ctx context.Context) error {
-	last, _, failed := o.snapshot()
-	if failed != nil || last.At.IsZero() {
-		return nil //nolint:nilerr // the status reports a failed poll
-	}
-	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
-	defer cancel()
-	c, err := o.s.connect(ctx)
-	if err != nil {
-		return err
-	}
-	check, err := o.laggy.Run(ctx, c, last.Snapshot)
-	check.Log(o.s.tools.Log)
-	return err
+	return o.s.isUp() && !o.s.upkeep.NeedsObservations() && time.Since(time.Unix(o.stalled.Load(), 0)) > staleAfter
 }
 
 // grantPoolAccess gives the CSI users access to new pools.
@@ -149,29 +152,6 @@ func (o *observer) grantPoolAccess(ctx context.Context) error {
 		return err
 	}
 	o.admitted = names
-	return nil
-}
-
-// restoreRatio resets the full ratio if a killed `volume reclaim --full` left it raised. It does so immediately if the supervisor has just
-// started, and otherwise when the command's time limit has expired.
-func (o *observer) restoreRatio(ctx context.Context) error {
-	if last, _, err := o.snapshot(); err != nil || last.At.IsZero() || time.Since(o.ratioCheckedAt) < idleObserveInterval {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
-	defer cancel()
-	c, err := o.s.connect(ctx)
-	if err != nil {
-		return err
-	}
-	ratio, err := cluster.RestoreFullRatio(ctx, c, o.ratioCheckedAt.IsZero() && !o.s.isMember()) // the command may run on another member
-	if err != nil {
-		return err
-	}
-	o.ratioCheckedAt = time.Now()
-	if ratio > 0 {
-		o.s.tools.Log.Info("restored the full ratio", "ratio", ratio)
-	}
 	return nil
 }
 

@@ -126,6 +126,18 @@ func (f facts) volumeChecks() []localapi.Check {
 	return slices.Concat(f.mountChecks(), f.evictionChecks(), f.fullVolumeChecks(), f.cached)
 }
 
+// upgradeChecks reports the daemons of a single machine that were started before the installed Ceph.
+func (f facts) upgradeChecks() []localapi.Check {
+	if len(f.outdated) == 0 {
+		return nil
+	}
+	return []localapi.Check{{
+		Code: string(codes.UpgradePending), Severity: localapi.HealthWarn,
+		Message: "these daemons do not run the installed Ceph yet: " + strings.Join(f.outdated, ", "),
+		Action:  fmt.Sprintf("unmount the volumes, then run `%s` and `%s`", f.command("down"), f.command("up")),
+	}}
+}
+
 // crashLoopCheck reports a daemon that has exited several times.
 func (f facts) crashLoopCheck(d localapi.Daemon) localapi.Check {
 	const stable = 30 // seconds

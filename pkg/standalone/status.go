@@ -84,6 +84,8 @@ func (f *facts) readMachine(ctx context.Context, s *Supervisor) {
 	}
 	if s.isMember() {
 		f.holds, f.cached = historyOf(s).Holds(), s.member.pageCache.Notes()
+	} else if !s.isClient() {
+		f.outdated = s.outdated()
 	}
 	s.mu.Lock()
 	f.state, f.startupErr = s.phase, s.startupErr

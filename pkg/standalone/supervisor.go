@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/filelock"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
+	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/keylock"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
@@ -55,7 +56,7 @@ type Supervisor struct {
 	bootedAfter map[string]int // the map's epoch before this process started each OSD
 	oldMgr      uint64         // the ID of the active manager before this process started one; 0: none
 
-	upgradeWaits atomic.Bool // some OSD runs an older Ceph than the installed one
+	upkeep *reconcile.Upkeep
 
 	superviseCtx    context.Context // when this context is done, the children are no longer supervised
 	stopSupervising context.CancelFunc
@@ -120,6 +121,7 @@ func Open(ctx context.Context, o Options, tools Tools) (*Supervisor, error) {
 		s.gap = gapAfter(last, s.started, filepath.Join(s.paths.Log(), "holdfastd.log"))
 	}
 	s.superviseCtx, s.stopSupervising = context.WithCancel(context.WithoutCancel(ctx))
+	s.upkeep = newUpkeep(tools.Log, s.isMember())
 	s.watch, s.notifier, s.protection = newObserver(s), s.newNotifier(), s.newProtection()
 	return s, nil
 }
@@ -306,6 +308,9 @@ func (s *Supervisor) loops() []func(context.Context) {
 	if s.isMember() {
 		list = append(list, s.watchPeers, s.followRoster, s.lead, s.watchMonitorRemovals, historyOf(s).run, newTuningWatch(s).run,
 			problemWatch{s}.run, func(ctx context.Context) { watchConnections(ctx, s) })
+	}
+	if !s.isMember() { // among members, the leader does the repairs
+		list = append(list, s.watch.repair)
 	}
 	return append(list, s.renew, s.retryGateway, s.runUI, s.watchHangs, s.watchCertificates, s.protection.Run, s.watchLockedVolumes,
 		func(ctx context.Context) { s.buckets.run(ctx, s) })

@@ -32,6 +32,7 @@ type facts struct {
 	cached              []localapi.Check // see mounts.PageCache
 	noAgent             bool             // OSDs need the agent, and none responds
 	absentOSDs          []string         // the names of the OSDs that are down and have no directory here
+	outdated            []string         // the daemons of a single machine that run a replaced program
 	lostAddress         string           // the cluster's address, if the machine no longer has it
 
 	client   *clientfile.File   // nil unless this machine is a client
@@ -81,7 +82,7 @@ func (f facts) machineChecks() (list []localapi.Check) {
 	} else if f.state == localapi.StateStarting && f.client == nil && !f.observed.At.IsZero() && len(f.observed.OSDMap.Pools) == 0 {
 		add(codes.DataUnknown, localapi.HealthWarn, "wait until the startup has finished", "the cluster has no pools for a test write yet")
 	}
-	list = slices.Concat(list, f.memberChecks(), f.deadDiskChecks(), f.holdChecks())
+	list = slices.Concat(list, f.memberChecks(), f.upgradeChecks(), f.deadDiskChecks(), f.holdChecks())
 	for _, d := range f.daemons {
 		switch {
 		case f.hasDeadDisk(d.Name): // the restarts are only a consequence of the dead disk

@@ -142,6 +142,9 @@ func (e Evidence) cephChecks() (list []localapi.Check) {
 		if strings.HasPrefix(name, "OSD_SLOW_PING_TIME") {
 			c.Action, c.SelfClearing = slowHeartbeatAction, true
 		}
+		if name == "OSD_UPGRADE_FINISHED" {
+			c.Action, c.SelfClearing = upgradeFinishedAction, true
+		}
 		list = append(list, c)
 	}
 	if _, reported := checks["PG_AVAILABILITY"]; !reported && e.hasUnavailableData() { // Ceph waits a minute before it reports that
@@ -152,6 +155,10 @@ func (e Evidence) cephChecks() (list []localapi.Check) {
 	}
 	return list
 }
+
+// Daemons of Ceph 16 set a feature bit that Ceph 18 reads as its own, so the warning can appear while old OSDs still run.
+const upgradeFinishedAction = "do not run `ceph osd require-osd-release` yourself: Ceph can report this while old OSDs still run. " +
+	"Holdfast finalizes the upgrade when all daemons run the new release and the cluster is healthy"
 
 // Ceph averages the round-trip times of heartbeats over up to 15 minutes, so its warning outlasts the cause.
 const slowHeartbeatAction = "if the network was interrupted or a machine was overloaded, this warning clears within 15 minutes; " +

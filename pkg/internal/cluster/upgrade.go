@@ -53,9 +53,7 @@ func (v Versions) counts() map[daemon.Version]int {
 func (v Versions) String() string {
 	all := v.counts()
 	var list []string
-	for _, version := range slices.SortedFunc(maps.Keys(all), func(a, b daemon.Version) int {
-		return cmp.Or(cmp.Compare(a.Major, b.Major), cmp.Compare(a.Minor, b.Minor), cmp.Compare(a.Patch, b.Patch))
-	}) {
+	for _, version := range slices.SortedFunc(maps.Keys(all), CompareVersions) {
 		text := version.String()
 		if len(all) > 1 {
 			text += fmt.Sprintf(" (%d)", all[version])
@@ -63,6 +61,19 @@ func (v Versions) String() string {
 		list = append(list, text)
 	}
 	return strings.Join(list, ", ")
+}
+
+// CompareVersions orders versions by their age.
+func CompareVersions(a, b daemon.Version) int {
+	return cmp.Or(cmp.Compare(a.Major, b.Major), cmp.Compare(a.Minor, b.Minor), cmp.Compare(a.Patch, b.Patch))
+}
+
+// Oldest returns the oldest version that a daemon runs, or the zero value.
+func (v Versions) Oldest() daemon.Version {
+	if all := slices.SortedFunc(maps.Keys(v.counts()), CompareVersions); len(all) > 0 {
+		return all[0]
+	}
+	return daemon.Version{}
 }
 
 // Release returns the release that all daemons run. It returns 0 if they differ, or if no OSD runs.

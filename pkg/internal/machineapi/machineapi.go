@@ -116,4 +116,6 @@ type UpgradeStep struct {
 	NewKeys   []string `json:"new_keys,omitempty"`  // the daemons that then restart with new keys, in that order
 	Obstacle  string   `json:"obstacle,omitempty"`  // what the upgrade would have to wait for now
 	Pause     string   `json:"pause,omitempty"`     // why a restart would pause the volumes; not checked while there is an obstacle
+	// RestoresRanks names the file systems that an upgrade has reduced to one active metadata server, and not restored yet.
+	RestoresRanks []string `json:"restores_ranks,omitempty"`
 }

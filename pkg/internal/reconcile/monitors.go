@@ -1,6 +1,6 @@
-// Package reconcile has the decisions that the operator and the leading machine of a cluster without Kubernetes share: which monitors
-// and coordinators exist, and which daemons may stop or restart. It keeps no plan. Each pass observes Ceph, decides with package fleet,
-// and acts through a runtime, so the caller may crash at any point.
+// Package reconcile has the decisions that the operator and the machines of a cluster without Kubernetes share: which monitors and
+// coordinators exist, the next step of a restart or an upgrade, and the recurring repairs. It keeps no plan. Each pass observes Ceph,
+// decides with package fleet, and acts through a runtime, so the caller may crash at any point.
 //
 // It must not import Kubernetes or raft.
 package reconcile

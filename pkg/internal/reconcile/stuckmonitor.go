@@ -7,8 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 
 const (
@@ -80,6 +83,74 @@ func (m *StuckMonitor) Restarted(id string, now time.Time) {
 
 // IsSuspect reports whether the status allows the restart of a monitor that Find has returned for an earlier status.
 func IsSuspect(s cephadmin.Status, id string) bool { return slices.Contains(suspectMonitors(s), id) }
+
+// restartStuckMonitor restarts a monitor that would otherwise report a slow operation forever. While it cannot, the status shows
+// HF-OPS-SLOW.
+func (u *Upkeep) restartStuckMonitor(ctx context.Context, round Round) error {
+	isNews := func(reason string) (changed bool) {
+		changed, u.stuckReason = reason != u.stuckReason, reason
+		return changed
+	}
+	if !HasSlowOps(round.Seen.Status) {
+		u.stuckReason = ""
+		return nil
+	}
+	monitors, ok := round.Ceph.(cephadmin.Teller)
+	if !ok {
+		return fault.New(fault.Unsupported, "this connection to Ceph cannot query a single monitor")
+	}
+	id, op, err := u.stuck.Find(ctx, monitors, round.Seen.Status, time.Now())
+	if id == "" {
+		if isNews(fmt.Sprint(err)) && err != nil {
+			u.Log.Warn("cannot check whether a monitor has a stuck operation", obs.KeyError, err)
+		}
+		return nil
+	}
+	monitor, reason := whyMonitorStays(ctx, round, id)
+	if reason == "" {
+		if err = round.Runtime.RestartMonitor(ctx, monitor); errors.Is(err, ErrNotNow) {
+			reason = err.Error()
+		}
+	}
+	if isNews(id+reason) && reason != "" {
+		u.Log.Warn("cannot restart the monitor with a stuck operation now", obs.KeyDaemon, "mon."+id, "why", reason)
+	}
+	if reason != "" {
+		return nil
+	}
+	u.Log.Warn("restarted a monitor with a stuck operation", obs.KeyDaemon, monitor.Name, obs.KeyNode, monitor.Host,
+		"operation", op.Description, "seconds", int(op.AgeSeconds))
+	u.stuck.Restarted(id, time.Now())
+	return err
+}
+
+// whyMonitorStays returns why a monitor must not restart now, or else the monitor. Ceph cannot know that another monitor is about to
+// stop for a maintenance or an upgrade, so the runtime is queried too.
+func whyMonitorStays(ctx context.Context, round Round, id string) (monitor fleet.Daemon, reason string) {
+	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	defer cancel()
+	r, err := round.Runtime.Rollout(ctx)
+	if err != nil {
+		return monitor, err.Error()
+	}
+	i := slices.IndexFunc(r.All, func(d fleet.Daemon) bool { return d.Kind == fleet.Mon && d.ID == id })
+	switch status, err := cephadmin.GetStatus(ctx, round.Ceph); { // the snapshot that Find used can be seconds old
+	case err != nil:
+		return monitor, err.Error()
+	case !IsSuspect(status, id):
+		return monitor, "the warning about slow operations has changed"
+	case i < 0:
+		return monitor, "Holdfast does not run it"
+	case len(r.Pending) > 0:
+		return monitor, "an upgrade is pending"
+	}
+	r.Pending, r.AllowPause = r.All[i:i+1], false
+	step, err := r.Next(ctx)
+	if err != nil {
+		return monitor, err.Error()
+	}
+	return r.All[i], step.Reason
+}
 
 // suspectMonitors returns the IDs of the monitors with slow operations if one is stuck and no other daemon has slow operations.
 func suspectMonitors(s cephadmin.Status) []string {
