@@ -12,6 +12,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/page"
 )
 
 // This file checks and records a change of the cluster's IP address. The startup step in address_move.go carries it out.
@@ -45,10 +48,10 @@ func (s *State) checkNewAddress(to string) error {
 		return fault.New(fault.Invalid, "--ceph-addr %s is not an address of this machine: `ip -brief address` lists them", to)
 	}
 	for _, m := range s.Mons {
-		err = errors.Join(err, checkPort(to, m.V2), checkPort(to, m.V1))
+		err = errors.Join(err, listen.CheckPort(to, m.V2), listen.CheckPort(to, m.V1))
 	}
 	for _, c := range s.Coordinators {
-		err = errors.Join(err, checkPort(to, c.Port))
+		err = errors.Join(err, listen.CheckPort(to, c.Port))
 	}
 	if err != nil {
 		return fmt.Errorf("--ceph-addr %s: %w; stop the process that uses the port, because the cluster needs the same ports at the new "+
@@ -64,65 +67,65 @@ func (s *State) setAddress(to string) {
 
 // followAddress returns a listener's HOST:PORT, with the cluster's address in place of a former one that the machine has lost. A
 // listener on loopback therefore stays there.
-func (s *State) followAddress(listen string) string {
-	if host, port, _ := net.SplitHostPort(listen); slices.Contains(s.FormerAddresses, host) && isAddressLost(host) {
+func (s *State) followAddress(address string) string {
+	if host, port, _ := net.SplitHostPort(address); slices.Contains(s.FormerAddresses, host) && isAddressLost(host) {
 		return net.JoinHostPort(s.Address, port)
 	}
-	return listen
+	return address
 }
 
 // checkStopped returns an error unless the daemons are stopped and the volumes detached. Either would keep using the old address.
-func (s *Supervisor) checkStopped() error {
-	u, err := s.usage()
-	if err == nil && (u.inUse() || slices.ContainsFunc(append(s.daemons(), s.agentOSDs()...), s.isRunning)) {
+func (l *loader) checkStopped() error {
+	u, err := l.attachments.mountHost().Usage()
+	if err == nil && (u.InUse() || slices.ContainsFunc(append(l.daemons(), l.agentOSDs()...), l.processes.isRunning)) {
 		return fault.New(fault.Busy, "the address cannot change while daemons run or volumes are mounted: run `%s`, then repeat this command",
-			facts{dir: s.dir}.command("down"))
+			datadir.Command(l.dir, "down"))
 	}
 	return err
 }
 
 // chooseAddress applies --ceph-addr to an existing cluster. An empty address keeps the current one.
-func (s *Supervisor) chooseAddress(ctx context.Context, to string) error {
-	if to != "" && to != s.state.Address {
-		if err := s.checkStopped(); err != nil {
+func (l *loader) chooseAddress(ctx context.Context, to string) error {
+	if to != "" && to != l.state.Address {
+		if err := l.checkStopped(); err != nil {
 			return err
 		}
-		if err := s.state.checkNewAddress(to); err != nil {
+		if err := l.state.checkNewAddress(to); err != nil {
 			return err
 		}
 		// Once the move is recorded, the cluster cannot start without every monitor. Until then, a majority is enough.
-		if err := cephd.CheckMonitorStores(ctx, s.tools.Runner, s.config); err != nil {
+		if err := cephd.CheckMonitorStores(ctx, l.tools.Runner, l.config); err != nil {
 			return fault.New(fault.Precondition,
 				"the address stays at %s, because a monitor's store cannot be read: %v; to repair the monitor and change the address, run `%s`",
-				s.state.Address, err, facts{dir: s.dir}.command("rescue", "--ceph-addr", to))
+				l.state.Address, err, datadir.Command(l.dir, "rescue", "--ceph-addr", to))
 		}
-		s.state.setAddress(to)
-		s.config.Address = to
+		l.state.setAddress(to)
+		l.config.Address = to
 	}
-	if isAddressLost(s.state.Address) {
+	if isAddressLost(l.state.Address) {
 		return fault.New(fault.Precondition, "the cluster uses %s, which is not an address of this machine: %s",
-			s.state.Address, facts{dir: s.dir}.lostAddressAction())
+			l.state.Address, facts{dir: l.dir}.lostAddressAction())
 	}
-	if !s.state.Moving {
+	if !l.state.Moving {
 		return nil
 	}
-	return s.moveListeners()
+	return l.moveListeners()
 }
 
 // moveListeners saves the move, with the new address for the listeners whose address is lost. It runs only during a move: at a later
 // start, a missing address may belong to an interface that is merely late.
-func (s *Supervisor) moveListeners() error {
-	s.state.Listen = s.state.followAddress(s.state.Listen)
-	if g := s.state.S3; g != nil {
-		g.Listen = s.state.followAddress(g.Listen)
+func (l *loader) moveListeners() error {
+	l.state.Listen = l.state.followAddress(l.state.Listen)
+	if g := l.state.S3; g != nil {
+		g.Listen = l.state.followAddress(g.Listen)
 	}
-	if err := s.state.save(s.dir); err != nil {
+	if err := l.state.save(l.dir); err != nil {
 		return err
 	}
-	page, _ := s.uiSettings() // runUI reports unreadable settings
-	if listen := s.state.followAddress(page.Listen); listen != page.Listen {
-		page.Listen = listen
-		return s.saveUISettings(page)
+	ui, _ := overview.ReadPageSettings(l.dir) // the page reports unreadable settings
+	if address := l.state.followAddress(ui.Listen); address != ui.Listen {
+		ui.Listen = address
+		return page.SaveSettings(l.dir, ui)
 	}
 	return nil
 }

@@ -11,6 +11,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 )
 
 // maxMapRewrites limits the rounds of moveMonitors: one to rewrite, one for a monitor that was behind, and one to verify.
@@ -18,19 +21,19 @@ const maxMapRewrites = 3
 
 // finishMove is the startup step that brings the monitors to the cluster's address. It can be repeated after a crash at any point, and
 // deletes no store. Ceph's other daemons read the address from ceph.conf.
-func (s *Supervisor) finishMove(ctx context.Context) error {
+func (s *startup) finishMove(ctx context.Context) error {
 	if s.isMember() { // after `holdfast invite`, the daemons still run at the old address
 		stays := func(name string) bool {
-			return name == childAttach || name == childUI || isMonitor(name)
+			return name == child.Attach || name == child.UI || isMonitor(name)
 		}
-		if err := s.stopGroups(ctx, func(name string) bool { return !stays(name) }); err != nil {
+		if err := s.processes.stopGroups(ctx, func(name string) bool { return !stays(name) }); err != nil {
 			return err
 		}
 	}
 	if err := s.moveMonitors(ctx); err != nil {
 		return err
 	}
-	s.notify(fmt.Sprintf("the cluster's address is now %s. Export its clients again (`holdfast client export NAME`), and give other "+
+	s.life.notify(fmt.Sprintf("the cluster's address is now %s. Export its clients again (`holdfast client export NAME`), and give other "+
 		"machines that use it the new %s or %s",
 		s.state.Address, s.paths.Conf(), filepath.Join(s.csiDir(), "kubernetes.yaml")))
 	s.mu.Lock()
@@ -43,7 +46,7 @@ func (s *Supervisor) finishMove(ctx context.Context) error {
 
 // moveMonitors rewrites the stored monitor maps. A monitor that was behind the others can overwrite its new map with an older
 // one when it catches up, and would then fail at its next start. Several monitors are therefore checked again after they had a quorum.
-func (s *Supervisor) moveMonitors(ctx context.Context) error {
+func (s *startup) moveMonitors(ctx context.Context) error {
 	for _, m := range s.config.Monitors { // the first `up` may have been interrupted
 		if err := cephd.MakeMon(ctx, s.tools.Runner, s.config, m.Ref); err != nil {
 			return err
@@ -61,7 +64,7 @@ func (s *Supervisor) moveMonitors(ctx context.Context) error {
 		rewritten, err := cephd.SetMonitors(ctx, s.tools.Runner, moved)
 		if err != nil {
 			return fmt.Errorf("%w; if the monitor's store is damaged, run `%s`, then `%s`",
-				err, facts{dir: s.dir}.command("down"), facts{dir: s.dir}.command("rescue"))
+				err, datadir.Command(s.dir, "down"), datadir.Command(s.dir, "rescue"))
 		}
 		if len(s.config.Monitors) == 1 || round > 0 && !rewritten {
 			return nil
@@ -74,19 +77,19 @@ func (s *Supervisor) moveMonitors(ctx context.Context) error {
 }
 
 // stopMons stops the monitors, including those that an earlier supervisor started.
-func (s *Supervisor) stopMons(ctx context.Context) (err error) {
+func (s *startup) stopMons(ctx context.Context) (err error) {
 	for _, m := range s.config.Monitors {
-		err = errors.Join(err, s.stopProcess(ctx, m.Ref.Name(), s.config.Command(m.Ref)))
+		err = errors.Join(err, s.children.Stop(ctx, m.Ref.Name(), s.config.Command(m.Ref)))
 	}
 	return err
 }
 
 // startQuorum starts the monitors, and waits until all of them are in the quorum.
-func (s *Supervisor) startQuorum(ctx context.Context) error {
+func (s *startup) startQuorum(ctx context.Context) error {
 	if err := s.startMons(ctx); err != nil {
 		return err
 	}
-	return pollWithTimeout(ctx, monTimeout, "not all monitors joined the quorum", s.paths.Log(), func(ctx context.Context) (bool, error) {
+	return wait.Within(ctx, monTimeout, "not all monitors joined the quorum", s.paths.Log(), func(ctx context.Context) (bool, error) {
 		for _, m := range s.config.Monitors {
 			if err := cephd.Ready(ctx, s.paths, m.Ref); err != nil {
 				return false, err
@@ -97,10 +100,10 @@ func (s *Supervisor) startQuorum(ctx context.Context) error {
 }
 
 // movedCoordinators returns the arguments that map the former addresses in the raft log to the current ones.
-func (s *Supervisor) movedCoordinators() (args []string) {
-	for _, former := range s.state.FormerAddresses {
-		for _, c := range s.coordinators() {
-			args = append(args, "--moved", net.JoinHostPort(former, strconv.Itoa(c.Port))+"="+s.coordinatorAddress(c))
+func (ps *processes) movedCoordinators() (args []string) {
+	for _, former := range ps.state.FormerAddresses {
+		for _, c := range ps.coordinators() {
+			args = append(args, "--moved", net.JoinHostPort(former, strconv.Itoa(c.Port))+"="+ps.coordinatorAddress(c))
 		}
 	}
 	return args

@@ -11,13 +11,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
-	"github.com/holdfast-storage/holdfast/pkg/process"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 )
-
-// childAgent is the name of the agent among the children.
-const childAgent = "agent"
 
 // agentName returns the name under which the coordinators know this node. It differs from the host's name if that name is reserved.
 func (s *State) agentName() string {
@@ -28,14 +26,14 @@ func (s *State) agentName() string {
 }
 
 // agentCommand returns the agent's command, with the node name from its certificate.
-func (s *Supervisor) agentCommand() command.Cmd {
-	coordinators := strings.Join(s.coordinatorAddresses(), ",")
-	if s.isMember() {
-		coordinators = coordinatorapi.FilePrefix + filepath.Join(s.coordinatorDir(adminDir), coordinatorapi.EndpointsFile)
+func (ps *processes) agentCommand() command.Cmd {
+	coordinators := strings.Join(ps.coordinatorAddresses(), ",")
+	if ps.isMember() {
+		coordinators = coordinatorapi.FilePrefix + filepath.Join(ps.coordinatorDir(adminDir), coordinatorapi.EndpointsFile)
 	}
-	return command.Cmd{Name: s.tools.Executable, Args: []string{
-		"agent", "--data-dir", s.dir, "--metrics-listen", s.metricsOf(childAgent), "--node-id", s.state.agentName(),
-		"--coordinators", coordinators, "--certs", s.coordinatorDir(agentDir),
+	return command.Cmd{Name: ps.tools.Executable, Args: []string{
+		"agent", "--data-dir", ps.dir, "--metrics-listen", ps.metricsOf(child.Agent), "--node-id", ps.state.agentName(),
+		"--coordinators", coordinators, "--certs", ps.coordinatorDir(agentDir),
 	}}
 }
 
@@ -47,48 +45,46 @@ func (s *State) chooseAgent(wanted *bool) {
 }
 
 // runsAgent reports whether the agent is a child of the supervisor.
-func (s *Supervisor) runsAgent() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return !s.state.NoAgent && !s.otherAgent
+func (ps *processes) runsAgent() bool {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return !ps.state.NoAgent && !ps.otherAgent
 }
 
 // startAgent starts the agent, unless the user has already started an agent for this directory.
-func (s *Supervisor) startAgent(ctx context.Context) error {
-	if err := s.stopIfOutdated(ctx, childAgent, s.agentCommand()); err != nil {
+func (ps *processes) startAgent(ctx context.Context) error {
+	if err := ps.children.StopIfOutdated(ctx, child.Agent, ps.agentCommand()); err != nil {
 		return err
 	}
-	_, err := process.Find(s.recordOf(childAgent), s.agentCommand())
-	other := errors.Is(err, fault.NotFound) && datadir.IsListening(ctx, agentapi.Socket(s.dir))
-	s.mu.Lock()
-	s.otherAgent = other && s.children[childAgent] == nil
-	s.mu.Unlock()
-	_, err = s.supervise(childAgent, s.agentCommand())
+	_, err := ps.children.Find(child.Agent, ps.agentCommand())
+	other := errors.Is(err, fault.NotFound) && datadir.IsListening(ctx, agentapi.Socket(ps.dir))
+	ps.mu.Lock()
+	ps.otherAgent = other && !ps.children.Has(child.Agent)
+	ps.mu.Unlock()
+	_, err = ps.supervise(child.Agent, ps.agentCommand())
 	return err
 }
 
 // handleYieldAgent stops the default agent so that the user can start their own. An agent requested with `up --agent` keeps running.
-func (s *Supervisor) handleYieldAgent(w http.ResponseWriter, r *http.Request) {
-	s.mu.Lock()
-	agent := s.children[childAgent]
-	if agent == nil || s.state.Agent {
-		s.mu.Unlock()
+func (ps *processes) handleYieldAgent(w http.ResponseWriter, r *http.Request) {
+	ps.mu.Lock()
+	if !ps.children.Has(child.Agent) || ps.state.Agent {
+		ps.mu.Unlock()
 		http.Error(w, "cannot stop the agent: either `holdfast up` did not start it, or it was explicitly requested with "+
 			"--agent", http.StatusConflict)
 		return
 	}
-	s.otherAgent = true
-	s.forgetChild(childAgent)
-	s.mu.Unlock()
-	if err := agent.release(context.WithoutCancel(r.Context())); err != nil {
+	ps.otherAgent = true
+	ps.mu.Unlock()
+	if err := ps.children.Release(context.WithoutCancel(r.Context()), child.Agent); err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	}
 }
 
-func (s *Supervisor) awaitAgent(ctx context.Context) error {
-	return pollWithTimeout(ctx, csiTimeout, "the agent does not respond", filepath.Join(s.paths.Log(), childAgent+".out"),
+func (ps *processes) awaitAgent(ctx context.Context) error {
+	return wait.Within(ctx, csiTimeout, "the agent does not respond", ps.children.Output(child.Agent),
 		func(ctx context.Context) (bool, error) {
-			_, err := agentapi.NewClient(s.dir).Status(ctx)
+			_, err := agentapi.NewClient(ps.dir).Status(ctx)
 			return err == nil, err
 		})
 }

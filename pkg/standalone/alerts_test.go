@@ -1,6 +1,8 @@
 package standalone
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,12 +20,17 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/server"
 	"github.com/holdfast-storage/holdfast/pkg/agent"
+	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/internal/osdhold"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/md"
 	"github.com/holdfast-storage/holdfast/pkg/obs/alerts"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
@@ -41,20 +48,32 @@ type alertCase struct {
 	stage       func(*scene) // nil: the scrape fails
 }
 
+// crashOSD supervises an OSD that exits at once, until it counts as a crash loop.
+func (c *scene) crashOSD() {
+	c.must(os.MkdirAll(c.s.paths.Log(), 0o700))
+	_, err := c.s.children.Supervise("osd.0", command.Cmd{Name: "false", Args: []string{c.s.dir}})
+	defer c.s.children.Close()
+	c.must(cmp.Or(err, wait.Within(c.t.Context(), time.Minute, "no crash loop", "", func(context.Context) (bool, error) {
+		_, looping := c.s.children.Status("osd.0")
+		return looping, nil
+	})))
+}
+
 func volumeHas(space csiclient.Space) func(*scene) {
 	return func(c *scene) {
-		c.s.mounts.last = []mountStatus{{MountCheck: csiclient.MountCheck{Volume: csiclient.Volume{Space: &space}, State: csiclient.MountWorks}}}
+		c.s.mounts.Record([]mounts.Status{{MountCheck: csiclient.MountCheck{Volume: csiclient.Volume{Space: &space},
+			State: csiclient.MountWorks}}})
 	}
 }
 
 // addMember makes the scene's machine m1, and adds m2 with the result of the last contact.
-func (c *scene) addMember(report machineReport, err error) {
+func (c *scene) addMember(report members.Report, err error) {
 	other := roster.Machine{Name: "m2", Key: "k"}
-	c.s.state.Member, c.s.member.own.checked = "m1", time.Now().Add(time.Hour)
-	c.s.member.roster.Store(&roster.Roster{
+	c.s.state.Member, c.s.member.Name, c.s.own.checked = "m1", "m1", time.Now().Add(time.Hour)
+	c.s.member.Use(&roster.Roster{
 		Machines: []roster.Machine{{Name: "m1"}, other}, Coordinators: []roster.Coordinator{{Name: "c1", Machine: "m1"}},
 	})
-	c.s.member.peers.record(other, report, err)
+	c.s.member.Record(other, report, err)
 }
 
 func alertCases() []alertCase {
@@ -67,15 +86,15 @@ func alertCases() []alertCase {
 		{"PGs are inactive", "HoldfastDataUnavailable", codes.DataUnavailable, cephSays("PG_AVAILABILITY")},
 		{"all OSDs hang", "HoldfastDataUnavailable", codes.WritesStalled, func(c *scene) { c.frozen = true }},
 		{"a volume's attacher has died", "HoldfastStorageDown", codes.VolumeDown, func(c *scene) {
-			c.s.mounts.last = []mountStatus{{MountCheck: csiclient.MountCheck{Targets: []string{"/mnt/data"}, State: csiclient.MountDead}}}
+			c.s.mounts.Record([]mounts.Status{{MountCheck: csiclient.MountCheck{Targets: []string{"/mnt/data"}, State: csiclient.MountDead}}})
 		}},
 		{"a CephFS client was evicted", "HoldfastVolumeEvicted", codes.VolumeEvicted, func(c *scene) {
 			check := csiclient.MountCheck{Targets: []string{"/mnt/data"}, State: csiclient.MountWorks, Eviction: "evicted"}
-			c.s.mounts.last = []mountStatus{{MountCheck: check}}
+			c.s.mounts.Record([]mounts.Status{{MountCheck: check}})
 		}},
 		{"the disk of an OSD is dead", "HoldfastDiskFailing", codes.OSDDiskDead, func(c *scene) { c.seen.dead = []deadDisk{{osd: 1}} }},
 		{"PGs are damaged", "HoldfastDataDamaged", codes.DataDamaged, cephSays("PG_DAMAGED")},
-		{"a volume's image was removed", "HoldfastDataDamaged", codes.VolumeLost, func(c *scene) { c.s.watch.orphans.lost = 1 }},
+		{"a volume's image was removed", "HoldfastDataDamaged", codes.VolumeLost, func(c *scene) { c.s.observer.orphans.lost = 1 }},
 		{"a pool is full", "HoldfastFull", codes.PoolFull, cephSays("POOL_FULL")},
 		{"the host is full", "HoldfastFull", codes.HostFull, func(c *scene) { c.seen.hostFree = storage.MiB }},
 		{"a stack does not come up", "HoldfastStorageDown", codes.StackDown, (*scene).breakStack},
@@ -86,17 +105,17 @@ func alertCases() []alertCase {
 		{"no manager runs", "HoldfastServiceDown", codes.MgrDown, cephSays("MGR_DOWN")},
 		{"the address is lost", "HoldfastServiceDown", codes.AddressLost, func(c *scene) { c.s.state.Address = "198.51.100.201" }},
 		{"a machine does not respond", "HoldfastOSDDown", codes.MachineDown, func(c *scene) {
-			c.addMember(machineReport{}, errors.New("no route to host"))
+			c.addMember(members.Report{}, errors.New("no route to host"))
 		}},
 		{"an OSD has another history", "HoldfastOSDDown", codes.OSDDiverged, func(c *scene) {
-			c.addMember(machineReport{}, nil)
+			c.addMember(members.Report{}, nil)
 			dir := c.s.paths.Data(daemon.OSDRef(0))
 			c.must(errors.Join(osdhold.Set(dir, osdhold.Hold{State: osdhold.Diverged}), os.WriteFile(dir+"/fsid", []byte("u"), 0o600)))
 		}},
 		{"a CSI socket is gone", "HoldfastServiceDown", codes.CSIDown, func(c *scene) { c.must(os.Remove(c.s.rbdSocket())) }},
 		{"the monitors are silent for a minute", "HoldfastBlind", codes.MonUnreachable, func(c *scene) { c.age = time.Minute }},
 		{"the monitors are silent for an hour", "HoldfastBlind", codes.MonUnreachable, func(c *scene) { c.age = time.Hour }},
-		{"the agent is silent", "HoldfastBlind", codes.MetricsSilent, func(c *scene) { c.silent = childAgent }},
+		{"the agent is silent", "HoldfastBlind", codes.MetricsSilent, func(c *scene) { c.silent = child.Agent }},
 		{"the supervisor is silent", "HoldfastBlind", codes.MetricsSilent, nil},
 		{"a disk fails", "HoldfastDiskFailing", codes.DiskFailing, func(c *scene) {
 			c.sight.Health = map[storage.DiskID]smart.Health{
@@ -108,11 +127,7 @@ func alertCases() []alertCase {
 		}},
 		{"an OSD is down", "HoldfastOSDDown", codes.OSDDown, cephSays("OSD_DOWN")},
 		{"a monitor is down", "HoldfastOSDDown", codes.MonDown, cephSays("MON_DOWN")},
-		{"a daemon ends again and again", "HoldfastOSDDown", codes.DaemonCrashloop, func(c *scene) {
-			c.s.order, c.s.children = []string{"osd.0"}, map[string]*child{
-				"osd.0": {name: "osd.0", crashes: slices.Repeat([]time.Time{time.Now()}, crashLimit)},
-			}
-		}},
+		{"a daemon ends again and again", "HoldfastOSDDown", codes.DaemonCrashloop, (*scene).crashOSD},
 		{"an OSD is nearly full", "HoldfastNearFull", codes.PoolNearFull, cephSays("OSD_NEARFULL")},
 		{"the host is nearly full", "HoldfastNearFull", codes.HostNearFull, func(c *scene) { c.seen.hostFree = storage.GiB }},
 		{"a volume is nearly full", "HoldfastVolumeFull", codes.VolumeNearFull, volumeHas(csiclient.Space{Total: 1000, Free: 99})},

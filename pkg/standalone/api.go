@@ -4,16 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -31,11 +29,11 @@ const shutdownGrace = 3 * time.Second
 
 // serve opens both listeners. The directory is locked, so an existing socket file is stale.
 func (s *Supervisor) serve(ctx context.Context) (*servers, error) {
-	local, err := listenPrivate(ctx, s.dir)
+	local, err := listen.Private(ctx, localapi.Socket(s.dir))
 	if err != nil {
 		return nil, err
 	}
-	public, err := metrics.Listen(ctx, s.state.Listen, s.machineIdentity)
+	public, err := metrics.Listen(ctx, s.state.Listen, s.issuer.machineIdentity)
 	if err != nil {
 		local.Close()
 		return nil, s.listenError(err)
@@ -51,27 +49,6 @@ func (s *Supervisor) serve(ctx context.Context) (*servers, error) {
 		}
 	}
 	return all, nil
-}
-
-// listenPrivate opens the API's socket, which only this user can connect to.
-func listenPrivate(ctx context.Context, dir string) (net.Listener, error) {
-	path := localapi.Socket(dir)
-	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("remove the old API socket: %w", err)
-	}
-	listener, err := (&net.ListenConfig{Control: setPrivateMode}).Listen(ctx, "unix", path)
-	if err != nil {
-		return nil, fmt.Errorf("open the API socket: %w", err)
-	}
-	return listener, nil
-}
-
-// setPrivateMode sets the socket's mode before bind(2) is called. bind then creates the socket file with that mode, minus the umask, so
-// there is no moment at which other users could connect.
-func setPrivateMode(_, _ string, raw syscall.RawConn) error {
-	var failed error
-	err := raw.Control(func(fd uintptr) { failed = syscall.Fchmod(int(fd), 0o600) })
-	return errors.Join(err, failed)
 }
 
 func (a *servers) start(server *http.Server, l net.Listener) {
@@ -111,7 +88,7 @@ func (s *Supervisor) localHandler() http.Handler {
 	})
 	mux.HandleFunc("POST /v1/down", s.handleDown)
 	s.notifier.Register(mux)
-	mux.HandleFunc("POST "+localapi.PathCSIFiles, s.handleCSIFiles)
+	mux.HandleFunc("POST "+localapi.PathCSIFiles, s.csi.handleCSIFiles)
 	mux.HandleFunc("GET "+localapi.PathKeys, s.handleKeys)
 	mux.HandleFunc("POST "+localapi.PathKeys, s.handleKeysExported)
 	if s.isClient() {
@@ -120,12 +97,12 @@ func (s *Supervisor) localHandler() http.Handler {
 	s.registerClients(mux)
 	s.registerMachines(mux)
 	s.protection.Register(mux)
-	mux.HandleFunc("POST "+localapi.PathYieldAgent, s.handleYieldAgent)
-	mux.Handle("POST "+overview.PathSettings, overview.Handle(s.changeUI))
-	mux.HandleFunc("POST "+localapi.PathGateway, s.handleGateway)
-	mux.HandleFunc("POST "+localapi.HandOverPath("{id}"), s.handleHandOver)
+	mux.HandleFunc("POST "+localapi.PathYieldAgent, s.processes.handleYieldAgent)
+	mux.Handle("POST "+overview.PathSettings, overview.Handle(s.ui.Change))
+	mux.Handle("POST "+localapi.PathGateway, s.s3)
+	mux.HandleFunc("POST "+localapi.HandOverPath("{id}"), s.processes.handleHandOver)
 	mux.HandleFunc("POST "+localapi.PathAdmitPools, func(w http.ResponseWriter, r *http.Request) {
-		if err := s.grantPoolAccess(r.Context()); err != nil {
+		if err := s.access.grantPoolAccess(r.Context()); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		}
 	})

@@ -30,9 +30,9 @@ type protection interface {
 
 func (s *Supervisor) newProtection() *protect.Service {
 	return protect.New(protect.Config{
-		DataDir: s.dir, FSID: s.state.FSID, Machine: s.state.NodeName, Connect: s.connect, IsOwnS3: s.isOwnS3,
+		DataDir: s.dir, FSID: s.state.FSID, Machine: s.state.NodeName, Connect: s.access.connect, IsOwnS3: s.isOwnS3,
 		RequireFormat: s.requireBackupFormat,
-		Ready:         func() bool { return s.state.CSI && s.isUp() },
+		Ready:         func() bool { return s.state.CSI && s.life.isUp() },
 		Command:       facts{dir: s.dir}.command, Runner: command.Child{}, Now: time.Now, Log: s.tools.Log,
 	})
 }
@@ -42,12 +42,12 @@ func (s *Supervisor) requireBackupFormat(ctx context.Context, format int) error 
 	if !s.isMember() {
 		return nil
 	}
-	_ = s.askPeers(ctx, false) // for a machine that is down, its last report counts
-	for _, m := range s.otherMembers() {
-		switch state := s.stateOf(ctx, m); {
-		case state.seen.IsZero():
+	_ = s.member.AskPeers(ctx, false) // for a machine that is down, its last report counts
+	for _, m := range s.member.Others() {
+		switch state := s.member.StateOf(ctx, m); {
+		case state.Seen.IsZero():
 			return fault.New(fault.Unavailable, "%s does not respond, so its version is unknown: start it first", m.Name)
-		case state.report.BackupFormat < format:
+		case state.Report.BackupFormat < format:
 			return fault.New(fault.Precondition, "%s runs an older Holdfast: upgrade it first", m.Name)
 		}
 	}
@@ -57,12 +57,12 @@ func (s *Supervisor) requireBackupFormat(ctx context.Context, format int) error 
 // isOwnS3 recognises this machine's gateway, and takes any port on another member for that member's gateway.
 func (s *Supervisor) isOwnS3(ctx context.Context, host, port string) bool {
 	addresses, _ := net.DefaultResolver.LookupHost(ctx, host) // restic has already reached the host
-	g := s.gateway()
+	g := s.enabledGateway()
 	return slices.ContainsFunc(addresses, func(address string) bool {
-		if s.isMember() && slices.ContainsFunc(s.otherMembers(), func(m roster.Machine) bool { return m.Address == address }) {
+		if s.isMember() && slices.ContainsFunc(s.member.Others(), func(m roster.Machine) bool { return m.Address == address }) {
 			return true
 		}
-		return g != nil && strconv.Itoa(g.port()) == port && !isAddressLost(address)
+		return g != nil && strconv.Itoa(g.Port()) == port && !isAddressLost(address)
 	})
 }
 
@@ -71,14 +71,14 @@ const backupPause = 5 * time.Minute
 
 // checkMountsForStop is checkMounts for a running supervisor. A backup does not prevent a stop: it is interrupted, and repeated later.
 func (s *Supervisor) checkMountsForStop(ctx context.Context, request localapi.DownRequest) error {
-	u, err := s.usage()
-	if err == nil && u.inUse() && (request.Force || len(u.chosen) == 0) {
+	u, err := s.attachments.mountHost().Usage()
+	if err == nil && u.InUse() && (request.Force || len(u.Chosen) == 0) {
 		s.protection.Interrupt(ctx, backupPause)
 		if err := s.protection.RemoveStaleMounts(ctx); err != nil {
 			s.tools.Log.Warn("could not unmount the volume of an earlier backup", obs.KeyError, err)
 		}
 	}
-	return s.checkMounts(request)
+	return s.attachments.checkMounts(request)
 }
 
 func setBackupMetrics(v metrics.Values, st *localapi.Status) {

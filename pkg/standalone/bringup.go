@@ -17,6 +17,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/osdhold"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 )
 
@@ -28,11 +32,29 @@ const (
 	mdsTimeout    = 90 * time.Second
 	csiTimeout    = 30 * time.Second
 	healthTimeout = 60 * time.Second
-	pollInterval  = 100 * time.Millisecond
 )
 
+// startup has the steps that start a machine, and what its earlier steps have found.
+type startup struct {
+	*installation
+	processes *processes
+	life      *lifecycle
+	children  *child.Table
+	keys      *keyRenewal
+	access    *cephAccess
+	csi       *csiConfig
+	s3Host    *gatewayHost
+	inspector *osdInspector
+	issuer    *issuer
+	follower  *rosterFollower
+	mounts    *mounts.Watch
+
+	bootedAfter map[string]int // the map's epoch before this process started each OSD
+	oldMgr      uint64         // the ID of the active manager before this process started one; 0: none
+}
+
 // steps returns the bring-up steps. They work for a new cluster, and for one that was stopped, killed or interrupted at any point.
-func (s *Supervisor) steps() []step {
+func (s *startup) steps() []step {
 	if s.isClient() {
 		return s.clientSteps()
 	}
@@ -48,7 +70,7 @@ func (s *Supervisor) steps() []step {
 	}
 	list = append(list, []step{
 		{name: "monitors", check: neverDone, do: s.startMons, verify: s.awaitMons},
-		{name: "changed keys", check: neverDone, do: s.fetchKeys},
+		{name: "changed keys", check: neverDone, do: s.keys.fetchKeys},
 		{name: "OSD stores", check: s.osdsCreated, do: s.makeOSDs},
 		{name: "daemons", check: neverDone, do: s.startDaemons, verify: s.awaitOSDs},
 	}...)
@@ -59,7 +81,9 @@ func (s *Supervisor) steps() []step {
 	// must not block the agent either, because the agent starts OSDs.
 	orders := []step{{name: "coordinators", check: neverDone, do: s.startCoordinators, independent: s.state.Formed}}
 	if !s.state.NoAgent {
-		orders = append(orders, step{name: "agent", check: neverDone, do: s.startAgent, verify: s.awaitAgent, independent: s.state.Formed})
+		orders = append(orders, step{
+			name: "agent", check: neverDone, do: s.processes.startAgent, verify: s.processes.awaitAgent, independent: s.state.Formed,
+		})
 	}
 	if s.state.Formed { // the pools' data may be on OSDs that the agent starts
 		list = append(list, orders...)
@@ -69,38 +93,27 @@ func (s *Supervisor) steps() []step {
 		{name: "file system", check: neverDone, do: s.makeFilesystem, verify: s.awaitMDS},
 		{name: "copies", check: neverDone, do: s.recordCopies},
 		{name: "manager", check: neverDone, do: s.prepareManager},
-		{name: "users", check: neverDone, do: s.ensureUsers},
+		{name: "users", check: neverDone, do: s.access.ensureUsers},
 		// Write these files even if the CSI services are disabled, because they may run elsewhere, such as in Kubernetes.
-		{name: "CSI files", check: neverDone, do: s.writeCSIFiles},
+		{name: "CSI files", check: neverDone, do: s.csi.writeCSIFiles},
 	}...)
 	if s.state.CSI {
-		list = append(list, step{name: "CSI services", check: neverDone, do: s.startCSI, verify: s.awaitCSI},
+		list = append(list, step{name: "CSI services", check: neverDone, do: s.processes.startCSI, verify: s.processes.awaitCSI},
 			step{name: "mounts", check: neverDone, do: s.mountVolumes})
 	}
 	if !s.state.Formed {
 		list = append(list, orders...)
 	}
 	if s.lastGateway() != nil {
-		list = append(list, step{name: "gateway for S3", check: neverDone, do: s.bringUpGateway})
+		list = append(list, step{name: "gateway for S3", check: neverDone, do: s.s3Host.bringUpGateway})
 	}
 	return append(list,
-		step{name: "leader", check: neverDone, do: s.ensureCoordinatorKey, verify: s.awaitLeader, independent: s.state.Formed},
+		step{name: "leader", check: neverDone, do: s.access.ensureCoordinatorKey, verify: s.awaitLeader, independent: s.state.Formed},
 		step{name: "release", check: neverDone, do: s.enableNewFeatures},
 		step{name: "health", check: s.healthy, do: s.awaitHealth})
 }
 
-// pollWithTimeout polls fn for at most d, and returns a descriptive error on timeout.
-func pollWithTimeout(ctx context.Context, d time.Duration, what, see string, fn func(context.Context) (bool, error)) error {
-	limited, cancel := context.WithTimeout(ctx, d)
-	defer cancel()
-	err := poll(limited, pollInterval, fn)
-	if err != nil && ctx.Err() == nil {
-		return fault.New(fault.Unavailable, "%s within %s; see %s: %w", what, d, see, err)
-	}
-	return err
-}
-
-func (s *Supervisor) writeConfig(ctx context.Context) error {
+func (s *startup) writeConfig(ctx context.Context) error {
 	if err := s.writeConf(); err != nil {
 		return err
 	}
@@ -109,26 +122,26 @@ func (s *Supervisor) writeConfig(ctx context.Context) error {
 }
 
 // writeConf writes ceph.conf.
-func (s *Supervisor) writeConf() error {
-	if err := os.MkdirAll(s.paths.Crash(), 0o750); err != nil {
+func (in *installation) writeConf() error {
+	if err := os.MkdirAll(in.paths.Crash(), 0o750); err != nil {
 		return fmt.Errorf("make directory: %w", err)
 	}
-	now := s.clusterConfig() // new pools get as many replicas as the current disks allow
-	now.OSDs = max(1, now.OSDs, len(s.ownOSDs())+len(s.agentOSDs()))
-	if s.gateway() != nil {
-		now.Gateway = gatewayRef()
+	now := in.clusterConfig() // new pools get as many replicas as the current disks allow
+	now.OSDs = max(1, now.OSDs, len(in.ownOSDs())+len(in.agentOSDs()))
+	if in.enabledGateway() != nil {
+		now.Gateway = gateway.Ref()
 	}
-	return writeIfChanged(s.paths.Conf(), []byte(now.CephConf()), 0o644)
+	return datadir.WriteIfChanged(in.paths.Conf(), []byte(now.CephConf()), 0o644)
 }
 
-func (s *Supervisor) isCreated(r daemon.Ref) bool { return cephd.Made(s.paths, r) }
+func (in *installation) isCreated(r daemon.Ref) bool { return cephd.Made(in.paths, r) }
 
-func (s *Supervisor) startMons(ctx context.Context) error {
+func (s *startup) startMons(ctx context.Context) error {
 	for _, m := range s.config.Monitors {
 		if err := cephd.MakeMon(ctx, s.tools.Runner, s.config, m.Ref); err != nil {
 			return err
 		}
-		if _, err := s.startDaemon(m.Ref); err != nil {
+		if _, err := s.processes.startDaemon(m.Ref); err != nil {
 			return err
 		}
 	}
@@ -137,9 +150,9 @@ func (s *Supervisor) startMons(ctx context.Context) error {
 
 // awaitMons waits for a quorum, because monitors serve no clients without one. It checks the monitor's port before connecting, because a
 // Ceph client that finds the port closed waits several seconds before it retries.
-func (s *Supervisor) awaitMons(ctx context.Context) error {
+func (s *startup) awaitMons(ctx context.Context) error {
 	dialer := &net.Dialer{Timeout: time.Second}
-	return pollWithTimeout(ctx, monTimeout, "no monitor responds", s.paths.Log(), func(ctx context.Context) (bool, error) {
+	return wait.Within(ctx, monTimeout, "no monitor responds", s.paths.Log(), func(ctx context.Context) (bool, error) {
 		for _, m := range s.config.Monitors {
 			conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(s.state.Address, strconv.Itoa(m.V2)))
 			if err != nil {
@@ -147,20 +160,20 @@ func (s *Supervisor) awaitMons(ctx context.Context) error {
 			}
 			conn.Close()
 		}
-		c, err := s.connect(ctx)
+		c, err := s.access.connect(ctx)
 		if err == nil {
 			err = cephadmin.MonStat(ctx, c)
 		}
 		if errors.Is(err, fault.Denied) {
-			return false, s.fetchAdminKey(ctx) // the next attempt uses the fetched key
+			return false, s.access.fetchAdminKey(ctx) // the next attempt uses the fetched key
 		}
 		return err == nil, err
 	})
 }
 
 // startDaemons starts the manager and the OSDs, which wait for their own dependencies. The MDS starts later: see makeFilesystem.
-func (s *Supervisor) startDaemons(ctx context.Context) error {
-	c, err := s.connect(ctx)
+func (s *startup) startDaemons(ctx context.Context) error {
+	c, err := s.access.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -172,7 +185,7 @@ func (s *Supervisor) startDaemons(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.takeBack(before); err != nil {
+	if err := s.processes.takeBack(before); err != nil {
 		return err
 	}
 	if err := cluster.AdmitRelease(ctx, c, s.config.Ceph.Major); err != nil {
@@ -187,14 +200,15 @@ func (s *Supervisor) startDaemons(ctx context.Context) error {
 		}
 	}
 	if others := s.agentOSDs(); len(others) > 0 && s.state.NoAgent && !datadir.IsListening(ctx, agentapi.Socket(s.dir)) {
-		s.notify(fmt.Sprintf("%d OSDs need the agent to start them, but no agent is running: run `holdfast down`, then `holdfast up --agent`",
+		s.life.notify(fmt.Sprintf(
+			"%d OSDs need the agent to start them, but no agent is running: run `holdfast down`, then `holdfast up --agent`",
 			len(others)))
 	}
 	for _, r := range s.daemons() {
 		if r.Kind == daemon.MDS {
 			continue
 		}
-		started, err := s.startDaemon(r)
+		started, err := s.processes.startDaemon(r)
 		if err != nil {
 			return err
 		}
@@ -209,18 +223,18 @@ func (s *Supervisor) startDaemons(ctx context.Context) error {
 }
 
 // startDaemon starts supervising a daemon. It returns false if the daemon was already running.
-func (s *Supervisor) startDaemon(r daemon.Ref) (started bool, err error) {
-	if err := os.MkdirAll(s.paths.Data(r), 0o750); err != nil {
+func (ps *processes) startDaemon(r daemon.Ref) (started bool, err error) {
+	if err := os.MkdirAll(ps.paths.Data(r), 0o750); err != nil {
 		return false, fmt.Errorf("create a directory for daemon %s: %w", r.Name(), err)
 	}
-	return s.supervise(r.Name(), s.config.Command(r))
+	return ps.supervise(r.Name(), ps.config.Command(r))
 }
 
 // awaitOSDs waits until the OSDs that this supervisor started are up. It skips OSDs that cannot start, and OSDs that the agent runs and
 // watches. After a crash, the OSD map still shows dead OSDs as up, so an OSD only counts as up once a newer map records its boot.
-func (s *Supervisor) awaitOSDs(ctx context.Context) error {
-	err := pollWithTimeout(ctx, osdsTimeout, "not all OSDs came up", s.paths.Log(), func(ctx context.Context) (bool, error) {
-		now, err := s.osdDump(ctx)
+func (s *startup) awaitOSDs(ctx context.Context) error {
+	err := wait.Within(ctx, osdsTimeout, "not all OSDs came up", s.paths.Log(), func(ctx context.Context) (bool, error) {
+		now, err := s.access.osdDump(ctx)
 		if err != nil {
 			return false, err
 		}
@@ -233,19 +247,19 @@ func (s *Supervisor) awaitOSDs(ctx context.Context) error {
 		})
 		var reasons []string
 		if s.state.Formed || slices.ContainsFunc(own, func(o OSDState) bool { return o.Returned }) {
-			reasons = s.whyOSDsCannotStart(ctx, waiting)
+			reasons = s.inspector.whyOSDsCannotStart(ctx, waiting)
 		}
 		if len(waiting) > len(reasons) {
 			return false, fmt.Errorf("%d of %d OSDs are up", len(own)-len(waiting), len(own))
 		}
 		for _, reason := range reasons {
-			s.notify(reason)
+			s.life.notify(reason)
 		}
 		return true, nil
 	})
 	if err != nil && s.state.Formed && errors.Is(err, fault.Unavailable) {
 		// An existing cluster starts even if some OSDs are down. The status lists those OSDs.
-		s.notify("not all OSDs came up; `holdfast status` lists them. " + restoredHint)
+		s.life.notify("not all OSDs came up; `holdfast status` lists them. " + restoredHint)
 		return nil
 	}
 	return err
@@ -254,27 +268,24 @@ func (s *Supervisor) awaitOSDs(ctx context.Context) error {
 const restoredHint = "If you restored the data directory from a backup, run `holdfast down`, then `holdfast rescue`"
 
 // whyOSDsCannotStart returns one reason for each of the OSDs that has a dead disk or keeps exiting. Waiting for those does not help.
-func (s *Supervisor) whyOSDsCannotStart(ctx context.Context, down []osdEntry) (reasons []string) {
-	dead := s.deadDisks(ctx, down, func(osdEntry) bool { return false })
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (oi *osdInspector) whyOSDsCannotStart(ctx context.Context, down []osdEntry) (reasons []string) {
+	dead := oi.deadDisks(ctx, down, func(osdEntry) bool { return false })
 	for _, osd := range down {
 		name := daemon.OSDRef(osd.ID).Name()
 		if i := slices.IndexFunc(dead, func(d deadDisk) bool { return d.osd == osd.ID }); i >= 0 {
 			reasons = append(reasons, fmt.Sprintf("%s cannot start: %s %s", name, dead[i].label, dead[i].why))
-		} else if hold, held := osdhold.Read(s.paths.Data(daemon.OSDRef(osd.ID))); held && hold.State != osdhold.Unverified {
+		} else if hold, held := osdhold.Read(oi.paths.Data(daemon.OSDRef(osd.ID))); held && hold.State != osdhold.Unverified {
 			reasons = append(reasons, fmt.Sprintf("%s %s", name, hold))
-		} else if c := s.children[name]; c != nil {
-			if d, looping := c.status(); looping {
-				reasons = append(reasons, fmt.Sprintf("%s cannot start: it has exited %d times; see %s. %s", name, d.Restarts, c.output, restoredHint))
-			}
+		} else if d, looping := oi.children.Status(name); looping {
+			reasons = append(reasons,
+				fmt.Sprintf("%s cannot start: it has exited %d times; see %s. %s", name, d.Restarts, oi.children.Output(name), restoredHint))
 		}
 	}
 	return reasons
 }
 
-func (s *Supervisor) healthy(ctx context.Context) (bool, error) {
-	r, err := s.cephReport(ctx)
+func (s *startup) healthy(ctx context.Context) (bool, error) {
+	r, err := s.access.cephReport(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -282,11 +293,11 @@ func (s *Supervisor) healthy(ctx context.Context) (bool, error) {
 }
 
 // awaitHealth waits until Ceph is healthy. An existing cluster counts as up even if it does not become healthy.
-func (s *Supervisor) awaitHealth(ctx context.Context) error {
+func (s *startup) awaitHealth(ctx context.Context) error {
 	var last *cephReport
-	err := pollWithTimeout(ctx, healthTimeout, "the cluster is running but is not HEALTH_OK", "`holdfast status`",
+	err := wait.Within(ctx, healthTimeout, "the cluster is running but is not HEALTH_OK", "`holdfast status`",
 		func(ctx context.Context) (bool, error) {
-			r, err := s.cephReport(ctx)
+			r, err := s.access.cephReport(ctx)
 			if err != nil {
 				return false, err
 			}
@@ -294,20 +305,32 @@ func (s *Supervisor) awaitHealth(ctx context.Context) error {
 			return r.settled() || s.state.Formed && r.serving() && s.onlyFailedOSDsAreDown(ctx), r.summary()
 		})
 	if last != nil && !last.settled() && s.state.Formed && ctx.Err() == nil {
-		s.notify(fmt.Sprintf("the cluster is up with status %s: see `holdfast status`", last.health()))
+		s.life.notify(fmt.Sprintf("the cluster is up with status %s: see `holdfast status`", last.health()))
 		return nil
 	}
 	return err
 }
 
 // onlyFailedOSDsAreDown reports whether some OSDs are down, and none of them can start.
-func (s *Supervisor) onlyFailedOSDsAreDown(ctx context.Context) bool {
-	now, err := s.osdDump(ctx)
+func (s *startup) onlyFailedOSDsAreDown(ctx context.Context) bool {
+	now, err := s.access.osdDump(ctx)
 	if err != nil {
 		return false
 	}
 	down := slices.DeleteFunc(now.OSDs, isUp)
-	return len(down) > 0 && len(s.whyOSDsCannotStart(ctx, down)) == len(down)
+	return len(down) > 0 && len(s.inspector.whyOSDsCannotStart(ctx, down)) == len(down)
 }
 
 func isUp(osd osdEntry) bool { return osd.Up == 1 }
+
+func (s *startup) finish() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.state.Rescue.Stage == rescueStarting {
+		s.state.Rescue.Stage = rescueDone
+	} else if s.state.Formed {
+		return nil
+	}
+	s.state.Formed = true
+	return s.state.save(s.dir)
+}

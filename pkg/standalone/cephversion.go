@@ -13,8 +13,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
-	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
 // runnableCeph returns the installed version of Ceph, or an error if it is unsupported.
@@ -44,18 +44,18 @@ func checkReleaseGap(installed daemon.Version, release int, dir string) error {
 }
 
 // requiredRelease returns the release that a member's OSDs need, or 0. A machine without a monitor knows it only from the roster.
-func requiredRelease(s *Supervisor) int {
-	if r := s.roster(); r != nil && len(s.ownOSDs())+len(s.agentOSDs()) > 0 {
+func (in *installation) requiredRelease() int {
+	if r := in.roster(); r != nil && len(in.ownOSDs())+len(in.agentOSDs()) > 0 {
 		return r.Release
 	}
 	return 0
 }
 
 // lastRelease returns the release that the monitors last agreed on, from their stores, or 0.
-func (s *Supervisor) lastRelease() (int, error) {
+func (in *installation) lastRelease() (int, error) {
 	last := 0
-	for _, m := range s.config.Monitors {
-		name, err := os.ReadFile(filepath.Join(s.paths.Data(m.Ref), "min_mon_release"))
+	for _, m := range in.config.Monitors {
+		name, err := os.ReadFile(filepath.Join(in.paths.Data(m.Ref), "min_mon_release"))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -63,10 +63,10 @@ func (s *Supervisor) lastRelease() (int, error) {
 			return 0, fmt.Errorf("read the Ceph release that last ran %s: %w", m.Ref.Name(), err)
 		}
 		release := strings.TrimSpace(string(name))
-		if release != "" && daemon.ReleaseNumber(release) == 0 && s.config.Ceph.Major <= daemon.NewestRelease {
+		if release != "" && daemon.ReleaseNumber(release) == 0 && in.config.Ceph.Major <= daemon.NewestRelease {
 			return 0, fault.New(fault.Precondition,
 				"the cluster in %s last ran with Ceph release %s, which is newer than the installed Ceph %s: reinstall the newer release",
-				s.dir, release, s.config.Ceph)
+				in.dir, release, in.config.Ceph)
 		}
 		last = max(last, daemon.ReleaseNumber(release))
 	}
@@ -74,39 +74,41 @@ func (s *Supervisor) lastRelease() (int, error) {
 }
 
 // checkUpgrade rejects a change of release that Ceph does not support.
-func (s *Supervisor) checkUpgrade() error {
-	last, err := s.lastRelease()
+func (l *loader) checkUpgrade() error {
+	last, err := l.lastRelease()
 	if err != nil {
 		return err
 	}
-	if note, _ := preflight.CheckCeph(s.config.Ceph); note != "" {
-		s.notify(note)
+	if note, _ := preflight.CheckCeph(l.config.Ceph); note != "" {
+		l.life.notify(note)
 	}
-	return checkReleaseGap(s.config.Ceph, max(last, requiredRelease(s)), s.dir)
+	return checkReleaseGap(l.config.Ceph, max(last, l.requiredRelease()), l.dir)
 }
 
 // enableNewFeatures enables the features of the installed Ceph, once all daemons run it and work.
-func (s *Supervisor) enableNewFeatures(ctx context.Context) error {
-	c, err := s.connect(ctx)
+func (s *startup) enableNewFeatures(ctx context.Context) error {
+	c, err := s.access.connect(ctx)
 	if err != nil {
 		return err
 	}
-	return s.asSingleMachine(c).finalize(ctx, s.onlyFailedOSDsAreDown, s.notify)
+	return s.processes.asSingleMachine(c).finalize(ctx, s.onlyFailedOSDsAreDown, s.life.notify)
 }
 
-func (s *Supervisor) asSingleMachine(c ceph.Cluster) singleMachine {
-	return singleMachine{ceph: c, installed: s.config.Ceph, isUp: s.isUp(), daemons: append(s.daemons(), s.agentOSDs()...), outdated: s.outdated}
+func (ps *processes) asSingleMachine(c ceph.Cluster) singleMachine {
+	return singleMachine{
+		ceph: c, installed: ps.config.Ceph, isUp: ps.life.isUp(), daemons: append(ps.daemons(), ps.agentOSDs()...), outdated: ps.outdated,
+	}
 }
 
 // outdated lists the daemons whose program file has been replaced.
-func (s *Supervisor) outdated() []string {
+func (ps *processes) outdated() []string {
 	var list []string
-	all := append(s.daemons(), s.agentOSDs()...)
-	if s.isMember() && s.gateway() != nil {
-		all = append(all, gatewayRef())
+	all := append(ps.daemons(), ps.agentOSDs()...)
+	if ps.isMember() && ps.enabledGateway() != nil {
+		all = append(all, gateway.Ref())
 	}
 	for _, r := range all {
-		p, err := process.Find(s.recordOf(r.Name()), s.config.Command(r))
+		p, err := ps.children.Find(r.Name(), ps.config.Command(r))
 		if err != nil {
 			continue
 		}

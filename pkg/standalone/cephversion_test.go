@@ -48,7 +48,7 @@ func TestUpgradesAreStepsThatCephMakes(t *testing.T) {
 }
 
 func TestAClusterOfAReleaseToComeIsNotOpenedByAnOlderOne(t *testing.T) {
-	s := supervisorOf(t.TempDir())
+	s := supervisorOf(t.TempDir(), &State{})
 	mon := daemon.Ref{Kind: daemon.Mon, ID: "a"}
 	s.config.Monitors = []daemon.Monitor{{Ref: mon}}
 	if err := os.MkdirAll(s.paths.Data(mon), 0o750); err != nil {

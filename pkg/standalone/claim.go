@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/filelock"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -44,7 +45,7 @@ func claim(ctx context.Context, dir string) (*filelock.File, error) {
 	}
 	limited, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
-	err = poll(limited, 20*time.Millisecond, func(context.Context) (bool, error) {
+	err = wait.Poll(limited, 20*time.Millisecond, func(context.Context) (bool, error) {
 		err := lock.TryLock(filelock.Exclusive)
 		return err == nil, err
 	})

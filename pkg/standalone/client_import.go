@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/clientfile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/passphrase"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
@@ -34,35 +35,34 @@ func (o *Options) isClient() bool {
 }
 
 // loadClient reads a client's state and file, after importing a new file if the options have one.
-func (s *Supervisor) loadClient(ctx context.Context, o Options) (err error) {
-	s.state, err = loadState(s.dir)
+func (l *loader) loadClient(ctx context.Context, o Options) (err error) {
+	l.state, err = loadState(l.dir)
 	if o.ClientFile != nil && (err == nil || errors.Is(err, fault.NotFound)) {
-		err = s.importClient(ctx, o.ClientFile, o.ClientKeys)
+		err = l.importClient(ctx, o.ClientFile, o.ClientKeys)
 	}
 	if err != nil {
 		return err
 	}
-	s.config = s.state.config(s.dir)
-	stored, err := os.ReadFile(localapi.ClientFile(s.dir))
+	l.useState(l.state)
+	stored, err := os.ReadFile(localapi.ClientFile(l.dir))
 	var file clientfile.File
 	if err == nil {
 		file, err = clientfile.Parse(bytes.NewReader(stored))
 	}
-	file.Name = daemon.Client(s.state.Client)
-	s.client.Store(&file)
-	s.probe.Namespace, s.probe.Object = file.Name.ProbeNamespace(), s.state.NodeName // several machines may share a client
+	file.Name = daemon.Client(l.state.Client)
+	l.client.Store(&file)
 	switch {
 	case o.Stop: // stopping needs no keys
 		return nil
 	case err != nil:
 		return fault.New(fault.Precondition, "the keys of client %s cannot be read, so run `%s` again: %v",
-			s.state.Client, facts{dir: s.dir}.command("client", "import", "FILE"), err)
+			l.state.Client, datadir.Command(l.dir, "client", "import", "FILE"), err)
 	}
-	if err := errors.Join(s.checkStartable(), s.state.changeListen(o.Listen)); err != nil {
+	if err := errors.Join(l.checkStartable(), l.state.changeListen(o.Listen)); err != nil {
 		return err
 	}
-	s.listCluster()
-	return s.state.save(s.dir)
+	l.listCluster()
+	return l.state.save(l.dir)
 }
 
 // checkForClient refuses the options that only a cluster has.
@@ -77,52 +77,52 @@ func (o *Options) checkForClient() error {
 
 // importClient stores a client file, and the passphrase from a key export if there is one. It stores nothing unless the cluster accepts the
 // file's keys.
-func (s *Supervisor) importClient(ctx context.Context, clientFile, keyExport io.Reader) error {
+func (l *loader) importClient(ctx context.Context, clientFile, keyExport io.Reader) error {
 	file, err := clientfile.Parse(clientFile)
 	if err != nil {
 		return err
 	}
-	if err := s.checkSameClient(file); err != nil {
+	if err := l.checkSameClient(file); err != nil {
 		return err
 	}
 	keys, err := readClientKeys(file, keyExport)
 	if err != nil {
 		return err
 	}
-	if err := s.checkAccess(ctx, file); err != nil {
+	if err := l.checkAccess(ctx, file); err != nil {
 		return err
 	}
-	if s.state == nil {
-		if s.state, err = newClientState(s.dir, file); err != nil {
+	if l.state == nil {
+		if l.state, err = newClientState(l.dir, file); err != nil {
 			return err
 		}
-		if err := s.state.save(s.dir); err != nil { // first, because a directory with keys and without this file would be refused
+		if err := l.state.save(l.dir); err != nil { // first, because a directory with keys and without this file would be refused
 			return err
 		}
 	}
-	if err := errors.Join(os.MkdirAll(s.paths.Keys(), 0o700), os.MkdirAll(filepath.Dir(kmsPath(s.dir)), 0o755)); err != nil {
+	if err := errors.Join(os.MkdirAll(l.paths.Keys(), 0o700), os.MkdirAll(filepath.Dir(kmsPath(l.dir)), 0o755)); err != nil {
 		return fmt.Errorf("create the directories for keys: %w", err)
 	}
 	if keys != nil {
-		if err := importKeys(s.dir, *keys); err != nil {
+		if err := importKeys(l.dir, *keys); err != nil {
 			return err
 		}
 	}
-	return writeIfChanged(localapi.ClientFile(s.dir), file.Encode(), 0o600)
+	return datadir.WriteIfChanged(localapi.ClientFile(l.dir), file.Encode(), 0o600)
 }
 
 // checkSameClient refuses a file for a directory that belongs to a cluster or to another client.
-func (s *Supervisor) checkSameClient(file clientfile.File) error {
+func (l *loader) checkSameClient(file clientfile.File) error {
 	switch {
-	case s.state == nil:
+	case l.state == nil:
 		return nil
-	case s.state.Client == "":
-		return fault.New(fault.Precondition, "%s contains a cluster: import the file with another --data-dir", s.dir)
-	case s.state.Client != string(file.Name) || s.state.FSID != file.FSID:
+	case l.state.Client == "":
+		return fault.New(fault.Precondition, "%s contains a cluster: import the file with another --data-dir", l.dir)
+	case l.state.Client != string(file.Name) || l.state.FSID != file.FSID:
 		return fault.New(fault.Precondition, "%s belongs to client %s of cluster %s, but the file is for client %s of cluster %s: "+
-			"import it with another --data-dir", s.dir, s.state.Client, s.state.FSID, file.Name, file.FSID)
+			"import it with another --data-dir", l.dir, l.state.Client, l.state.FSID, file.Name, file.FSID)
 	}
-	return s.checkStartable()
+	return l.checkStartable()
 }
 
 // readClientKeys reads the key export of --keys, if there is one.
@@ -167,9 +167,9 @@ func importKeys(dir string, given keyFile) error {
 }
 
 // checkAccess connects to the cluster as both users of a client file.
-func (s *Supervisor) checkAccess(ctx context.Context, file clientfile.File) error {
+func (l *loader) checkAccess(ctx context.Context, file clientfile.File) error {
 	for _, user := range file.Users() {
-		if _, err := s.dialAsClient(ctx, file, user); err != nil {
+		if _, err := l.access.dialAsClient(ctx, file, user); err != nil {
 			return fmt.Errorf("nothing was imported: %w; %s", err, connectAction(file, err))
 		}
 	}

@@ -8,62 +8,56 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/clientfile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // This file has the work of a client's supervisor, where it differs from that of a cluster's.
 
 const followMonitorsInterval = time.Minute
 
-func (s *Supervisor) isClient() bool { return s.state.Client != "" }
+func (in *installation) isClient() bool { return in.state.Client != "" }
 
 // clientSteps returns the startup steps of a client. If the cluster does not respond, they fail and are repeated.
-func (s *Supervisor) clientSteps() []step {
+func (s *startup) clientSteps() []step {
 	return []step{
-		{name: "CSI files", check: neverDone, do: s.writeCSIFiles},
-		{name: "CSI services", check: neverDone, do: s.startCSI, verify: s.awaitCSI},
-		{name: "cluster", check: neverDone, do: s.reachCluster},
+		{name: "CSI files", check: neverDone, do: s.csi.writeCSIFiles},
+		{name: "CSI services", check: neverDone, do: s.processes.startCSI, verify: s.processes.awaitCSI},
+		{name: "cluster", check: neverDone, do: s.csi.reachCluster},
 		{name: "mounts", check: neverDone, do: s.mountVolumes},
 	}
 }
 
-func (s *Supervisor) reachCluster(ctx context.Context) error {
-	if err := s.updateMonitors(ctx); err != nil {
-		return fmt.Errorf("%w; %s", err, connectAction(*s.client.Load(), err))
+func (cc *csiConfig) reachCluster(ctx context.Context) error {
+	if err := cc.updateMonitors(ctx); err != nil {
+		return fmt.Errorf("%w; %s", err, connectAction(*cc.client.Load(), err))
 	}
 	return nil
 }
 
-func (s *Supervisor) dialAsClient(ctx context.Context, file clientfile.File, user daemon.Entity) (ceph.Cluster, error) {
-	return s.tools.Dialer.Dial(ctx,
-		ceph.Endpoint{ID: storage.ClusterID(file.FSID), Monitors: file.Monitors}, ceph.Credentials{User: user.User(), Key: user.Key})
-}
-
 // followMonitors stores the current monitors until ctx is done, so that the client finds its cluster after monitors were replaced.
-func (s *Supervisor) followMonitors(ctx context.Context) {
-	for sleep(ctx, followMonitorsInterval) {
-		if !s.isUp() {
+func (cc *csiConfig) followMonitors(ctx context.Context) {
+	for wait.For(ctx, followMonitorsInterval) {
+		if !cc.life.isUp() {
 			continue
 		}
-		if err := s.updateMonitors(ctx); err != nil && ctx.Err() == nil {
-			s.tools.Log.Debug("could not update the list of monitors", obs.KeyError, err)
+		if err := cc.updateMonitors(ctx); err != nil && ctx.Err() == nil {
+			cc.tools.Log.Debug("could not update the list of monitors", obs.KeyError, err)
 		}
 	}
 }
 
-func (s *Supervisor) updateMonitors(ctx context.Context) error {
+func (cc *csiConfig) updateMonitors(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, monTimeout)
 	defer cancel()
-	c, err := s.connect(ctx)
+	c, err := cc.access.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -71,19 +65,19 @@ func (s *Supervisor) updateMonitors(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	file, monitors := *s.client.Load(), quorum.Addresses()
+	file, monitors := *cc.client.Load(), quorum.Addresses()
 	if len(monitors) == 0 || slices.Equal(monitors, slices.Sorted(slices.Values(file.Monitors))) {
 		return nil
 	}
 	file.Monitors = monitors
-	if err := writeIfChanged(localapi.ClientFile(s.dir), file.Encode(), 0o600); err != nil {
+	if err := datadir.WriteIfChanged(localapi.ClientFile(cc.dir), file.Encode(), 0o600); err != nil {
 		return err
 	}
-	s.client.Store(&file)
-	s.tools.Log.Info("the cluster's monitors have changed", "monitors", monitors)
-	s.gatewayMu.Lock() // as in handleCSIFiles
-	defer s.gatewayMu.Unlock()
-	return s.writeCSIFiles(ctx)
+	cc.client.Store(&file)
+	cc.tools.Log.Info("the cluster's monitors have changed", "monitors", monitors)
+	cc.csiRequests.Lock() // as in handleCSIFiles
+	defer cc.csiRequests.Unlock()
+	return cc.writeCSIFiles(ctx)
 }
 
 // connectAction returns the next step for a client that cannot connect to its cluster.

@@ -56,7 +56,7 @@ func (s *Supervisor) handleClients(request clientRequest) http.HandlerFunc {
 }
 
 func (s *Supervisor) clientCluster(ctx context.Context) (cluster.ClientCluster, error) {
-	c, err := s.connect(ctx)
+	c, err := s.access.connect(ctx)
 	if err != nil {
 		return nil, err
 	}

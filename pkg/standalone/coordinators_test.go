@@ -51,18 +51,18 @@ func TestCoordinatorsStayInTheClustersOwnWindow(t *testing.T) {
 }
 
 func TestAHostMayHaveTheCoordinatorsName(t *testing.T) {
-	s := &Supervisor{dir: t.TempDir(), state: &State{NodeName: "coordinator"}}
-	if err := s.certify(time.Now()); err != nil {
+	s := supervisorOf(t.TempDir(), &State{NodeName: "coordinator"})
+	if err := s.issuer.certify(time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	store, err := certs.Open(s.coordinatorDir(agentDir))
-	if err != nil || !slices.Contains(s.agentCommand().Args, store.Identity().Name) {
-		t.Errorf("the agent of %v has the command %v, %v", store.Identity(), s.agentCommand().Args, err)
+	if err != nil || !slices.Contains(s.processes.agentCommand().Args, store.Identity().Name) {
+		t.Errorf("the agent of %v has the command %v, %v", store.Identity(), s.processes.agentCommand().Args, err)
 	}
 }
 
 func TestCertificatesAreRenewedBeforeTheyExpireAndAfterAWrongClock(t *testing.T) {
-	s, start := &Supervisor{dir: t.TempDir(), state: &State{NodeName: "m1"}}, time.Now().Truncate(time.Second)
+	s, start := supervisorOf(t.TempDir(), &State{NodeName: "m1"}), time.Now().Truncate(time.Second)
 	const day = 24 * time.Hour
 	for _, step := range []struct {
 		name        string
@@ -75,7 +75,7 @@ func TestCertificatesAreRenewedBeforeTheyExpireAndAfterAWrongClock(t *testing.T)
 		{"the clock is corrected", 65 * day, 65 * day},
 		{"the clock is not set", -3000 * day, 65 * day},
 	} {
-		if err := s.certify(start.Add(step.now)); err != nil {
+		if err := s.issuer.certify(start.Add(step.now)); err != nil {
 			t.Fatal(err)
 		}
 		store, err := certs.Open(s.coordinatorDir(agentDir))
@@ -90,15 +90,15 @@ func TestCertificatesAreRenewedBeforeTheyExpireAndAfterAWrongClock(t *testing.T)
 
 // The other machines know a member by its key.
 func TestAMemberRenewsItsCertificatesForTheSameKey(t *testing.T) {
-	s, start := &Supervisor{dir: t.TempDir(), state: &State{NodeName: "m1"}}, time.Now().Truncate(time.Second)
-	if err := s.certify(start); err != nil { // creates the CA
+	s, start := supervisorOf(t.TempDir(), &State{NodeName: "m1"}), time.Now().Truncate(time.Second)
+	if err := s.issuer.certify(start); err != nil { // creates the CA
 		t.Fatal(err)
 	}
 	s.state.Member = "m1"
-	s.member.roster.Store(&roster.Roster{})
+	s.member.Use(&roster.Roster{})
 	keys := map[string]bool{}
 	for _, now := range []time.Time{start, start.Add(certs.Life - time.Hour)} {
-		if err := s.certify(now); err != nil {
+		if err := s.issuer.certify(now); err != nil {
 			t.Fatal(err)
 		}
 		for _, name := range []string{memberDir, adminDir, agentDir} {

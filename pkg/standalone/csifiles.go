@@ -8,10 +8,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 )
 
@@ -28,26 +30,36 @@ var secretNames = map[string][]string{
 // passphraseSections are the sections that need the passphrase of encrypted volumes.
 var passphraseSections = []string{"CreateVolumeSecret", "NodeStageVolumeSecret"}
 
+// csiConfig writes the files of the CSI services, and keeps their passphrases and monitors current.
+type csiConfig struct {
+	*installation
+	life   *lifecycle
+	access *cephAccess
+
+	writingCSI  sync.Mutex // serialises the writes of the CSI files
+	csiRequests sync.Mutex // serialises the requests that rewrite them
+}
+
 // writeCSIFiles writes the files that a CSI client needs: the cluster map, parameters and secrets.
-func (s *Supervisor) writeCSIFiles(context.Context) error {
-	s.writingCSI.Lock()
-	defer s.writingCSI.Unlock()
-	users, config, err := s.csiAccess()
+func (cc *csiConfig) writeCSIFiles(context.Context) error {
+	cc.writingCSI.Lock()
+	defer cc.writingCSI.Unlock()
+	users, config, err := cc.csiAccess()
 	if err != nil {
 		return err
 	}
-	credentials := filepath.Join(s.csiDir(), "credentials", s.state.FSID)
-	for path, mode := range map[string]os.FileMode{s.csiDir(): 0o755, filepath.Dir(credentials): 0o700, credentials: 0o700} {
+	credentials := filepath.Join(cc.csiDir(), "credentials", cc.state.FSID)
+	for path, mode := range map[string]os.FileMode{cc.csiDir(): 0o755, filepath.Dir(credentials): 0o700, credentials: 0o700} {
 		if err := os.MkdirAll(path, mode); err != nil {
 			return fmt.Errorf("make directory: %w", err)
 		}
 	}
-	files, err := s.csiFiles(users, config)
+	files, err := cc.csiFiles(users, config)
 	if err != nil {
 		return err
 	}
 	for _, f := range files {
-		if err := writeIfChanged(filepath.Join(s.csiDir(), f.name), f.data, f.mode); err != nil {
+		if err := datadir.WriteIfChanged(filepath.Join(cc.csiDir(), f.name), f.data, f.mode); err != nil {
 			return err
 		}
 	}
@@ -55,33 +67,33 @@ func (s *Supervisor) writeCSIFiles(context.Context) error {
 }
 
 // csiAccess returns the Ceph users and the cluster map of the CSI services.
-func (s *Supervisor) csiAccess() (users map[string]daemon.Entity, config []byte, err error) {
-	if file := s.client.Load(); file != nil {
+func (cc *csiConfig) csiAccess() (users map[string]daemon.Entity, config []byte, err error) {
+	if file := cc.client.Load(); file != nil {
 		config, err = file.ClusterMap()
 		return file.Users(), config, err
 	}
 	users = map[string]daemon.Entity{}
 	for _, name := range []string{daemon.Provisioner, daemon.Node} {
-		key, err := s.readKey(name)
+		key, err := cc.readKey(name)
 		if err != nil {
 			return nil, nil, err
 		}
 		users[name] = daemon.Entity{Name: name, Key: key}
 	}
-	config, err = kubejoin.Map(nil, s.state.FSID, s.monitorAddresses())
+	config, err = kubejoin.Map(nil, cc.state.FSID, cc.monitorAddresses())
 	return users, config, err
 }
 
 // handleCSIFiles rewrites the CSI files after the passphrase has changed.
-func (s *Supervisor) handleCSIFiles(w http.ResponseWriter, r *http.Request) {
-	s.gatewayMu.Lock() // the request of a killed command must not take effect after a later request
-	defer s.gatewayMu.Unlock()
-	if !s.isUp() {
+func (cc *csiConfig) handleCSIFiles(w http.ResponseWriter, r *http.Request) {
+	cc.csiRequests.Lock() // the request of a killed command must not take effect after a later request
+	defer cc.csiRequests.Unlock()
+	if !cc.life.isUp() {
 		http.Error(w, "the cluster is not up yet: `holdfast up` shows its progress", http.StatusServiceUnavailable)
-	} else if err := s.writeCSIFiles(r.Context()); err != nil {
+	} else if err := cc.writeCSIFiles(r.Context()); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
-	} else if s.isMember() {
-		if err := s.sendPassphrases(r.Context()); err != nil {
+	} else if cc.isMember() {
+		if err := cc.sendPassphrases(r.Context()); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		}
 	}
@@ -93,8 +105,8 @@ type csiFile struct {
 	mode os.FileMode
 }
 
-func (s *Supervisor) csiFiles(users map[string]daemon.Entity, config []byte) ([]csiFile, error) {
-	stored, err := s.passphrases()
+func (cc *csiConfig) csiFiles(users map[string]daemon.Entity, config []byte) ([]csiFile, error) {
+	stored, err := cc.passphrases()
 	if err != nil {
 		return nil, err
 	}
@@ -108,12 +120,12 @@ func (s *Supervisor) csiFiles(users map[string]daemon.Entity, config []byte) ([]
 			}
 		}
 	}
-	kubernetes, err := kubejoin.Manifest(kubejoin.Objects(s.state.FSID, config, opening))
+	kubernetes, err := kubejoin.Manifest(kubejoin.Objects(cc.state.FSID, config, opening))
 	if err != nil {
 		return nil, err
 	}
 	provisioner := users[daemon.Provisioner]
-	own := filepath.Join("credentials", s.state.FSID)
+	own := filepath.Join("credentials", cc.state.FSID)
 	files := []csiFile{
 		{"config.json", config, 0o644},
 		{filepath.Join(own, "userID"), []byte(provisioner.User()), 0o600},
@@ -122,9 +134,9 @@ func (s *Supervisor) csiFiles(users map[string]daemon.Entity, config []byte) ([]
 	}
 	for name, value := range map[string]any{
 		"secrets.yaml":         secrets,
-		"rbd-params.yaml":      map[string]string{"clusterID": s.state.FSID, "pool": daemon.PoolRBD},
-		"cephfs-params.yaml":   map[string]string{"clusterID": s.state.FSID, "fsName": daemon.Filesystem},
-		"snapshot-params.yaml": map[string]string{"clusterID": s.state.FSID},
+		"rbd-params.yaml":      map[string]string{"clusterID": cc.state.FSID, "pool": daemon.PoolRBD},
+		"cephfs-params.yaml":   map[string]string{"clusterID": cc.state.FSID, "fsName": daemon.Filesystem},
+		"snapshot-params.yaml": map[string]string{"clusterID": cc.state.FSID},
 	} {
 		data, err := yaml.Marshal(value)
 		if err != nil {

@@ -16,6 +16,8 @@ import (
 
 	inventory "github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	osdplan "github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
@@ -72,9 +74,18 @@ func (w *diskWatch) recordedDisk(osd int) []string {
 	return nil
 }
 
+// osdInspector finds the disks of the machine's OSDs, and their faults.
+type osdInspector struct {
+	*installation
+	children  *child.Table
+	processes *processes
+
+	disks diskWatch
+}
+
 // deadDisks checks the disks of the OSDs that do not work, and records the disk labels of the working OSDs.
-func (s *Supervisor) deadDisks(ctx context.Context, osds []osdEntry, works func(osdEntry) bool) (dead []deadDisk) {
-	w, file := &s.disks, filepath.Join(s.paths.Run(), "disks.json")
+func (oi *osdInspector) deadDisks(ctx context.Context, osds []osdEntry, works func(osdEntry) bool) (dead []deadDisk) {
+	w, file := &oi.disks, filepath.Join(oi.paths.Run(), "disks.json")
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.labels == nil {
@@ -86,15 +97,15 @@ func (s *Supervisor) deadDisks(ctx context.Context, osds []osdEntry, works func(
 	changed := false
 	for _, osd := range osds {
 		w.byOSD.Store(osd.ID, w.labels[osd.UUID].ID)
-		switch lost, isLost := s.fileFault(osd, works(osd)); {
+		switch lost, isLost := oi.processes.fileFault(osd, works(osd)); {
 		case isLost:
 			dead = append(dead, lost)
 		case !works(osd):
-			if label, reason := s.diskFault(ctx, osd); reason != "" {
+			if label, reason := oi.diskFault(ctx, osd); reason != "" {
 				dead = append(dead, deadDisk{osd: osd.ID, label: label, why: reason})
 			}
 		case w.checked[osd.UUID] != osd.UpFrom:
-			label, found := labelOf(ctx, s.paths.Block(osd.ID))
+			label, found := labelOf(ctx, oi.paths.Block(osd.ID))
 			if w.checked[osd.UUID] = osd.UpFrom; found && label != w.labels[osd.UUID] {
 				w.labels[osd.UUID], changed = label, true
 			}
@@ -102,21 +113,21 @@ func (s *Supervisor) deadDisks(ctx context.Context, osds []osdEntry, works func(
 	}
 	if changed {
 		data, err := json.Marshal(w.labels)
-		if err = errors.Join(err, writeIfChanged(file, data, 0o600)); err != nil {
-			s.tools.Log.Warn("could not record the serial numbers of disks", obs.KeyError, err)
+		if err = errors.Join(err, datadir.WriteIfChanged(file, data, 0o600)); err != nil {
+			oi.tools.Log.Warn("could not record the serial numbers of disks", obs.KeyError, err)
 		}
 	}
 	return dead
 }
 
 // withProposals adds the plans that the agent has proposed for the OSDs of dead disks.
-func (s *Supervisor) withProposals(ctx context.Context, dead []deadDisk) []deadDisk {
+func (oi *osdInspector) withProposals(ctx context.Context, dead []deadDisk) []deadDisk {
 	if len(dead) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, diskReadTimeout)
 	defer cancel()
-	plans, _ := agentapi.NewClient(s.dir).Plans(ctx) // without the agent, the general advice applies
+	plans, _ := agentapi.NewClient(oi.dir).Plans(ctx) // without the agent, the general advice applies
 	for i, d := range dead {
 		for _, p := range plans {
 			if p.Status.Phase == executor.Proposed && p.Plan.Subject == fmt.Sprint(osdplan.Subject, " ", d.osd) && osdplan.Purges(p.Plan) {
@@ -153,16 +164,16 @@ func findDisk(ctx context.Context, device string, is func(storage.Disk) bool) (s
 }
 
 // diskFault returns why an OSD's disk is dead, or "" if there is no evidence of that.
-func (s *Supervisor) diskFault(ctx context.Context, osd osdEntry) (label diskLabel, reason string) {
+func (oi *osdInspector) diskFault(ctx context.Context, osd osdEntry) (label diskLabel, reason string) {
 	const gone = "is no longer in this machine"
-	label, known := s.disks.labels[osd.UUID]
-	own := s.ownOSDs()
+	label, known := oi.disks.labels[osd.UUID]
+	own := oi.ownOSDs()
 	if i := slices.IndexFunc(own, func(o OSDState) bool { return o.UUID == osd.UUID && o.Disk != "" }); i >= 0 {
 		label.ID = cmp.Or(label.ID, storage.DiskID(own[i].Disk))
 		if _, err := os.Stat(own[i].Disk); errors.Is(err, os.ErrNotExist) {
 			return label, gone
 		}
-		return label, s.disks.readFault(ctx, own[i].Disk, osd.UpFrom > 0)
+		return label, oi.disks.readFault(ctx, own[i].Disk, osd.UpFrom > 0)
 	}
 	if !known {
 		return label, ""
@@ -174,5 +185,5 @@ func (s *Supervisor) diskFault(ctx context.Context, osd osdEntry) (label diskLab
 	case !found:
 		return label, gone
 	}
-	return label, s.disks.readFault(ctx, "/dev/"+d.Name, label.Whole && !osd.Destroyed())
+	return label, oi.disks.readFault(ctx, "/dev/"+d.Name, label.Whole && !osd.Destroyed())
 }

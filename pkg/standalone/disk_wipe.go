@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 )
 
 // wipeDiskOn passes `holdfast disks wipe --node` on to the machine that has the disk. The agents do not serve this call, because they
@@ -16,11 +17,11 @@ func (s *Supervisor) wipeDiskOn(ctx context.Context, r machineapi.WipeRequest) (
 	m := s.roster().Machine(r.Machine)
 	switch {
 	case m == nil || m.Stage == roster.Removed:
-		return machineapi.WipeReport{}, unknownMachine(r.Machine)
+		return machineapi.WipeReport{}, members.UnknownMachine(r.Machine)
 	case m.Name == s.state.Member:
 		return s.wipeOwnDisk(ctx, r)
 	}
-	report, err := machineapi.WipeDisk.Call(ctx, s.clientOf(*m), r)
+	report, err := machineapi.WipeDisk.Call(ctx, s.member.ClientOf(*m), r)
 	if err != nil {
 		return report, fmt.Errorf("%s: %w", m.Name, err)
 	}

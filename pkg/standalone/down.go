@@ -18,7 +18,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -31,7 +35,7 @@ func (s *Supervisor) handleDown(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	send := sender(w)
-	warnings, err := s.checkStrayFiles(request)
+	warnings, err := s.processes.checkStrayFiles(request)
 	sendWarnings(send, warnings)
 	if err == nil {
 		err = s.checkMountsForStop(r.Context(), request)
@@ -43,31 +47,18 @@ func (s *Supervisor) handleDown(w http.ResponseWriter, r *http.Request) {
 		_ = send(localapi.Event{State: localapi.EventFail, Text: err.Error()})
 		return
 	}
-	s.requestStop(request)
+	s.life.requestStop(request)
 	_ = s.Follow(r.Context(), send)
-}
-
-// requestStop makes Run stop everything.
-func (s *Supervisor) requestStop(request localapi.DownRequest) {
-	s.mu.Lock()
-	if s.phase != localapi.StateStopping {
-		s.phase, s.events = localapi.StateStopping, newHub()
-	}
-	s.mu.Unlock()
-	select {
-	case s.stopping <- request:
-	default: // a stop was already requested
-	}
 }
 
 // Stop stops a cluster that has no running supervisor. s must have been opened only for this.
 func (s *Supervisor) Stop(ctx context.Context, request localapi.DownRequest, report func(localapi.Event) error) error {
-	warnings, refusal := s.checkStrayFiles(request)
+	warnings, refusal := s.processes.checkStrayFiles(request)
 	if refusal != nil {
-		return fmt.Errorf("the supervisor is not running, so start it with `%s`; %w", facts{dir: s.dir}.command("up"), refusal)
+		return fmt.Errorf("the supervisor is not running, so start it with `%s`; %w", datadir.Command(s.dir, "up"), refusal)
 	}
 	sendWarnings(report, warnings)
-	if err := s.checkMounts(request); err != nil {
+	if err := s.attachments.checkMounts(request); err != nil {
 		return err
 	}
 	if s.isMember() {
@@ -91,37 +82,37 @@ func (s *Supervisor) stopAll(ctx context.Context, request localapi.DownRequest) 
 		if err != nil {
 			end = localapi.Event{State: localapi.EventFail, Text: err.Error()}
 		}
-		s.hub().publish(end)
+		s.life.hub().publish(end)
 	}()
-	for _, group := range s.stopOrder() {
+	for _, group := range s.processes.stopOrder() {
 		if s.isMember() && !request.All && !s.wasRemoved() && isMonitor(group[0].name) {
-			s.awaitTakeover(ctx)
+			s.follower.awaitTakeover(ctx)
 		}
 		for _, c := range group {
-			s.publish(localapi.Event{Step: "stop " + c.name, State: localapi.EventStart})
+			s.life.publish(localapi.Event{Step: "stop " + c.name, State: localapi.EventStart})
 		}
 		errs := make([]error, len(group))
 		var wg sync.WaitGroup
 		started := time.Now()
 		for i, c := range group {
-			wg.Go(func() { errs[i] = c.stop(ctx) })
+			wg.Go(func() { errs[i] = s.children.Terminate(ctx, c.name, c.cmd) })
 		}
 		wg.Wait()
 		if err := errors.Join(errs...); err != nil {
 			return fmt.Errorf("stop daemons: %w", err)
 		}
 		for _, c := range group {
-			s.publish(localapi.Event{Step: "stop " + c.name, State: localapi.EventDone, Took: time.Since(started).Seconds()})
+			s.life.publish(localapi.Event{Step: "stop " + c.name, State: localapi.EventDone, Took: time.Since(started).Seconds()})
 		}
-		if group[0].name == childAttach {
+		if group[0].name == child.Attach {
 			// Do this while Ceph is still running, so that unmounting can write back data.
-			if err := s.release(ctx, request); err != nil {
+			if err := s.attachments.release(ctx, request); err != nil {
 				return fmt.Errorf("unmount and detach the volumes (Ceph keeps running; `holdfast up` restarts the CSI services): %w", err)
 			}
 		}
 	}
 	if s.isMember() { // daemons that the roster has just dropped
-		if err := s.stopUnlisted(ctx, &roster.Roster{}, s.self()); err != nil {
+		if err := s.processes.stopUnlisted(ctx, &roster.Roster{}, s.self()); err != nil {
 			return fmt.Errorf("stop daemons: %w", err)
 		}
 	}
@@ -134,35 +125,38 @@ func (s *Supervisor) stopAll(ctx context.Context, request localapi.DownRequest) 
 	return nil
 }
 
-func (s *Supervisor) stopOrder() [][]*child {
-	get := func(name string, cmd command.Cmd) *child {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if c := s.children[name]; c != nil {
-			return c
-		}
-		return newChild(s.paths, name, cmd, s.tools.Log)
+// program is a child's name and command.
+type program struct {
+	name string
+	cmd  command.Cmd
+}
+
+// stopOrder returns the groups of children that stop together, in their order.
+func (ps *processes) stopOrder() [][]program {
+	var coordinators []program
+	for _, c := range ps.coordinators() {
+		coordinators = append(coordinators, program{childCoordinator(c), ps.coordinatorCommand(c)})
 	}
-	volumes := [][]*child{{get(childCSI, s.csiCommand())}, {get(childAttach, s.attachCommand())}}
-	if s.isClient() {
+	volumes := [][]program{{{child.CSI, ps.csiCommand()}}, {{child.Attach, ps.attachCommand()}}}
+	if ps.isClient() {
 		return volumes
 	}
 	// Stop the agent first, because it starts OSDs.
-	order := append([][]*child{{get(childAgent, s.agentCommand())}, s.coordinatorChildren(get)}, volumes...)
-	if settings, _ := s.uiSettings(); settings.Listen != "" || s.hasRecord(childUI) {
-		order = append(order, []*child{get(childUI, s.uiCommand(settings))})
+	order := append([][]program{{{child.Agent, ps.agentCommand()}}, coordinators}, volumes...)
+	if settings, _ := overview.ReadPageSettings(ps.dir); settings.Listen != "" || ps.children.HasRecord(child.UI) {
+		order = append(order, []program{{child.UI, ps.pageConfig().Command(settings)}})
 	}
-	if last := s.lastGateway(); last != nil { // even a disabled gateway may have left a process running
-		order = append(order, []*child{get(gatewayRef().Name(), s.gatewayCommand(*last))})
+	if last := ps.lastGateway(); last != nil { // even a disabled gateway may have left a process running
+		order = append(order, []program{{gateway.Ref().Name(), gateway.Command(ps.config, *last)}})
 	}
-	byKind := map[daemon.Kind][]*child{}
-	for _, r := range append(s.daemons(), s.agentOSDs()...) {
-		byKind[r.Kind] = append(byKind[r.Kind], get(r.Name(), s.config.Command(r)))
+	byKind := map[daemon.Kind][]program{}
+	for _, r := range append(ps.daemons(), ps.agentOSDs()...) {
+		byKind[r.Kind] = append(byKind[r.Kind], program{r.Name(), ps.config.Command(r)})
 	}
 	for _, kind := range []daemon.Kind{daemon.MDS, daemon.OSD, daemon.Mgr, daemon.Mon} {
 		order = append(order, byKind[kind])
 	}
-	return slices.DeleteFunc(order, func(g []*child) bool { return len(g) == 0 })
+	return slices.DeleteFunc(order, func(g []program) bool { return len(g) == 0 })
 }
 
 // listenError explains why the --listen address is unavailable.
@@ -170,7 +164,8 @@ func (s *Supervisor) listenError(err error) error {
 	if errors.Is(err, unix.EADDRINUSE) {
 		_, port, _ := net.SplitHostPort(s.state.Listen)
 		n, _ := strconv.Atoi(port)
-		return fault.New(fault.Busy, "--listen %s is in use%s: choose another address with --listen 127.0.0.1:PORT", s.state.Listen, holder(n))
+		return fault.New(fault.Busy, "--listen %s is in use%s: choose another address with --listen 127.0.0.1:PORT", s.state.Listen,
+			listen.Holder(n))
 	}
 	if errors.Is(err, unix.EADDRNOTAVAIL) {
 		return fault.New(fault.Precondition,

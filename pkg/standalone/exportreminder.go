@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/kms"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -54,13 +55,13 @@ func (s *Supervisor) unexportedKeys(ctx context.Context, responds bool, extraAge
 	} else {
 		w.count = count
 	}
-	w.until = time.Now().Add(max(maxObservationAge, recountPause(read, time.Since(started))))
+	w.until = time.Now().Add(max(maxObservationAge, wait.RecountPause(read, time.Since(started))))
 	return w.count
 }
 
 // countUnexported counts the keys that have not been exported. It also returns the number of volumes.
 func (s *Supervisor) countUnexported(ctx context.Context) (count unexported, read int, err error) {
-	keys, err := s.currentKeys(ctx)
+	keys, err := s.access.currentKeys(ctx)
 	if err != nil {
 		return count, 0, err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 )
@@ -76,7 +77,7 @@ func (s *Supervisor) startDuty() {
 
 // renewDuty records signs of life until ctx is done.
 func (s *Supervisor) renewDuty(ctx context.Context) {
-	for sleep(ctx, dutyInterval) {
+	for wait.For(ctx, dutyInterval) {
 		if datadir.RenewDuty(s.dir) != nil { // the file system may have been full at the start
 			s.warnOfDuty(datadir.RecordDuty(s.dir, false))
 		}

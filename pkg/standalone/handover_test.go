@@ -11,10 +11,10 @@ import (
 
 func TestTheNextUpTakesBackWhatIsThereStill(t *testing.T) {
 	dir := t.TempDir()
-	s := &Supervisor{dir: dir, paths: daemon.Paths{Dir: dir}, state: &State{OSDs: []OSDState{
+	s := supervisorOf(dir, &State{OSDs: []OSDState{
 		{ID: 0, UUID: "grown", HandedOver: true}, {ID: 1, UUID: "replaced", HandedOver: true}, {ID: 2, UUID: "removed", HandedOver: true},
 		{ID: 3, UUID: "own"},
-	}}}
+	}})
 	for _, id := range []int{0, 1, 3} {
 		if err := os.MkdirAll(s.paths.Data(daemon.OSDRef(id)), 0o700); err != nil {
 			t.Fatal(err)
@@ -23,7 +23,8 @@ func TestTheNextUpTakesBackWhatIsThereStill(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := s.takeBack(osdMap{OSDs: []osdEntry{{ID: 0, UUID: "grown"}, {ID: 1, UUID: "another"}, {ID: 3, UUID: "own"}}}); err != nil {
+	if err := s.processes.takeBack(osdMap{OSDs: []osdEntry{{ID: 0, UUID: "grown"}, {ID: 1, UUID: "another"},
+		{ID: 3, UUID: "own"}}}); err != nil {
 		t.Fatal(err)
 	}
 	if own := s.ownOSDs(); len(own) != 2 || own[0].ID != 0 || own[1].ID != 3 {

@@ -9,6 +9,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -54,7 +56,7 @@ func (h *hangWatch) checks(daemons []localapi.Daemon) (list []localapi.Check) {
 			continue
 		}
 		code, effect := codes.CoordinatorDown, "plans may not make progress"
-		if d.Name == childAgent {
+		if d.Name == child.Agent {
 			code, effect = codes.DaemonDown, "disks are not monitored"
 		}
 		list = append(list, localapi.Check{
@@ -67,10 +69,10 @@ func (h *hangWatch) checks(daemons []localapi.Daemon) (list []localapi.Check) {
 
 // watchHangs pings the agent and the coordinators until ctx is done.
 func (s *Supervisor) watchHangs(ctx context.Context) {
-	for sleep(ctx, pingInterval) {
+	for wait.For(ctx, pingInterval) {
 		var pings sync.WaitGroup
 		pings.Go(func() {
-			s.ping(ctx, childAgent, func(ctx context.Context) { _, _ = agentapi.NewClient(s.dir).Status(ctx) })
+			s.ping(ctx, child.Agent, func(ctx context.Context) { _, _ = agentapi.NewClient(s.dir).Status(ctx) })
 		})
 		for _, c := range s.coordinators() {
 			pings.Go(func() {
@@ -84,13 +86,10 @@ func (s *Supervisor) watchHangs(ctx context.Context) {
 // ping makes a call and records whether it used up most of its timeout. A quick error is not a hang: other checks report a
 // process that has exited.
 func (s *Supervisor) ping(ctx context.Context, name string, call func(context.Context)) {
-	s.mu.Lock()
-	c := s.children[name]
-	s.mu.Unlock()
-	if c == nil {
+	d, _ := s.children.Status(name)
+	if d.Name == "" {
 		return
 	}
-	d, _ := c.status()
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 	started := time.Now()

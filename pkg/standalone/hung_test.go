@@ -4,12 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func TestAProcessIsHungAfterTwoMissedPingsUntilItRespondsOrIsReplaced(t *testing.T) {
 	var h hangWatch
-	agent, restarted := localapi.Daemon{Name: childAgent, PID: 7}, localapi.Daemon{Name: childAgent, PID: 8}
+	agent, restarted := localapi.Daemon{Name: child.Agent, PID: 7}, localapi.Daemon{Name: child.Agent, PID: 8}
 	for i, step := range []struct {
 		pinged, now    localapi.Daemon
 		timedOut, hung bool

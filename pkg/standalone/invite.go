@@ -27,8 +27,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 
-// This file has the cluster's side of a join. The new machine has no certificate yet: it proves that it has a token's secret.
-
 const (
 	// callHello needs no secret. It returns what the caller needs to verify the server.
 	callHello peer.Method[peer.None, hello]       = "/v1/hello"
@@ -77,15 +75,21 @@ type welcome struct {
 // sharedEntities are the Ceph users that all members use.
 var sharedEntities = [...]string{daemon.Admin, daemon.Provisioner, daemon.Node}
 
-func (s *Supervisor) invite(ctx context.Context, request machineapi.InviteRequest) (machineapi.Invitation, error) {
+// inviter is the cluster's side of a join. The new machine has no certificate yet: it proves that it has a token's secret.
+type inviter struct {
+	*installation
+	access *cephAccess
+}
+
+func (iv *inviter) invite(ctx context.Context, request machineapi.InviteRequest) (machineapi.Invitation, error) {
 	if request.Valid <= 0 || request.Valid > maxInvitation {
 		return machineapi.Invitation{}, fault.New(fault.Invalid, "a token can be valid for up to %s, not for %s", maxInvitation, request.Valid)
 	}
-	ca, err := certs.ReadCA(s.coordinatorDir(caDir))
+	ca, err := certs.ReadCA(iv.coordinatorDir(caDir))
 	if err != nil {
 		return machineapi.Invitation{}, err
 	}
-	me := s.self()
+	me := iv.self()
 	address, err := netip.ParseAddrPort(me.At(me.Ports.Supervisor))
 	if err != nil {
 		return machineapi.Invitation{}, fmt.Errorf("read this machine's address: %w", err)
@@ -95,7 +99,7 @@ func (s *Supervisor) invite(ctx context.Context, request machineapi.InviteReques
 		return machineapi.Invitation{}, err
 	}
 	var expires time.Time
-	err = s.changeRoster(ctx, "invited a machine", func(r *roster.Roster) error {
+	err = iv.member.ChangeRoster(ctx, "invited a machine", func(r *roster.Roster) error {
 		expires = time.Now().Add(request.Valid)
 		r.Invite(token, time.Now(), expires)
 		return nil
@@ -103,27 +107,27 @@ func (s *Supervisor) invite(ctx context.Context, request machineapi.InviteReques
 	return machineapi.Invitation{Token: token.Reveal(), Expires: expires.UTC().Truncate(time.Second), Address: address.String()}, err
 }
 
-func (s *Supervisor) joinHandler() http.Handler {
+func (iv *inviter) joinHandler() http.Handler {
 	mux := http.NewServeMux()
 	callHello.Handle(mux, func(context.Context, peer.None) (hello, error) {
-		ca, err := certs.ReadCA(s.coordinatorDir(caDir))
+		ca, err := certs.ReadCA(iv.coordinatorDir(caDir))
 		return hello{CA: ca.Cert, Time: time.Now()}, err
 	})
-	callCheck.Handle(mux, s.checkJoin)
-	callJoin.Handle(mux, s.admit)
+	callCheck.Handle(mux, iv.checkJoin)
+	callJoin.Handle(mux, iv.admit)
 	return http.MaxBytesHandler(mux, 64<<10)
 }
 
 // checkJoin tries the admission on a copy of the roster. A request without a valid secret causes no other work.
-func (s *Supervisor) checkJoin(ctx context.Context, request joinRequest) (joinOffer, error) {
-	r, m := s.roster(), request.Machine
-	a, err := decideAdmission(ctx, r, s.connect, request)
+func (iv *inviter) checkJoin(ctx context.Context, request joinRequest) (joinOffer, error) {
+	r, m := iv.roster(), request.Machine
+	a, err := decideAdmission(ctx, r, iv.access.connect, request)
 	if err != nil {
-		s.tools.Log.Warn("join refused", obs.KeyError, err)
+		iv.tools.Log.Warn("join refused", obs.KeyError, err)
 		return joinOffer{}, err
 	}
-	installed, err := daemon.Installed(ctx, s.tools.Runner)
-	offer := joinOffer{FSID: s.state.FSID, Ceph: installed, PortBase: s.self().Ports.MonitorV2, Listening: map[string][]string{}}
+	installed, err := daemon.Installed(ctx, iv.tools.Runner)
+	offer := joinOffer{FSID: iv.state.FSID, Ceph: installed, PortBase: iv.self().Ports.MonitorV2, Listening: map[string][]string{}}
 	if offer.OSDs = a.placement; a.returns {
 		offer.Returns = a.request.Machine.Name
 		offer.PortBase = r.Machine(offer.Returns).Ports.MonitorV2 // firewalls have these ports open
@@ -136,9 +140,9 @@ func (s *Supervisor) checkJoin(ctx context.Context, request joinRequest) (joinOf
 		addresses = append(addresses, m.At(port))
 	}
 	offer.Unreachable = unreachablePorts(ctx, addresses)
-	osds, _ := s.osdDump(ctx) // without it, fewer ports are checked
+	osds, _ := iv.access.osdDump(ctx) // without it, fewer ports are checked
 	for _, other := range r.Members() {
-		if state := s.stateOf(ctx, other); state.up() && state.err == nil {
+		if state := iv.member.StateOf(ctx, other); state.IsUp() && state.Err == nil {
 			offer.Listening[other.Name] = listeningAddresses(ctx, r, other, osds)
 		}
 	}
@@ -171,7 +175,7 @@ func unreachablePorts(ctx context.Context, addresses []string) []int {
 	var dials sync.WaitGroup
 	for i, address := range addresses {
 		dials.Go(func() {
-			conn, err := (&net.Dialer{Timeout: peerTimeout}).DialContext(ctx, "tcp", address)
+			conn, err := (&net.Dialer{Timeout: members.PeerTimeout}).DialContext(ctx, "tcp", address)
 			if err == nil {
 				conn.Close()
 			} else if parsed, err := netip.ParseAddrPort(address); err == nil {
@@ -185,58 +189,58 @@ func unreachablePorts(ctx context.Context, addresses []string) []int {
 }
 
 // admit uses up the token, and returns the cluster's secrets.
-func (s *Supervisor) admit(ctx context.Context, request joinRequest) (w welcome, err error) {
-	a, err := decideAdmission(ctx, s.roster(), s.connect, request)
+func (iv *inviter) admit(ctx context.Context, request joinRequest) (w welcome, err error) {
+	a, err := decideAdmission(ctx, iv.roster(), iv.access.connect, request)
 	if err != nil {
 		return w, err
 	}
-	if err := a.removeFormerMonitors(ctx, s.roster(), s.connect); err != nil {
+	if err := a.removeFormerMonitors(ctx, iv.roster(), iv.access.connect); err != nil {
 		return w, err
 	}
-	if w, err = s.secrets(); err != nil {
+	if w, err = iv.secrets(); err != nil {
 		return welcome{}, err
 	}
-	if err := s.changeRoster(ctx, "admitted machine "+request.Machine.Name, a.apply); err != nil {
+	if err := iv.member.ChangeRoster(ctx, "admitted machine "+request.Machine.Name, a.apply); err != nil {
 		return welcome{}, err
 	}
-	s.tools.Log.Info("admitted a machine", obs.KeyName, request.Machine.Name, "address", request.Machine.Address)
-	w.Roster = s.roster().Encode()
+	iv.tools.Log.Info("admitted a machine", obs.KeyName, request.Machine.Name, "address", request.Machine.Address)
+	w.Roster = iv.roster().Encode()
 	return w, nil
 }
 
-func (s *Supervisor) secrets() (w welcome, err error) {
-	if w.CA, err = certs.ReadCA(s.coordinatorDir(caDir)); err != nil {
+func (iv *inviter) secrets() (w welcome, err error) {
+	if w.CA, err = certs.ReadCA(iv.coordinatorDir(caDir)); err != nil {
 		return w, err
 	}
-	key, err := s.monitorsKey()
+	key, err := iv.monitorsKey()
 	if err != nil {
 		return w, err
 	}
 	w.Keys = map[string]string{daemon.Monitors: key.Reveal()}
 	for _, entity := range sharedEntities {
-		if key, err = s.readKey(entity); err != nil {
+		if key, err = iv.readKey(entity); err != nil {
 			return w, err
 		}
 		w.Keys[entity] = key.Reveal()
 	}
-	w.Passphrases, err = storedKeys(s.dir, s.state.FSID)
+	w.Passphrases, err = storedKeys(iv.dir, iv.state.FSID)
 	return w, err
 }
 
 // sendPassphrases gives this machine's passphrases to all others. It fails unless every machine has stored them, because a machine with
 // an outdated passphrase could not open the volumes afterwards.
-func (s *Supervisor) sendPassphrases(ctx context.Context) error {
-	keys, err := storedKeys(s.dir, s.state.FSID)
+func (cc *csiConfig) sendPassphrases(ctx context.Context) error {
+	keys, err := storedKeys(cc.dir, cc.state.FSID)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, rosterTimeout)
+	ctx, cancel := context.WithTimeout(ctx, members.RosterTimeout)
 	defer cancel()
-	others := slices.DeleteFunc(slices.Clone(s.roster().Machines), func(m roster.Machine) bool {
-		return m.Name == s.state.Member || m.Stage == roster.Removed
+	others := slices.DeleteFunc(slices.Clone(cc.roster().Machines), func(m roster.Machine) bool {
+		return m.Name == cc.state.Member || m.Stage == roster.Removed
 	})
-	err = onEach(others, func(m roster.Machine) error {
-		_, err := callPassphrases.Call(ctx, s.clientOf(m), keys)
+	err = members.OnEach(others, func(m roster.Machine) error {
+		_, err := callPassphrases.Call(ctx, cc.member.ClientOf(m), keys)
 		return err
 	})
 	if err != nil && !errors.Is(err, fault.Precondition) {
@@ -245,34 +249,34 @@ func (s *Supervisor) sendPassphrases(ctx context.Context) error {
 	return err
 }
 
-func (s *Supervisor) receivePassphrases(ctx context.Context, keys keyFile) (peer.None, error) {
-	own, err := storedKeys(s.dir, s.state.FSID)
+func (cc *csiConfig) receivePassphrases(ctx context.Context, keys keyFile) (peer.None, error) {
+	own, err := storedKeys(cc.dir, cc.state.FSID)
 	if err == nil && len(own.Passphrase) > 0 && !bytes.Equal(own.Passphrase, keys.Passphrase) &&
 		!bytes.Equal(own.Passphrase, keys.OldPassphrase) {
 		return peer.None{}, fault.New(fault.Precondition, "this machine has a newer passphrase, which volumes may need: finish that change "+
-			"by repeating `holdfast volume change-passphrase` on %s", s.state.Member)
+			"by repeating `holdfast volume change-passphrase` on %s", cc.state.Member)
 	}
-	if err := s.storePassphrases(keys); err != nil {
+	if err := cc.storePassphrases(keys); err != nil {
 		return peer.None{}, err
 	}
-	return peer.None{}, s.writeCSIFiles(ctx)
+	return peer.None{}, cc.writeCSIFiles(ctx)
 }
 
 // storePassphrases writes the previous passphrase first, so that a crash never leaves the machine without the one that it had.
-func (s *Supervisor) storePassphrases(keys keyFile) error {
+func (in *installation) storePassphrases(keys keyFile) error {
 	if len(keys.Passphrase) == 0 {
 		return fault.New(fault.Invalid, "the other machine sent no passphrase for encrypted volumes")
 	}
-	if err := os.MkdirAll(filepath.Dir(kmsPath(s.dir)), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(kmsPath(in.dir)), 0o755); err != nil {
 		return fmt.Errorf("make directory: %w", err)
 	}
 	err := writeSecrets([]secretFile{
-		{passphrase.OldPath(s.dir), keys.OldPassphrase}, {passphrase.Path(s.dir), keys.Passphrase}, {kmsPath(s.dir), keys.KMS},
+		{passphrase.OldPath(in.dir), keys.OldPassphrase}, {passphrase.Path(in.dir), keys.Passphrase}, {kmsPath(in.dir), keys.KMS},
 	})
 	if err != nil || len(keys.OldPassphrase) > 0 {
 		return err
 	}
-	if err := os.Remove(passphrase.OldPath(s.dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(passphrase.OldPath(in.dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove the previous passphrase: %w", err)
 	}
 	return nil

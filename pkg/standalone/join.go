@@ -22,8 +22,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -47,11 +50,24 @@ const (
 	joinTimeout   = time.Minute
 )
 
+// joiner is the new machine's side of one join.
+type joiner struct {
+	*installation
+	life   *lifecycle
+	issuer *issuer
+
+	token     roster.Token
+	installed daemon.Version
+	http      *http.Client
+	request   joinRequest
+	found     []foundOSD // the OSDs on this machine's disks
+}
+
 // joinKeyDir holds the machine's key until the join is complete. It is in the only directory that may exist before cluster.json does.
-func (s *Supervisor) joinKeyDir() string { return filepath.Join(s.paths.Run(), "join") }
+func (j *joiner) joinKeyDir() string { return filepath.Join(j.paths.Run(), "join") }
 
 // join makes the directory that of a member. The rest is an ordinary startup.
-func (s *Supervisor) join(ctx context.Context, o *Options, installed daemon.Version) error {
+func (j *joiner) join(ctx context.Context, o *Options, installed daemon.Version) error {
 	text, err := io.ReadAll(io.LimitReader(o.Join.Token, roster.MaxToken))
 	if err != nil {
 		return fmt.Errorf("read the token: %w", err)
@@ -62,33 +78,23 @@ func (s *Supervisor) join(ctx context.Context, o *Options, installed daemon.Vers
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	stored, err := loadState(s.dir)
-	_, noRoster := os.Stat(rosterPath(s.dir))
+	stored, err := loadState(j.dir)
+	_, noRoster := os.Stat(members.RosterPath(j.dir))
 	switch {
 	case errors.Is(err, fault.NotFound):
 	case err != nil:
 		return err
 	case stored.Removed:
-		return s.removedError()
+		return members.RemovedError(j.dir)
 	case stored.Member == "" || stored.Wiping:
 		return fault.New(fault.Precondition, "%s already contains a cluster, and two clusters cannot be merged: choose another --data-dir, or "+
-			"delete that cluster and its data with `%s`", s.dir, facts{dir: s.dir}.command("down", "--wipe"))
+			"delete that cluster and its data with `%s`", j.dir, datadir.Command(j.dir, "down", "--wipe"))
 	case noRoster == nil || stored.Formed:
-		s.state = stored
-		return s.findCluster(ctx, o, token)
+		j.useState(stored)
+		return j.findCluster(ctx, o, token)
 	}
-	j := joiner{Supervisor: s, token: token, installed: installed}
+	j.token, j.installed = token, installed
 	return j.run(ctx, *o)
-}
-
-type joiner struct {
-	*Supervisor
-
-	token     roster.Token
-	installed daemon.Version
-	client    *http.Client
-	request   joinRequest
-	found     []foundOSD // the OSDs on this machine's disks
 }
 
 func (j *joiner) run(ctx context.Context, o Options) error {
@@ -96,7 +102,7 @@ func (j *joiner) run(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	defer j.client.CloseIdleConnections()
+	defer j.http.CloseIdleConnections()
 	key, csr, err := certs.Request(j.joinKeyDir())
 	if err != nil {
 		return err
@@ -119,15 +125,16 @@ func (j *joiner) run(ctx context.Context, o Options) error {
 		return err
 	}
 	joining := fmt.Sprintf("joining as %s at %s with the TCP ports %s; clock, ports and versions fit", m.Name, m.Address, m.Ports.Range())
-	j.publish(localapi.Event{State: localapi.EventNote, Text: joining})
+	j.life.publish(localapi.Event{State: localapi.EventNote, Text: joining})
 	if skew > warnClockSkew {
-		j.notify(fmt.Sprintf("this machine's clock differs from the cluster's by %s, and Ceph warns from %s on: install chrony on all machines",
+		j.life.notify(fmt.Sprintf(
+			"this machine's clock differs from the cluster's by %s, and Ceph warns from %s on: install chrony on all machines",
 			skew.Round(time.Millisecond), warnClockSkew))
 	}
 	if note != "" {
-		j.notify(note)
+		j.life.notify(note)
 	}
-	admitted, err := callJoin.Call(ctx, j.client, j.request)
+	admitted, err := callJoin.Call(ctx, j.http, j.request)
 	if err != nil {
 		return err
 	}
@@ -146,7 +153,7 @@ func (j *joiner) requestOffer(ctx context.Context, o *Options) (offer joinOffer,
 		j.request.OSDs = append(j.request.OSDs, found.UUID)
 	}
 	j.request.Named = o.Join.Name != ""
-	if offer, err = callCheck.Call(ctx, j.client, j.request); err != nil {
+	if offer, err = callCheck.Call(ctx, j.http, j.request); err != nil {
 		return offer, err
 	}
 	if offer.Ceph.Major != j.installed.Major {
@@ -185,7 +192,7 @@ func (j *joiner) greet(ctx context.Context) (local string, skew time.Duration, e
 			"and repeat the command with the same token", skew.Round(100*time.Millisecond))
 	}
 	verified, err := certs.JoinClient(greeting.CA)
-	j.client = &http.Client{Transport: peer.Transport(address, verified)}
+	j.http = &http.Client{Transport: peer.Transport(address, verified)}
 	return local, skew, err
 }
 
@@ -231,11 +238,11 @@ func (j *joiner) checkNetwork(ctx context.Context) error {
 	for _, port := range m.Ports.List() {
 		listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", m.At(port)) // the kernel completes the connections without an accept
 		if err != nil {
-			return cmp.Or(checkPort(m.Address, port), err)
+			return cmp.Or(listen.CheckPort(m.Address, port), err)
 		}
 		defer listener.Close()
 	}
-	offer, err := callCheck.Call(ctx, j.client, j.request)
+	offer, err := callCheck.Call(ctx, j.http, j.request)
 	if err != nil {
 		return err
 	}
@@ -254,7 +261,7 @@ func (j *joiner) checkNetwork(ctx context.Context) error {
 	case preflight.Blocker:
 		return fault.New(fault.Precondition, "%s: %s", path.Found, path.Do)
 	case preflight.Warning, preflight.Unknown:
-		j.notify(strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", path.Check, path.Found, path.Do), ": "))
+		j.life.notify(strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", path.Check, path.Found, path.Do), ": "))
 	case preflight.OK:
 	}
 	return nil
@@ -298,7 +305,7 @@ func (j *joiner) store(state *State, key []byte, w welcome) error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-	if err := writeRoster(j.dir, r); err != nil {
+	if err := members.WriteRoster(j.dir, r); err != nil {
 		return err
 	}
 	_ = os.RemoveAll(j.joinKeyDir()) // only a copy
@@ -307,40 +314,40 @@ func (j *joiner) store(state *State, key []byte, w welcome) error {
 
 // findCluster handles a join on a machine that is already a member. It takes only the address from the token, so that a machine finds
 // its cluster again after all addresses have changed.
-func (s *Supervisor) findCluster(ctx context.Context, o *Options, token roster.Token) error {
-	ca, err := certs.ReadCA(s.coordinatorDir(caDir))
+func (j *joiner) findCluster(ctx context.Context, o *Options, token roster.Token) error {
+	ca, err := certs.ReadCA(j.coordinatorDir(caDir))
 	if err != nil {
 		return err
 	}
 	if !token.IsFor(ca.Cert) {
 		return fault.New(fault.Precondition, "this machine is a member of another cluster (%s): run `%s` first, or choose another --data-dir",
-			s.state.FSID, facts{dir: s.dir}.command("leave"))
+			j.state.FSID, datadir.Command(j.dir, "leave"))
 	}
-	if !s.state.Formed { // the join continues where it was interrupted
+	if !j.state.Formed { // the join continues where it was interrupted
 		return nil
 	}
-	r, err := readRoster(s.dir)
+	r, err := members.ReadRoster(j.dir)
 	if err != nil {
 		r = &roster.Roster{}
 	}
-	s.member.roster.Store(r)
-	j := joiner{Supervisor: s, token: token}
+	j.member.Use(r)
+	j.token = token
 	local, _, err := j.greet(ctx)
 	if err != nil {
 		return err
 	}
-	if o.CephAddr == "" && isAddressLost(s.state.Address) {
+	if o.CephAddr == "" && isAddressLost(j.state.Address) {
 		o.CephAddr = local
 	}
-	if err := s.certify(time.Now()); err != nil {
+	if err := j.issuer.certify(time.Now()); err != nil {
 		return err
 	}
-	store, err := certs.Open(s.coordinatorDir(memberDir))
+	store, err := certs.Open(j.coordinatorDir(memberDir))
 	if err != nil {
 		return err
 	}
 	client := &http.Client{Transport: peer.Transport(token.Address.String(), store.Client(certs.HTTP, certs.Member, ""))}
 	defer client.CloseIdleConnections()
-	_, err = s.askPeer(ctx, client, false)
+	_, err = j.member.AskPeer(ctx, client, false)
 	return err
 }

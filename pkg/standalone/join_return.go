@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
@@ -16,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -30,7 +30,7 @@ type admission struct {
 }
 
 // decideAdmission does no other work for a request without a valid secret.
-func decideAdmission(ctx context.Context, r *roster.Roster, connect connector, request joinRequest) (a admission, err error) {
+func decideAdmission(ctx context.Context, r *roster.Roster, connect mounts.Connector, request joinRequest) (a admission, err error) {
 	a = admission{request: request, placement: members.Placement{}}
 	if _, err := r.CheckInvitation(storage.NewSecret(request.Secret), request.Machine.Key, time.Now()); err != nil {
 		return a, err
@@ -50,7 +50,7 @@ func decideAdmission(ctx context.Context, r *roster.Roster, connect connector, r
 	return a, a.apply(r.Clone())
 }
 
-func readPlacement(ctx context.Context, connect connector) (members.Placement, error) {
+func readPlacement(ctx context.Context, connect mounts.Connector) (members.Placement, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*observeTimeout)
 	defer cancel()
 	c, err := connect(ctx)
@@ -73,7 +73,7 @@ func (a admission) apply(r *roster.Roster) error {
 }
 
 // removeFormerMonitors takes the monitors of a returning machine out of the monitor map, because their successor gets the same address.
-func (a admission) removeFormerMonitors(ctx context.Context, r *roster.Roster, connect connector) error {
+func (a admission) removeFormerMonitors(ctx context.Context, r *roster.Roster, connect mounts.Connector) error {
 	for _, m := range r.Ceph.Monitors {
 		if !a.returns || m.Node != a.request.Machine.Name {
 			continue
@@ -133,10 +133,10 @@ func describeReturn(returning []OSDState, offer joinOffer) string {
 	slices.Sort(ids)
 	slices.Sort(missing)
 	text := fmt.Sprintf("this machine was %s, and takes back %s. Set up its mounts, messages, web page and S3 gateway again",
-		offer.Returns, osdNames(ids))
+		offer.Returns, members.OSDNames(ids))
 	if len(missing) > 0 {
 		text += fmt.Sprintf(". Not found: %s; connect the disks and run `holdfast osd adopt`, after `holdfast plan adopt` for a storage stack",
-			osdNames(missing))
+			members.OSDNames(missing))
 	}
 	return text
 }
@@ -148,7 +148,7 @@ func (laterStart) Start(context.Context, int) error { return nil }
 func (laterStart) Stop(context.Context, int) error  { return nil }
 
 // restoreOSDDirectories recreates the directories and keys of the returning OSDs from their disks. It does not write to the disks.
-func restoreOSDDirectories(ctx context.Context, s *Supervisor) error {
+func (s *startup) restoreOSDDirectories(ctx context.Context) error {
 	s.mu.Lock()
 	returning := slices.DeleteFunc(slices.Clone(s.state.OSDs), func(o OSDState) bool { return !o.Returned })
 	names := s.state.disks()
@@ -161,7 +161,7 @@ func restoreOSDDirectories(ctx context.Context, s *Supervisor) error {
 	if err != nil {
 		return err
 	}
-	c, err := s.connect(ctx)
+	c, err := s.access.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -194,6 +194,3 @@ func restoreOSDDirectory(ctx context.Context, node *osd.Node, o OSDState, found 
 func (s *State) hasReturnedOSDs() bool {
 	return slices.ContainsFunc(s.OSDs, func(o OSDState) bool { return o.Returned })
 }
-
-// connector returns the administrator's connection.
-type connector func(context.Context) (ceph.Cluster, error)

@@ -18,10 +18,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keyexport"
 	"github.com/holdfast-storage/holdfast/pkg/internal/passphrase"
-	"github.com/holdfast-storage/holdfast/pkg/osd"
 )
 
 // keyFile is a key export, with the methods that concern the data directory.
@@ -84,36 +83,14 @@ func (k keyFile) isRecorded(dir string) bool {
 	return err == nil && bytes.Equal(record, k.fingerprints())
 }
 
-// currentKeys returns everything that an export contains.
-func (s *Supervisor) currentKeys(ctx context.Context) (keyFile, error) {
-	k, err := storedKeys(s.dir, s.state.FSID)
-	if err != nil || s.isClient() {
-		return k, err
-	}
-	cluster, err := s.connect(ctx)
-	if err != nil {
-		return k, err
-	}
-	stored, err := cephadmin.ConfigKeyDump(ctx, cluster, osd.EncryptionKeyPrefix)
-	if err != nil {
-		return k, fmt.Errorf("read the keys of encrypted OSDs: %w", err)
-	}
-	for name, key := range stored {
-		if uuid, _, _ := strings.Cut(strings.TrimPrefix(name, osd.EncryptionKeyPrefix), "/"); name == osd.EncryptionKeyName(uuid) {
-			k.OSDs[uuid] = strings.TrimSpace(key)
-		}
-	}
-	return k, nil
-}
-
 func (s *Supervisor) handleKeys(w http.ResponseWriter, r *http.Request) {
-	if !s.isUp() && !s.isClient() { // a client's keys are in its files, and it may never reach its cluster again
+	if !s.life.isUp() && !s.isClient() { // a client's keys are in its files, and it may never reach its cluster again
 		http.Error(w, "the cluster is not up yet: `holdfast up` shows its progress", http.StatusServiceUnavailable)
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), monTimeout)
 	defer cancel()
-	k, err := s.currentKeys(ctx)
+	k, err := s.access.currentKeys(ctx)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
@@ -144,7 +121,7 @@ func writeSecrets(files []secretFile) error {
 		if len(file.data) == 0 {
 			continue
 		}
-		if err := writeIfChanged(file.path, file.data, 0o600); err != nil {
+		if err := datadir.WriteIfChanged(file.path, file.data, 0o600); err != nil {
 			return err
 		}
 	}

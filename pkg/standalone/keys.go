@@ -18,7 +18,7 @@ import (
 
 // keysExist reports whether all keys exist. It checks only the boot keyring, because that file is assembled from all the other keys and is
 // written last.
-func (s *Supervisor) keysExist(context.Context) (bool, error) {
+func (s *startup) keysExist(context.Context) (bool, error) {
 	_, err := os.Stat(s.paths.BootKeyring())
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -26,7 +26,7 @@ func (s *Supervisor) keysExist(context.Context) (bool, error) {
 	return err == nil, err
 }
 
-func (s *Supervisor) createKeys(context.Context) error { return writeKeys(s.config, s.daemons()) }
+func (s *startup) createKeys(context.Context) error { return writeKeys(s.config, s.daemons()) }
 
 // writeKeys creates a key for every entity that has no key file, and writes the monitors' first keyring.
 func writeKeys(config daemon.Config, daemons []daemon.Ref) error {
@@ -58,7 +58,9 @@ func writeKeys(config daemon.Config, daemons []daemon.Ref) error {
 	return durable.WriteFile(paths.BootKeyring(), daemon.EncodeKeyring(entities...), 0o600)
 }
 
-func (s *Supervisor) readKey(entity string) (storage.Secret, error) { return readKey(s.paths, entity) }
+func (in *installation) readKey(entity string) (storage.Secret, error) {
+	return readKey(in.paths, entity)
+}
 
 func readKey(paths daemon.Paths, entity string) (storage.Secret, error) {
 	data, err := os.ReadFile(paths.Keyring(entity))
@@ -73,18 +75,18 @@ func readKey(paths daemon.Paths, entity string) (storage.Secret, error) {
 
 // passphrases returns the passphrases that wrap the keys of encrypted volumes. The first call creates a passphrase. If the passphrase file
 // is lost, the volumes cannot be opened.
-func (s *Supervisor) passphrases() (passphrase.Pair, error) {
-	stored, err := passphrase.Read(s.dir)
-	if !errors.Is(err, fault.NotFound) || s.isMember() { // a member must use the passphrase of the other machines
+func (cc *csiConfig) passphrases() (passphrase.Pair, error) {
+	stored, err := passphrase.Read(cc.dir)
+	if !errors.Is(err, fault.NotFound) || cc.isMember() { // a member must use the passphrase of the other machines
 		return stored, err
 	}
-	if s.state.Formed && !s.isClient() { // volumes may have been encrypted with a lost passphrase
-		if err := markKeysUnverified(s.dir); err != nil {
+	if cc.state.Formed && !cc.isClient() { // volumes may have been encrypted with a lost passphrase
+		if err := markKeysUnverified(cc.dir); err != nil {
 			return stored, err
 		}
 	}
-	if err := durable.WriteFile(passphrase.Path(s.dir), []byte(rand.Text()), 0o600); err != nil {
+	if err := durable.WriteFile(passphrase.Path(cc.dir), []byte(rand.Text()), 0o600); err != nil {
 		return stored, fmt.Errorf("create the passphrase of encrypted volumes: %w", err)
 	}
-	return passphrase.Read(s.dir)
+	return passphrase.Read(cc.dir)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keyexport"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -58,8 +59,8 @@ const (
 
 // watchLockedVolumes tests the keys after a rescue, until no volume is locked or ctx is done.
 func (s *Supervisor) watchLockedVolumes(ctx context.Context) {
-	for pause := time.Second; sleep(ctx, pause); {
-		if !s.isUp() {
+	for pause := time.Second; wait.For(ctx, pause); {
+		if !s.life.isUp() {
 			continue
 		}
 		if _, err := os.Stat(unverifiedPath(s.dir)); err != nil || !s.state.CSI {

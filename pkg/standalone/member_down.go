@@ -6,11 +6,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -33,17 +34,14 @@ const (
 	stageAbort   = "abort" // a machine could not release its volumes, so all keep running
 )
 
-// electionLimit is how long monitors may take to respond after one of them has failed. They elect a leader within about 20 seconds.
-const electionLimit = 40 * time.Second
-
 // prepareMemberDown refuses to stop a machine that the others need, or stops the others too.
 func (s *Supervisor) prepareMemberDown(ctx context.Context, request localapi.DownRequest, send func(localapi.Event) error) error {
 	if err := s.checkMayWipe(request); err != nil || s.wasRemoved() {
 		return err
 	}
-	_ = s.askPeers(ctx, false) // machines that are off are skipped
-	silent := s.silentMachines(ctx)
-	running := slices.DeleteFunc(s.otherMembers(), func(m roster.Machine) bool { return slices.Contains(silent, m.Name) })
+	_ = s.member.AskPeers(ctx, false) // machines that are off are skipped
+	silent := s.member.SilentMachines(ctx)
+	running := slices.DeleteFunc(s.member.Others(), func(m roster.Machine) bool { return slices.Contains(silent, m.Name) })
 	switch {
 	case request.All:
 		if len(silent) > 0 {
@@ -57,7 +55,7 @@ func (s *Supervisor) prepareMemberDown(ctx context.Context, request localapi.Dow
 	case len(running) == 0 || isAddressLost(s.state.Address): // no other machine reaches this one's daemons
 		return nil
 	case !request.Force:
-		reason := s.whyNeeded(ctx, send)
+		reason := s.member.WhyNeeded(ctx, func(text string) { _ = send(localapi.Event{State: localapi.EventNote, Text: text}) })
 		if ctx.Err() != nil { // an interrupted check allows nothing
 			return ctx.Err()
 		}
@@ -68,12 +66,12 @@ func (s *Supervisor) prepareMemberDown(ctx context.Context, request localapi.Dow
 				f.command("nodes", "maintenance", s.state.Member, "--stop"))
 		}
 	default:
-		if absent := s.absentMachines(ctx); len(absent) > 0 && !slices.Contains(absent, s.state.Member) {
+		if absent := s.member.AbsentMachines(ctx); len(absent) > 0 && !slices.Contains(absent, s.state.Member) {
 			sendWarnings(send, []string{"volumes on all machines may wait until this one is back, because others are already down or in " +
 				"maintenance: " + strings.Join(slices.Compact(slices.Sorted(slices.Values(absent))), ", ")})
 		}
 	}
-	s.yieldManager(ctx)
+	s.follower.yieldManager(ctx)
 	return nil
 }
 
@@ -84,37 +82,13 @@ func (s *Supervisor) checkMayWipe(request localapi.DownRequest) error {
 	}
 	needed := s.state.Formed // if the roster is unreadable
 	if len(s.roster().Machines) > 0 {
-		needed = s.self().Stage != roster.Joining && len(s.otherMembers()) > 0
+		needed = s.self().Stage != roster.Joining && len(s.member.Others()) > 0
 	}
 	if !needed {
 		return nil
 	}
 	return fault.New(fault.Precondition, "nothing was removed, because this machine is a member of a cluster: run `%s` first. To delete the "+
-		"whole cluster, add --all; to delete only this machine's files anyway, add --force", facts{dir: s.dir}.command("leave"))
-}
-
-// whyNeeded returns why this machine's daemons must not stop, or "" if they may, or if the cluster does not work anyway.
-func (s *Supervisor) whyNeeded(ctx context.Context, send func(localapi.Event) error) string {
-	p := &pass{Supervisor: s}
-	if p.observe(ctx) != nil {
-		_ = send(localapi.Event{State: localapi.EventNote, Text: "the monitors do not respond: waiting up to " + electionLimit.String() +
-			" for a quorum, to check whether the other machines need this one"})
-		electing, cancel := context.WithTimeout(ctx, electionLimit)
-		defer cancel()
-		if poll(electing, pollInterval, func(ctx context.Context) (bool, error) { return p.observe(ctx) == nil, nil }) != nil {
-			return ""
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*observeTimeout)
-	defer cancel()
-	hosts, err := p.hosts(ctx)
-	if err != nil {
-		return "the state of the cluster is unknown: " + err.Error()
-	}
-	if i := slices.IndexFunc(hosts, func(h *reconcile.Host) bool { return h.Name == s.state.Member }); i >= 0 {
-		return reconcile.WhyHostNeeded(ctx, p.ceph, hosts[i], hosts, s.absentMachines(ctx))
-	}
-	return ""
+		"whole cluster, add --all; to delete only this machine's files anyway, add --force", datadir.Command(s.dir, "leave"))
 }
 
 func (s *Supervisor) stopOthers(
@@ -128,7 +102,7 @@ func (s *Supervisor) stopOthers(
 		warnings, err := s.runStopStage(ctx, machines, stopRequest{request, stage})
 		sendWarnings(send, warnings)
 		if err != nil && stage == stageVolumes {
-			aborting, cancel := context.WithTimeout(context.WithoutCancel(ctx), rosterTimeout)
+			aborting, cancel := context.WithTimeout(context.WithoutCancel(ctx), members.RosterTimeout)
 			_, aborted := s.runStopStage(aborting, machines, stopRequest{request, stageAbort})
 			err = errors.Join(err, aborted)
 			cancel()
@@ -143,12 +117,12 @@ func (s *Supervisor) stopOthers(
 // runStopStage returns the warnings of the other machines. handleDown has already reported those of this one.
 func (s *Supervisor) runStopStage(ctx context.Context, machines []roster.Machine, request stopRequest) (warnings []string, err error) {
 	var mu sync.Mutex
-	err = onEach(machines, func(m roster.Machine) error {
+	err = members.OnEach(machines, func(m roster.Machine) error {
 		if m.Name == s.state.Member {
 			_, err := s.stopOnRequest(ctx, request)
 			return err
 		}
-		response, err := callStop.Call(ctx, s.clientOf(m), request)
+		response, err := callStop.Call(ctx, s.member.ClientOf(m), request)
 		mu.Lock()
 		defer mu.Unlock()
 		for _, warning := range response.Warnings {
@@ -162,27 +136,27 @@ func (s *Supervisor) runStopStage(ctx context.Context, machines []roster.Machine
 func (s *Supervisor) stopOnRequest(ctx context.Context, request stopRequest) (response stopResponse, err error) {
 	switch request.Stage {
 	case stageCheck:
-		if response.Warnings, err = s.checkStrayFiles(request.DownRequest); err != nil {
+		if response.Warnings, err = s.processes.checkStrayFiles(request.DownRequest); err != nil {
 			return response, err
 		}
 		return response, s.checkMountsForStop(ctx, request.DownRequest)
 	case stageVolumes:
 		s.protection.Interrupt(ctx, backupPause)
-		if u, err := s.usage(); err != nil || !u.inUse() {
+		if u, err := s.attachments.mountHost().Usage(); err != nil || !u.InUse() {
 			return response, err
 		}
 		ctx = context.WithoutCancel(ctx)
-		if err := s.stopGroups(ctx, func(name string) bool { return name == childCSI || name == childAttach }); err != nil {
+		if err := s.processes.stopGroups(ctx, func(name string) bool { return name == child.CSI || name == child.Attach }); err != nil {
 			return response, err
 		}
-		return response, s.release(ctx, request.DownRequest)
+		return response, s.attachments.release(ctx, request.DownRequest)
 	case stageAbort:
 		if s.state.CSI {
-			err = s.startCSI(ctx)
+			err = s.processes.startCSI(ctx)
 		}
 		return response, err
 	case stageDaemons:
-		s.requestStop(request.DownRequest)
+		s.life.requestStop(request.DownRequest)
 		err = s.Follow(context.WithoutCancel(ctx), func(e localapi.Event) error {
 			if e.State == localapi.EventFail {
 				return errors.New(e.Text)

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/osdhold"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
@@ -27,98 +28,96 @@ const (
 
 // historyWatch applies members.History to this machine's processes.
 type historyWatch struct {
-	members.History
-
-	s *Supervisor
+	*installation
+	observer *observer
+	access   *cephAccess
+	follower *rosterFollower
+	life     *lifecycle
 }
 
-func historyOf(s *Supervisor) historyWatch {
-	return historyWatch{History: members.History{Paths: s.paths, Runner: s.tools.Runner}, s: s}
-}
-
-// run fences the other machines' OSDs after this machine's rescue, and verifies its own after another's, until ctx is done.
-func (h historyWatch) run(ctx context.Context) {
-	for pause := historyInterval; sleep(ctx, pause); {
-		seen, _, _ := h.s.watch.snapshot()
-		flagged := h.Flagged(seen.OSDMap)
-		err := h.pass(ctx, flagged)
+// watchHistory fences the other machines' OSDs after this machine's rescue, and verifies its own after another's, until ctx is done.
+func (h *historyWatch) watchHistory(ctx context.Context) {
+	for pause := historyInterval; wait.For(ctx, pause); {
+		seen, _, _ := h.observer.snapshot()
+		flagged := h.history().Flagged(seen.OSDMap)
+		err := h.compareHistories(ctx, flagged)
 		if err != nil && ctx.Err() == nil {
-			h.s.tools.Log.Debug("could not compare the OSDs' history with the cluster's; will retry", obs.KeyError, err)
+			h.tools.Log.Debug("could not compare the OSDs' history with the cluster's; will retry", obs.KeyError, err)
 		}
-		if pause = historyInterval; (err != nil || len(flagged) > 0) && !h.MustFence() { // the flag may be an administrator's
+		if pause = historyInterval; (err != nil || len(flagged) > 0) && !h.history().MustFence() { // the flag may be an administrator's
 			pause = historyRetryInterval
 		}
 	}
 }
 
-func (h historyWatch) unverified() []int {
-	holds := h.Holds()
+func (h *historyWatch) unverified() []int {
+	holds := h.history().Holds()
 	maps.DeleteFunc(holds, func(_ int, hold osdhold.Hold) bool { return hold.State != osdhold.Unverified })
 	return slices.Sorted(maps.Keys(holds))
 }
 
-func (h historyWatch) pass(ctx context.Context, flagged []int) (err error) {
-	if !h.MustFence() && (h.s.self().Paused() || len(flagged)+len(h.unverified()) == 0) {
+func (h *historyWatch) compareHistories(ctx context.Context, flagged []int) (err error) {
+	if !h.history().MustFence() && (h.self().Paused() || len(flagged)+len(h.unverified()) == 0) {
 		return nil
 	}
-	if err := h.s.reachMonitors(ctx); err != nil {
+	if err := h.access.reachMonitors(ctx); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
-	c, err := h.s.connect(ctx)
+	c, err := h.access.connect(ctx)
 	if err != nil {
 		return err
 	}
-	if h.MustFence() {
-		return h.Fence(ctx, c)
+	if h.history().MustFence() {
+		return h.history().Fence(ctx, c)
 	}
 	for _, id := range flagged {
-		err = errors.Join(err, h.HoldIfFenced(ctx, c, id))
+		err = errors.Join(err, h.history().HoldIfFenced(ctx, c, id))
 	}
 	if len(h.unverified()) == 0 {
 		return err
 	}
-	if stopping := h.s.withDaemons(ctx, func() error { return nil }); stopping != nil { // stops the held OSDs
-		h.s.tools.Log.Debug("not all daemons match the list of machines", obs.KeyError, stopping)
+	if stopping := h.follower.withDaemons(ctx, func() error { return nil }); stopping != nil { // stops the held OSDs
+		h.tools.Log.Debug("not all daemons match the list of machines", obs.KeyError, stopping)
 	}
 	for _, id := range h.unverified() {
-		released, failed := h.Verify(ctx, c, id)
-		if hold, _ := osdhold.Read(h.Paths.Data(daemon.OSDRef(id))); released {
-			h.s.tools.Log.Info("the OSD has the cluster's history, and may start", obs.KeyOSD, id)
-			failed = errors.Join(failed, h.start(ctx, id))
+		released, failed := h.history().Verify(ctx, c, id)
+		if hold, _ := osdhold.Read(h.paths.Data(daemon.OSDRef(id))); released {
+			h.tools.Log.Info("the OSD has the cluster's history, and may start", obs.KeyOSD, id)
+			failed = errors.Join(failed, h.startReleased(ctx, id))
 		} else if failed == nil {
-			h.s.tools.Log.Warn("the OSD has another history, and stays stopped", obs.KeyOSD, id, "finding", hold.Detail)
+			h.tools.Log.Warn("the OSD has another history, and stays stopped", obs.KeyOSD, id, "finding", hold.Detail)
 		}
 		err = errors.Join(err, failed)
 	}
 	return err
 }
 
-// start also starts an OSD of the agent, which does not while a plan, such as an adoption, waits for that OSD.
-func (h historyWatch) start(ctx context.Context, id int) error {
-	return h.s.withDaemons(ctx, func() error {
-		if !h.s.isUp() || h.s.self().Paused() || !slices.Contains(h.s.agentOSDs(), daemon.OSDRef(id)) {
+// startReleased also starts an OSD of the agent, which does not while a plan, such as an adoption, waits for that OSD.
+func (h *historyWatch) startReleased(ctx context.Context, id int) error {
+	return h.follower.withDaemons(ctx, func() error {
+		if !h.life.isUp() || h.self().Paused() || !slices.Contains(h.agentOSDs(), daemon.OSDRef(id)) {
 			return nil
 		}
-		return osd.Processes{Paths: h.Paths}.Start(ctx, id)
+		return osd.Processes{Paths: h.paths}.Start(ctx, id)
 	})
 }
 
 // stopHeld stops the OSDs that have a hold.
-func (h historyWatch) stopHeld(ctx context.Context) error {
+func (f *rosterFollower) stopHeld(ctx context.Context) error {
 	var names []string
-	for id := range h.Holds() {
+	for id := range f.history().Holds() {
 		names = append(names, daemon.OSDRef(id).Name())
 	}
 	if len(names) == 0 {
 		return nil
 	}
 	held := func(name string) bool { return slices.Contains(names, name) }
-	if err := h.s.findStrayFiles(held).refusal(); err != nil {
+	if err := f.processes.findStrayFiles(held).refusal(); err != nil {
 		return err
 	}
-	return h.s.stopGroups(ctx, held)
+	return f.processes.stopGroups(ctx, held)
 }
 
 // holdChecks reports the OSDs that are kept stopped. A comparison that is still in progress is not a problem.
@@ -144,4 +143,8 @@ func (f facts) holdChecks() (list []localapi.Check) {
 		list = append(list, check)
 	}
 	return list
+}
+
+func (in *installation) history() members.History {
+	return members.History{Paths: in.paths, Runner: in.tools.Runner}
 }

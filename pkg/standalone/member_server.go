@@ -2,23 +2,24 @@ package standalone
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
-	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
@@ -27,11 +28,11 @@ import (
 // servePeers opens the port for the other machines' supervisors, and for machines that have a token.
 func (s *Supervisor) servePeers(ctx context.Context, all *servers) error {
 	me := s.self()
-	port, err := s.member.cert.Listen(ctx, me.At(me.Ports.Supervisor),
+	port, err := s.member.Cert.Listen(ctx, me.At(me.Ports.Supervisor),
 		map[certs.Protocol][]certs.Role{certs.HTTP: {certs.Member}, certs.Join: nil})
 	if errors.Is(err, unix.EADDRINUSE) {
 		return fault.New(fault.Busy, "port %d on %s is in use%s, and the other machines expect this one there: stop that process",
-			me.Ports.Supervisor, me.Address, holder(me.Ports.Supervisor))
+			me.Ports.Supervisor, me.Address, listen.Holder(me.Ports.Supervisor))
 	}
 	if err != nil {
 		return err
@@ -40,37 +41,28 @@ func (s *Supervisor) servePeers(ctx context.Context, all *servers) error {
 	base := func(net.Listener) context.Context { return ctx }
 	all.start(&http.Server{Handler: s.peerHandler(), BaseContext: base, ReadHeaderTimeout: shutdownGrace}, port.For(certs.HTTP))
 	all.start(&http.Server{
-		Handler: s.joinHandler(), BaseContext: base, ReadTimeout: 2 * rosterTimeout, ReadHeaderTimeout: shutdownGrace, IdleTimeout: time.Second,
+		Handler: s.inviter.joinHandler(), BaseContext: base, ReadTimeout: 2 * members.RosterTimeout, ReadHeaderTimeout: shutdownGrace,
+		IdleTimeout: time.Second,
 	}, certs.Plain(port.For(certs.Join)))
 	return nil
 }
 
-// peerHandler serves the machines whose keys the roster lists.
+// The calls between the supervisors that package members does not make.
+const (
+	callPassphrases peer.Method[keyFile, peer.None]        = "/v1/passphrases"
+	callStop        peer.Method[stopRequest, stopResponse] = "/v1/stop"
+	callStores      peer.Method[peer.None, []fleet.Store]  = "/v1/stores"
+)
+
+// peerHandler serves the other machines.
 func (s *Supervisor) peerHandler() http.Handler {
-	mux, revoked := http.NewServeMux(), http.NewServeMux()
-	callReport.Handle(revoked, func(context.Context, reportRequest) (machineReport, error) { return machineReport{Revoked: true}, nil })
-	callReport.Handle(mux, func(ctx context.Context, r reportRequest) (machineReport, error) { return s.report(ctx, r), nil })
-	callPutRoster.Handle(mux, func(_ context.Context, data json.RawMessage) (peer.None, error) {
-		return peer.None{}, s.adoptEncoded(data)
-	})
-	callPassphrases.Handle(mux, s.receivePassphrases)
+	mux := http.NewServeMux()
+	callPassphrases.Handle(mux, s.csi.receivePassphrases)
 	callStop.Handle(mux, s.stopOnRequest)
-	callRestart.Handle(mux, s.restartDaemons)
-	callStores.Handle(mux, s.examineStores)
-	callDetach.Handle(mux, s.detachOnRequest)
+	callStores.Handle(mux, s.rescue.examineStores)
 	machineapi.WipeDisk.Handle(mux, s.wipeOwnDisk)
 	mux.Handle(peerAgentPath+"/", http.StripPrefix(peerAgentPath, s.agentProxy()))
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		key, known := certs.KeyHashOf(r.TLS.PeerCertificates[0]), s.roster()
-		switch {
-		case slices.Contains(known.Revoked, key):
-			revoked.ServeHTTP(w, r)
-		case slices.ContainsFunc(known.Machines, func(m roster.Machine) bool { return m.Key == key }):
-			mux.ServeHTTP(w, r)
-		default:
-			peer.Fail(w, fault.New(fault.Denied, "%s does not know the calling machine", s.state.Member))
-		}
-	})
+	return s.member.Serve(mux)
 }
 
 // registerMachines adds the calls of the CLI to the local API.
@@ -82,26 +74,21 @@ func (s *Supervisor) registerMachines(mux *http.ServeMux) {
 		})
 		return
 	}
-	machineapi.Invite.Handle(mux, s.invite)
+	machineapi.Invite.Handle(mux, s.inviter.invite)
 	machineapi.List.Handle(mux, func(ctx context.Context, _ peer.None) (*localapi.Machines, error) {
-		s.watch.refreshObservation(ctx)
-		seen, _, err := s.watch.snapshot()
+		s.observer.refreshObservation(ctx)
+		seen, _, err := s.observer.snapshot()
 		return s.machines(ctx, seen, err), nil
 	})
-	machineapi.Maintain.Handle(mux, s.maintain)
-	machineapi.Leave.Handle(mux, s.leave)
-	machineapi.Remove.Handle(mux, s.removeMachine)
-	machineapi.Rescue.Handle(mux, s.rescueQuorum)
-	machineapi.Upgrade.Handle(mux, s.upgrade)
-	machineapi.WipeDisk.Handle(mux, s.wipeDiskOn)
-	machineapi.Mounted.Handle(mux, func(ctx context.Context, r machineapi.MountedRequest) (machineapi.MountNotes, error) {
-		ctx, cancel := context.WithTimeout(ctx, observeTimeout)
-		defer cancel()
-		if err := s.member.replies.Ensure(ctx, s.connect); err != nil {
-			return machineapi.MountNotes{}, err
-		}
-		return machineapi.MountNotes{Notes: mountingMachine(s).CacheNotes(ctx, r.VolumeID)}, nil
+	machineapi.Maintain.Handle(mux, s.member.Maintain)
+	machineapi.Leave.Handle(mux, func(ctx context.Context, r machineapi.ChangeRequest) (machineapi.Change, error) {
+		return s.member.Leave(ctx, r, s.attachments.mountHost().CheckUnused)
 	})
+	machineapi.Remove.Handle(mux, s.member.Remove)
+	machineapi.Rescue.Handle(mux, s.rescue.rescueQuorum)
+	machineapi.Upgrade.Handle(mux, s.member.Upgrade)
+	machineapi.WipeDisk.Handle(mux, s.wipeDiskOn)
+	machineapi.Mounted.Handle(mux, s.sharing.Mounted)
 	mux.HandleFunc(machineapi.AgentPath("{machine}")+"/", s.passToAgent)
 }
 
@@ -113,11 +100,11 @@ func (s *Supervisor) passToAgent(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("machine")
 	switch m := s.roster().Machine(name); {
 	case m == nil || m.Stage == roster.Removed:
-		http.Error(w, unknownMachine(name).Error(), http.StatusBadGateway)
+		http.Error(w, members.UnknownMachine(name).Error(), http.StatusBadGateway)
 	case name == s.state.Member:
 		http.StripPrefix(machineapi.AgentPath(name), s.agentProxy()).ServeHTTP(w, r)
 	default:
-		http.StripPrefix(machineapi.AgentPath(name), proxy(s.clientOf(*m).Transport, peerAgentPath, "machine "+name)).ServeHTTP(w, r)
+		http.StripPrefix(machineapi.AgentPath(name), proxy(s.member.ClientOf(*m).Transport, peerAgentPath, "machine "+name)).ServeHTTP(w, r)
 	}
 }
 

@@ -10,12 +10,12 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/crush"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -29,17 +29,17 @@ func (s *Supervisor) machines(ctx context.Context, seen observation, failed erro
 		if m.Name == s.state.Member {
 			m = s.self()
 		}
-		state := s.stateOf(ctx, m)
+		state := s.member.StateOf(ctx, m)
 		runs := all.Quorum && runsDaemons(seen, r, m)
 		one := localapi.Machine{Name: m.Name, Address: m.Address, State: machineState(m, state, runs), Ports: m.Ports.Range(), Roles: []string{}}
-		for _, ref := range append(memberDaemons(r, m), osdsOn(seen, m.Name)...) {
+		for _, ref := range append(members.DaemonsOf(r, m), members.OSDsOn(seen.Snapshot, m.Name)...) {
 			one.Roles = append(one.Roles, ref.Name())
 		}
-		if state.up() {
-			one.Ceph, one.Outdated = state.report.Ceph, state.report.Outdated
-			all.Work = append(all.Work, state.report.Work...)
+		if state.IsUp() {
+			one.Ceph, one.Outdated = state.Report.Ceph, state.Report.Outdated
+			all.Work = append(all.Work, state.Report.Work...)
 			if m.Name != s.state.Member {
-				one.AgentChecks = state.report.Problems.On(m.Name).Agent
+				one.AgentChecks = state.Report.Problems.On(m.Name).Agent
 			}
 		}
 		all.List, outdated = append(all.List, one), outdated || runs && isAbsent(one)
@@ -59,41 +59,32 @@ func runsDaemons(seen observation, r *roster.Roster, m roster.Machine) bool {
 		slices.ContainsFunc(r.MonitorsOn(m), func(mon cephd.Monitor) bool { return slices.Contains(seen.Status.Quorum, mon.ID) })
 }
 
-func machineState(m roster.Machine, state peerState, runsDaemons bool) string {
+func machineState(m roster.Machine, state members.PeerState, runsDaemons bool) string {
 	switch {
 	case m.Stage == roster.Joining:
 		return localapi.MachineJoining
 	case m.Stage == roster.Removed:
 		return localapi.MachineRemoved
-	case m.Paused() && (!state.up() && !runsDaemons || state.up() && state.report.Paused):
+	case m.Paused() && (!state.IsUp() && !runsDaemons || state.IsUp() && state.Report.Paused):
 		return localapi.MachineMaintenance
-	case !state.up() && state.err != nil:
+	case !state.IsUp() && state.Err != nil:
 		return localapi.MachineDown
 	case m.Stage == roster.Leaving:
 		return localapi.MachineLeaving
 	case m.InMaintenance():
 		return localapi.MachineWaiting
-	case state.report.Phase != localapi.StateUp || state.report.Paused:
+	case state.Report.Phase != localapi.StateUp || state.Report.Paused:
 		return localapi.MachineStarting
 	}
 	return localapi.MachineUp
 }
 
-func osdsOn(seen observation, machine string) (list []daemon.Ref) {
-	for _, osd := range seen.OSDMap.OSDs {
-		if seen.Copies.Hosts[osd.ID] == machine {
-			list = append(list, daemon.OSDRef(osd.ID))
-		}
-	}
-	return list
-}
-
 // summarize reports how many machines may fail, considering the copies of the data and the monitors.
 func summarize(all *localapi.Machines, r *roster.Roster, data cluster.HostTolerance, quorum []string) {
-	members := len(r.Members())
+	count := len(r.Members())
 	if !data.Known || len(quorum) == 0 { // a monitor that responds during an election lists no quorum
 		all.MayFail, all.DataSurvives = -1, -1
-		all.Summary = fmt.Sprintf("%d; it is unknown how many may fail", members)
+		all.Summary = fmt.Sprintf("%d; it is unknown how many may fail", count)
 		return
 	}
 	working := map[string]int{}
@@ -107,7 +98,7 @@ func summarize(all *localapi.Machines, r *roster.Roster, data cluster.HostTolera
 	why := data.Why
 	switch {
 	case all.MayFail > 0:
-		all.Summary = fmt.Sprintf("%d, and %d may fail", members, all.MayFail)
+		all.Summary = fmt.Sprintf("%d, and %d may fail", count, all.MayFail)
 		return
 	case data.Writes == 0:
 	case len(quorum) < len(r.Ceph.Monitors):
@@ -115,8 +106,8 @@ func summarize(all *localapi.Machines, r *roster.Roster, data cluster.HostTolera
 	default:
 		why = "the monitors need three machines to survive the loss of one"
 	}
-	all.Summary = fmt.Sprintf("%d, and none may fail: %s", members, why)
-	if data.Data > 0 && members == 2 && len(working) == 2 {
+	all.Summary = fmt.Sprintf("%d, and none may fail: %s", count, why)
+	if data.Data > 0 && count == 2 && len(working) == 2 {
 		all.Summary += ". The data survives the loss of either, but writes then wait for its return or for `holdfast rescue`"
 	}
 }
@@ -196,11 +187,11 @@ func (f facts) machineDownAction(name string) string {
 		start, f.command("nodes", "remove", name))
 }
 
-// plannedOutage describes the maintenance that explains Ceph's warnings. After maintenanceLimit, it explains none.
+// plannedOutage describes the maintenance that explains Ceph's warnings. After members.MaintenanceLimit, it explains none.
 func plannedOutage(all *localapi.Machines, r *roster.Roster, seen observation) (planned cluster.Maintenance) {
 	for _, m := range all.List {
 		if listed := r.Machine(m.Name); m.State == localapi.MachineMaintenance && listed != nil &&
-			time.Since(listed.Maintenance.Stopped) < maintenanceLimit {
+			time.Since(listed.Maintenance.Stopped) < members.MaintenanceLimit {
 			planned.Hosts = append(planned.Hosts, m.Name)
 		}
 	}
@@ -243,23 +234,4 @@ func (f facts) memberAction(code codes.Code) string {
 		return "wait for the monitors to come up; " + f.logHint("mon.*.log") + " on the machines that have one"
 	}
 	return ""
-}
-
-// remoteDisks returns the disks of the OSDs that the other machines have reported.
-func (s *Supervisor) remoteDisks() map[int][]string {
-	w, disks := &s.member.peers, map[int][]string{}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, m := range s.otherMembers() {
-		for id, names := range w.states[m.Key].report.Disks {
-			if len(disks[id]) > 0 {
-				continue
-			}
-			disks[id] = nil
-			for _, name := range names {
-				disks[id] = append(disks[id], name+" on "+m.Name)
-			}
-		}
-	}
-	return disks
 }

@@ -12,16 +12,17 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // memberSteps returns the startup steps of a member. Those up to the CSI services use only the machine's own disk.
-func (s *Supervisor) memberSteps() []step {
+func (s *startup) memberSteps() []step {
 	list := []step{
 		{name: "other machines", check: neverDone, do: s.greetPeers},
 		{name: "configuration", check: neverDone, do: func(context.Context) error { return s.writeConf() }},
@@ -31,18 +32,19 @@ func (s *Supervisor) memberSteps() []step {
 	}
 	list = append(list, step{name: "daemons", check: neverDone, do: s.startMemberDaemons})
 	if s.state.CSI {
-		list = append(list, step{name: "CSI services", check: neverDone, do: s.startCSI, verify: s.awaitCSI})
+		list = append(list, step{name: "CSI services", check: neverDone, do: s.processes.startCSI, verify: s.processes.awaitCSI})
 	}
 	list = append(list,
 		step{name: "monitors", check: neverDone, do: s.awaitQuorum},
-		step{name: "changed keys", check: neverDone, do: throughElections(s.fetchKeys)},
+		step{name: "changed keys", check: neverDone, do: throughElections(s.keys.fetchKeys)},
 		step{name: "membership", check: s.isAnnounced, do: s.announce, independent: s.state.Formed})
 	if !s.state.Formed && s.state.hasReturnedOSDs() {
-		restore := func(ctx context.Context) error { return restoreOSDDirectories(ctx, s) }
-		list = append(list, step{name: "former OSDs", check: neverDone, do: throughElections(restore)})
+		list = append(list, step{name: "former OSDs", check: neverDone, do: throughElections(s.restoreOSDDirectories)})
 	}
 	if !s.state.Formed {
-		list = append(list, step{name: "OSD stores", check: neverDone, do: afterLostQuorum(s.createMemberOSDs, s.reachMonitors, s.awaitQuorum)})
+		list = append(list, step{
+			name: "OSD stores", check: neverDone, do: afterLostQuorum(s.createMemberOSDs, s.access.reachMonitors, s.awaitQuorum),
+		})
 	}
 	list = append(list,
 		step{name: "OSDs", check: neverDone, do: throughElections(s.awaitMemberOSDs)},
@@ -51,7 +53,7 @@ func (s *Supervisor) memberSteps() []step {
 		list = append(list, step{name: "mounts", check: neverDone, do: s.mountVolumes})
 	}
 	if s.lastGateway() != nil {
-		list = append(list, step{name: "gateway for S3", check: neverDone, do: s.bringUpGateway})
+		list = append(list, step{name: "gateway for S3", check: neverDone, do: s.s3Host.bringUpGateway})
 	}
 	isHealthy := func(ctx context.Context) (bool, error) {
 		healthy, err := s.healthy(ctx)
@@ -67,7 +69,7 @@ func throughElections(do func(context.Context) error) func(context.Context) erro
 		for deadline := time.Now().Add(monTimeout); ; {
 			err := do(ctx)
 			if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, fault.Unavailable) || time.Now().After(deadline) ||
-				!sleep(ctx, time.Second) {
+				!wait.For(ctx, time.Second) {
 				return err
 			}
 		}
@@ -99,31 +101,31 @@ func afterLostQuorum(do, reach, await func(context.Context) error) func(context.
 
 // greetPeers asks the other machines for a newer roster before any daemon starts. After a rescue elsewhere, this machine's monitor could
 // otherwise form a second quorum.
-func (s *Supervisor) greetPeers(ctx context.Context) error {
-	_ = s.askPeers(ctx, false) // a machine starts without the others
+func (s *startup) greetPeers(ctx context.Context) error {
+	_ = s.member.AskPeers(ctx, false) // a machine starts without the others
 	if s.wasRemoved() {
-		return s.removedError()
+		return members.RemovedError(s.dir)
 	}
 	return errors.Join(members.CheckNotACopy(ctx, s.roster(), s.state.Member, s.state.Address),
-		checkReleaseGap(s.config.Ceph, requiredRelease(s), s.dir)) // the cluster may have been upgraded while this machine was off
+		checkReleaseGap(s.config.Ceph, s.requiredRelease(), s.dir)) // the cluster may have been upgraded while this machine was off
 }
 
 // startMemberDaemons reports a daemon that cannot start, and leaves the retries to followRoster.
-func (s *Supervisor) startMemberDaemons(ctx context.Context) error {
-	if err := s.converge(ctx, true); err != nil && ctx.Err() == nil {
-		s.notify(err.Error())
+func (s *startup) startMemberDaemons(ctx context.Context) error {
+	if err := s.follower.converge(ctx, true); err != nil && ctx.Err() == nil {
+		s.life.notify(err.Error())
 	}
 	if s.self().Paused() {
-		s.notify(fmt.Sprintf("this machine is in maintenance, so its Ceph daemons stay stopped until `%s`",
-			facts{dir: s.dir}.command("nodes", "maintenance", s.state.Member, "--end")))
+		s.life.notify(fmt.Sprintf("this machine is in maintenance, so its Ceph daemons stay stopped until `%s`",
+			datadir.Command(s.dir, "nodes", "maintenance", s.state.Member, "--end")))
 	}
 	return nil
 }
 
 // missingForQuorum returns the silent machines if no quorum is possible without them.
-func (s *Supervisor) missingForQuorum(ctx context.Context) (missing []string) {
-	r, silent, available := s.roster(), s.silentMachines(ctx), len(s.roster().MonitorsOn(s.self()))
-	for _, m := range s.otherMembers() {
+func (in *installation) missingForQuorum(ctx context.Context) (missing []string) {
+	r, silent, available := in.roster(), in.member.SilentMachines(ctx), len(in.roster().MonitorsOn(in.self()))
+	for _, m := range in.member.Others() {
 		if n := len(r.MonitorsOn(m)); !slices.Contains(silent, m.Name) {
 			available += n
 		} else if n > 0 {
@@ -137,13 +139,13 @@ func (s *Supervisor) missingForQuorum(ctx context.Context) (missing []string) {
 }
 
 // movedOutOfQuorum reports whether the monitors need the one that this machine had at its former address.
-func (s *Supervisor) movedOutOfQuorum() bool {
+func (s *startup) movedOutOfQuorum() bool {
 	r, me := s.roster(), s.self()
 	lost := func(m cephd.Monitor) bool { return m.Node == me.Name && m.Address != me.Address }
 	return len(r.Ceph.Monitors) == 2 && !s.hasAllMonitors() && slices.ContainsFunc(r.Ceph.Monitors, lost)
 }
 
-func (s *Supervisor) otherMonitorMachine() string {
+func (s *startup) otherMonitorMachine() string {
 	for _, m := range s.roster().Ceph.Monitors {
 		if m.Node != s.state.Member {
 			return m.Node
@@ -154,59 +156,46 @@ func (s *Supervisor) otherMonitorMachine() string {
 
 // awaitQuorum waits for the monitors. While the machines that a quorum needs are off, `up` returns, and the startup continues in the
 // background without a time limit.
-func (s *Supervisor) awaitQuorum(ctx context.Context) error {
+func (s *startup) awaitQuorum(ctx context.Context) error {
 	if s.movedOutOfQuorum() {
-		s.notify(fmt.Sprintf("the monitors have no quorum without the one at this machine's former address: run `holdfast rescue` on "+
+		s.life.notify(fmt.Sprintf("the monitors have no quorum without the one at this machine's former address: run `holdfast rescue` on "+
 			"%s. Startup then finishes automatically", s.otherMonitorMachine()))
-		s.publish(localapi.Event{State: localapi.EventReady})
-		for s.movedOutOfQuorum() && sleep(ctx, peerInterval) {
+		s.life.publish(localapi.Event{State: localapi.EventReady})
+		for s.movedOutOfQuorum() && wait.For(ctx, members.PeerInterval) {
 			s.tools.Log.Debug("waiting for a rescue")
 		}
 	}
 	for deadline, told := time.Now().Add(monTimeout), false; ; {
-		err := s.reachMonitors(ctx)
+		err := s.access.reachMonitors(ctx)
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
 		if missing := s.missingForQuorum(ctx); len(missing) > 0 && s.state.Formed {
 			if deadline = time.Now().Add(monTimeout); !told {
-				s.notify(fmt.Sprintf("this machine has started, but the cluster cannot work until more machines are up (no response from %s). "+
+				s.life.notify(fmt.Sprintf("this machine has started, but the cluster cannot work until more machines are up (no response from %s). "+
 					"Startup then finishes automatically, and mounts the volumes", strings.Join(missing, ", ")))
-				s.publish(localapi.Event{State: localapi.EventReady})
+				s.life.publish(localapi.Event{State: localapi.EventReady})
 			}
 			told = true
 		}
 		if time.Now().After(deadline) {
 			return fault.New(fault.Unavailable, "the monitors have no quorum after %s; see %s on the machines: %w", monTimeout, s.paths.Log(), err)
 		}
-		sleep(ctx, 5*pollInterval)
+		wait.For(ctx, 5*wait.Interval)
 	}
 }
 
-func (s *Supervisor) reachMonitors(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
-	defer cancel()
-	c, err := s.connect(ctx)
-	if err == nil {
-		err = cephadmin.MonStat(ctx, c)
-	}
-	if errors.Is(err, fault.Denied) {
-		return errors.Join(err, s.fetchAdminKey(ctx)) // the next attempt uses the fetched key
-	}
-	return err
-}
-
-func (s *Supervisor) isAnnounced(context.Context) (bool, error) {
+func (s *startup) isAnnounced(context.Context) (bool, error) {
 	listed := s.roster().Machine(s.state.Member)
 	return listed != nil && listed.Stage != roster.Joining && listed.Address == s.state.Address, nil
 }
 
 // announce records that this machine has started, and its address.
-func (s *Supervisor) announce(ctx context.Context) error {
+func (s *startup) announce(ctx context.Context) error {
 	action := fmt.Sprintf("machine %s is at %s", s.state.Member, s.state.Address)
-	return s.changeMachine(ctx, s.state.Member, action, func(_ *roster.Roster, m *roster.Machine) error {
-		if m.Key != s.member.cert.KeyHash() {
-			return errors.Join(s.recordRemoval(), s.removedError()) // a later join has taken the name
+	return s.member.ChangeMachine(ctx, s.state.Member, action, func(_ *roster.Roster, m *roster.Machine) error {
+		if m.Key != s.member.Cert.KeyHash() {
+			return errors.Join(s.recordRemoval(), members.RemovedError(s.dir)) // a later join has taken the name
 		}
 		if m.Address = s.state.Address; m.Stage == roster.Joining {
 			m.Stage = ""
@@ -216,8 +205,8 @@ func (s *Supervisor) announce(ctx context.Context) error {
 }
 
 // createMemberOSDs creates the OSDs of `holdfast join`. The monitors choose their IDs.
-func (s *Supervisor) createMemberOSDs(ctx context.Context) error {
-	c, err := s.connect(ctx)
+func (s *startup) createMemberOSDs(ctx context.Context) error {
+	c, err := s.access.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -233,11 +222,11 @@ func (s *Supervisor) createMemberOSDs(ctx context.Context) error {
 		s.state.OSDs[i].ID = id
 		err = s.state.save(s.dir)
 		s.mu.Unlock()
-		if err := errors.Join(err, s.ensureDaemonKey(ctx, daemon.OSDRef(id))); err != nil {
+		if err := errors.Join(err, s.access.ensureDaemonKey(ctx, daemon.OSDRef(id))); err != nil {
 			return err
 		}
 	}
-	return s.withDaemons(ctx, func() error { // a joining monitor uses the same file for its map
+	return s.follower.withDaemons(ctx, func() error { // a joining monitor uses the same file for its map
 		if _, err := s.tools.Runner.Run(ctx, s.clusterConfig().MonMapCommand()); err != nil {
 			return fmt.Errorf("write the monitor map: %w", err)
 		}
@@ -245,22 +234,22 @@ func (s *Supervisor) createMemberOSDs(ctx context.Context) error {
 	})
 }
 
-func (s *Supervisor) awaitMemberOSDs(ctx context.Context) error {
+func (s *startup) awaitMemberOSDs(ctx context.Context) error {
 	if s.self().Paused() {
 		return nil
 	}
-	now, err := s.osdDump(ctx)
+	now, err := s.access.osdDump(ctx)
 	if err != nil {
 		return err
 	}
-	c, err := s.connect(ctx)
+	c, err := s.access.connect(ctx)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.takeBack(now), cluster.AdmitRelease(ctx, c, s.config.Ceph.Major)); err != nil {
+	if err := errors.Join(s.processes.takeBack(now), cluster.AdmitRelease(ctx, c, s.config.Ceph.Major)); err != nil {
 		return err
 	}
-	if err := s.withDaemons(ctx, func() error { return nil }); err != nil { // starts the OSDs that were taken back
+	if err := s.follower.withDaemons(ctx, func() error { return nil }); err != nil { // starts the OSDs that were taken back
 		s.tools.Log.Warn("not all daemons have started", obs.KeyError, err)
 	}
 	if err := s.awaitOSDs(ctx); err != nil || s.state.Formed {
@@ -273,27 +262,27 @@ func (s *Supervisor) awaitMemberOSDs(ctx context.Context) error {
 		}
 	}
 	// `holdfast pool raise` may follow at once.
-	return pollWithTimeout(ctx, osdsTimeout, "the new OSDs have no size yet", s.paths.Log(), func(ctx context.Context) (bool, error) {
+	return wait.Within(ctx, osdsTimeout, "the new OSDs have no size yet", s.paths.Log(), func(ctx context.Context) (bool, error) {
 		return cluster.OfferNewOSDs(ctx, c, ids)
 	})
 }
 
 // ensureMemberUsers updates the key files that this machine's services read. It leaves the caps to the leader, because machines with
 // different versions of Holdfast would change them back and forth.
-func (s *Supervisor) ensureMemberUsers(ctx context.Context) error {
+func (s *startup) ensureMemberUsers(ctx context.Context) error {
 	if _, err := os.Stat(s.coordinatorKey()); err != nil {
-		if err := s.ensureCoordinatorKey(ctx); err != nil {
+		if err := s.access.ensureCoordinatorKey(ctx); err != nil {
 			return err
 		}
 	}
-	return s.writeCSIFiles(ctx)
+	return s.csi.writeCSIFiles(ctx)
 }
 
 // awaitMemberHealth waits a moment for the data to be available. It does not wait for health, which may depend on other machines.
-func (s *Supervisor) awaitMemberHealth(ctx context.Context) error {
-	_ = pollWithTimeout(ctx, healthTimeout/2, "", "", func(ctx context.Context) (bool, error) { // the status reports the result
-		r, err := s.cephReport(ctx)
-		return err == nil && (r.serving() && r.mdsActive() || len(s.silentMachines(ctx)) > 0), err
+func (s *startup) awaitMemberHealth(ctx context.Context) error {
+	_ = wait.Within(ctx, healthTimeout/2, "", "", func(ctx context.Context) (bool, error) { // the status reports the result
+		r, err := s.access.cephReport(ctx)
+		return err == nil && (r.serving() && r.mdsActive() || len(s.member.SilentMachines(ctx)) > 0), err
 	})
 	return ctx.Err()
 }

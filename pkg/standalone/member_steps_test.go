@@ -58,16 +58,16 @@ func TestAStartupStepIsRepeatedOnlyWhileTheMonitorsDoNotRespond(t *testing.T) {
 
 func TestAMemberWithoutAMonitorRefusesAnotherRelease(t *testing.T) {
 	dir := t.TempDir()
-	s := &Supervisor{dir: dir, paths: daemon.Paths{Dir: dir}, state: &State{}, events: newHub()}
+	s := supervisorOf(dir, &State{})
 	s.config.Ceph = daemon.Version{Major: 16, Minor: 2, Patch: 15}
-	s.member.roster.Store(&roster.Roster{Release: 18})
-	if err := s.checkUpgrade(); err != nil {
+	s.member.Use(&roster.Roster{Release: 18})
+	if err := s.newLoader().checkUpgrade(); err != nil {
 		t.Errorf("without OSDs: %v", err)
 	}
 	if err := os.Mkdir(filepath.Join(dir, "osd.3"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.checkUpgrade(); err == nil || !strings.Contains(err.Error(), "reinstall Ceph 18") {
+	if err := s.newLoader().checkUpgrade(); err == nil || !strings.Contains(err.Error(), "reinstall Ceph 18") {
 		t.Errorf("with an OSD: %v", err)
 	}
 }

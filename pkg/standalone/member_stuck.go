@@ -13,7 +13,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/process"
@@ -25,12 +27,6 @@ import (
 
 // stuckCheckInterval is the time from a removal to the first check, and between checks.
 const stuckCheckInterval = 20 * time.Second
-
-func dropsMonitor(old, next *roster.Roster) bool {
-	return slices.ContainsFunc(old.Ceph.Monitors, func(m cephd.Monitor) bool {
-		return !slices.ContainsFunc(next.Ceph.Monitors, func(kept cephd.Monitor) bool { return kept.ID == m.ID })
-	})
-}
 
 // stuckWatch decides which daemons restart after the removal of a monitor: those that two consecutive checks find disconnected. An OSD
 // that checks its store is disconnected too, so a daemon restarts again only after a check has found it connected. The checks
@@ -76,22 +72,30 @@ func (w *stuckWatch) record(connected map[daemon.Ref]bool, err error, now time.T
 	return stuck
 }
 
+// removalWatch checks the connections of this machine's daemons after a monitor was removed.
+type removalWatch struct {
+	*installation
+	access    *cephAccess
+	children  *child.Table
+	processes *processes
+}
+
 // watchMonitorRemovals restarts stuck daemons until ctx is done.
-func (s *Supervisor) watchMonitorRemovals(ctx context.Context) {
+func (rw *removalWatch) watchMonitorRemovals(ctx context.Context) {
 	var w stuckWatch
-	for sleep(ctx, peerInterval) {
-		if removal := s.member.monitorRemoved.Load(); removal == nil || !w.isDue(*removal, time.Now()) {
+	for wait.For(ctx, members.PeerInterval) {
+		if removal := rw.member.LastMonitorRemoval(); removal == nil || !w.isDue(*removal, time.Now()) {
 			continue
 		}
-		connected, err := s.checkMonitorConnections(ctx, w.removal, w.restarted)
+		connected, err := rw.checkMonitorConnections(ctx, w.removal, w.restarted)
 		if err != nil {
-			s.tools.Log.Debug("could not check whether a daemon waits for a removed monitor; will retry", obs.KeyError, err)
+			rw.tools.Log.Debug("could not check whether a daemon waits for a removed monitor; will retry", obs.KeyError, err)
 		}
 		for _, r := range w.record(connected, err, time.Now()) {
-			if err := s.killStuck(r, w.removal); err == nil {
-				s.tools.Log.Warn("killed a daemon that may wait for a removed monitor; it will be restarted", obs.KeyDaemon, r.Name())
+			if err := rw.killStuck(r, w.removal); err == nil {
+				rw.tools.Log.Warn("killed a daemon that may wait for a removed monitor; it will be restarted", obs.KeyDaemon, r.Name())
 			} else if !errors.Is(err, fault.NotFound) {
-				s.tools.Log.Warn("could not restart a daemon that may wait for a removed monitor", obs.KeyDaemon, r.Name(), obs.KeyError, err)
+				rw.tools.Log.Warn("could not restart a daemon that may wait for a removed monitor", obs.KeyDaemon, r.Name(), obs.KeyError, err)
 			}
 		}
 	}
@@ -100,23 +104,25 @@ func (s *Supervisor) watchMonitorRemovals(ctx context.Context) {
 // checkMonitorConnections reports for each daemon that was started before the removal, or that this watch has restarted, whether it is
 // connected to a monitor. It fails if the monitors have no quorum. It reads the process's sockets, because Ceph's maps can list the
 // daemon's dead predecessor for minutes. An active OSD counts as connected, because volumes use it.
-func (s *Supervisor) checkMonitorConnections(ctx context.Context, removal time.Time, restarted []daemon.Ref) (map[daemon.Ref]bool, error) {
-	if err := s.reachMonitors(ctx); err != nil {
+func (rw *removalWatch) checkMonitorConnections(
+	ctx context.Context, removal time.Time, restarted []daemon.Ref,
+) (map[daemon.Ref]bool, error) {
+	if err := rw.access.reachMonitors(ctx); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
 	var ports []int
-	for _, m := range s.clusterConfig().Monitors {
+	for _, m := range rw.clusterConfig().Monitors {
 		ports = append(ports, m.V2, m.V1)
 	}
 	connected := map[daemon.Ref]bool{}
-	for _, r := range append(s.daemons(), s.agentOSDs()...) {
+	for _, r := range append(rw.daemons(), rw.agentOSDs()...) {
 		before := removal
 		if slices.Contains(restarted, r) {
 			before, connected[r] = time.Now(), false
 		}
-		p, err := s.findStartedBefore(r, before)
+		p, err := rw.findStartedBefore(r, before)
 		if r.Kind == daemon.Mon || errors.Is(err, fault.NotFound) {
 			continue
 		}
@@ -127,15 +133,15 @@ func (s *Supervisor) checkMonitorConnections(ctx context.Context, removal time.T
 			return nil, fmt.Errorf("read the connections of %s: %w", r.Name(), err)
 		}
 		if id, err := strconv.Atoi(r.ID); err == nil && r.Kind == daemon.OSD && !connected[r] {
-			connected[r] = cephd.IsOSDActive(ctx, s.paths, id)
+			connected[r] = cephd.IsOSDActive(ctx, rw.paths, id)
 		}
 	}
 	return connected, nil
 }
 
 // findStartedBefore returns fault.NotFound if the daemon does not run, or was started later.
-func (s *Supervisor) findStartedBefore(r daemon.Ref, t time.Time) (process.Process, error) {
-	p, err := process.Find(s.recordOf(r.Name()), s.config.Command(r))
+func (rw *removalWatch) findStartedBefore(r daemon.Ref, t time.Time) (process.Process, error) {
+	p, err := rw.children.Find(r.Name(), rw.config.Command(r))
 	if err == nil && p.Age() < time.Since(t) {
 		err = fault.New(fault.NotFound, "%s has restarted", r.Name())
 	}
@@ -144,15 +150,15 @@ func (s *Supervisor) findStartedBefore(r daemon.Ref, t time.Time) (process.Proce
 
 // killStuck leaves the restart to the daemon's owner, which is the supervisor or the agent. It does not wait for the exit, because an OSD
 // can also be disconnected because its disk hangs.
-func (s *Supervisor) killStuck(r daemon.Ref, removal time.Time) error {
-	stray := s.findStrayFiles(func(name string) bool { return name == r.Name() })
+func (rw *removalWatch) killStuck(r daemon.Ref, removal time.Time) error {
+	stray := rw.processes.findStrayFiles(func(name string) bool { return name == r.Name() })
 	if err := stray.refusal(); err != nil {
 		return err
 	}
 	if len(stray.unknown) > 0 {
 		return fault.New(fault.Precondition, "%s", stray.unknown[0])
 	}
-	p, err := s.findStartedBefore(r, removal)
+	p, err := rw.findStartedBefore(r, removal)
 	if err != nil {
 		return err
 	}

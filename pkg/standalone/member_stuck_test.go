@@ -5,10 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
 )
 
 func TestADaemonRestartsOnceIfTwoConsecutiveChecksFindItDisconnected(t *testing.T) {
@@ -50,21 +48,5 @@ func TestADaemonRestartsOnceIfTwoConsecutiveChecksFindItDisconnected(t *testing.
 		if w.isDue(removal, now.Add(time.Hour)) {
 			t.Errorf("%s: the checks continue", name)
 		}
-	}
-}
-
-func TestAReplacedMonitorCountsAsDroppedAndAnAddedOneDoesNot(t *testing.T) {
-	with := func(ids ...string) *roster.Roster {
-		r := &roster.Roster{}
-		for _, id := range ids {
-			r.Ceph.Monitors = append(r.Ceph.Monitors, cephd.Monitor{ID: id})
-		}
-		return r
-	}
-	if !dropsMonitor(with("a", "b"), with("a", "c")) {
-		t.Error("a replaced monitor does not count as dropped")
-	}
-	if dropsMonitor(with("a"), with("a", "b")) {
-		t.Error("an added monitor counts as dropped")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -33,7 +34,7 @@ var (
 
 // figures combines the last observation with the supervisor's own data.
 func (s *Supervisor) figures(st *localapi.Status) metrics.Cluster {
-	seen, _, _ := s.watch.snapshot()
+	seen, _, _ := s.observer.snapshot()
 	c := seen.Figures(cluster.Report{Health: health.Level(st.Health), Checks: st.Checks})
 	c.FSID, c.DataDir, c.Age = st.FSID, st.DataDir, st.AgeSeconds
 	return c
@@ -59,7 +60,7 @@ func setHostMetrics(v metrics.Values, st *localapi.Status) {
 // reportProbes adds the results of the supervisor's own tests.
 func (s *Supervisor) reportProbes(v metrics.Values) {
 	v.Set(writeProbeSuccess, metrics.Truth(s.probeResult() == health.ProbeWritten))
-	for _, m := range s.mounts.current(s.dir, s.isUp()) {
+	for _, m := range s.mounts.Current(s.life.isUp()) {
 		if m.Volume.ID != "" && (len(m.Targets) > 0 || m.State != csiclient.MountWorks) {
 			v.Set(volumeMounted, metrics.Truth(m.State == csiclient.MountWorks), cmp.Or(m.Volume.Name, m.Volume.ID), driverLabel[m.Volume.Driver])
 		}
@@ -69,12 +70,12 @@ func (s *Supervisor) reportProbes(v metrics.Values) {
 var driverLabel = map[storage.Driver]string{storage.RBD: "rbd", storage.CephFS: "cephfs"}
 
 // metricsSocket returns the socket on which a child serves its metrics.
-func (s *Supervisor) metricsSocket(child string) string {
-	return filepath.Join(s.paths.Run(), child+"-metrics.sock")
+func (in *installation) metricsSocket(name string) string {
+	return filepath.Join(in.paths.Run(), name+"-metrics.sock")
 }
 
 // metricsOf returns a child's metrics socket in the form that the child's flag expects.
-func (s *Supervisor) metricsOf(child string) string { return "unix://" + s.metricsSocket(child) }
+func (in *installation) metricsOf(name string) string { return "unix://" + in.metricsSocket(name) }
 
 // coordinatorScrapeTimeout is the timeout for a coordinator's metrics: the leader may wait for Ceph. Prometheus waits ten seconds by
 // default.
@@ -89,23 +90,23 @@ func (s *Supervisor) sources() []metrics.Source {
 		setBackupMetrics(v, st)
 		s.reportProbes(v)
 	})}}
-	add := func(child string, within time.Duration, labels map[string]string) {
-		fetch := metrics.Fetch(unixhttp.NewClient(s.metricsSocket(child)), "http://"+child+"/metrics")
+	add := func(name string, within time.Duration, labels map[string]string) {
+		fetch := metrics.Fetch(unixhttp.NewClient(s.metricsSocket(name)), "http://"+name+"/metrics")
 		read := func(ctx context.Context) (metrics.Families, error) {
 			ctx, cancel := context.WithTimeout(ctx, within)
 			defer cancel()
 			return fetch(ctx)
 		}
-		if child == childCSI {
+		if name == child.CSI {
 			read = withCSIUp(read)
 		}
 		list = append(list, metrics.Source{Labels: labels, Read: read})
 	}
 	if s.state.CSI {
-		add(childCSI, statusPollTimeout, map[string]string{"role": "csi"})
+		add(child.CSI, statusPollTimeout, map[string]string{"role": "csi"})
 	}
-	if s.runsAgent() {
-		add(childAgent, statusPollTimeout, map[string]string{"role": "agent"})
+	if s.processes.runsAgent() {
+		add(child.Agent, statusPollTimeout, map[string]string{"role": "agent"})
 	}
 	for _, c := range s.coordinators() {
 		add(childCoordinator(c), coordinatorScrapeTimeout, map[string]string{"role": "coordinator", "member": c.Name})

@@ -23,45 +23,45 @@ type moduleWatch struct {
 
 // followModules applies an administrator's `ceph mgr module enable`. It also checks once after the supervisor starts, because the
 // previous supervisor may have died before it restarted the manager.
-func (o *observer) followModules(ctx context.Context) error {
-	last, _, failed := o.snapshot()
+func (ob *observer) followModules(ctx context.Context) error {
+	last, _, failed := ob.snapshot()
 	manager := last.Status.MgrMap
-	if failed != nil || !manager.Available || !o.s.isUp() || time.Since(o.modules.restarted) < moduleLoadTime ||
-		slices.Equal(manager.Modules, o.modules.enabled) && o.modules.restarts == 0 {
+	if failed != nil || !manager.Available || !ob.life.isUp() || time.Since(ob.modules.restarted) < moduleLoadTime ||
+		slices.Equal(manager.Modules, ob.modules.enabled) && ob.modules.restarts == 0 {
 		return nil //nolint:nilerr // the status reports a failed poll
 	}
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
-	c, err := o.s.connect(ctx)
+	c, err := ob.access.connect(ctx)
 	if err != nil {
 		return err
 	}
-	if err := cluster.SkipUnusedModules(ctx, c, o.s.manager().ID); err != nil {
+	if err := cluster.SkipUnusedModules(ctx, c, ob.manager().ID); err != nil {
 		return err
 	}
-	if err := o.restartForModules(ctx, c); err != nil {
+	if err := ob.restartForModules(ctx, c); err != nil {
 		return err
 	}
-	o.modules.enabled = manager.Modules
+	ob.modules.enabled = manager.Modules
 	return nil
 }
 
 // restartForModules restarts the manager unless it has loaded all enabled modules. One request may not be enough: the manager also restarts
 // itself when a module is enabled, and misses a request that arrives meanwhile.
-func (o *observer) restartForModules(ctx context.Context, c cephadmin.Conn) error {
+func (ob *observer) restartForModules(ctx context.Context, c cephadmin.Conn) error {
 	now, err := cephadmin.MgrModules(ctx, c)
 	if err != nil {
 		return err
 	}
 	missing := cluster.SkippedModules(now, cluster.ModulesDir)
-	if len(missing) > 0 && slices.Contains(o.s.daemons(), o.s.manager()) && o.modules.restarts < maxModuleRestarts {
-		o.s.tools.Log.Info("restarting the manager to load enabled modules", "modules", missing)
-		o.modules.restarted, o.modules.restarts = time.Now(), o.modules.restarts+1
-		return cephadmin.FailMgr(ctx, c, o.s.manager().ID)
+	if len(missing) > 0 && slices.Contains(ob.daemons(), ob.manager()) && ob.modules.restarts < maxModuleRestarts {
+		ob.tools.Log.Info("restarting the manager to load enabled modules", "modules", missing)
+		ob.modules.restarted, ob.modules.restarts = time.Now(), ob.modules.restarts+1
+		return cephadmin.FailMgr(ctx, c, ob.manager().ID)
 	}
 	if len(missing) > 0 {
-		o.s.tools.Log.Warn("the manager does not load some enabled modules: check its log", "modules", missing)
+		ob.tools.Log.Warn("the manager does not load some enabled modules: check its log", "modules", missing)
 	}
-	o.modules.restarts = 0
+	ob.modules.restarts = 0
 	return nil
 }

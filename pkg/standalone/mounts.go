@@ -2,191 +2,93 @@ package standalone
 
 import (
 	"cmp"
-	"encoding/json"
+	"context"
 	"errors"
-	"fmt"
-	"io/fs"
-	"maps"
 	"net"
-	"net/netip"
-	"os"
-	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/moby/sys/mountinfo"
-
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
-	"github.com/holdfast-storage/holdfast/pkg/process"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// usage lists the cluster's volumes that are in use on this machine. The data comes from the kernel's tables, so it is available even when
-// no service is running.
-type usage struct {
-	mounts     []string // mount points of volumes, innermost last
-	chosen     []string // those of mounts that are outside the data directory, and so were chosen by the user
-	roots      []string // mount points of user-space attachers, below DIR/run
-	loops      []string // loop devices on attached images
-	mapped     []string // kernel RBD devices ("0" for /dev/rbd0)
-	rawDevices []string // unmounted loop and RBD devices, which are raw block volumes
-	helpers    []process.Process
-
-	kernelCephFS bool // the kernel has mounted a CephFS volume
+// attachments finds and releases the volumes that are attached to the machine.
+type attachments struct {
+	*installation
+	life *lifecycle
 }
 
-// usage finds all mount points of the devices that are attached from this cluster.
-func (s *Supervisor) usage() (usage, error) {
-	var u usage
-	if _, err := os.Lstat(pathid.Resolve(s.dir)); errors.Is(err, fs.ErrNotExist) {
-		return u, fault.New(fault.Precondition, "cannot find the mounted volumes, because the cluster was started as %s, and that path no "+
-			"longer exists: create a symbolic link there that leads to the data directory", s.dir)
+// mountHost describes this machine for package mounts.
+func (a *attachments) mountHost() mounts.Host {
+	h := mounts.Host{
+		Dir: a.dir, AttachDir: a.attachDir(), NodeDir: a.nodeDir(), FSID: a.state.FSID, Client: a.client.Load(),
+		Runner: a.tools.Runner, Log: a.tools.Log, Notify: a.life.notify,
 	}
-	all, err := mountinfo.GetMounts(nil)
-	if err != nil {
-		return u, fmt.Errorf("read mounts: %w", err)
-	}
-	devices := map[string]bool{} // "major:minor"
-	dataDir, attachDir := pathid.FindIn(all, s.dir), pathid.FindIn(all, s.attachDir())
-	staged := s.stagingPaths()
-	for _, m := range all {
-		if !strings.HasPrefix(m.FSType, "fuse") {
-			continue
-		}
-		root := attachDir.IsAncestorOf(m.Mountpoint)
-		if root {
-			u.roots = append(u.roots, m.Mountpoint)
-		}
-		if root || staged[m.Mountpoint] || dataDir.IsAncestorOf(m.Mountpoint) {
-			devices[fmt.Sprintf("%d:%d", m.Major, m.Minor)] = true
-		}
-	}
-	u.loops = loopsBelow(attachDir)
-	u.mapped = s.mappedImages()
-	blocks := map[string]string{} // maps a device number to its name
-	for _, name := range u.loops {
-		blocks[deviceNumber(name)] = name
-	}
-	for _, id := range u.mapped {
-		blocks[deviceNumber("/dev/rbd"+id)] = "/dev/rbd" + id
-	}
-	for number := range blocks {
-		devices[number] = true
-	}
-	for _, m := range all {
-		if slices.Contains(u.roots, m.Mountpoint) {
-			continue
-		}
-		number := fmt.Sprintf("%d:%d", m.Major, m.Minor)
-		if devices[number] || s.kernelCephFS(m) {
-			u.mounts, u.kernelCephFS = append(u.mounts, m.Mountpoint), u.kernelCephFS || m.FSType == "ceph"
-			delete(blocks, number)
-		}
-	}
-	u.chosen = slices.DeleteFunc(slices.Clone(u.mounts), dataDir.IsAncestorOf)
-	u.rawDevices = slices.Sorted(maps.Values(blocks))
-	u.helpers, err = process.All(s.paths.Run(), func(p process.Process) bool {
-		conf := helperConf(p.Args)
-		return conf != "" && attachDir.IsAncestorOf(pathid.Resolve(conf))
-	})
-	return u, err
-}
-
-// helperConf returns the path of the ceph.conf in the command line of a user-space attacher, or "" for any other command line.
-func helperConf(args []string) string {
-	if len(args) == 0 {
-		return ""
-	}
-	var disk struct {
-		Conf string `json:"conf"`
-	}
-	switch filepath.Base(args[0]) {
-	case "ceph-fuse":
-		disk.Conf = process.Flag(args, "-c")
-	case "qemu-storage-daemon":
-		_ = json.Unmarshal([]byte(process.Flag(args, "--blockdev")), &disk) // Holdfast's attachers always get JSON
-	}
-	if !filepath.IsAbs(disk.Conf) {
-		return ""
-	}
-	return disk.Conf
-}
-
-// stagingPaths reads the staging paths from the node service's records. A ceph-fuse mount is moved to its staging path and exists nowhere
-// else.
-func (s *Supervisor) stagingPaths() map[string]bool {
-	paths := map[string]bool{}
-	files, _ := filepath.Glob(filepath.Join(s.nodeDir(), "*", "*.json")) // DIR/<driver>/<volume>.json
-	for _, file := range files {
-		var record struct {
-			Staging string `json:"staging"`
-		}
-		if data, err := os.ReadFile(file); err == nil && json.Unmarshal(data, &record) == nil && record.Staging != "" {
-			paths[record.Staging] = true
-		}
-	}
-	return paths
-}
-
-// deviceNumber returns "major:minor" of a block device.
-func deviceNumber(dev string) string {
-	data, err := os.ReadFile("/sys/block/" + filepath.Base(dev) + "/dev")
-	if err != nil {
-		return "gone"
-	}
-	return strings.TrimSpace(string(data))
-}
-
-// loopsBelow lists the loop devices whose backing file is below a directory.
-func loopsBelow(dir pathid.Place) []string {
-	var list []string
-	files, _ := filepath.Glob("/sys/block/loop*/loop/backing_file")
-	for _, file := range files {
-		backing, err := os.ReadFile(file)
-		if err == nil && dir.IsAncestorOf(strings.TrimSpace(string(backing))) {
-			list = append(list, "/dev/"+strings.Split(file, "/")[3])
-		}
-	}
-	return list
-}
-
-// mappedImages lists the kernel's RBD devices of this cluster (ABI/testing/sysfs-bus-rbd).
-func (s *Supervisor) mappedImages() []string {
-	var list []string
-	files, _ := filepath.Glob("/sys/bus/rbd/devices/*/cluster_fsid")
-	for _, file := range files {
-		data, _ := os.ReadFile(file) // the device may be gone
-		namespace, _ := os.ReadFile(filepath.Join(filepath.Dir(file), "pool_ns"))
-		own := !s.isClient() || strings.TrimSpace(string(namespace)) == s.client.Load().Name.Namespace()
-		if own && strings.TrimSpace(string(data)) == s.state.FSID {
-			list = append(list, filepath.Base(filepath.Dir(file)))
-		}
-	}
-	return list
-}
-
-// kernelCephFS reports whether m is a kernel mount of this cluster's CephFS. The source of such a mount names the monitors or the fsid
-// (mount.ceph(8)).
-func (s *Supervisor) kernelCephFS(m *mountinfo.Info) bool {
-	if m.FSType != "ceph" {
-		return false
-	}
-	text := m.Source + "," + m.VFSOptions
-	if file := s.client.Load(); file != nil { // the machine may also have mounts of the cluster itself, or of another client
-		named := func(a netip.AddrPort) bool { return strings.Contains(text, a.String()) }
-		return strings.Contains(m.Source, "/volumes/"+file.Name.Namespace()+"/") &&
-			(strings.Contains(text, s.state.FSID) || slices.ContainsFunc(file.Addresses(), named))
-	}
-	if strings.Contains(text, s.state.FSID) {
-		return true
-	}
-	for _, mon := range s.clusterConfig().Monitors {
+	for _, mon := range a.clusterConfig().Monitors {
 		for _, port := range []int{mon.V1, mon.V2} {
-			if strings.Contains(text, net.JoinHostPort(cmp.Or(mon.Address, s.state.Address), strconv.Itoa(port))) {
-				return true
-			}
+			h.Monitors = append(h.Monitors, net.JoinHostPort(cmp.Or(mon.Address, a.state.Address), strconv.Itoa(port)))
 		}
 	}
-	return false
+	return h
+}
+
+// checkMounts refuses to stop the cluster while a volume is mounted.
+func (a *attachments) checkMounts(request localapi.DownRequest) error {
+	if request.Force {
+		return nil
+	}
+	u, err := a.mountHost().Usage()
+	if err != nil {
+		return err
+	}
+	if !u.InUse() {
+		return nil
+	}
+	later := ", and the next `holdfast up` mounts the volumes again"
+	if request.Wipe {
+		later = ""
+	}
+	if a.isMember() && !request.All && len(a.member.Others()) > 0 {
+		later += ". --force also skips the check whether the other machines need this one, so it can block writes on all of them"
+	}
+	return fault.New(fault.Busy, "volumes are in use on this machine:\n  %s\n"+
+		"unmount them first with `holdfast volume umount NAME` (`holdfast volume list` shows the names); if Kubernetes or another CSI client "+
+		"mounted a volume, unmount it through that client. Or add --force: programs that use the volumes get I/O errors%s",
+		strings.Join(u.Visible(), "\n  "), later)
+}
+
+// release unmounts and detaches all volumes.
+func (a *attachments) release(ctx context.Context, request localapi.DownRequest) error {
+	err := a.mountHost().Release(ctx, request.Force)
+	if errors.Is(err, mounts.ErrInUse) {
+		return cmp.Or(a.checkMounts(request), err)
+	}
+	return err
+}
+
+// readiness is the mounts.Cluster of the supervisor.
+type readiness struct {
+	isUp  func() bool
+	probe func() health.Probe
+}
+
+func (r readiness) IsUp() bool       { return r.isUp() }
+func (r readiness) IsWritable() bool { return r.probe() == health.ProbeWritten }
+
+// watchMounts keeps the volumes mounted until ctx is done.
+func (s *Supervisor) watchMounts(ctx context.Context) {
+	cluster := readiness{s.life.isUp, s.probeResult}
+	switch {
+	case !s.state.CSI:
+	case s.isMember():
+		s.mounts.Run(ctx, cluster, func(ctx context.Context) { s.sharing.Check(ctx, cluster, s.tools.Log) })
+	default:
+		s.mounts.Run(ctx, cluster, nil)
+	}
+}
+
+func (s *startup) mountVolumes(ctx context.Context) error {
+	return s.mounts.MountAll(ctx, s.life.notify)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 
@@ -156,7 +157,7 @@ func (s *State) ports() (ports []int) {
 		ports = append(ports, c.Port)
 	}
 	if s.S3 != nil {
-		ports = append(ports, s.S3.port())
+		ports = append(ports, gateway.Settings(*s.S3).Port())
 	}
 	_, listen, _ := net.SplitHostPort(s.Listen)
 	if port, err := strconv.Atoi(listen); err == nil {
@@ -166,8 +167,8 @@ func (s *State) ports() (ports []int) {
 }
 
 // listCluster adds this cluster to the machine's list. The cluster also runs without that, for example below a read-only /var/lib.
-func (s *Supervisor) listCluster() {
-	if err := machineClusters.add(s.dir, s.state.ports()); err != nil {
-		s.tools.Log.Warn("cannot list the cluster; a new cluster may take its ports while it is stopped", obs.KeyError, err)
+func (in *installation) listCluster() {
+	if err := machineClusters.add(in.dir, in.state.ports()); err != nil {
+		in.tools.Log.Warn("cannot list the cluster; a new cluster may take its ports while it is stopped", obs.KeyError, err)
 	}
 }

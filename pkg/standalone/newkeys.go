@@ -12,37 +12,48 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/process"
 )
+
+// keyRenewal keeps the key files of the machine's daemons in line with the monitors, and replaces keys of an outdated type.
+type keyRenewal struct {
+	*installation
+	children  *child.Table
+	life      *lifecycle
+	access    *cephAccess
+	processes *processes
+}
 
 // renewKeys gives stopped daemons keys of the newest type, after an upgrade to a Ceph version that supports that type. Each key is used
 // only by its daemon, so nothing else needs an update. If renewKeys is interrupted, the next fetchKeys gets the current key from the
 // monitors.
-func (s *Supervisor) renewKeys(ctx context.Context, c cephadmin.Conn, keys map[string]string) error {
-	newest := s.config.Ceph.KeyType()
+func (k *keyRenewal) renewKeys(ctx context.Context, c cephadmin.Conn, keys map[string]string) error {
+	newest := k.config.Ceph.KeyType()
 	types, err := cluster.ReadKeyTypes(ctx, c)
 	if err != nil || !types.Allows(newest) {
 		return err
 	}
-	away, err := s.remoteOSDs(ctx)
+	away, err := k.remoteOSDs(ctx)
 	if err != nil {
 		return err
 	}
 	var renewed []string
-	daemons := append(s.daemons(), s.agentOSDs()...)
-	if s.gateway() != nil {
-		daemons = append(daemons, gatewayRef())
+	daemons := append(k.daemons(), k.agentOSDs()...)
+	if k.enabledGateway() != nil {
+		daemons = append(daemons, gateway.Ref())
 	}
 	for _, r := range daemons {
 		key, found := keys[r.Entity()]
 		if t, err := daemon.TypeOfKey(key); !found || err != nil || t == newest || slices.Contains(away, r) {
 			continue
 		}
-		if _, err := process.Find(s.recordOf(r.Name()), s.config.Command(r)); !errors.Is(err, fault.NotFound) {
+		if _, err := k.children.Find(r.Name(), k.config.Command(r)); !errors.Is(err, fault.NotFound) {
 			continue // the daemon is running and keeps its current key
 		}
-		if err := s.renewKey(ctx, c, r, newest); err != nil {
+		if err := k.renewKey(ctx, c, r, newest); err != nil {
 			return err
 		}
 		renewed = append(renewed, r.Name())
@@ -50,9 +61,9 @@ func (s *Supervisor) renewKeys(ctx context.Context, c cephadmin.Conn, keys map[s
 	if len(renewed) == 0 {
 		return nil
 	}
-	s.notify(fmt.Sprintf("%s now have cephx keys of the newer type %s", strings.Join(renewed, ", "), newest))
+	k.life.notify(fmt.Sprintf("%s now have cephx keys of the newer type %s", strings.Join(renewed, ", "), newest))
 	if users := olderUsers(keys); len(users) > 0 {
-		s.notify(
+		k.life.notify(
 			fmt.Sprintf("%s still have cephx keys of an older type, because clients may be using them: `holdfast explain %s` shows how to renew "+
 				"the keys",
 				strings.Join(users, ", "), codes.KeysOld))
@@ -60,24 +71,19 @@ func (s *Supervisor) renewKeys(ctx context.Context, c cephadmin.Conn, keys map[s
 	return types.Prefer(ctx, c, newest)
 }
 
-func (s *Supervisor) renewKey(ctx context.Context, c cephadmin.Conn, r daemon.Ref, t daemon.KeyType) error {
+func (k *keyRenewal) renewKey(ctx context.Context, c cephadmin.Conn, r daemon.Ref, t daemon.KeyType) error {
 	key, err := cluster.RotateKey(ctx, c, r.Entity(), t)
 	if err == nil {
-		_, err = s.updateKeyFile(r.Entity(), key.Reveal())
+		_, err = k.updateKeyFile(r.Entity(), key.Reveal())
 	}
 	return err
 }
 
-// needsNewKey reports whether a member's daemon has one of the outdated keys to itself. Monitors and gateways share theirs.
-func needsNewKey(r daemon.Ref, outdated []string) bool {
-	return r.Kind != daemon.Mon && r.Kind != daemon.RGW && slices.Contains(outdated, r.Entity())
-}
-
 // stopAndRenewKeys stops daemons of a member, and replaces those of their keys that have an outdated type.
-func (s *Supervisor) stopAndRenewKeys(ctx context.Context, refs []daemon.Ref) error {
+func (k *keyRenewal) stopAndRenewKeys(ctx context.Context, refs []daemon.Ref) error {
 	reading, cancel := context.WithTimeout(ctx, monTimeout)
 	defer cancel()
-	c, err := s.connect(reading)
+	c, err := k.access.connect(reading)
 	if err != nil {
 		return err
 	}
@@ -85,13 +91,14 @@ func (s *Supervisor) stopAndRenewKeys(ctx context.Context, refs []daemon.Ref) er
 	if err != nil {
 		return err
 	}
-	renew := slices.DeleteFunc(slices.Clone(refs), func(r daemon.Ref) bool { return !needsNewKey(r, outdated) })
-	stopAgent := slices.ContainsFunc(renew, func(r daemon.Ref) bool { return slices.Contains(s.agentOSDs(), r) }) // it would start them
-	if err := s.stopGroups(ctx, func(name string) bool { return isNamed(refs, name) || stopAgent && name == childAgent }); err != nil {
+	renew := slices.DeleteFunc(slices.Clone(refs), func(r daemon.Ref) bool { return !members.NeedsNewKey(r, outdated) })
+	stopAgent := slices.ContainsFunc(renew, func(r daemon.Ref) bool { return slices.Contains(k.agentOSDs(), r) }) // it would start them
+	if err := k.processes.stopGroups(ctx,
+		func(name string) bool { return isNamed(refs, name) || stopAgent && name == child.Agent }); err != nil {
 		return err
 	}
 	for _, r := range renew {
-		if err := s.renewMemberKey(ctx, c, r, current); err != nil {
+		if err := k.renewMemberKey(ctx, c, r, current); err != nil {
 			return err
 		}
 	}
@@ -99,11 +106,11 @@ func (s *Supervisor) stopAndRenewKeys(ctx context.Context, refs []daemon.Ref) er
 }
 
 // renewMemberKey fetches the key after a failure, because the monitors may have changed it all the same.
-func (s *Supervisor) renewMemberKey(ctx context.Context, c cephadmin.Conn, r daemon.Ref, t daemon.KeyType) error {
-	switch _, err := process.Find(s.recordOf(r.Name()), s.config.Command(r)); {
+func (k *keyRenewal) renewMemberKey(ctx context.Context, c cephadmin.Conn, r daemon.Ref, t daemon.KeyType) error {
+	switch _, err := k.children.Find(r.Name(), k.config.Command(r)); {
 	case err == nil:
 		return fault.New(fault.Precondition, "%s started again before it had a new key: repeat the command, and check whether a second "+
-			"agent runs on %s", r.Name(), s.state.Member)
+			"agent runs on %s", r.Name(), k.state.Member)
 	case !errors.Is(err, fault.NotFound):
 		return fmt.Errorf("check that %s has stopped: %w", r.Name(), err)
 	}
@@ -111,24 +118,24 @@ func (s *Supervisor) renewMemberKey(ctx context.Context, c cephadmin.Conn, r dae
 	defer cancel()
 	renewing, stop := context.WithTimeout(ctx, monTimeout/2)
 	defer stop()
-	err := s.renewKey(renewing, c, r, t)
-	if err != nil && throughElections(s.fetchKeys)(ctx) != nil {
-		return fmt.Errorf("%w; if %s does not start, run `holdfast down` and `holdfast up` on %s", err, r.Name(), s.state.Member)
+	err := k.renewKey(renewing, c, r, t)
+	if err != nil && throughElections(k.fetchKeys)(ctx) != nil {
+		return fmt.Errorf("%w; if %s does not start, run `holdfast down` and `holdfast up` on %s", err, r.Name(), k.state.Member)
 	}
 	return err
 }
 
 // remoteOSDs lists the OSDs that run on other machines. An OSD whose disk was moved still has a directory on this machine, but its key must
 // not be renewed, because the remote daemon knows only the key that it started with.
-func (s *Supervisor) remoteOSDs(ctx context.Context) ([]daemon.Ref, error) {
-	now, err := s.osdDump(ctx)
+func (k *keyRenewal) remoteOSDs(ctx context.Context) ([]daemon.Ref, error) {
+	now, err := k.access.osdDump(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var away []daemon.Ref
 	for _, osd := range now.OSDs {
 		address, _, _ := strings.Cut(osd.Address, "/")
-		if host, _, err := net.SplitHostPort(address); osd.Up == 1 && (err != nil || host != s.state.Address) {
+		if host, _, err := net.SplitHostPort(address); osd.Up == 1 && (err != nil || host != k.state.Address) {
 			away = append(away, daemon.OSDRef(osd.ID))
 		}
 	}

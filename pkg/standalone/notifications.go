@@ -23,21 +23,13 @@ func (s *Supervisor) newNotifier() *notify.Notifier {
 	})
 }
 
-// isInTransition reports whether an ordinary start or stop is in progress, during which daemons are expected to be down.
-func (s *Supervisor) isInTransition() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	stuck := s.startupErr != nil || time.Since(s.started) > quietStart
-	return s.phase == localapi.StateStopping || s.phase == localapi.StateStarting && !stuck
-}
-
 // notifySources reads the checks and plans of the supervisor, the agents and the coordinators, except during an ordinary start or stop.
 func (s *Supervisor) notifySources(ctx context.Context) []notify.Source {
-	if s.isInTransition() {
+	if s.life.isInTransition() {
 		return nil
 	}
 	status := s.polledStatus(ctx)
-	seen, _, _ := s.watch.snapshot()
+	seen, _, _ := s.observer.snapshot()
 	own := []notify.Source{{
 		Name: notify.ClusterSource, Partial: status.State != localapi.StateUp, FailedOSDs: seen.FailedOSDs(),
 		// This code is already reported by the source that reads the coordinators.
@@ -48,7 +40,7 @@ func (s *Supervisor) notifySources(ctx context.Context) []notify.Source {
 		client := coordinatorapi.New(store, s.coordinatorAddresses())
 		defer client.Close()
 		// The status already reports a machine or an agent that does not respond.
-		coordinated = slices.DeleteFunc(notify.ReadCoordinators(ctx, client, nil), func(s notify.Source) bool { return s.SilentNode != "" })
+		coordinated = slices.DeleteFunc(notify.ReadCoordinators(ctx, client, nil), func(one notify.Source) bool { return one.SilentNode != "" })
 	}
 	return notify.Merge(own, notify.ReadAgent(ctx, s.dir), coordinated) // the local agent also responds while the coordinators are down
 }
@@ -64,9 +56,4 @@ func (s *Supervisor) notifyTargets(ctx context.Context) ([]notify.Status, error)
 	err := s.notifier.Reload(ctx)
 	list, _ := s.notifier.Statuses()
 	return list, err
-}
-
-// testNotifyTarget sends a test message, and waits for the result. It returns fault.NotFound if there is no such target.
-func (s *Supervisor) testNotifyTarget(ctx context.Context, name string) error {
-	return s.notifier.Test(ctx, name)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/server"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify/notifytest"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -23,7 +24,7 @@ import (
 func newQuietScene(t *testing.T) *scene {
 	c, later := newScene(t), time.Now().Add(time.Hour)
 	c.seen.At = later
-	c.s.watch.last, c.s.state.CSI = c.seen, false
+	c.s.observer.last, c.s.state.CSI = c.seen, false
 	c.s.probe.Started(time.Now())
 	c.s.probe.Wrote(later)
 	return c
@@ -31,13 +32,13 @@ func newQuietScene(t *testing.T) *scene {
 
 func TestOnlyAStuckStartIsObserved(t *testing.T) {
 	c := newQuietScene(t)
-	c.s.started = time.Now()
+	c.s.life.started = time.Now()
 	for _, phase := range []string{localapi.StateStopping, localapi.StateStarting} {
-		if c.s.phase = phase; c.s.notifySources(t.Context()) != nil {
+		if c.s.life.phase = phase; c.s.notifySources(t.Context()) != nil {
 			t.Errorf("a cluster that is %s is observed", phase)
 		}
 	}
-	c.s.startupErr = errors.New("osd.1 does not start")
+	c.s.life.startupErr = errors.New("osd.1 does not start")
 	if list := c.s.notifySources(t.Context()); len(list) != 1 || !list[0].Partial ||
 		list[0].Checks[0].Code != string(codes.UpIncomplete) {
 		t.Errorf("%+v", list)
@@ -54,14 +55,14 @@ func TestAFailingDiskOfTheAgentIsAnnounced(t *testing.T) {
 		Name: "hook", URL: storage.NewSecret(hook.Address), Settings: notify.Settings{Type: notify.JSON, CA: hook.CA, DelaySeconds: 1},
 	}, false, false)
 	c.must(err)
-	c.must(c.s.testNotifyTarget(t.Context(), "hook"))
+	c.must(c.s.notifier.Test(t.Context(), "hook"))
 	if list, err := c.s.notifyTargets(t.Context()); err != nil || len(list) != 1 || list[0].Delivered.IsZero() {
 		t.Errorf("%+v, %v", list, err)
 	}
 	c.work.Go(func() { c.s.notifier.Run(t.Context()) })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if poll(ctx, 50*time.Millisecond, func(context.Context) (bool, error) {
+	if wait.Poll(ctx, 50*time.Millisecond, func(context.Context) (bool, error) {
 		return slices.ContainsFunc(hook.Messages(), func(m notify.Message) bool {
 			return m.Code == string(codes.DiskFailing) && strings.Contains(m.Title, "8 unreadable sectors") && strings.HasPrefix(m.Next, "replace")
 		}), nil

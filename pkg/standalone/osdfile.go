@@ -12,28 +12,27 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/osdfile"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/process"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // hasStrayFile reports whether the process of a file-backed OSD writes to a file that is no longer at the OSD's path.
-func (s *Supervisor) hasStrayFile(id int) (bool, error) {
+func (ps *processes) hasStrayFile(id int) (bool, error) {
 	r := daemon.OSDRef(id)
-	if p, err := process.Find(s.recordOf(r.Name()), s.config.Command(r)); err == nil {
-		stray, err := osdfile.Find(p.PID, s.paths.Block(id))
+	if p, err := ps.children.Find(r.Name(), ps.config.Command(r)); err == nil {
+		stray, err := osdfile.Find(p.PID, ps.paths.Block(id))
 		return stray != nil, err
 	}
 	return false, nil
 }
 
 // fileFault reports an OSD that has worked on a file, and would not find that file at its next start.
-func (s *Supervisor) fileFault(osd osdEntry, works bool) (deadDisk, bool) {
+func (ps *processes) fileFault(osd osdEntry, works bool) (deadDisk, bool) {
 	if osd.UpFrom == 0 || osd.Destroyed() ||
-		!slices.ContainsFunc(s.ownOSDs(), func(o OSDState) bool { return o.UUID == osd.UUID && o.Disk == "" }) {
+		!slices.ContainsFunc(ps.ownOSDs(), func(o OSDState) bool { return o.UUID == osd.UUID && o.Disk == "" }) {
 		return deadDisk{}, false
 	}
-	d := deadDisk{osd: osd.ID, label: diskLabel{file: s.paths.Block(osd.ID)}, why: "is missing", running: works}
-	d.stray, _ = s.hasStrayFile(osd.ID) // findStrayFiles logs this error before the OSD is stopped
+	d := deadDisk{osd: osd.ID, label: diskLabel{file: ps.paths.Block(osd.ID)}, why: "is missing", running: works}
+	d.stray, _ = ps.hasStrayFile(osd.ID) // findStrayFiles logs this error before the OSD is stopped
 	if _, err := os.Stat(d.label.file); errors.Is(err, os.ErrNotExist) {
 		return d, true
 	}
@@ -47,18 +46,18 @@ type strayFiles struct {
 	unknown         []string // a warning for each OSD whose open files cannot be listed
 }
 
-func (s *Supervisor) findStrayFiles(chosen func(name string) bool) (found strayFiles) {
-	for _, o := range s.ownOSDs() {
+func (ps *processes) findStrayFiles(chosen func(name string) bool) (found strayFiles) {
+	for _, o := range ps.ownOSDs() {
 		name := daemon.OSDRef(o.ID).Name()
 		if o.Disk != "" || !chosen(name) {
 			continue
 		}
-		if stray, err := s.hasStrayFile(o.ID); err != nil {
-			s.tools.Log.Warn("it is unknown whether the file of an OSD was replaced", "osd", name, obs.KeyError, err)
+		if stray, err := ps.hasStrayFile(o.ID); err != nil {
+			ps.tools.Log.Warn("it is unknown whether the file of an OSD was replaced", "osd", name, obs.KeyError, err)
 			found.unknown = append(found.unknown, fmt.Sprintf("it is unknown whether the file of %s was replaced: %v", name, err))
 		} else if stray {
 			found.names = append(found.names, name)
-			found.commands = append(found.commands, "`"+facts{dir: s.dir}.restoreFileCommand(o.ID)+"`")
+			found.commands = append(found.commands, "`"+facts{dir: ps.dir}.restoreFileCommand(o.ID)+"`")
 		}
 	}
 	return found
@@ -76,15 +75,15 @@ func (f strayFiles) refusal() error {
 }
 
 // checkStrayFiles refuses a `down` that would lose such writes. It returns warnings if the stop is forced, or if the risk is unknown.
-func (s *Supervisor) checkStrayFiles(request localapi.DownRequest) (warnings []string, err error) {
-	found := s.findStrayFiles(func(string) bool { return !request.Wipe })
+func (ps *processes) checkStrayFiles(request localapi.DownRequest) (warnings []string, err error) {
+	found := ps.findStrayFiles(func(string) bool { return !request.Wipe })
 	switch refusal := found.refusal(); {
 	case refusal == nil:
 		return found.unknown, nil
 	case !request.Force:
 		return nil, fmt.Errorf("%w. To stop anyway, add --force", refusal)
 	default:
-		s.tools.Log.Warn("forced stop", obs.KeyError, refusal)
+		ps.tools.Log.Warn("forced stop", obs.KeyError, refusal)
 		return append(found.unknown, found.risk()), nil
 	}
 }

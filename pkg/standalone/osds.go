@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 )
 
-func (s *Supervisor) osdsCreated(context.Context) (bool, error) {
+func (s *startup) osdsCreated(context.Context) (bool, error) {
 	for _, osd := range s.ownOSDs() {
 		if !s.isCreated(daemon.OSDRef(osd.ID)) {
 			return false, nil
@@ -27,13 +27,13 @@ func (s *Supervisor) osdsCreated(context.Context) (bool, error) {
 
 // agentOSDs returns the OSDs that the agent starts. These OSDs have a directory on this machine, but cluster.json does not assign them to
 // the supervisor.
-func (s *Supervisor) agentOSDs() []daemon.Ref {
-	entries, err := os.ReadDir(s.dir)
+func (in *installation) agentOSDs() []daemon.Ref {
+	entries, err := os.ReadDir(in.dir)
 	if err != nil {
 		return nil // an unreadable directory counts as having no OSDs
 	}
 	var list []daemon.Ref
-	own := s.ownOSDs()
+	own := in.ownOSDs()
 	for _, entry := range entries {
 		text, isOSD := strings.CutPrefix(entry.Name(), string(daemon.OSD)+".")
 		id, err := strconv.Atoi(text)
@@ -46,7 +46,7 @@ func (s *Supervisor) agentOSDs() []daemon.Ref {
 }
 
 // makeOSDs creates the missing stores in parallel.
-func (s *Supervisor) makeOSDs(ctx context.Context) error {
+func (s *startup) makeOSDs(ctx context.Context) error {
 	if err := s.takeDisks(ctx); err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (s *Supervisor) makeOSDs(ctx context.Context) error {
 
 // makeOSD creates one store. It first deletes the remains of an interrupted mkfs. That is safe, because an OSD whose store is not marked as
 // finished has never run. A cluster that has formed does not get here, even if a marker is lost.
-func (s *Supervisor) makeOSD(ctx context.Context, osd OSDState) error {
+func (s *startup) makeOSD(ctx context.Context, osd OSDState) error {
 	if osd.Disk != "" {
 		return s.makeOnDisk(ctx, osd)
 	}
@@ -83,7 +83,7 @@ func (s *Supervisor) makeOSD(ctx context.Context, osd OSDState) error {
 }
 
 // takeDisks checks that every disk without a finished store is free. It records each such disk as taken before anything is written to it.
-func (s *Supervisor) takeDisks(ctx context.Context) error {
+func (s *startup) takeDisks(ctx context.Context) error {
 	changed := false
 	for i := range s.state.OSDs {
 		osd := &s.state.OSDs[i]
@@ -118,7 +118,7 @@ func (s *Supervisor) takeDisks(ctx context.Context) error {
 }
 
 // makeOnDisk creates a store with package osd. The supervisor starts the daemon.
-func (s *Supervisor) makeOnDisk(ctx context.Context, o OSDState) error {
+func (s *startup) makeOnDisk(ctx context.Context, o OSDState) error {
 	r := daemon.OSDRef(o.ID)
 	d, err := openDisk(o.Disk)
 	if err != nil {
@@ -129,7 +129,7 @@ func (s *Supervisor) makeOnDisk(ctx context.Context, o OSDState) error {
 	if err != nil {
 		return err
 	}
-	cluster, err := s.connect(ctx)
+	cluster, err := s.access.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -154,8 +154,8 @@ func finishOnDisk(paths daemon.Paths, o OSDState) error {
 }
 
 // register adds the OSD to the OSD map. It is idempotent.
-func (s *Supervisor) register(ctx context.Context, o OSDState) error {
-	c, err := s.connect(ctx)
+func (s *startup) register(ctx context.Context, o OSDState) error {
+	c, err := s.access.connect(ctx)
 	if err == nil {
 		err = cephadmin.OSDCreate(ctx, c, o.UUID, o.ID)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
@@ -58,50 +59,50 @@ func monitorDirs(config daemon.Config) (dirs []string) {
 
 // checkMonitorsCurrent returns an error if the monitors' stores are older than the OSDs on disks. It must run before the monitors start,
 // because outdated monitors would create different maps for epochs that the OSDs already have.
-func (s *Supervisor) checkMonitorsCurrent(ctx context.Context) error {
-	if !s.state.Formed || s.anyMonitorRuns() {
+func (l *loader) checkMonitorsCurrent(ctx context.Context) error {
+	if !l.state.Formed || l.processes.anyMonitorRuns() {
 		return nil
 	}
-	osds, err := findDiskOSDs(ctx, s.dir, s.state.disks())
+	osds, err := findDiskOSDs(ctx, l.dir, l.state.disks())
 	if err != nil {
-		s.tools.Log.Warn("could not check whether the monitors' data is older than the OSDs' data", obs.KeyError, err)
+		l.tools.Log.Warn("could not check whether the monitors' data is older than the OSDs' data", obs.KeyError, err)
 	}
-	if osds = slices.DeleteFunc(osds, func(o foundOSD) bool { return o.FSID != s.state.FSID }); len(osds) == 0 {
+	if osds = slices.DeleteFunc(osds, func(o foundOSD) bool { return o.FSID != l.state.FSID }); len(osds) == 0 {
 		return nil
 	}
-	scratch, err := newScratch(s.dir)
+	scratch, err := newScratch(l.dir)
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(scratch)
-	store, monitors := newestStore(ctx, s.tools.Runner, monitorDirs(s.config), scratch)
+	store, monitors := newestStore(ctx, l.tools.Runner, monitorDirs(l.config), scratch)
 	if monitors == 0 {
-		s.notify(fmt.Sprintf("no monitor's store can be read: if the monitors do not start, run `%s`, then %s",
-			facts{dir: s.dir}.command("down"), s.rebuildAdvice()))
+		l.life.notify(fmt.Sprintf("no monitor's store can be read: if the monitors do not start, run `%s`, then %s",
+			datadir.Command(l.dir, "down"), l.rebuildAdvice()))
 		return nil
 	}
-	if newest := s.newestEpoch(ctx, osds, store); newest > monitors {
+	if newest := l.newestEpoch(ctx, osds, store); newest > monitors {
 		return fault.New(fault.Precondition, "the monitors' data in %s is older than the OSDs' data (map epoch %d, but %d on the disks), "+
 			"which can happen after a restore from a backup; nothing was started. To rebuild the monitors from the disks "+
 			"without losing data, %s",
-			s.dir, monitors, newest, s.rebuildAdvice())
+			l.dir, monitors, newest, l.rebuildAdvice())
 	}
 	return nil
 }
 
 // rebuildAdvice explains how to rebuild the monitors from the OSDs.
-func (s *Supervisor) rebuildAdvice() string {
-	if s.isMember() {
+func (in *installation) rebuildAdvice() string {
+	if in.isMember() {
 		return `follow "All monitors are lost" in docs/machines-recovery.md`
 	}
-	return "run `" + facts{dir: s.dir}.command("rescue") + "`"
+	return "run `" + datadir.Command(in.dir, "rescue") + "`"
 }
 
 // newestEpoch returns the newest map epoch among the OSDs that can be read before the timeout.
-func (s *Supervisor) newestEpoch(ctx context.Context, osds []foundOSD, monitors cephd.OfflineStore) uint64 {
+func (l *loader) newestEpoch(ctx context.Context, osds []foundOSD, monitors cephd.OfflineStore) uint64 {
 	ctx, cancel := context.WithTimeout(ctx, readEpochsTimeout)
 	defer cancel()
-	node := &rescue.Node{Paths: daemon.Paths{Dir: monitors.Scratch}, Runner: s.tools.Runner}
+	node := &rescue.Node{Paths: daemon.Paths{Dir: monitors.Scratch}, Runner: l.tools.Runner}
 	epochs := make([]uint64, len(osds))
 	var wg sync.WaitGroup
 	for i, o := range osds {
@@ -111,16 +112,16 @@ func (s *Supervisor) newestEpoch(ctx context.Context, osds []foundOSD, monitors 
 		}
 		wg.Go(func() {
 			if o.Encrypted {
-				lock, err := o.unlock(ctx, s.tools.Runner, strings.TrimSpace(string(key)))
+				lock, err := o.unlock(ctx, l.tools.Runner, strings.TrimSpace(string(key)))
 				if err != nil {
 					return
 				}
 				defer lock()
 			}
-			if !o.inUse() && node.WhyNotOpen(ctx, o.store(), s.config.Ceph) == "" {
+			if !o.inUse() && node.WhyNotOpen(ctx, o.store(), l.config.Ceph) == "" {
 				var err error
 				if epochs[i], err = node.NewestEpoch(ctx, o.store()); err != nil {
-					s.notify(fmt.Sprintf("could not compare the monitors' map epoch with that of an OSD: %v", err))
+					l.life.notify(fmt.Sprintf("could not compare the monitors' map epoch with that of an OSD: %v", err))
 				}
 			}
 		})
@@ -149,7 +150,7 @@ func adviseRescue(ctx context.Context, o Options, refusal error) error {
 	}
 	return fmt.Errorf("%s contains the data of an earlier cluster. If that cluster has other machines, `holdfast join` takes the disk "+
 		"back. If this was its only machine and you have lost its data directory (its configuration and keys), `%s` recovers the "+
-		"cluster.\n%w", osds[0].name(), facts{dir: o.DataDir}.command(words...), refusal)
+		"cluster.\n%w", osds[0].name(), datadir.Command(o.DataDir, words...), refusal)
 }
 
 // earlierClusterNote returns a note for a user who creates a file-backed cluster while some disks hold an earlier cluster. It returns "" if
@@ -161,5 +162,5 @@ func earlierClusterNote(ctx context.Context, dir string) string {
 	}
 	return fmt.Sprintf("this is a new, empty cluster, and %s has the data of an earlier one. To get that data back, remove the new "+
 		"cluster with `%s`, which does not change the disks, and run `%s`, or `holdfast join` if it has other machines",
-		osds[0].name(), facts{dir: dir}.command("down", "--wipe"), facts{dir: dir}.command("rescue"))
+		osds[0].name(), datadir.Command(dir, "down", "--wipe"), datadir.Command(dir, "rescue"))
 }

@@ -8,20 +8,13 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // The checks in this file report faults that Ceph cannot see or cannot explain.
-
-// command returns a CLI command line that addresses this cluster.
-func (f facts) command(words ...string) string {
-	if f.dir == "" || f.dir == "/var/lib/holdfast" {
-		return "holdfast " + shell.Join(words...)
-	}
-	return "holdfast " + shell.Join(append([]string{"--data-dir", f.dir}, words...)...)
-}
 
 func (f facts) hasDeadDisk(name string) bool {
 	return slices.ContainsFunc(f.observed.dead, func(d deadDisk) bool { return daemon.OSDRef(d.osd).Name() == name })
@@ -78,16 +71,16 @@ func (f facts) fullVolumeChecks() (list []localapi.Check) {
 
 func (f facts) mountChecks() (list []localapi.Check) {
 	for _, m := range f.mounts {
-		check := localapi.Check{Code: string(codes.VolumeDown), Severity: localapi.HealthErr, Message: m.message()}
+		check := localapi.Check{Code: string(codes.VolumeDown), Severity: localapi.HealthErr, Message: m.Message()}
 		switch {
 		case m.State == csiclient.MountWorks:
 			continue
 		case f.state == localapi.StateStarting:
 			check.Severity, check.Action = localapi.HealthWarn, "wait until the startup has finished"
-		case errors.Is(m.failure, csiclient.ErrDeleted):
+		case errors.Is(m.Failure, csiclient.ErrDeleted):
 			check.Severity = localapi.HealthWarn
 			check.Action = fmt.Sprintf("run `%s` to remove the mount from this machine", f.command("volume", "umount", m.Volume.Name))
-		case changedElsewhere(m.failure) && len(m.Targets) > 0:
+		case mounts.ChangedElsewhere(m.Failure) && len(m.Targets) > 0:
 			mount := slices.Concat([]string{"volume", "mount", m.Volume.Name, m.Targets[0]}, m.Flags, []string{"--take"})
 			check.Severity = localapi.HealthWarn
 			check.Action = fmt.Sprintf("run `%s` to remove the mount from this machine; to use the volume here again, then run `%s`",
@@ -192,3 +185,6 @@ func (f facts) osdDownAction() string {
 	}
 	return fmt.Sprintf("%s will be restarted automatically; if it stays down, %s", name, f.logHint(name+".log"))
 }
+
+// command returns a CLI command line that addresses this cluster.
+func (f facts) command(words ...string) string { return datadir.Command(f.dir, words...) }

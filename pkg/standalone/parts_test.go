@@ -3,19 +3,13 @@ package standalone
 import (
 	"context"
 	"errors"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"golang.org/x/sys/unix"
-
-	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
-	"github.com/holdfast-storage/holdfast/pkg/process"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
@@ -33,18 +27,6 @@ func TestPortsStayWithinTheirWindow(t *testing.T) {
 		if last := s.Mons[len(s.Mons)-1].V1; last >= s.PortLow {
 			t.Errorf("monitor port %d lies in the daemons' window from %d", last, s.PortLow)
 		}
-	}
-}
-
-func TestATakenPortNamesItsHolder(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	err = checkPort("127.0.0.1", l.Addr().(*net.TCPAddr).Port)
-	if !errors.Is(err, fault.Busy) || !strings.Contains(err.Error(), "pid ") {
-		t.Errorf("got %v", err)
 	}
 }
 
@@ -104,56 +86,6 @@ func TestStepsRunOnlyWhatIsNotDone(t *testing.T) {
 	}
 }
 
-func TestAProcessIsFoundByRecordAndByCommandLine(t *testing.T) {
-	cmd := command.Cmd{Name: "sleep", Args: []string{"61.0417"}}
-	record := filepath.Join(t.TempDir(), "pid")
-	proc, err := command.Start(cmd, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p, err := identifyStarted(t.Context(), proc.Pid, []string{"sleep", "61.0417"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if found, err := process.Find(record, cmd); err != nil || !found.Same(p) {
-		t.Errorf("by command line: %+v, %v", found, err)
-	}
-	if err := p.Record(record); err != nil {
-		t.Fatal(err)
-	}
-	renamed := command.Cmd{Name: "sleep", Args: []string{"other"}} // as after an upgrade
-	if found, err := process.Find(record, renamed); err != nil || !found.Same(p) {
-		t.Errorf("by record: %+v, %v", found, err)
-	}
-	recycled := p
-	recycled.Start++
-	if _, err := process.Open(recycled); !errors.Is(err, fault.NotFound) {
-		t.Errorf("a recycled pid was taken for the process: %v", err)
-	}
-	h, err := process.Open(p)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer h.Close()
-	short, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-	defer cancel()
-	if err := h.Wait(short); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("wait for a living process: %v", err)
-	}
-	if err := h.Signal(unix.SIGKILL); err != nil {
-		t.Fatal(err)
-	}
-	if err := h.Wait(t.Context()); err != nil {
-		t.Errorf("wait for its end: %v", err)
-	}
-	if _, err := process.Find(record, cmd); !errors.Is(err, fault.NotFound) {
-		t.Errorf("a zombie was found: %v", err)
-	}
-	if _, err := proc.Wait(); err != nil {
-		t.Error(err)
-	}
-}
-
 func TestEveryFollowerSeesAllEvents(t *testing.T) {
 	h := newHub()
 	h.publish(localapi.Event{Step: "early", State: localapi.EventDone})
@@ -169,20 +101,5 @@ func TestEveryFollowerSeesAllEvents(t *testing.T) {
 	}
 	if strings.Join(got, ",") != "earlydone,ready" {
 		t.Errorf("saw %v", got)
-	}
-}
-
-func TestADaemonThatIsStoppedWhileItStartsIsStillIdentified(t *testing.T) {
-	proc, err := command.Start(command.Cmd{Name: "sleep", Args: []string{"61.0418"}}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = proc.Kill(); _, _ = proc.Wait() }()
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	for range 20 {
-		if p, err := identifyStarted(ctx, proc.Pid, []string{"sleep", "61.0418"}); err != nil || p.PID != proc.Pid {
-			t.Fatalf("got %+v, %v", p, err)
-		}
 	}
 }

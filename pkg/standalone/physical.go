@@ -97,16 +97,16 @@ func lowestDevices(dir string) []string {
 }
 
 // disksOfOSDs returns the physical disks of the OSDs in this data directory, and of those that the other machines have reported.
-func (s *Supervisor) disksOfOSDs(osds []osdEntry) map[int][]string {
+func (oi *osdInspector) disksOfOSDs(osds []osdEntry) map[int][]string {
 	disks := map[int][]string{}
 	var remote map[int][]string
-	if s.isMember() {
-		remote = s.remoteDisks()
+	if oi.isMember() {
+		remote = oi.member.RemoteDisks()
 	}
 	for _, osd := range osds {
 		names, found := remote[osd.ID]
-		if s.hasOSD(osd.ID) {
-			if own := s.disksOf(osd.ID); len(own) > 0 || !found { // a disk may have moved to another machine
+		if oi.hasOSD(osd.ID) {
+			if own := oi.disksOf(osd.ID); len(own) > 0 || !found { // a disk may have moved to another machine
 				names, found = own, true
 			}
 		}
@@ -118,26 +118,26 @@ func (s *Supervisor) disksOfOSDs(osds []osdEntry) map[int][]string {
 }
 
 // hasOSD reports whether an OSD belongs to this data directory.
-func (s *Supervisor) hasOSD(id int) bool {
-	_, err := os.Lstat(s.paths.Data(daemon.OSDRef(id)))
-	return err == nil || slices.ContainsFunc(s.ownOSDs(), func(o OSDState) bool { return o.ID == id })
+func (in *installation) hasOSD(id int) bool {
+	_, err := os.Lstat(in.paths.Data(daemon.OSDRef(id)))
+	return err == nil || slices.ContainsFunc(in.ownOSDs(), func(o OSDState) bool { return o.ID == id })
 }
 
 // disksOf returns the physical disks of one of this machine's OSDs, or nothing if they cannot be determined.
-func (s *Supervisor) disksOf(id int) []string {
+func (oi *osdInspector) disksOf(id int) []string {
 	const sys = sysfs("/sys")
-	store := s.paths.Block(id)
+	store := oi.paths.Block(id)
 	disks := sys.disksOfStore(store)
-	own := s.ownOSDs()
+	own := oi.ownOSDs()
 	switch i := slices.IndexFunc(own, func(o OSDState) bool { return o.ID == id }); {
 	case len(disks) > 0:
 	case i < 0:
-		if disks = s.disks.recordedDisk(id); len(disks) == 0 {
+		if disks = oi.disks.recordedDisk(id); len(disks) == 0 {
 			return nil
 		}
 	case own[i].Disk == "": // an OSD keeps using its file after that was deleted
 		if disks = sys.disksOfStore(filepath.Dir(store)); len(disks) == 0 {
-			disks = sys.disksOfStore(s.dir)
+			disks = sys.disksOfStore(oi.dir)
 		}
 	default:
 		if disks = sys.disksOfStore(own[i].Disk); len(disks) == 0 { // the OSD has that whole disk, which is gone

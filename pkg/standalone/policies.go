@@ -15,12 +15,12 @@ import (
 
 // withoutPolicy filters out the pools whose replica count is set by a policy. If no coordinator responds, it returns the list unchanged.
 // The plan that is later created for these pools then shows which pools a policy manages.
-func (s *Supervisor) withoutPolicy(ctx context.Context, raises []placement.Raise) []placement.Raise {
+func (ob *observer) withoutPolicy(ctx context.Context, raises []placement.Raise) []placement.Raise {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	specs, err := s.policies(ctx)
+	specs, err := ob.policies(ctx)
 	if err != nil {
-		s.tools.Log.Debug("could not read the policies", obs.KeyError, err)
+		ob.tools.Log.Debug("could not read the policies", obs.KeyError, err)
 		return raises
 	}
 	return slices.DeleteFunc(raises, func(r placement.Raise) bool {
@@ -30,12 +30,12 @@ func (s *Supervisor) withoutPolicy(ctx context.Context, raises []placement.Raise
 }
 
 // policies reads the specs of all policies, by their names.
-func (s *Supervisor) policies(ctx context.Context) (map[string][]byte, error) {
-	store, err := certs.Open(s.coordinatorDir(adminDir))
+func (ob *observer) policies(ctx context.Context) (map[string][]byte, error) {
+	store, err := certs.Open(ob.coordinatorDir(adminDir))
 	if err != nil {
 		return nil, err
 	}
-	client := coordinatorapi.New(store, s.coordinatorAddresses())
+	client := coordinatorapi.New(store, ob.coordinatorAddresses())
 	defer client.Close()
 	specs := map[string][]byte{}
 	for token := ""; ; {

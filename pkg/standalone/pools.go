@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 )
 
 // firstPools are the pools that a cluster starts with. They have few PGs: see ceph.conf.
@@ -22,35 +23,14 @@ var firstPools = []cluster.Pool{
 	{Name: daemon.PoolData, PGs: 16},
 }
 
-func (s *Supervisor) makePools(ctx context.Context) error { return s.ensurePools(ctx, firstPools) }
-
-func (s *Supervisor) ensurePools(ctx context.Context, list []cluster.Pool) error {
-	c, err := s.connect(ctx)
-	if err != nil {
-		return err
-	}
-	return cluster.EnsurePools(ctx, c, list)
-}
-
-// ensureGatewayPools creates the gateway's pools. The monitors' defaults describe a single machine, so a member copies the redundancy of
-// the pool of the volumes' records, which grows with the cluster.
-func (s *Supervisor) ensureGatewayPools(ctx context.Context) error {
-	if !s.isMember() {
-		return s.ensurePools(ctx, gatewayPools)
-	}
-	c, err := s.connect(ctx)
-	if err != nil {
-		return err
-	}
-	return cluster.EnsurePoolsLike(ctx, c, gatewayPools, daemon.PoolRecords)
-}
+func (s *startup) makePools(ctx context.Context) error { return s.access.ensurePools(ctx, firstPools) }
 
 func firstFilesystem() cluster.Filesystem {
 	return cluster.Filesystem{Name: daemon.Filesystem, MetadataPool: daemon.PoolMeta, DataPools: []string{daemon.PoolData}}
 }
 
-func (s *Supervisor) makeFilesystem(ctx context.Context) error {
-	c, err := s.connect(ctx)
+func (s *startup) makeFilesystem(ctx context.Context) error {
+	c, err := s.access.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -84,7 +64,7 @@ func (s *Supervisor) makeFilesystem(ctx context.Context) error {
 // recoverFilesystem waits until the OSDs serve the file system's metadata, and recreates the file system from it.
 func recoverFilesystem(ctx context.Context, c ceph.Cluster) error {
 	var last error
-	err := pollWithTimeout(ctx, osdsTimeout, "the file system's metadata cannot be read", "`holdfast status`",
+	err := wait.Within(ctx, osdsTimeout, "the file system's metadata cannot be read", "`holdfast status`",
 		func(ctx context.Context) (bool, error) {
 			last = cluster.EnsureFilesystem(ctx, c, firstFilesystem())
 			return last == nil || errors.Is(last, cluster.ErrSeveralRanks) || errors.Is(last, cluster.ErrNewDataPool), last
@@ -94,9 +74,9 @@ func recoverFilesystem(ctx context.Context, c ceph.Cluster) error {
 
 // startMDS starts the MDS after the manager. The order matters because a new manager blocklists the CephFS client of its dead predecessor.
 // An MDS that starts afterwards does not wait for that client to reconnect (MDSRank::reconnect_start).
-func (s *Supervisor) startMDS(ctx context.Context) error {
-	err := pollWithTimeout(ctx, mgrTimeout, "no manager became active", s.paths.Log(), func(ctx context.Context) (bool, error) {
-		c, err := s.connect(ctx)
+func (s *startup) startMDS(ctx context.Context) error {
+	err := wait.Within(ctx, mgrTimeout, "no manager became active", s.paths.Log(), func(ctx context.Context) (bool, error) {
+		c, err := s.access.connect(ctx)
 		if err != nil {
 			return false, err
 		}
@@ -106,13 +86,13 @@ func (s *Supervisor) startMDS(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = s.startDaemon(mdsRef())
+	_, err = s.processes.startDaemon(mdsRef())
 	return err
 }
 
-func (s *Supervisor) awaitMDS(ctx context.Context) error {
-	return pollWithTimeout(ctx, mdsTimeout, "no MDS became active", s.paths.Log(), func(ctx context.Context) (bool, error) {
-		r, err := s.cephReport(ctx)
+func (s *startup) awaitMDS(ctx context.Context) error {
+	return wait.Within(ctx, mdsTimeout, "no MDS became active", s.paths.Log(), func(ctx context.Context) (bool, error) {
+		r, err := s.access.cephReport(ctx)
 		if err != nil {
 			return false, err
 		}
@@ -121,16 +101,16 @@ func (s *Supervisor) awaitMDS(ctx context.Context) error {
 }
 
 // recordCopies marks the pools created during bring-up as sized by Holdfast, so that they get more replicas when the cluster grows.
-func (s *Supervisor) recordCopies(ctx context.Context) error {
-	c, err := s.connect(ctx)
+func (s *startup) recordCopies(ctx context.Context) error {
+	c, err := s.access.connect(ctx)
 	if err != nil {
 		return err
 	}
 	return cluster.RecordCopies(ctx, c, slices.Concat(firstPools, gatewayPools), s.config.Copies())
 }
 
-func (s *Supervisor) prepareManager(ctx context.Context) error {
-	c, err := s.connect(ctx)
+func (s *startup) prepareManager(ctx context.Context) error {
+	c, err := s.access.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -141,14 +121,14 @@ func (s *Supervisor) prepareManager(ctx context.Context) error {
 }
 
 // makeGroup creates the subvolume group. Success also proves that the mgr serves commands.
-func (s *Supervisor) makeGroup(ctx context.Context) error {
-	return pollWithTimeout(ctx, mgrTimeout, "the Ceph manager does not accept commands",
+func (s *startup) makeGroup(ctx context.Context) error {
+	return wait.Within(ctx, mgrTimeout, "the Ceph manager does not accept commands",
 		s.paths.Log(), func(ctx context.Context) (bool, error) {
-			r, err := s.cephReport(ctx)
+			r, err := s.access.cephReport(ctx)
 			if err != nil || !r.MgrMap.Available {
 				return false, err
 			}
-			c, err := s.connect(ctx)
+			c, err := s.access.connect(ctx)
 			if err == nil {
 				err = cluster.EnsureCSIGroup(ctx, c, daemon.Filesystem)
 			}

@@ -1,15 +1,10 @@
 package standalone
 
 import (
-	"errors"
-	"fmt"
 	"hash/fnv"
-	"net"
-	"strconv"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
 )
 
@@ -46,7 +41,7 @@ func choosePorts(dir, address string, base, size int) (int, error) {
 // findPorts searches for a free range outside of the used blocks. The search starts at a hash of the directory, so that two clusters
 // created at the same time do not collide.
 func findPorts(dir, address string, size int, used map[int]bool) (int, error) {
-	if err := checkPort(address, 0); err != nil {
+	if err := listen.CheckPort(address, 0); err != nil {
 		return 0, err
 	}
 	hash := fnv.New32a()
@@ -76,32 +71,9 @@ func isFreeRange(address string, base, size int, used map[int]bool) bool {
 // checkPorts returns an error for the first port from low to high that is in use, and names the process.
 func checkPorts(address string, low, high int) error {
 	for port := low; port <= high; port++ {
-		if err := checkPort(address, port); err != nil {
+		if err := listen.CheckPort(address, port); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func checkPort(address string, port int) error {
-	listener, err := net.Listen("tcp", net.JoinHostPort(address, strconv.Itoa(port))) //nolint:noctx // the listener is closed at once
-	if err == nil {
-		return listener.Close()
-	}
-	switch {
-	case errors.Is(err, unix.EADDRINUSE):
-		return fault.New(fault.Busy, "port %d on %s is in use%s", port, address, holder(port))
-	case errors.Is(err, unix.EADDRNOTAVAIL):
-		return fault.New(fault.Invalid, "%s is not an address of this machine", address)
-	}
-	return fmt.Errorf("check port %d on %s: %w", port, address, err)
-}
-
-// holder names the process that listens on a TCP port: " by NAME (pid N)", or "" if it is unknown.
-func holder(port int) string {
-	list, err := preflight.Listeners("/", func(p int) bool { return p == port })
-	if err != nil || len(list) == 0 || list[0].PID == 0 {
-		return ""
-	}
-	return " by " + list[0].String()
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 )
 
 const (
@@ -17,13 +18,13 @@ const (
 
 // probeWrites runs write probes until ctx is done. Errors appear in the status.
 func (s *Supervisor) probeWrites(ctx context.Context) {
-	for last := time.Now(); sleep(ctx, probeInterval); last = time.Now() {
+	for last := time.Now(); wait.For(ctx, probeInterval); last = time.Now() {
 		err := s.probeOnce(ctx)
 		if time.Since(last) > probeInterval+time.Second { // includes the sleep, in case the whole machine was paused
-			s.watch.stalled.Store(time.Now().Unix())
+			s.observer.stalled.Store(time.Now().Unix())
 		}
-		if err != nil && s.isUp() {
-			s.watch.refreshObservation(ctx) // the probe may have failed because the cluster is full
+		if err != nil && s.life.isUp() {
+			s.observer.refreshObservation(ctx) // the probe may have failed because the cluster is full
 		}
 	}
 }
@@ -35,11 +36,11 @@ func (s *Supervisor) probeOnce(ctx context.Context) error {
 		return err
 	}
 	defer release()
-	seen, _, _ := s.watch.snapshot()
+	seen, _, _ := s.observer.snapshot()
 	if seen.At.IsZero() {
 		return fault.New(fault.Unavailable, "the cluster's status has not been read yet")
 	}
-	c, err := s.connect(ctx)
+	c, err := s.access.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -47,7 +48,7 @@ func (s *Supervisor) probeOnce(ctx context.Context) error {
 }
 
 func (s *Supervisor) probeResult() health.Probe {
-	seen, _, _ := s.watch.snapshot()
+	seen, _, _ := s.observer.snapshot()
 	return s.probe.Result(seen.Snapshot)
 }
 
@@ -59,7 +60,7 @@ func (s *Supervisor) awaitProbe(ctx context.Context, limit time.Duration) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	_ = poll(ctx, time.Second, func(ctx context.Context) (bool, error) {
+	_ = wait.Poll(ctx, time.Second, func(ctx context.Context) (bool, error) {
 		err := s.probeOnce(ctx)
 		return err == nil, err
 	})

@@ -26,8 +26,8 @@ func (r recorded) Dial(context.Context, ceph.Endpoint, ceph.Credentials) (ceph.C
 // over returns a supervisor that manages a recorded cluster, with the administrator's key.
 func over(t *testing.T, c answertest.Cluster) *Supervisor {
 	t.Helper()
-	s := supervisorOf(t.TempDir())
-	s.state, s.events, s.tools.Dialer = &State{}, newHub(), recorded{c}
+	s := supervisorOf(t.TempDir(), &State{})
+	s.tools.Dialer = recorded{c}
 	path := s.paths.Keyring(daemon.Admin)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		t.Fatal(err)
@@ -59,7 +59,7 @@ func adminKey(t *testing.T, c answertest.Cluster) string {
 // seenIn returns an observation of a recorded cluster.
 func seenIn(t *testing.T, c answertest.Cluster) observation {
 	t.Helper()
-	observer := &newObserver(over(t, c)).ceph
+	observer := &over(t, c).observer.ceph
 	observer.OwnDisks = func(osds []osdEntry) map[int][]string { // the OSDs' files are not on this machine
 		disks := map[int][]string{}
 		for _, osd := range osds {
@@ -155,10 +155,10 @@ func TestUsersOfEachRelease(t *testing.T) {
 		}
 		s.config.Ceph = version
 		// The users already have the desired caps and the daemons the desired keys, so nothing is set.
-		if _, err := s.ensureUser(t.Context(), daemon.Node, daemon.NodeCaps(daemon.FirstVolumes())); err != nil {
+		if _, err := s.access.ensureUser(t.Context(), daemon.Node, daemon.NodeCaps(daemon.FirstVolumes())); err != nil {
 			t.Error(err)
 		}
-		if err := s.fetchKeys(t.Context()); err != nil {
+		if err := s.startup.keys.fetchKeys(t.Context()); err != nil {
 			t.Error(err)
 		}
 	})
@@ -169,7 +169,7 @@ func TestOSDsOfOtherMachinesAreToldByTheirAddress(t *testing.T) {
 		s := over(t, c)
 		for address, want := range map[string]bool{"127.0.0.1": false, "10.0.0.1": true} {
 			s.state.Address = address
-			away, err := s.remoteOSDs(t.Context())
+			away, err := s.startup.keys.remoteOSDs(t.Context())
 			if err != nil || slices.Contains(away, daemon.OSDRef(0)) != want {
 				t.Errorf("on %s these are elsewhere: %v, %v", address, away, err)
 			}

@@ -16,10 +16,10 @@ import (
 
 func TestAStartupReportsTheVolumesThatAreNotMountedYet(t *testing.T) {
 	c := newScene(t)
-	c.s.phase = localapi.StateStarting
+	c.s.life.phase = localapi.StateStarting
 	checks := func() []localapi.Check {
 		var f facts
-		f.readMachine(t.Context(), c.s)
+		c.s.readMachine(t.Context(), &f)
 		return f.volumeChecks()
 	}
 	if got := checks(); len(got) > 0 {

@@ -16,8 +16,8 @@ import (
 // cephReport is Ceph's status, with the conditions that bring-up waits for.
 type cephReport struct{ cephadmin.Status }
 
-func (s *Supervisor) cephReport(ctx context.Context) (*cephReport, error) {
-	c, err := s.connect(ctx)
+func (a *cephAccess) cephReport(ctx context.Context) (*cephReport, error) {
+	c, err := a.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -55,8 +55,8 @@ func (r *cephReport) summary() error {
 	return fault.New(fault.Unavailable, "%s: %s", r.health(), strings.Join(texts, "; "))
 }
 
-func (s *Supervisor) osdDump(ctx context.Context) (cephadmin.OSDMap, error) {
-	c, err := s.connect(ctx)
+func (a *cephAccess) osdDump(ctx context.Context) (cephadmin.OSDMap, error) {
+	c, err := a.connect(ctx)
 	if err != nil {
 		return cephadmin.OSDMap{}, err
 	}

@@ -122,7 +122,7 @@ func Rescue(ctx context.Context, o RescueOptions, tools Tools, notify func(local
 	return report, runSteps(ctx, r.restoreSteps(), notify)
 }
 
-func (r *rescuer) command(words ...string) string { return facts{dir: r.DataDir}.command(words...) }
+func (r *rescuer) command(words ...string) string { return datadir.Command(r.DataDir, words...) }
 
 // restored reports whether an earlier run of this rescue has restored the data directory.
 func (r *rescuer) restored() bool {

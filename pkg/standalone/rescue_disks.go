@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/filelock"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ledger"
 	"github.com/holdfast-storage/holdfast/pkg/machine"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
@@ -197,7 +198,7 @@ func checkStopped(ctx context.Context, fsid string, osds []foundOSD) error {
 	limited, cancel := context.WithTimeout(ctx, lockTimeout) // a tool started by a killed rescue may still be running
 	defer cancel()
 	var busy int
-	if poll(limited, pollInterval, func(context.Context) (bool, error) {
+	if wait.Poll(limited, wait.Interval, func(context.Context) (bool, error) {
 		busy = slices.IndexFunc(osds, foundOSD.inUse)
 		return busy < 0, nil
 	}) == nil || ctx.Err() != nil {

@@ -161,7 +161,7 @@ func mergePassphrases(given, stored keyFile, upToDate bool) (current, old []byte
 }
 
 // storeRescuedKeys gives the monitors the keys of encrypted OSDs after a rescue.
-func (s *Supervisor) storeRescuedKeys(ctx context.Context) error {
+func (s *startup) storeRescuedKeys(ctx context.Context) error {
 	pending, err := readKeyFile(pendingKeysPath(s.dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -169,7 +169,7 @@ func (s *Supervisor) storeRescuedKeys(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cluster, err := s.connect(ctx)
+	cluster, err := s.access.connect(ctx)
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -195,7 +196,7 @@ func (r *rescuer) stateFromMap() (*State, error) {
 func localAddress(o cephadmin.OSD) string {
 	address, _, _ := strings.Cut(o.Address, "/")
 	host, _, _ := net.SplitHostPort(address)
-	if ip := net.ParseIP(host); ip == nil || ip.IsUnspecified() || checkPort(host, 0) != nil {
+	if ip := net.ParseIP(host); ip == nil || ip.IsUnspecified() || listen.CheckPort(host, 0) != nil {
 		return ""
 	}
 	return host
@@ -230,7 +231,7 @@ func (r *rescuer) stateFromOld() (*State, error) {
 		}
 		s.setAddress(r.CephAddr)
 	}
-	if err := checkPort(s.Address, 0); err != nil {
+	if err := listen.CheckPort(s.Address, 0); err != nil {
 		return nil, fmt.Errorf("%w: assign this address to the machine, or choose another one with --ceph-addr", err)
 	}
 	s.OSDs = slices.Clone(s.OSDs)

@@ -72,7 +72,7 @@ func (r *rescuer) read(ctx context.Context) (err error) {
 
 // checkRelease returns an error if the installed Ceph release must not open the monitors' stores.
 func (r *rescuer) checkRelease() error {
-	s := Supervisor{dir: r.DataDir, paths: daemon.Paths{Dir: r.DataDir}, config: r.old.config(r.DataDir)}
+	s := installation{dir: r.DataDir, paths: daemon.Paths{Dir: r.DataDir}, config: r.old.config(r.DataDir)}
 	s.config.Ceph = r.ceph
 	last, err := s.lastRelease()
 	if err == nil && last > r.ceph.Major {

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -178,7 +179,7 @@ func (r *rescuer) rebuildMonitors(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	if err := writeIfChanged(paths.Conf(), []byte(config.CephConf()), 0o644); err != nil {
+	if err := datadir.WriteIfChanged(paths.Conf(), []byte(config.CephConf()), 0o644); err != nil {
 		return err
 	}
 	for _, cmd := range []command.Cmd{

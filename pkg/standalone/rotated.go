@@ -16,8 +16,8 @@ import (
 
 // fetchKeys fetches the keys of the cluster's own daemons and users from the monitors, and writes them to their files. An administrator may
 // have changed the keys (`ceph auth rotate`), and a daemon that starts with an old key is rejected.
-func (s *Supervisor) fetchKeys(ctx context.Context) error {
-	c, err := s.connect(ctx)
+func (k *keyRenewal) fetchKeys(ctx context.Context) error {
+	c, err := k.access.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -25,46 +25,46 @@ func (s *Supervisor) fetchKeys(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read the keys: %w", err)
 	}
-	own, keys := daemon.Entities(s.daemons()), map[string]string{}
+	own, keys := daemon.Entities(k.daemons()), map[string]string{}
 	for _, e := range users {
 		keys[e.Name] = e.Key.Reveal()
 		if e.Name == daemon.Monitors || !slices.ContainsFunc(own, func(o daemon.Entity) bool { return o.Name == e.Name }) {
 			continue
 		}
-		changed, err := s.updateKeyFile(e.Name, e.Key.Reveal())
+		changed, err := k.updateKeyFile(e.Name, e.Key.Reveal())
 		if err != nil {
 			return err
 		}
 		if changed {
-			s.notify("the key of " + e.Name + " was changed: its key file has been updated")
+			k.life.notify("the key of " + e.Name + " was changed: its key file has been updated")
 		}
 	}
-	if s.isMember() { // its daemons are already starting, so `holdfast upgrade` renews their keys
+	if k.isMember() { // its daemons are already starting, so `holdfast upgrade` renews their keys
 		return nil
 	}
-	return s.renewKeys(ctx, c, keys)
+	return k.renewKeys(ctx, c, keys)
 }
 
 // updateKeyFile writes an entity's key to its file if it has changed.
-func (s *Supervisor) updateKeyFile(entity, key string) (changed bool, err error) {
+func (in *installation) updateKeyFile(entity, key string) (changed bool, err error) {
 	if err := daemon.CheckKey(key); err != nil {
 		return false, fmt.Errorf("validate the key of %s received from the monitors: %w", entity, err)
 	}
-	old, err := s.readKey(entity)
+	old, err := in.readKey(entity)
 	if err == nil && old.Reveal() == key {
 		return false, nil
 	}
 	if err != nil && !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Invalid) {
 		return false, err
 	}
-	return true, durable.WriteFile(s.paths.Keyring(entity), daemon.EncodeKeyring(daemon.Entity{Name: entity, Key: storage.NewSecret(key)}),
+	return true, durable.WriteFile(in.paths.Keyring(entity), daemon.EncodeKeyring(daemon.Entity{Name: entity, Key: storage.NewSecret(key)}),
 		0o600)
 }
 
 // fetchAdminKey fetches the administrator's key after it was changed. It authenticates with the monitors' own key.
-func (s *Supervisor) fetchAdminKey(ctx context.Context) error {
-	result, err := s.tools.Runner.Run(ctx, command.Cmd{Name: "ceph", Args: []string{
-		"--conf", s.paths.Conf(), "--name", daemon.Monitors, "--keyring", s.paths.BootKeyring(),
+func (a *cephAccess) fetchAdminKey(ctx context.Context) error {
+	result, err := a.tools.Runner.Run(ctx, command.Cmd{Name: "ceph", Args: []string{
+		"--conf", a.paths.Conf(), "--name", daemon.Monitors, "--keyring", a.paths.BootKeyring(),
 		"--connect-timeout", "10", "auth", "get", daemon.Admin,
 	}})
 	if err != nil {
@@ -74,6 +74,6 @@ func (s *Supervisor) fetchAdminKey(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("fetch the administrator's key: %w", err)
 	}
-	_, err = s.updateKeyFile(daemon.Admin, key.Reveal())
+	_, err = a.updateKeyFile(daemon.Admin, key.Reveal())
 	return err
 }

@@ -25,10 +25,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/coordinator"
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/raftnode"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	inventory "github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/layout"
 	"github.com/holdfast-storage/holdfast/pkg/ledger"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
@@ -90,14 +90,10 @@ func newScene(t *testing.T) *scene {
 		}),
 		member: &member{state: fsm.New(), leader: "c2", balancer: "off"},
 		sight:  agent.Sight{Inventory: inventory.Inventory{Generation: 1, Disks: []storage.Disk{{ID: "D1", Name: "sda"}}}},
-		s: &Supervisor{
-			dir: dir, paths: daemon.Paths{Dir: dir}, tools: Tools{Log: log}, phase: localapi.StateUp,
-			state: &State{Agent: true, Coordinators: []CoordinatorState{{Name: "c1"}}},
-		},
+		s:      supervisorOf(dir, &State{Agent: true, Coordinators: []CoordinatorState{{Name: "c1"}}}),
 	}
 	t.Cleanup(func() { c.work.Wait(); os.RemoveAll(dir) })
-	c.s.state.CSI, c.s.watch = true, newObserver(c.s)
-	c.s.notifier, c.s.protection = c.s.newNotifier(), c.s.newProtection()
+	c.s.state.CSI, c.s.life.phase = true, localapi.StateUp
 	c.fill(10)
 	c.agent = agent.New(agent.Config{
 		Ledger: ledger.Of(dir), Log: log, Inventory: func() inventory.Inventory {
@@ -134,8 +130,8 @@ func (c *scene) run(service func(context.Context) error) {
 func (c *scene) pages() (first, last string) {
 	store := certstest.Store(c.t, certstest.CA(c.t), certs.Identity{Role: certs.Coordinator, Name: "c1"})
 	for child, handler := range map[string]http.Handler{
-		childCSI:         c.csi.Handler(),
-		childAgent:       c.agent.MetricsHandler(func() agent.Sight { return c.sight }),
+		child.CSI:        c.csi.Handler(),
+		child.Agent:      c.agent.MetricsHandler(func() agent.Sight { return c.sight }),
 		"coordinator.c1": coordinator.New(c.member, c.member, store, c.member, nil, c.s.tools.Log).MetricsHandler(),
 	} {
 		if child != c.silent {
@@ -158,7 +154,7 @@ func (c *scene) page() string {
 	for range 60 {
 		start, response := time.Now(), httptest.NewRecorder()
 		c.seen.At = start.Add(-c.age)
-		c.s.watch.last, c.s.watch.tally.attempted = c.seen, start
+		c.s.observer.last, c.s.observer.tally.attempted = c.seen, start
 		if c.s.probe.Started(start.Add(-time.Minute)); !c.frozen {
 			c.s.probe.Wrote(start)
 		}

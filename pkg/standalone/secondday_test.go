@@ -1,11 +1,7 @@
 package standalone
 
 import (
-	"bytes"
-	"compress/gzip"
 	"errors"
-	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -84,40 +80,5 @@ func TestOSDsWithADiskInCommonFormOneGroup(t *testing.T) {
 	got := cluster.GroupByDisks(map[int][]string{0: {"sda"}, 1: {"sda", "sdb"}, 2: {"sdb"}, 3: {"sdc"}, 4: nil, 5: nil})
 	if diff := cmp.Diff(map[int]string{0: "sda+sdb", 1: "sda+sdb", 2: "sda+sdb"}, got); diff != "" {
 		t.Error(diff)
-	}
-}
-
-func TestLogsHaveABound(t *testing.T) {
-	const limit = 1000
-	dir := t.TempDir()
-	path := filepath.Join(dir, "osd.0.log")
-	writer, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer writer.Close()
-	for round := range 10 {
-		fmt.Fprintf(writer, "%sround %d\n", bytes.Repeat([]byte("x"), 50*limit), round)
-		if err := rotateLogs(limit, filepath.Join(dir, "*.log")); err != nil {
-			t.Fatal(err)
-		}
-	}
-	fmt.Fprint(writer, "after")
-	if now, _ := os.ReadFile(path); string(now) != "after" {
-		t.Errorf("the log has %d bytes", len(now))
-	}
-	if files, _ := os.ReadDir(dir); len(files) != 1+oldLogs {
-		t.Errorf("files: %v", files)
-	}
-	data, _ := os.ReadFile(path + ".1.gz")
-	old, err := gzip.NewReader(bytes.NewReader(data))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if text, err := io.ReadAll(old); err != nil || len(text) != 2*limit || !bytes.HasSuffix(text, []byte("round 9\n")) {
-		t.Errorf("the newest old log has %d bytes, %v", len(text), err)
-	}
-	if info, _ := os.Stat(path + ".1.gz"); info.Mode().Perm() != 0o600 {
-		t.Errorf("its mode is %v", info.Mode())
 	}
 }

@@ -21,8 +21,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/process"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // This file turns a cluster of one machine into one that other machines can join.
@@ -37,7 +39,7 @@ func (s *Supervisor) share(ctx context.Context, request machineapi.ShareRequest)
 			"`holdfast down` and `holdfast up --ceph-addr`", result.From)
 	case s.isMember():
 		return result, nil
-	case !s.isUp():
+	case !s.life.isUp():
 		return result, fault.New(fault.Unavailable, "the cluster is not up yet: `holdfast up` shows its progress")
 	case request.Address != "" && isLoopback(request.Address):
 		return result, fault.New(fault.Invalid, "--ceph-addr %s: other machines cannot reach a loopback address", request.Address)
@@ -79,18 +81,18 @@ func (s *Supervisor) planLiveMove(next *State, to string) error {
 	if err := next.checkNewAddress(to); err != nil {
 		return err
 	}
-	if err := s.findStrayFiles(func(string) bool { return true }).refusal(); err != nil { // the move restarts the OSDs
+	if err := s.processes.findStrayFiles(func(string) bool { return true }).refusal(); err != nil { // the move restarts the OSDs
 		return err
 	}
-	u, err := s.usage()
+	u, err := s.attachments.mountHost().Usage()
 	if err != nil {
 		return err
 	}
-	if len(u.mapped) > 0 || u.kernelCephFS {
+	if len(u.Mapped) > 0 || u.KernelCephFS {
 		return fault.New(fault.Busy, "volumes that the kernel has attached cannot follow the cluster to %s. Unmount them with "+
-			"`holdfast volume umount NAME`, repeat this command, and mount them again:\n  %s", to, strings.Join(u.visible(), "\n  "))
+			"`holdfast volume umount NAME`, repeat this command, and mount them again:\n  %s", to, strings.Join(u.Visible(), "\n  "))
 	}
-	if next.setAddress(to); len(u.helpers) > 0 {
+	if next.setAddress(to); len(u.Helpers) > 0 {
 		next.Kept = KeptAddress{Address: s.state.Address, Since: time.Now()}
 	}
 	return nil
@@ -108,21 +110,22 @@ func (s *Supervisor) becomeMember(next *State) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	port := next.PortHigh
-	for port > next.PortLow && errors.Join(checkPort(next.Address, port), checkPort(s.state.Address, port)) != nil {
+	for port > next.PortLow && errors.Join(listen.CheckPort(next.Address, port), listen.CheckPort(s.state.Address, port)) != nil {
 		port--
 	}
 	if port == next.PortHigh {
 		next.PortHigh--
 	}
 	next.Version, next.Member, next.OSDs, next.S3 = memberStateVersion, next.NodeName, s.state.OSDs, s.state.S3
-	if err := writeRoster(s.dir, next.firstRoster(key, port)); err != nil {
+	if err := members.WriteRoster(s.dir, next.firstRoster(key, port)); err != nil {
 		return err
 	}
 	if err := next.save(s.dir); err != nil { // last, because the roster counts only once the state names a member
 		return err
 	}
-	s.state.replaced, s.phase = true, localapi.StateStarting
-	time.AfterFunc(pollInterval, func() { // after the response
+	s.state.replaced = true
+	s.life.expectRestart()
+	time.AfterFunc(wait.Interval, func() { // after the response
 		_ = unix.Kill(os.Getpid(), s.tools.RestartSignal) // a process may always signal itself
 	})
 	return nil
@@ -184,30 +187,30 @@ func networkAddress(v6 bool) (address, name string, err error) {
 }
 
 // releaseKeptAddress stops the monitors from listening on loopback, once the last attacher that knew only that address has exited.
-func (s *Supervisor) releaseKeptAddress(ctx context.Context) error {
-	s.mu.Lock()
-	kept := s.state.Kept
-	s.mu.Unlock()
-	if kept.Address == "" || !s.isUp() {
+func (ob *observer) releaseKeptAddress(ctx context.Context) error {
+	ob.mu.Lock()
+	kept := ob.state.Kept
+	ob.mu.Unlock()
+	if kept.Address == "" || !ob.life.isUp() {
 		return nil
 	}
-	u, err := s.usage()
-	if err != nil || slices.ContainsFunc(u.helpers, func(p process.Process) bool { return p.Age() > time.Since(kept.Since)-time.Second }) {
+	u, err := ob.attachments.mountHost().Usage()
+	if err != nil || slices.ContainsFunc(u.Helpers, func(p process.Process) bool { return p.Age() > time.Since(kept.Since)-time.Second }) {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, monTimeout)
 	defer cancel()
-	c, err := s.connect(ctx)
+	c, err := ob.access.connect(ctx)
 	if err != nil {
 		return err
 	}
-	for _, m := range s.roster().MonitorsOn(s.self()) {
-		if err := cluster.EnsureMonitorAddresses(ctx, c, m.ID, s.config.Addresses(m.Daemon())); err != nil {
+	for _, m := range ob.roster().MonitorsOn(ob.self()) {
+		if err := cluster.EnsureMonitorAddresses(ctx, c, m.ID, ob.config.Addresses(m.Daemon())); err != nil {
 			return err
 		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.state.Kept = KeptAddress{}
-	return s.state.save(s.dir)
+	ob.mu.Lock()
+	defer ob.mu.Unlock()
+	ob.state.Kept = KeptAddress{}
+	return ob.state.save(ob.dir)
 }

@@ -2,9 +2,7 @@ package standalone
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"slices"
 	"time"
@@ -153,18 +151,4 @@ func (s *State) daemons() []daemon.Ref {
 		list = append(list, daemon.OSDRef(o.ID))
 	}
 	return append(list, mdsRef())
-}
-
-// writeIfChanged writes a file unless its content is unchanged, so that a repeated `up` does not trigger programs that watch the file.
-func writeIfChanged(path string, data []byte, mode os.FileMode) error {
-	old, err := os.ReadFile(path)
-	if err == nil && string(old) == string(data) {
-		if info, statErr := os.Stat(path); statErr == nil && info.Mode().Perm() == mode {
-			return nil
-		}
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read %s: %w", path, err)
-	}
-	return durable.WriteFile(path, data, mode)
 }

@@ -14,27 +14,27 @@ import (
 
 // Status returns the cluster's current status.
 func (s *Supervisor) Status(ctx context.Context) *localapi.Status {
-	s.watch.refresh(ctx)
+	s.observer.refresh(ctx)
 	return s.observedStatus(ctx, 0)
 }
 
 // polledStatus is Status for notifications, metrics and probes. They never stop polling, so they do not make a large cluster count its
 // volumes more often than an idle one.
 func (s *Supervisor) polledStatus(ctx context.Context) *localapi.Status {
-	_, volumes, _ := s.watch.snapshot()
+	_, volumes, _ := s.observer.snapshot()
 	if idlePause(volumes) <= countInterval {
 		return s.Status(ctx)
 	}
-	s.watch.refreshObservation(ctx)
+	s.observer.refreshObservation(ctx)
 	return s.observedStatus(ctx, idlePause(volumes))
 }
 
 // observedStatus builds the status from the last observation. The number of unexported keys may be older than usual by extraAge.
 func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration) *localapi.Status {
-	if s.isUp() && s.probeResult() == health.ProbeMissing { // no recent probe: the cluster was full or the machine suspended
+	if s.life.isUp() && s.probeResult() == health.ProbeMissing { // no recent probe: the cluster was full or the machine suspended
 		s.awaitProbe(ctx, statusPollTimeout)
 	}
-	seen, volumes, err := s.watch.snapshot()
+	seen, volumes, err := s.observer.snapshot()
 	st := &localapi.Status{
 		FSID: s.state.FSID, DataDir: s.dir, CephConf: s.paths.Conf(),
 		CSI:        localapi.CSI{RBDSocket: s.rbdSocket(), CephFSSocket: s.cephfsSocket(), Dir: s.csiDir()},
@@ -51,17 +51,17 @@ func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration)
 	}
 	if s.isMember() {
 		st.Machines = s.machines(ctx, seen, err)
-		f.machines, f.others, f.maintenance = st.Machines, problemsOfOthers(s), plannedOutage(st.Machines, s.roster(), seen)
+		f.machines, f.others, f.maintenance = st.Machines, s.member.ProblemsOfOthers(), plannedOutage(st.Machines, s.roster(), seen)
 	}
-	f.noAgent = len(s.agentOSDs()) > 0 && !s.member.own.paused.Load() && !datadir.IsListening(ctx, agentapi.Socket(s.dir))
+	f.noAgent = len(s.agentOSDs()) > 0 && !s.own.paused.Load() && !datadir.IsListening(ctx, agentapi.Socket(s.dir))
 	for _, id := range seen.DownOSDs() {
 		if !s.hasOSD(id) {
 			f.absentOSDs = append(f.absentOSDs, daemon.OSDRef(id).Name())
 		}
 	}
-	f.readMachine(ctx, s)
+	s.readMachine(ctx, &f)
 	if st.State, st.Daemons = f.state, f.daemons; s.state.CSI && st.State == localapi.StateUp {
-		f.orphans = s.watch.orphanCount()
+		f.orphans = s.observer.orphanCount()
 	}
 	untested := s.areKeysUntested()
 	f.unexported = s.unexportedKeys(ctx, err == nil && st.State == localapi.StateUp, extraAge)
@@ -71,42 +71,34 @@ func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration)
 	}
 	st.Protected, f.backups = s.protection.Status()
 	s.fill(st, seen)
-	st.S3 = s.buckets.status(s)
+	st.S3 = s.s3.Status()
 	report := f.report()
 	st.Health, st.Checks, st.Verdict = string(report.Health), report.Checks, report.Verdict
 	return st
 }
 
 // readMachine adds the facts that only this machine knows. It does not contact Ceph.
-func (f *facts) readMachine(ctx context.Context, s *Supervisor) {
+func (s *Supervisor) readMachine(ctx context.Context, f *facts) {
 	if isAddressLost(s.state.Address) {
 		f.lostAddress = s.state.Address
 	}
 	if s.isMember() {
-		f.holds, f.cached = historyOf(s).Holds(), s.member.pageCache.Notes()
+		f.holds, f.cached = s.history().Holds(), s.sharing.PageCache.Notes()
 	} else if !s.isClient() {
-		f.outdated = s.outdated()
+		f.outdated = s.processes.outdated()
 	}
-	s.mu.Lock()
-	f.state, f.startupErr = s.phase, s.startupErr
-	for _, name := range s.order {
-		d, looping := s.children[name].status()
-		f.daemons = append(f.daemons, d)
-		if looping {
-			f.looping = append(f.looping, name)
-		}
-	}
-	s.mu.Unlock()
+	f.state, f.startupErr = s.life.current()
+	f.daemons, f.looping = s.children.List()
 	if s.state.CSI && f.state == localapi.StateUp {
 		for _, socket := range []string{s.rbdSocket(), s.cephfsSocket()} {
 			if !datadir.IsListening(ctx, socket) {
 				f.unresponsiveSockets = append(f.unresponsiveSockets, socket)
 			}
 		}
-		s.refreshMounts(ctx)
+		s.mounts.Refresh(ctx)
 	}
 	if s.state.CSI && (f.state == localapi.StateUp || f.state == localapi.StateStarting) {
-		f.mounts = s.mounts.current(s.dir, f.state == localapi.StateUp)
+		f.mounts = s.mounts.Current(f.state == localapi.StateUp)
 	}
 	f.certificates, f.undelivered, f.hung = s.certificateChecks(time.Now()), s.notifyChecks(), s.hangs.checks(f.daemons)
 }

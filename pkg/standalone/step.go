@@ -60,28 +60,3 @@ func (s step) run(ctx context.Context) (did bool, err error) {
 	}
 	return !done, nil
 }
-
-// poll calls fn until it returns true or ctx is done. The error for a timeout includes fn's last error.
-func poll(ctx context.Context, every time.Duration, fn func(context.Context) (bool, error)) error {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	var last error
-	for {
-		select {
-		case <-ctx.Done():
-			if last != nil {
-				return fmt.Errorf("%w; the last error: %w", ctx.Err(), last)
-			}
-			return ctx.Err()
-		case <-timer.C:
-		}
-		ok, err := fn(ctx)
-		if ok {
-			return nil
-		}
-		if ctx.Err() == nil {
-			last = err
-		}
-		timer.Reset(every)
-	}
-}

@@ -3,6 +3,7 @@ package standalone
 import (
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
@@ -30,11 +31,11 @@ type volumeTally struct {
 
 // due reports whether it is time to count again. requested is false while no client requests the status.
 func (t *volumeTally) due(now time.Time, requested bool) bool {
-	wait := max(countInterval, idlePause(t.volumes))
+	pause := max(countInterval, idlePause(t.volumes))
 	if failed := t.attempted.After(t.counted); requested || failed {
-		wait = max(maxObservationAge, t.pause)
+		pause = max(maxObservationAge, t.pause)
 	}
-	return now.Sub(t.attempted) > wait
+	return now.Sub(t.attempted) > pause
 }
 
 // record stores the result of a count. After a timeout the last numbers stay, unless they are old or would call the cluster empty.
@@ -46,7 +47,7 @@ func (t *volumeTally) record(found localapi.Volumes, orphans int, timedOut bool,
 	case !timedOut || now.Sub(t.counted) > maxCountAge || t.volumes == localapi.Volumes{}:
 		t.volumes = uncounted
 	}
-	t.attempted, t.pause = now, recountPause(total, now.Sub(started))
+	t.attempted, t.pause = now, wait.RecountPause(total, now.Sub(started))
 }
 
 // orphanCounts is the result of the CSI services' last search for orphans.

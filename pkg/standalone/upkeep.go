@@ -14,6 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 )
 
 // upkeepInterval is the pause between two rounds of a single machine's recurring repairs.
@@ -42,9 +44,9 @@ func (m singleMachine) Rollout(ctx context.Context) (reconcile.Rollout, error) {
 		return reconcile.Rollout{}, fault.New(fault.Busy, "the startup finishes an upgrade itself")
 	}
 	seen, err := cluster.ObserveMonitors(ctx, m.ceph)
-	r := newRollout(m.ceph, seen, m.installed)
+	r := members.NewRollout(m.ceph, seen, m.installed)
 	if err == nil {
-		addDaemons(ctx, &r, "", m.daemons, m.outdated())
+		members.AddDaemons(ctx, &r, "", m.daemons, m.outdated())
 	}
 	return r, err
 }
@@ -71,7 +73,7 @@ func (m singleMachine) finalize(ctx context.Context, isHopeless func(context.Con
 		return err
 	}
 	var step reconcile.Step
-	err = pollWithTimeout(ctx, healthTimeout, "the cluster has not become healthy", "`holdfast status`", func(ctx context.Context) (bool, error) {
+	err = wait.Within(ctx, healthTimeout, "the cluster has not become healthy", "`holdfast status`", func(ctx context.Context) (bool, error) {
 		now, err := m.Rollout(ctx)
 		if err == nil {
 			step, err = now.Next(ctx)

@@ -10,40 +10,40 @@ import (
 )
 
 // ensureUsers gives the daemons and the built-in users the caps that this version of Holdfast needs.
-func (s *Supervisor) ensureUsers(ctx context.Context) error {
-	c, err := s.connect(ctx)
+func (a *cephAccess) ensureUsers(ctx context.Context) error {
+	c, err := a.connect(ctx)
 	if err != nil {
 		return err
 	}
 	isCSI := func(e daemon.Entity) bool { return e.Name == daemon.Provisioner || e.Name == daemon.Node }
-	changed, err := cluster.EnsureCaps(ctx, c, slices.DeleteFunc(daemon.Entities(s.daemons()), isCSI)...)
-	s.logCaps(changed)
+	changed, err := cluster.EnsureCaps(ctx, c, slices.DeleteFunc(daemon.Entities(a.daemons()), isCSI)...)
+	a.logCaps(changed)
 	if err != nil {
 		return err
 	}
-	return s.grantPoolAccess(ctx)
+	return a.grantPoolAccess(ctx)
 }
 
 // grantPoolAccess gives the CSI users access to the pools for images, including those that were created since the cluster came up.
-func (s *Supervisor) grantPoolAccess(ctx context.Context) error {
-	c, err := s.connect(ctx)
+func (a *cephAccess) grantPoolAccess(ctx context.Context) error {
+	c, err := a.connect(ctx)
 	if err != nil {
 		return err
 	}
 	changed, err := cluster.EnsureCSIUsers(ctx, c, cluster.CSIUsers{})
-	s.logCaps(changed)
+	a.logCaps(changed)
 	return err
 }
 
-func (s *Supervisor) logCaps(changed []string) {
+func (a *cephAccess) logCaps(changed []string) {
 	for _, name := range changed {
-		s.tools.Log.Info("updated capabilities", "name", name)
+		a.tools.Log.Info("updated capabilities", "name", name)
 	}
 }
 
 // ensureUser creates a user with these caps unless it exists, and returns its key.
-func (s *Supervisor) ensureUser(ctx context.Context, name string, caps daemon.Caps) (storage.Secret, error) {
-	c, err := s.connect(ctx)
+func (a *cephAccess) ensureUser(ctx context.Context, name string, caps daemon.Caps) (storage.Secret, error) {
+	c, err := a.connect(ctx)
 	if err != nil {
 		return storage.Secret{}, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/osdhold"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
@@ -28,7 +29,7 @@ type facts struct {
 	unresponsiveSockets []string // CSI sockets that do not respond
 	orphans             orphanCounts
 	probe               health.Probe
-	mounts              []mountStatus
+	mounts              []mounts.Status
 	cached              []localapi.Check // see mounts.PageCache
 	noAgent             bool             // OSDs need the agent, and none responds
 	absentOSDs          []string         // the names of the OSDs that are down and have no directory here

@@ -13,13 +13,13 @@ import (
 )
 
 // countVolumes returns the number of volumes of each driver. On error, both counts are -1.
-func (s *Supervisor) countVolumes(ctx context.Context) (rbd, cephfs int, err error) {
-	for _, socket := range []string{s.rbdSocket(), s.cephfsSocket()} {
+func (ob *observer) countVolumes(ctx context.Context) (rbd, cephfs int, err error) {
+	for _, socket := range []string{ob.rbdSocket(), ob.cephfsSocket()} {
 		if err := callController(ctx, socket); err != nil {
 			return -1, -1, err
 		}
 	}
-	counts, err := volumeapi.NewClient(volumeapi.Socket(s.dir)).Counts(ctx)
+	counts, err := volumeapi.NewClient(volumeapi.Socket(ob.dir)).Counts(ctx)
 	if err != nil {
 		return -1, -1, err
 	}

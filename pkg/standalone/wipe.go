@@ -17,10 +17,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/certstore"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/protect"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -80,7 +84,7 @@ func (s *Supervisor) ownEntries() map[string]bool {
 		names[filepath.Base(s.paths.Data(r))] = true
 	}
 	if s.isMember() {
-		names[filepath.Base(rosterPath(s.dir))] = true
+		names[filepath.Base(members.RosterPath(s.dir))] = true
 		for _, kind := range []daemon.Kind{daemon.Mon, daemon.Mgr, daemon.MDS} { // also those of daemons that have moved away
 			stores, _ := filepath.Glob(s.paths.Data(daemon.Ref{Kind: kind, ID: "*"})) // fails only for a bad pattern
 			for _, store := range stores {
@@ -88,9 +92,9 @@ func (s *Supervisor) ownEntries() map[string]bool {
 			}
 		}
 	}
-	names[filepath.Base(s.gatewayDir())], names[filepath.Base(s.paths.Data(gatewayRef()))] = s.lastGateway() != nil, s.lastGateway() != nil
-	_, err := os.Stat(s.uiPageFile(""))
-	names[uiDirName], names[notify.DirName] = err == nil, notify.Directory{DataDir: s.dir}.IsOwn()
+	hadGateway := s.lastGateway() != nil
+	names[filepath.Base(gateway.Dir(s.dir))], names[filepath.Base(s.paths.Data(gateway.Ref()))] = hadGateway, hadGateway
+	names[overview.PageDirName], names[notify.DirName] = s.pageConfig().HasFiles(), notify.Directory{DataDir: s.dir}.IsOwn()
 	names[certstore.DirName] = s.certificates().Exists()
 	names[protect.DirName], names[protect.CommandsDirName] = true, true
 	names[plansDir] = !s.hasStacks()
@@ -130,18 +134,18 @@ func noMountsBelow(dir string) error {
 }
 
 // checkStartable refuses to start a cluster that lacks an essential part. Recreating the part would hide the loss.
-func (s *Supervisor) checkStartable() error {
-	if s.state.Wiping {
-		return fault.New(fault.Precondition, "the cluster in %s is being removed: run `holdfast down --wipe` to finish the removal", s.dir)
+func (l *loader) checkStartable() error {
+	if l.state.Wiping {
+		return fault.New(fault.Precondition, "the cluster in %s is being removed: run `holdfast down --wipe` to finish the removal", l.dir)
 	}
-	if !s.state.Formed || s.isClient() || s.isMember() { // the other machines make up for what a member lacks
+	if !l.state.Formed || l.isClient() || l.isMember() { // the other machines make up for what a member lacks
 		return nil
 	}
-	rescue := facts{dir: s.dir}.command("rescue")
-	if s.state.Rescue.interrupted() {
-		return fault.New(fault.Precondition, "the rescue of the cluster in %s was interrupted: repeat `%s`, with the same flags", s.dir, rescue)
+	rescue := datadir.Command(l.dir, "rescue")
+	if l.state.Rescue.interrupted() {
+		return fault.New(fault.Precondition, "the rescue of the cluster in %s was interrupted: repeat `%s`, with the same flags", l.dir, rescue)
 	}
-	if missing := s.state.missingParts(s.dir); len(missing) > 0 {
+	if missing := l.state.missingParts(l.dir); len(missing) > 0 {
 		return fault.New(fault.Precondition, "parts of the cluster are missing: %s; nothing was changed. If they were moved or their file "+
 			"system is not mounted, put them back and run `holdfast up` again. If they are lost, run `%s`", strings.Join(missing, ", "), rescue)
 	}

@@ -30,7 +30,8 @@ var layers = [][]string{
 		"pkg/internal/nas", "pkg/internal/diskgrow", "pkg/internal/rookconvert", "pkg/internal/clientfile",
 		"pkg/internal/reconcile", "pkg/internal/roster", "pkg/internal/backup", "pkg/internal/backupapi", "pkg/internal/protect",
 		"pkg/internal/backupjob", "pkg/internal/claimbackup", "pkg/internal/osdfile",
-		"pkg/internal/supervisor/mounts", "pkg/internal/supervisor/members"},
+		"pkg/internal/supervisor/child", "pkg/internal/supervisor/gateway", "pkg/internal/supervisor/listen", "pkg/internal/supervisor/members",
+		"pkg/internal/supervisor/mounts", "pkg/internal/supervisor/page"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
@@ -43,7 +44,7 @@ var layers = [][]string{
 		"pkg/vdisk/vdi", "pkg/vdisk/vmdk", "pkg/internal/bay", "pkg/internal/overview",
 		"pkg/internal/acmedns", "pkg/internal/tlscert", "pkg/internal/dumpfile", "pkg/internal/peer", "pkg/internal/machineapi",
 		"pkg/internal/progress", "pkg/internal/restic", "pkg/internal/osdhold",
-		"pkg/internal/filelock", "pkg/internal/pathid", "pkg/internal/datadir", "pkg/internal/keyexport"},
+		"pkg/internal/filelock", "pkg/internal/pathid", "pkg/internal/datadir", "pkg/internal/keyexport", "pkg/internal/supervisor/wait"},
 	// Pure: no files, no network, no clock, no randomness.
 	{"csi/capability", "csi/parameter", "csi/topology", "csi/volumeid", "pkg/coordinator/fsm", "pkg/crush", "pkg/disk/signature",
 		"pkg/executor", "pkg/fleet", "pkg/flight", "pkg/health", "pkg/keylock", "pkg/layout", "pkg/obs/alerts", "pkg/obs/codes", "pkg/partition",
@@ -74,7 +75,7 @@ var neighbours = map[string][]string{
 	"pkg/internal/cephjson": {"pkg/crush", "pkg/placement", "pkg/placement/osdmap"},
 
 	"pkg/internal/backup":    {"pkg/internal/backupapi", "pkg/internal/backupjob", "pkg/internal/claimbackup", "pkg/internal/protect"},
-	"pkg/internal/backupapi": {"pkg/internal/protect"},
+	"pkg/internal/backupapi": {"pkg/internal/protect", "pkg/internal/supervisor/page"},
 	"pkg/internal/backupjob": {"pkg/internal/claimbackup"},
 
 	"pkg/metrics": {"pkg/ceph/survey"},
@@ -91,12 +92,21 @@ var neighbours = map[string][]string{
 	"pkg/cephd": { // for the list of monitors, and the daemons' stores and sockets
 		"pkg/operator/pods", "pkg/rescue", "pkg/internal/reconcile", "pkg/internal/roster", "pkg/internal/supervisor/members",
 	},
-	"pkg/internal/roster": {"pkg/internal/supervisor/members"},
-	"pkg/rescue":          {"pkg/operator/pods"},
-	"pkg/certs":           {"pkg/coordinator/raftnode", "pkg/metrics", "pkg/rpc/coordinatorapi"},
+	"pkg/internal/roster":             {"pkg/internal/supervisor/members"},
+	"pkg/internal/reconcile":          {"pkg/internal/supervisor/members"},
+	"pkg/internal/certstore":          {"pkg/internal/supervisor/gateway", "pkg/internal/supervisor/page"},
+	"pkg/internal/uibackend":          {"pkg/internal/supervisor/page"},
+	"pkg/internal/clientfile":         {"pkg/internal/supervisor/mounts"},
+	"pkg/internal/supervisor/child":   {"pkg/internal/supervisor/gateway", "pkg/internal/supervisor/page"},
+	"pkg/internal/supervisor/listen":  {"pkg/internal/supervisor/gateway", "pkg/internal/supervisor/page"},
+	"pkg/internal/supervisor/gateway": {"pkg/internal/supervisor/members"}, // for the name of its daemon
+	"pkg/rescue":                      {"pkg/operator/pods"},
+	"pkg/certs":                       {"pkg/coordinator/raftnode", "pkg/metrics", "pkg/rpc/coordinatorapi"},
 
 	"pkg/rpc/coordinatorapi/coordinatorv1": {"pkg/rpc/coordinatorapi"},
-	"pkg/preflight":                        {"pkg/cephd", "pkg/internal/osdfile"}, // to check free space
+	"pkg/preflight": { // to check free space, ports and packages
+		"pkg/cephd", "pkg/internal/osdfile", "pkg/internal/supervisor/gateway", "pkg/internal/supervisor/listen",
+	},
 	"pkg/rpc/unixhttp": {
 		"csi/server", "pkg/metrics", "pkg/rpc/agentapi", "pkg/rpc/localapi", "pkg/rpc/volumeapi", "pkg/internal/overview",
 	},
@@ -105,7 +115,7 @@ var neighbours = map[string][]string{
 	"pkg/rpc/localapi":     {"pkg/internal/overview", "pkg/internal/machineapi"},
 	"pkg/internal/peer":    {"pkg/internal/machineapi"},
 	"pkg/smart":            {"pkg/internal/overview"},
-	"pkg/internal/cluster": {"pkg/internal/uibackend", "pkg/internal/reconcile"},
+	"pkg/internal/cluster": {"pkg/internal/uibackend", "pkg/internal/reconcile", "pkg/internal/supervisor/members"},
 
 	"pkg/kubejoin":   {"pkg/internal/clientfile"},
 	"pkg/ledger":     {"pkg/cephd", "pkg/internal/support", "pkg/machine"},

@@ -10,9 +10,6 @@ import (
 
 const maxMethods = 180
 
-// methodExceptions lists the types that are still larger. A number may only fall.
-var methodExceptions = map[string]int{"pkg/standalone.Supervisor": 410}
-
 func TestNoTypeHasTooManyMethods(t *testing.T) {
 	counts := map[string]int{}
 	for name, p := range packages(t) {
@@ -29,8 +26,8 @@ func TestNoTypeHasTooManyMethods(t *testing.T) {
 		}
 	}
 	for name, n := range counts {
-		if limit := max(maxMethods, methodExceptions[name]); n > limit {
-			t.Errorf("%s has %d methods, and the limit is %d: give a part of its work a type of its own", name, n, limit)
+		if n > maxMethods {
+			t.Errorf("%s has %d methods, and the limit is %d: give a part of its work a type of its own", name, n, maxMethods)
 		}
 	}
 }

@@ -37,7 +37,8 @@ func (r Rollout) conclude(ctx context.Context) (Step, error) {
 			return Step{Kind: Finalize, Reason: "the upgrade to Ceph " + r.Target.String() + " is being finalized"}, err
 		}
 	}
-	return Step{Kind: Wait, Reason: fmt.Sprintf("the daemons run Ceph %s, and not all of them %s: see `ceph versions`", running, r.Target)}, nil
+	return Step{Kind: Wait, Reason: fmt.Sprintf("the daemons run Ceph %s, and not all of them %s: see `ceph versions`", running, r.Target)},
+		nil
 }
 
 // IsUnfinished reports whether an upgrade to the target has left changes to Ceph to be made after the restarts.

@@ -78,7 +78,8 @@ func TestTheStepsOfARollout(t *testing.T) {
 			"mgr.a osd.0@a", func(f *fakeCeph, _ *Rollout) { f.noVolumes = true }, "mgr.a, error: " + ErrNoVolumesModule.Error() + ": ImportError",
 		},
 		"a broken module for volumes prevents the finalization": {
-			"", func(f *fakeCeph, _ *Rollout) { f.required, f.noVolumes = "pacific", true }, "error: " + ErrNoVolumesModule.Error() + ": ImportError",
+			"", func(f *fakeCeph, _ *Rollout) { f.required, f.noVolumes = "pacific", true }, "error: " + ErrNoVolumesModule.Error() +
+				": ImportError",
 		},
 	} {
 		f := newFakeCeph()

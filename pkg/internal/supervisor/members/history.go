@@ -1,5 +1,3 @@
-// Package members has the rules by which the machines of a cluster treat each other: who may return, whose reports count, and what each
-// reports about itself. It must not import the supervisor, which passes values and small interfaces.
 package members
 
 import (

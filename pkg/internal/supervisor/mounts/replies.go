@@ -1,4 +1,4 @@
-// Package mounts has the supervisor's rules for the volumes that are mounted on its machine. It must not import the supervisor.
+// Package mounts finds, restores and releases the volumes that are mounted on the supervisor's machine. It must not import the supervisor.
 package mounts
 
 import (

@@ -1,0 +1,141 @@
+package page
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"net/url"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/internal/certstore"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
+	"github.com/holdfast-storage/holdfast/pkg/internal/tlscert"
+)
+
+// createDirs creates DIR/ui, which only root can enter, and the page's working directory, in which the page cannot create files.
+func (p *Page) createDirs() error {
+	err := errors.Join(os.MkdirAll(p.file(), 0o700), os.MkdirAll(p.workFile(""), 0o711))
+	if err == nil {
+		err = errors.Join(os.Chmod(p.file(), 0o700), os.Chmod(p.workFile(""), 0o711)) // regardless of the umask and the earlier mode
+	}
+	if err != nil {
+		return fmt.Errorf("create the web page's directory: %w", err)
+	}
+	return nil
+}
+
+// writeForPage writes a file that only the system account of the web page's process can read.
+func (p *Page) writeForPage(name string, data []byte) error {
+	if err := datadir.WriteIfChanged(p.workFile(name), data, 0o400); err != nil {
+		return err
+	}
+	if err := os.Chown(p.workFile(name), nobody, nobody); err != nil {
+		return fmt.Errorf("give the web page access to its file: %w", err)
+	}
+	return nil
+}
+
+// newSessionKey invalidates all sessions and login links.
+func (p *Page) newSessionKey() error {
+	return p.writeForPage(overview.KeyFile, overview.NewSessionKey())
+}
+
+func (p *Page) writeFiles(settings overview.PageSettings) error {
+	if err := p.createDirs(); err != nil {
+		return err
+	}
+	key, err := os.ReadFile(p.workFile(overview.KeyFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = p.newSessionKey()
+	} else if err == nil {
+		err = p.writeForPage(overview.KeyFile, key) // rewrite it: a crash or a restore may have changed its owner
+	}
+	if err != nil || !settings.UsesTLS() {
+		return err
+	}
+	pem, err := p.chosenCertificate()
+	if err == nil && pem == nil {
+		pem, err = p.ownCertificate(settings)
+	}
+	if err != nil {
+		if _, statErr := os.Stat(p.workFile(overview.CertificateFile)); statErr == nil {
+			return nil // the page keeps its certificate, and the status reports the fault
+		}
+		return err
+	}
+	return p.writeForPage(overview.CertificateFile, pem)
+}
+
+// hostNames returns the names and addresses by which browsers can reach the page.
+func hostNames(settings overview.PageSettings) (names []string, addresses []net.IP) {
+	if host, err := os.Hostname(); err == nil {
+		names = append(names, strings.ToLower(host))
+	}
+	names = append(names, "localhost")
+	addresses = append(addresses, net.IPv4(127, 0, 0, 1))
+	if bound, err := netip.ParseAddrPort(settings.Listen); err == nil && !bound.Addr().IsUnspecified() {
+		addresses = append(addresses, bound.Addr().AsSlice())
+	}
+	if public, err := url.Parse(settings.URL); err == nil && public.Hostname() != "" {
+		if ip := net.ParseIP(public.Hostname()); ip != nil {
+			addresses = append(addresses, ip)
+		} else if !slices.Contains(names, public.Hostname()) {
+			names = append(names, public.Hostname())
+		}
+	}
+	return names, addresses
+}
+
+// ownCertificate returns a certificate from the cluster's CA, which it issues or renews if necessary.
+func (p *Page) ownCertificate(settings overview.PageSettings) ([]byte, error) {
+	names, addresses := hostNames(settings)
+	pem, _ := os.ReadFile(p.file("own.pem")) // an unreadable certificate is replaced
+	if current, err := certs.ParseServer(pem); err == nil && time.Until(current.Lasts(names, addresses)) > certs.ServerLife/3 {
+		return pem, nil
+	}
+	ca, err := certs.ReadCA(p.CADir)
+	if err != nil {
+		return nil, err
+	}
+	pair, err := ca.IssueServer(names, addresses, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	pem = slices.Concat(pair.Cert, pair.Key)
+	return pem, datadir.WriteIfChanged(p.file("own.pem"), pem, 0o600)
+}
+
+// certificateName returns the page's HOST:PORT, using the host name in its certificate. If the cluster's own CA issued the certificate,
+// it also returns the fingerprint, which the user compares with the browser's warning.
+func (p *Page) certificateName(settings overview.PageSettings) (host, fingerprint string, err error) {
+	file := p.workFile(overview.CertificateFile)
+	served, err := tlscert.Watch(file, "")
+	if err != nil {
+		return "", "", err
+	}
+	leaf, bound := served.Leaf(), netip.MustParseAddrPort(settings.Listen)
+	own, _ := os.ReadFile(p.file("own.pem"))
+	current, _ := os.ReadFile(file)
+	if bytes.Equal(own, current) {
+		fingerprint = overview.Fingerprint(leaf.Raw)
+	}
+	name := slices.IndexFunc(leaf.DNSNames, func(name string) bool { return !strings.HasPrefix(name, "*") })
+	if name < 0 || fingerprint != "" && !bound.Addr().IsUnspecified() {
+		return settings.Listen, fingerprint, nil
+	}
+	return net.JoinHostPort(leaf.DNSNames[name], strconv.Itoa(int(bound.Port()))), fingerprint, nil
+}
+
+// chosenCertificate returns the chain and key that the user chose for the web page, as PEM; nil if there is none. It reads one small file.
+func (p *Page) chosenCertificate() (pem []byte, err error) {
+	return (certstore.Store{DataDir: p.Dir}).PEM(certstore.UI)
+}

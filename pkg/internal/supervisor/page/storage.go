@@ -1,0 +1,115 @@
+package page
+
+import (
+	"context"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// listStorage lists volumes, snapshots and buckets for the page.
+func (p *Page) listStorage(ctx context.Context) (all overview.Storage, err error) {
+	if p.HasCSI {
+		if all, err = p.listVolumes(ctx); err != nil {
+			return all, err
+		}
+	}
+	buckets, err := p.storage.Buckets(ctx)
+	for _, b := range buckets {
+		all.Buckets = append(all.Buckets, overview.Bucket{Name: b.Name, Size: b.Bytes, Objects: b.Objects})
+	}
+	if err != nil {
+		all.BucketsError = err.Error()
+	}
+	return all, nil
+}
+
+func (p *Page) listVolumes(ctx context.Context) (all overview.Storage, err error) {
+	client, err := csiclient.Open(p.Dir)
+	if err != nil {
+		return all, err
+	}
+	defer client.Close()
+	volumes, err := client.List(ctx)
+	if err != nil {
+		return all, err
+	}
+	for _, v := range volumes {
+		all.Volumes = append(all.Volumes, describeVolume(ctx, client, v))
+	}
+	inventory, err := client.Admin().Records(ctx)
+	if err == nil {
+		err = volumeapi.Incomplete(inventory.Problems)
+	}
+	for _, r := range inventory.Records {
+		if r.Kind == "snapshot" && r.State == "ready" && r.Origin != nil {
+			all.Snapshots = append(all.Snapshots, overview.Snapshot{Name: r.Name, Volume: r.Origin.Name, Size: r.Bytes, Created: r.Created})
+		}
+	}
+	return all, err
+}
+
+func describeVolume(ctx context.Context, client *csiclient.Client, v csiclient.Volume) overview.Volume {
+	shown := overview.Volume{ID: v.ID, Name: v.Name, Claim: v.Claim, Shared: v.Driver == storage.CephFS, Size: v.Bytes, Mounts: v.Mounts}
+	if len(v.Mounts) == 0 {
+		shown.Mounts = v.Nodes
+	} else {
+		ctx, cancel := context.WithTimeout(ctx, statsTimeout)
+		defer cancel()
+		if usage, mounted, err := client.Stats(ctx, v); err == nil && mounted {
+			shown.Used = usage.Used
+			if usage.Abnormal {
+				shown.Fault = usage.Condition
+			}
+		}
+	}
+	switch {
+	case len(v.Missing) > 0:
+		shown.Fault = "it should be mounted at " + strings.Join(v.Missing, ", ") + ", but is not"
+	case v.Abnormal:
+		shown.Fault = v.Condition
+	}
+	return shown
+}
+
+// changeVolume creates, expands or snapshots a volume.
+func (p *Page) changeVolume(ctx context.Context, a overview.Action) error {
+	client, err := csiclient.Open(p.Dir)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if a.Verb == overview.CreateVolume {
+		request := csiclient.Request{Name: a.Name, Driver: storage.RBD, Bytes: a.Size}
+		if a.Shared {
+			request.Driver = storage.CephFS
+		}
+		if err = client.CheckNameFree(ctx, "volume", "", a.Name); err == nil {
+			_, err = client.Create(ctx, request)
+		}
+		return err
+	}
+	v, err := client.Find(ctx, a.Volume, "")
+	if err == nil {
+		err = p.storage.CheckRestored(ctx, backupapi.MarkOf(v.Name, v.Driver, v.Context))
+	}
+	switch {
+	case err != nil:
+	case a.Verb == overview.SnapshotVolume:
+		if err = client.CheckNameFree(ctx, "snapshot", "", a.Name); err == nil {
+			_, err = client.Snapshot(ctx, v, a.Name)
+		}
+	case a.Size == v.Bytes: // unlike the command, the page would report that as a growth
+		err = fault.New(fault.Invalid, "volume %s is already %s: enter a larger size", v.Name, v.Bytes)
+	default:
+		if err = v.CheckNewSize(a.Size); err == nil {
+			_, err = client.Expand(ctx, v, a.Size)
+		}
+	}
+	return err
+}

@@ -1,0 +1,130 @@
+package standalone
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/clientfile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// cephAccess connects to the cluster, and creates the users and pools that the machine needs there.
+type cephAccess struct {
+	*installation
+}
+
+func (a *cephAccess) dialAsClient(ctx context.Context, file clientfile.File, user daemon.Entity) (ceph.Cluster, error) {
+	return a.tools.Dialer.Dial(ctx,
+		ceph.Endpoint{ID: storage.ClusterID(file.FSID), Monitors: file.Monitors}, ceph.Credentials{User: user.User(), Key: user.Key})
+}
+
+// ensureCoordinatorKey creates the coordinators' Ceph user and writes its key file.
+func (a *cephAccess) ensureCoordinatorKey(ctx context.Context) error {
+	key, err := a.ensureUser(ctx, daemon.Coordinator, daemon.CoordinatorCaps())
+	if err != nil {
+		return err
+	}
+	return datadir.WriteIfChanged(a.coordinatorKey(), []byte(key.Reveal()+"\n"), 0o600)
+}
+
+// currentKeys returns everything that an export contains.
+func (a *cephAccess) currentKeys(ctx context.Context) (keyFile, error) {
+	k, err := storedKeys(a.dir, a.state.FSID)
+	if err != nil || a.isClient() {
+		return k, err
+	}
+	cluster, err := a.connect(ctx)
+	if err != nil {
+		return k, err
+	}
+	stored, err := cephadmin.ConfigKeyDump(ctx, cluster, osd.EncryptionKeyPrefix)
+	if err != nil {
+		return k, fmt.Errorf("read the keys of encrypted OSDs: %w", err)
+	}
+	for name, key := range stored {
+		if uuid, _, _ := strings.Cut(strings.TrimPrefix(name, osd.EncryptionKeyPrefix), "/"); name == osd.EncryptionKeyName(uuid) {
+			k.OSDs[uuid] = strings.TrimSpace(key)
+		}
+	}
+	return k, nil
+}
+
+// ensureDaemonKey creates a daemon's key unless this machine has it.
+func (a *cephAccess) ensureDaemonKey(ctx context.Context, ref daemon.Ref) error {
+	if _, err := a.readKey(ref.Entity()); err == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	if ref.Kind == daemon.Mgr {
+		c, err := a.connect(ctx)
+		if err == nil {
+			err = cluster.SkipUnusedModules(ctx, c, ref.ID)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	key, err := a.ensureUser(ctx, ref.Entity(), daemon.CapsOf(ref))
+	if err == nil {
+		_, err = a.updateKeyFile(ref.Entity(), key.Reveal())
+	}
+	return err
+}
+
+func (a *cephAccess) reachMonitors(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	c, err := a.connect(ctx)
+	if err == nil {
+		err = cephadmin.MonStat(ctx, c)
+	}
+	if errors.Is(err, fault.Denied) {
+		return errors.Join(err, a.fetchAdminKey(ctx)) // the next attempt uses the fetched key
+	}
+	return err
+}
+
+func (a *cephAccess) ensurePools(ctx context.Context, list []cluster.Pool) error {
+	c, err := a.connect(ctx)
+	if err != nil {
+		return err
+	}
+	return cluster.EnsurePools(ctx, c, list)
+}
+
+// ensureGatewayPools creates the gateway's pools. The monitors' defaults describe a single machine, so a member copies the redundancy of
+// the pool of the volumes' records, which grows with the cluster.
+func (a *cephAccess) ensureGatewayPools(ctx context.Context) error {
+	if !a.isMember() {
+		return a.ensurePools(ctx, gatewayPools)
+	}
+	c, err := a.connect(ctx)
+	if err != nil {
+		return err
+	}
+	return cluster.EnsurePoolsLike(ctx, c, gatewayPools, daemon.PoolRecords)
+}
+
+// connect returns the administrator's connection, or on a client that of its provisioner. The Dialer shares it.
+func (a *cephAccess) connect(ctx context.Context) (ceph.Cluster, error) {
+	if file := a.client.Load(); file != nil {
+		return a.dialAsClient(ctx, *file, file.Users()[daemon.Provisioner])
+	}
+	key, err := a.readKey(daemon.Admin)
+	if err != nil {
+		return nil, err
+	}
+	return a.tools.Dialer.Dial(ctx,
+		ceph.Endpoint{ID: storage.ClusterID(a.state.FSID), Monitors: a.monitorAddresses()},
+		ceph.Credentials{User: "admin", Key: key})
+}

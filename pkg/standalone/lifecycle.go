@@ -1,0 +1,104 @@
+package standalone
+
+import (
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// lifecycle is the supervisor's phase, and the events of the startup or the stop that is in progress.
+type lifecycle struct {
+	log      *slog.Logger
+	started  time.Time
+	stopping chan localapi.DownRequest
+
+	mu         sync.Mutex
+	phase      string // one of localapi's State constants
+	startupErr error  // why startup does not complete
+	events     *hub
+}
+
+// requestStop makes Run stop everything.
+func (l *lifecycle) requestStop(request localapi.DownRequest) {
+	l.mu.Lock()
+	if l.phase != localapi.StateStopping {
+		l.phase, l.events = localapi.StateStopping, newHub()
+	}
+	l.mu.Unlock()
+	select {
+	case l.stopping <- request:
+	default: // a stop was already requested
+	}
+}
+
+// isInTransition reports whether an ordinary start or stop is in progress, during which daemons are expected to be down.
+func (l *lifecycle) isInTransition() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	stuck := l.startupErr != nil || time.Since(l.started) > quietStart
+	return l.phase == localapi.StateStopping || l.phase == localapi.StateStarting && !stuck
+}
+
+func (l *lifecycle) isUp() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.phase == localapi.StateUp
+}
+
+func (l *lifecycle) hub() *hub {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.events
+}
+
+func (l *lifecycle) publish(e localapi.Event) {
+	l.hub().publish(e)
+	if e.State == localapi.EventDone {
+		l.log.Info("finished step", obs.KeyStep, e.Step, obs.KeyTook, time.Duration(e.Took*float64(time.Second)).Round(time.Millisecond))
+	}
+}
+
+func (l *lifecycle) notify(text string) {
+	l.log.Warn("note", "text", text)
+	l.publish(localapi.Event{State: localapi.EventNote, Text: text})
+}
+
+func (l *lifecycle) isStopping() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.phase == localapi.StateStopping
+}
+
+// current returns the phase, and why the startup does not complete.
+func (l *lifecycle) current() (phase string, startupErr error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.phase, l.startupErr
+}
+
+// endStartup records the result of an attempt to start, and returns the events of that attempt.
+func (l *lifecycle) endStartup(err error) *hub {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.startupErr = err; err == nil {
+		l.phase = localapi.StateUp
+	}
+	return l.events
+}
+
+// restartEvents separates the events of another attempt from those of the last one.
+func (l *lifecycle) restartEvents() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.events = newHub()
+}
+
+// expectRestart records that a new supervisor is about to replace this one.
+func (l *lifecycle) expectRestart() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.phase = localapi.StateStarting
+}

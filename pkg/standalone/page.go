@@ -1,0 +1,65 @@
+package standalone
+
+import (
+	"context"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/page"
+	"github.com/holdfast-storage/holdfast/pkg/internal/uibackend"
+	"github.com/holdfast-storage/holdfast/pkg/objectstore"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// pageConfig describes this machine for package page.
+func (in *installation) pageConfig() page.Config {
+	return page.Config{
+		Dir: in.dir, CADir: in.coordinatorDir(caDir), FSID: in.state.FSID, NodeName: in.state.NodeName, HasCSI: in.state.CSI,
+		NoAgent:    in.state.NoAgent,
+		Executable: in.tools.Executable, Log: in.tools.Log,
+	}
+}
+
+func (s *Supervisor) describeForPage(ctx context.Context) (uibackend.Cluster, error) {
+	starting := s.life.isInTransition() // the status may take until after the start
+	c := uibackend.Cluster{Status: *s.Status(ctx), Targets: uibackend.Targets(s.notifyTargets(ctx))}
+	c.InTransition = starting || s.life.isInTransition()
+	seen, _, _ := s.observer.snapshot()
+	c.Snapshot = seen.Snapshot
+	for _, d := range c.Status.Daemons {
+		c.Daemons = append(c.Daemons, overview.Daemon{Name: d.Name, Running: d.State == localapi.DaemonRunning, Restarts: d.Restarts})
+	}
+	return c, nil
+}
+
+// pageSource is the page.Cluster and the page.Storage of this machine.
+type pageSource struct {
+	*installation
+	life       *lifecycle
+	notifier   *notify.Notifier
+	protection protection
+
+	describe func(context.Context) (uibackend.Cluster, error)
+}
+
+func (p *pageSource) IsStopping() bool               { return p.life.isStopping() }
+func (p *pageSource) CoordinatorAddresses() []string { return p.coordinatorAddresses() }
+
+func (p *pageSource) TestTarget(ctx context.Context, name string) error {
+	return p.notifier.Test(ctx, name)
+}
+
+func (p *pageSource) CheckRestored(ctx context.Context, volume backupapi.Marked) error {
+	return p.protection.CheckRestored(ctx, volume)
+}
+
+func (p *pageSource) Buckets(ctx context.Context) ([]objectstore.Bucket, error) {
+	if p.enabledGateway() == nil {
+		return nil, nil
+	}
+	return gateway.ListBuckets(ctx, p.dir)
+}
+
+func (p *pageSource) Describe(ctx context.Context) (uibackend.Cluster, error) { return p.describe(ctx) }
