@@ -108,8 +108,12 @@ func (s *Server) isAnyLossResolved(ctx context.Context) bool {
 		return true
 	}
 	for cluster, lost := range s.census.lostByCluster() {
-		resolved, err := s.recheckLost(ctx, cluster, lost)
-		if resolved {
+		site, err := s.connect(ctx, cluster, nil)
+		remaining := lost
+		if err == nil {
+			remaining, err = s.recheckLost(ctx, site, lost)
+		}
+		if len(remaining) < len(lost) {
 			return true
 		}
 		if err != nil && ctx.Err() == nil {
@@ -119,29 +123,26 @@ func (s *Server) isAnyLossResolved(ctx context.Context) bool {
 	return false
 }
 
-func (s *Server) recheckLost(ctx context.Context, cluster storage.ClusterID, lost []lostRecord) (resolved bool, err error) {
-	site, err := s.connect(ctx, cluster, nil)
-	if err != nil {
-		return false, err
-	}
-	records := make([]*record.Record, 0, len(lost))
+// recheckLost returns the records that are still lost, including those that cannot be checked.
+func (s *Server) recheckLost(ctx context.Context, site clustermap.Site, lost []lostRecord) (remaining []lostRecord, failed error) {
+	var read []lostRecord
+	var records []*record.Record
 	for _, l := range lost {
-		r, err := s.storeFor(site, l.kind).Read(ctx, l.key)
-		if errors.Is(err, fault.NotFound) || err == nil && r.Incarnation != l.incarnation {
-			return true, nil
-		}
-		if err != nil {
-			return false, err
-		}
-		records = append(records, r)
-	}
-	for _, presence := range s.Backend.Present(ctx, site, records) {
-		if presence == nil {
-			return true, nil
-		}
-		if !errors.Is(presence, record.ErrMissing) {
-			err = presence
+		switch r, err := s.storeFor(site, l.kind).Read(ctx, l.key); {
+		case errors.Is(err, fault.NotFound) || err == nil && r.Incarnation != l.incarnation:
+		case err != nil:
+			remaining, failed = append(remaining, l), err
+		default:
+			read, records = append(read, l), append(records, r)
 		}
 	}
-	return false, err
+	for i, presence := range s.Backend.Present(ctx, site, records) {
+		if presence != nil {
+			remaining = append(remaining, read[i])
+		}
+		if presence != nil && !errors.Is(presence, record.ErrMissing) {
+			failed = presence
+		}
+	}
+	return remaining, failed
 }

@@ -1,7 +1,9 @@
 package controller_test
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -30,6 +33,10 @@ func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
 	later := b.patient(t)
 	expect := func(when string, lost int, known bool) {
 		t.Helper()
+		b.fake.Hook(nil)
+		if n := b.notedLosses(t); n != lost {
+			t.Errorf("%s: the cluster lists %d losses, want %d", when, n, lost)
+		}
 		if got := later.Summary(); got.Lost != lost || got.LostKnown != known {
 			t.Errorf("%s: got %+v, want %d lost", when, got, lost)
 		}
@@ -42,6 +49,7 @@ func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
 		t.Error("the search did not fail")
 	}
 	expect("without the cluster", 2, false)
+	b.failing("", fault.Unavailable)
 	restarted := b.another(t)
 	if _, _ = restarted.Orphans(t.Context()); restarted.Summary().LostKnown {
 		t.Errorf("after a restart without the cluster: %+v", restarted.Summary())
@@ -52,7 +60,23 @@ func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
 	later.orphans(t)
 	expect("after the deletion of a volume", 1, true)
 	later.sweep(t)
+	later.refreshLostNotes(t.Context())
 	expect("after the deletion of the orphans", 0, true)
+}
+
+// notedLosses counts the entries that the operator reads.
+func (b *bench) notedLosses(t *testing.T) (n int) {
+	t.Helper()
+	notes := b.fake.Connect().Notes(daemon.PoolRecords, daemon.NamespaceLost)
+	names, err := notes.List(t.Context())
+	b.must(t, err)
+	for _, name := range names {
+		var entries []json.RawMessage
+		data, err := notes.Read(t.Context(), name)
+		b.must(t, cmp.Or(err, json.Unmarshal(data, &entries)))
+		n += len(entries)
+	}
+	return n
 }
 
 func TestALostSnapshotIsReported(t *testing.T) {

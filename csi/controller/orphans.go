@@ -174,6 +174,9 @@ func (s *Server) search(ctx context.Context) (list []orphan, problems []string, 
 	// Two entries of the cluster map may refer to the same cluster.
 	list = slices.CompactFunc(list, func(a, b orphan) bool { return a.ID == b.ID })
 	s.census.recordLost(surveys, list, reachedAll, s.removedClusters())
+	for _, v := range surveys {
+		s.noteLost(ctx, v.site)
+	}
 	return list, problems, nil
 }
 

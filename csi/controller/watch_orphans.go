@@ -34,6 +34,8 @@ type census struct {
 	resolved int
 	// checkedAll is set if the last search has checked all records of all clusters.
 	checkedAll bool
+	// noted lists the clusters whose stored list of losses may not be empty.
+	noted []storage.ClusterID
 }
 
 // Summary returns the result of the last search, without searching.
@@ -58,6 +60,7 @@ func (s *Server) WatchOrphans(ctx context.Context) error {
 			return nil
 		case <-recheck.C:
 			if failedSince := complete && !s.Summary().LostKnown; !failedSince && !s.isAnyLossResolved(ctx) {
+				s.refreshLostNotes(ctx)
 				continue
 			}
 		case <-timer.C:

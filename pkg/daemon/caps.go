@@ -16,6 +16,7 @@ const (
 	Filesystem     = "cephfs"
 	SubvolumeGroup = "csi"
 	NamespaceNotes = "nodes" // in PoolRecords: where nodes record their Ceph clients
+	NamespaceLost  = "lost"  // in PoolRecords: each object is a JSON array with an entry for each volume or snapshot that has no data
 )
 
 // The Ceph users of CSI.

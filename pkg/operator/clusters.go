@@ -59,6 +59,7 @@ type clusterReconciler struct {
 	ui             uiServer
 	backups        *claimbackup.Controller
 	ownChecks      sync.Map // see lastOwnChecks
+	lostVolumes    sync.Map // the last count, by cluster
 	versions       sync.Map // Ceph versions, by image
 	// imageByFlag is true if Image was set by a flag, and so might differ from the operator's own image. In that case, the Ceph field might
 	// not match the Ceph version in Image.
@@ -111,6 +112,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 		c.notifiers.stop(request.NamespacedName)
 		c.ui.stop(request.Name)
 		c.ownChecks.Delete(request.Name)
+		c.lostVolumes.Delete(request.Name)
 		if err == nil { // the cluster's daemons may still be running
 			return ctrl.Result{}, nil
 		}
@@ -128,7 +130,8 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 		c.Log.Info("reconciliation of the cluster is waiting", "cluster", request.Name, "for", err)
 		failed = nil
 	}
-	own := slices.Concat(c.certificateChecks(ctx, &cluster), c.backups.Checks(ctx), c.reconcileNotifications(&cluster, status))
+	own := slices.Concat(c.lostVolumeChecks(request.NamespacedName, status),
+		c.certificateChecks(ctx, &cluster), c.backups.Checks(ctx), c.reconcileNotifications(&cluster, status))
 	c.ownChecks.Store(request.Name, own)
 	// Update the health even after a failure, so that the status does not keep an outdated verdict. Skip the update while the first
 	// observation is pending. That is safe because the observation has a time limit, and triggers a reconcile when it finishes.

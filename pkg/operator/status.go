@@ -87,7 +87,7 @@ func whyNoOSDs(cluster *v1alpha1.CephCluster, left []v1alpha1.DiskLeft, approval
 	return readiness{v1alpha1.ReasonNoUsableDisks, text}
 }
 
-// lastOwnChecks returns the checks of certificates, backups and notifications that the last reconcile found.
+// lastOwnChecks returns the checks of volumes, certificates, backups and notifications that the last reconcile found.
 func (c *clusterReconciler) lastOwnChecks(cluster string) []localapi.Check {
 	stored, _ := c.ownChecks.Load(cluster)
 	checks, _ := stored.([]localapi.Check)

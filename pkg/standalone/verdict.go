@@ -110,12 +110,7 @@ func (f facts) machineChecks() (list []localapi.Check) {
 }
 
 func (f facts) orphanChecks() (list []localapi.Check) {
-	if n := f.orphans.lost; n > 0 {
-		list = append(list, localapi.Check{
-			Code: string(codes.VolumeLost), Severity: localapi.HealthErr, Action: f.command("volume", "orphans"),
-			Message: fmt.Sprintf("volumes or snapshots were removed outside of Holdfast, and their data is missing: the last search found %d", n),
-		})
-	}
+	list = cluster.LostVolumeChecks(f.orphans.lost, f.command("volume", "orphans"))
 	if n := f.orphans.all - f.orphans.lost; n > 0 {
 		list = append(list, localapi.Check{
 			Code: string(codes.VolumeOrphans), Severity: localapi.SeverityInfo, Action: f.command("volume", "orphans"),

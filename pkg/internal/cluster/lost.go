@@ -1,0 +1,48 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// CountLostVolumes returns how many volumes and snapshots the CSI controllers have listed as having no data. It waits for OSDs.
+func CountLostVolumes(ctx context.Context, c ceph.Cluster) (n int, err error) {
+	notes := c.Notes(daemon.PoolRecords, daemon.NamespaceLost)
+	names, err := notes.List(ctx)
+	if errors.Is(err, fault.NotFound) { // the cluster has no pool for volumes yet
+		return 0, nil
+	}
+	for _, name := range names {
+		var entries []json.RawMessage
+		data, failed := notes.Read(ctx, name)
+		if failed == nil {
+			failed = json.Unmarshal(data, &entries)
+		}
+		if n += len(entries); !errors.Is(failed, fault.NotFound) {
+			err = errors.Join(err, failed)
+		}
+	}
+	if err != nil {
+		return n, fmt.Errorf("read the list of lost volumes: %w", err)
+	}
+	return n, nil
+}
+
+// LostVolumeChecks reports volumes and snapshots whose data is missing. The action is the command that names them.
+func LostVolumeChecks(n int, action string) []localapi.Check {
+	if n <= 0 {
+		return nil
+	}
+	return []localapi.Check{{
+		Code: string(codes.VolumeLost), Severity: localapi.HealthErr, Action: action,
+		Message: fmt.Sprintf("volumes or snapshots were removed outside of Holdfast, and their data is missing: the last search found %d", n),
+	}}
+}

@@ -1,0 +1,42 @@
+package operator
+
+import (
+	"context"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// lostVolumeChecks reports the losses that the CSI controllers have found. It reads them in the background, because that waits for OSDs.
+// The last count stays while they cannot be read; until the first one, the check that the status already has stays.
+func (c *clusterReconciler) lostVolumeChecks(name types.NamespacedName, status *v1alpha1.CephClusterStatus) []localapi.Check {
+	if seen, _ := c.observer.last(name); seen.UpOSDs() > 0 {
+		_ = c.jobs.do(c.lifetime, "lost volumes of "+name.Name, "", func(ctx context.Context) error { // Ceph's checks explain a failure
+			ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+			defer cancel()
+			reached, err := c.observer.dial(ctx, name)
+			if err != nil {
+				return err
+			}
+			n, err := cephcluster.CountLostVolumes(ctx, reached)
+			if err == nil || n > 0 {
+				c.lostVolumes.Store(name.Name, n)
+			}
+			return err
+		}, func() { c.observer.notify(c.lifetime, name) })
+	}
+	stored, _ := c.lostVolumes.Load(name.Name)
+	if n, isKnown := stored.(int); isKnown {
+		return cephcluster.LostVolumeChecks(n, "run `holdfast volume orphans` in the CSI controller's pod (docs/kubernetes-operations.md)")
+	}
+	if i := slices.IndexFunc(status.Checks, func(c v1alpha1.StatusCheck) bool { return c.Code == string(codes.VolumeLost) }); i >= 0 {
+		last := status.Checks[i]
+		return []localapi.Check{{Code: last.Code, Severity: last.Severity, Message: last.Message, Action: last.Action}}
+	}
+	return nil
+}

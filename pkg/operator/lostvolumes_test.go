@@ -1,0 +1,47 @@
+package operator
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"sigs.k8s.io/controller-runtime/pkg/event"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+func TestALostVolumeReachesTheStatusAndSurvivesARestartOfTheOperator(t *testing.T) {
+	c, show := runningBed(t)
+	fake, list := cephtest.NewFake(), []byte(`[{"key": "a"}, {"key": "b"}]`)
+	notes := fake.Connect().Notes(daemon.PoolRecords, daemon.NamespaceLost)
+	c.observer.dialer, c.observer.changes = fake.Dialer(), make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 10)
+	count := func() {
+		c.lifetime, c.jobs.all = t.Context(), nil
+		c.lostVolumeChecks(name, &v1alpha1.CephClusterStatus{})
+		c.jobs.running.Wait()
+		c.lifetime = stopped()
+	}
+	expect := func(when string, want bool) {
+		t.Helper()
+		status, _ := show(working())
+		isReported := slices.ContainsFunc(status.Checks, func(c v1alpha1.StatusCheck) bool {
+			return c.Code == string(codes.VolumeLost) && strings.HasSuffix(c.Message, "found 2")
+		})
+		if isReported != want || want && status.Health != localapi.HealthErr {
+			t.Errorf("%s: the status has %s with %+v", when, status.Health, status.Checks)
+		}
+	}
+	expect("at first", false)
+	noError(t, notes.Swap(t.Context(), "rbd/f", nil, list))
+	count()
+	expect("after a loss", true)
+	c.lostVolumes.Clear()
+	expect("after a restart", true)
+	noError(t, notes.Swap(t.Context(), "rbd/f", list, nil))
+	count()
+	expect("after the repair", false)
+}
