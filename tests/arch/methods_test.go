@@ -2,8 +2,6 @@ package arch
 
 import (
 	"go/ast"
-	"go/parser"
-	"go/token"
 	"path/filepath"
 	"testing"
 )
@@ -14,11 +12,7 @@ func TestNoTypeHasTooManyMethods(t *testing.T) {
 	counts := map[string]int{}
 	for name, p := range packages(t) {
 		for _, file := range p.GoFiles {
-			tree, err := parser.ParseFile(token.NewFileSet(), filepath.Join(p.Dir, file), nil, parser.SkipObjectResolution)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, declaration := range tree.Decls {
+			for _, declaration := range parse(t, filepath.Join(p.Dir, file)).Decls {
 				if f, ok := declaration.(*ast.FuncDecl); ok && f.Recv != nil {
 					counts[name+"."+receiverName(f.Recv.List[0].Type)]++
 				}

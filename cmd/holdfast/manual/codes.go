@@ -25,6 +25,11 @@ func healthCodes() string {
 		for _, line := range [][2]string{{"Impact", t.Impact}, {"Diagnose", t.Diagnose}, {"Fix", t.Fix}, {"Verify", t.Verify}} {
 			fmt.Fprintf(&b, "- **%s:** %s\n", line[0], line[1])
 		}
+		for _, kind := range codes.Kinds() {
+			if reason := codes.WhyNotReported(c, kind); reason != "" {
+				fmt.Fprintf(&b, "- **Not reported on %s:** %s.\n", kind, reason)
+			}
+		}
 		if names := codes.Checks(c); len(names) > 0 && c != codes.CephOther { // the catch-all code has no fixed list of Ceph checks
 			fmt.Fprintf(&b, "- **Ceph's health checks:** `%s`\n", strings.Join(names, "`, `"))
 		}

@@ -1,6 +1,8 @@
 package codes
 
-import "maps"
+import (
+	"maps"
+)
 
 func texts() map[Code]Text {
 	all := storageTexts()
@@ -199,8 +201,9 @@ func storageTexts() map[Code]Text {
 			Meaning:  "The machines have different versions of Ceph installed, or some daemons still run an earlier version.",
 			Impact:   "None for now. A reboot would start the new version in an order that Ceph may not support.",
 			Diagnose: "`holdfast nodes list` shows each machine's version, and `holdfast upgrade --dry-run` the daemons to restart.",
-			Fix:      "Install the same version of Ceph on all machines, then run `holdfast upgrade` on one of them.",
-			Verify:   "`holdfast upgrade --dry-run` lists no steps.",
+			Fix: "Install the same version of Ceph on all machines, then run `holdfast upgrade` on one of them. " +
+				"Before the first `holdfast invite`, run `holdfast down` and `holdfast up` instead.",
+			Verify: "`holdfast status` shows no HF-UPGRADE-PENDING.",
 		},
 		DaemonDown: {
 			Meaning:  "A daemon has exited and is about to be restarted, or the agent is running but does not respond.",
@@ -259,8 +262,8 @@ func storageTexts() map[Code]Text {
 			Diagnose: "`ceph health detail` names the daemons. `iostat -x` and `top` show whether a disk or the CPU is overloaded.",
 			Fix: "Reduce the load on the disk or the CPU. After an overload, the warning clears automatically. If the same OSD is always slow, " +
 				"its disk is failing. If only monitors are named and the age keeps growing, restart them one at a time: delete the pod, or run " +
-				"`holdfast down` and `holdfast up` on the machine. Without Kubernetes, and with monitors on three machines, Holdfast does " +
-				"this automatically if the cluster is otherwise healthy; docs/machines.md has the conditions.",
+				"`holdfast down` and `holdfast up` on the machine. With three or more monitors on several machines or on " +
+				"Kubernetes, Holdfast does this automatically if the cluster is otherwise healthy.",
 			Verify: "`holdfast status` shows no HF-OPS-SLOW.",
 		},
 		PoolNearFull: {

@@ -1,0 +1,42 @@
+package codes
+
+// Kind is a kind of cluster. Its value completes "not reported on".
+type Kind string
+
+// The kinds of clusters.
+const (
+	OneMachine Kind = "one machine"
+	Members    Kind = "several machines"
+	Kubernetes Kind = "Kubernetes"
+)
+
+// Kinds returns all kinds of clusters.
+func Kinds() []Kind { return []Kind{OneMachine, Members, Kubernetes} }
+
+// WhyNotReported returns why a kind of cluster never reports a code, or "" if it does. Every other code applies to every kind, and
+// tests/arch compares this list with the checks that each kind runs.
+func WhyNotReported(c Code, kind Kind) string {
+	const (
+		pods    = "the conditions of the CephCluster name the pods that fail"
+		kubelet = "kubelet has the condition and the usage of each mounted volume"
+		alone   = "it needs a second machine"
+	)
+	return map[Kind]map[Code]string{
+		OneMachine: {MachineDown: alone, OSDDiverged: alone, VolumeCached: alone},
+		Kubernetes: {
+			ClusterDown: "there is no `holdfast down`", SupervisorDown: "there is no supervisor, and Kubernetes restarts the operator",
+			UpIncomplete: "the condition Ready has the reason", UpgradePending: "the task in the CephCluster's status shows the progress",
+			DaemonCrashloop: pods, CSIDown: pods,
+			AddressLost: "the operator replaces a monitor whose address is lost",
+			MachineDown: "the next step of HF-OSD-DOWN names the node that is not ready",
+			HostFull:    "kubelet reports DiskPressure",
+			OSDDiskDead: "the operator does not read the disks; HF-OSD-DOWN names the OSD and its node",
+			OSDDiverged: "a restore of the monitors does not compare the histories of OSDs",
+			VolumeDown:  kubelet, VolumeEvicted: kubelet, VolumeNearFull: kubelet, VolumeFull: kubelet,
+			VolumeCached:    "the node plugin does not know which other nodes have mounted a volume",
+			VolumeOrphans:   "it is only a note; the metric holdfast_csi_orphans has the number",
+			KeysNotExported: "the keys are in Secrets or in a KMS, which `holdfast keys export` does not cover",
+			KeysMissing:     "the keys are in Secrets or in a KMS, and a missing one fails the mount",
+		},
+	}[kind][c]
+}
