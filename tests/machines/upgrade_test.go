@@ -305,3 +305,41 @@ func (l *lab) upgradeWithAPause() {
 	}
 	l.requireUpgraded(block, files)
 }
+
+// TestUpgradeWithTwoRanks also removes the file system, which the leader must recreate with its files.
+func TestUpgradeWithTwoRanks(t *testing.T) {
+	l := longLab(t, 2)
+	m1, m2 := l.m(1), l.m(2)
+	m1.installCeph()
+	m2.installCeph()
+	l.grow(2)
+	m1.awaitStandbys()
+	files := m2.write(m2.mount("shared", "cephfs"))
+	files.stop()
+	m2.holdfast("volume", "umount", "shared")
+	awaitRanks := func(n int) {
+		t.Helper()
+		l.eventually(4*time.Minute+settleLimit, fmt.Sprint(n, " metadata servers are active"), func() (bool, string) {
+			dump := m1.ceph("fs", "dump")
+			return strings.Count(dump, "up:active") == n, dump
+		})
+	}
+	m1.ceph("fs", "fail", daemon.Filesystem)
+	m1.ceph("fs", "rm", daemon.Filesystem, "--yes-i-really-mean-it")
+	awaitRanks(1)
+	m2.verify(m2.mount("shared", ""), files)
+
+	m1.ceph("fs", "set", daemon.Filesystem, "max_mds", "2")
+	awaitRanks(2)
+	files = m2.write("/mnt/shared")
+	m1.installCeph()
+	m2.installCeph()
+	_, progress, err := m2.run("holdfast", "upgrade", "--allow-pause")
+	before, _, restarted := strings.Cut(progress, "restarted mds.")
+	if err != nil || !restarted || !strings.Contains(before, "reduced to one active metadata server") {
+		t.Fatalf("%v\n%s", err, progress)
+	}
+	awaitRanks(2)
+	files.stop()
+	m2.verify("/mnt/shared", files)
+}
