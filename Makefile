@@ -83,7 +83,7 @@ image-index: build ## write that image for amd64 and arm64, with one index, to .
 SHOTS := ^(fine-start-en-light|failing-start-en-light|proposed-plan-en-light|fine-what-if-en-dark)-1280$$
 screenshots: ## take the pictures of the web page in docs/pictures; SHOTS=. INTO=DIR takes all pages in all states
 	@tests/deps.sh test
-	go test -count=1 -timeout 1h -run TestScreenshots ./pkg/internal/web -screenshots $(abspath $(or $(INTO),docs/pictures)) -shots '$(SHOTS)'
+	go test -count=1 -timeout 1h -run TestScreenshots ./pkg/internal/webui/web -screenshots $(abspath $(or $(INTO),docs/pictures)) -shots '$(SHOTS)'
 
 lint: $(GOLANGCI_LINT) $(ACTIONLINT) ## run actionlint and golangci-lint, and look for known vulnerabilities
 	$(ACTIONLINT) .github/workflows/*.yaml
@@ -126,7 +126,7 @@ bench: build ## ratios to bare librbd and the manager, of disk images to cp and 
 	go test -run '^$$' -benchtime 1x -timeout 30m -bench Crushtool ./pkg/crush
 	go test -run '^$$' -benchtime 1x -timeout 1h -bench 'Balance|Change' ./pkg/placement
 	go test -run '^$$' -benchtime 5x -bench SmallCluster ./tests/placement
-	go test -run '^$$' -bench ThousandOSDs -benchtime 1x ./pkg/internal/web
+	go test -run '^$$' -bench ThousandOSDs -benchtime 1x ./pkg/internal/webui/web
 	go test -run '^$$' -bench Up -benchtime 3x ./tests/bench/start
 	@tests/bench.sh
 	@tests/bench.sh -parts growth

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 )
 
 // PGs summarizes the state of the cluster's PGs.

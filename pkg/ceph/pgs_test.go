@@ -3,7 +3,7 @@ package ceph
 import (
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 )
 
 func TestWhichPGsAreAtRest(t *testing.T) {

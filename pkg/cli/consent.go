@@ -15,7 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 )
 
 // Every command is confirmed in the same way: with --yes if it destroys nothing, and with --token if it does. The dry run prints the token.

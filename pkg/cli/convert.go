@@ -9,8 +9,8 @@ import (
 
 	"github.com/holdfast-storage/holdfast/deploy"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
-	"github.com/holdfast-storage/holdfast/pkg/internal/rookconvert"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/rookconvert"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/nas"
-	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/disks/nas"
+	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 )
 
 func nasMachine(cfg disk.Config) nas.Machine {

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/diskgrow"
+	"github.com/holdfast-storage/holdfast/pkg/internal/disks/diskgrow"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"

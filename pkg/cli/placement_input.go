@@ -17,8 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/dumpfile"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kubectl"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/dumpfile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )

@@ -18,7 +18,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/sizes"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/sizes"
 )
 
 // policyReader reads a policy file as YAML nodes, so that every error can name a line and a field.

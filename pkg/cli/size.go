@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/sizes"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/sizes"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 

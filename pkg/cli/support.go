@@ -13,9 +13,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kubectl"
-	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
 	"github.com/holdfast-storage/holdfast/pkg/internal/support"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 )
 
 func supportCommand() *cobra.Command {

@@ -16,9 +16,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/acmedns"
-	"github.com/holdfast-storage/holdfast/pkg/internal/certstore"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/acmedns"
+	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/certstore"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 )
 
 // acmeOptions are the flags of `holdfast ui certificate NAME`.

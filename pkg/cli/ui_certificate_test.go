@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/acmedns"
-	"github.com/holdfast-storage/holdfast/pkg/internal/acmedns/pebbletest"
+	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/acmedns"
+	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/acmedns/pebbletest"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 )
 
 // When `holdfast up` runs in a login session, it must prepare for a clean shutdown in two ways. First, it starts the daemons in a systemd

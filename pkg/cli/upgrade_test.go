@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 )
 
 func TestADryRunOfAnUpgradeListsItsStepsInOrder(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephjson"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephjson"
 )
 
 // Forms is the help text that lists the map formats that Parse accepts.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
 )
 
 // mountTable is the kernel's mount table: the topmost mount on each path. Reading it touches no mounted file system.

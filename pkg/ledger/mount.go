@@ -2,8 +2,8 @@ package ledger
 
 import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 )
 
 // CheckMount rejects a mount point that would hide the directory with the plans. The plans and their journals are needed to start the stack

@@ -11,8 +11,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	runnables "sigs.k8s.io/controller-runtime/pkg/manager"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/backupjob"
-	"github.com/holdfast-storage/holdfast/pkg/internal/claimbackup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupjob"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 )
 
 // poolsOf returns the pool specs of a file system: the metadata pool, then the data pools.

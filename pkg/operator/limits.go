@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 )
 
 // ExplainHost explains how full a host is, how much the pools' rules allow it to hold, and the effect of its failure. It also works for any

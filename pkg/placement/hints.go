@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
-	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 )
 
 // Hint is a balance or redundancy problem that upmaps cannot fix. Command fixes it.

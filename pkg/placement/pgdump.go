@@ -5,7 +5,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephjson"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephjson"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 

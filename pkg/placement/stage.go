@@ -7,7 +7,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 )
 
 // within computes the PGs' placement under a changed CRUSH map. The result has upmaps that keep data where it is or, if that is

@@ -7,7 +7,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/answertest"
-	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 )
 
 func TestPoolsOfEachRelease(t *testing.T) {

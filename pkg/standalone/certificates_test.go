@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/certstore"
-	"github.com/holdfast-storage/holdfast/pkg/internal/tlscert/tlscerttest"
+	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/certstore"
+	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/tlscert/tlscerttest"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 )
 

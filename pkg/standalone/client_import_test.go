@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/passphrase"
+	"github.com/holdfast-storage/holdfast/pkg/internal/keys/passphrase"
 )
 
 func TestImportedKeysBecomeCurrentAndNoPassphraseIsLost(t *testing.T) {

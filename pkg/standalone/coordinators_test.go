@@ -9,7 +9,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 )
 
 func TestCoordinatorsStayInTheClustersOwnWindow(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/internal/clientfile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/clientfile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 )
 

@@ -18,9 +18,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
-	"github.com/holdfast-storage/holdfast/pkg/internal/keyexport"
-	"github.com/holdfast-storage/holdfast/pkg/internal/passphrase"
+	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
+	"github.com/holdfast-storage/holdfast/pkg/internal/keys/passphrase"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 )
 
 // keyFile is a key export, with the methods that concern the data directory.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 )
 
 // loader reads or creates the state of a data directory, and checks that its cluster can start. It starts no daemon.

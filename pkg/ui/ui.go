@@ -1,4 +1,4 @@
-// Package ui is the process that serves the web page, `holdfastd ui`. The pages themselves are in pkg/internal/web.
+// Package ui is the process that serves the web page, `holdfastd ui`. The pages themselves are in pkg/internal/webui/web.
 //
 // Invariant: the process has no root privileges, no Ceph key and no CA key when it accepts its first connection.
 //
@@ -21,9 +21,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
-	"github.com/holdfast-storage/holdfast/pkg/internal/tlscert"
-	"github.com/holdfast-storage/holdfast/pkg/internal/web"
+	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/tlscert"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/web"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )

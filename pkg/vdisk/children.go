@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/internal/blob"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/internal/osfile"

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/filelock"
+	"github.com/holdfast-storage/holdfast/pkg/internal/files/filelock"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/internal/blob"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/internal/vhd"

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/filelock"
+	"github.com/holdfast-storage/holdfast/pkg/internal/files/filelock"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/internal/osfile"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/internal/vhd"

@@ -10,7 +10,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/filelock"
+	"github.com/holdfast-storage/holdfast/pkg/internal/files/filelock"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/internal/blob"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/internal/unpack"

@@ -1,6 +1,7 @@
 package arch
 
 import (
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -40,6 +41,13 @@ func TestTheMapListsEveryPackageInItsLayer(t *testing.T) {
 	}
 	for name := range all {
 		t.Errorf("the map in CONTRIBUTING.md omits %s", name)
+	}
+}
+
+func TestTheInternalPackagesAreGroupedBySubject(t *testing.T) {
+	const maxEntries = 15
+	if entries, err := os.ReadDir("../../pkg/internal"); err != nil || len(entries) > maxEntries {
+		t.Errorf("pkg/internal has %d entries, and the limit is %d: put the new package into a group (%v)", len(entries), maxEntries, err)
 	}
 }
 

@@ -164,7 +164,7 @@ func testUninstall(t *testing.T, s server) {
 
 // testConverted sends the output of `holdfast convert` for each of its test inputs to the API server, as manifests and through the chart.
 func testConverted(t *testing.T, s server) {
-	files := must(filepath.Glob(repo + "/pkg/internal/rookconvert/testdata/*.manifests.yaml"))(t)
+	files := must(filepath.Glob(repo + "/pkg/internal/kube/rookconvert/testdata/*.manifests.yaml"))(t)
 	if len(files) == 0 {
 		t.Fatal("there are no converted files")
 	}

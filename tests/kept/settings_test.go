@@ -56,7 +56,7 @@ func TestNotificationTargetsOfTheReleasedVersionAreKept(t *testing.T) {
 }
 
 // The user's files are deleted before the upgrade, so the services must use the released version's copies. Certificates from an ACME CA are
-// tested in pkg/internal/certstore.
+// tested in pkg/internal/certificates/certstore.
 func TestCertificatesOfTheReleasedVersionAreKept(t *testing.T) {
 	long.Only(t)
 	const name = "nas.example.org"

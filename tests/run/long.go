@@ -157,7 +157,7 @@ func longParts() []part {
 			name: "backups", minutes: 20, cores: 1, needs: []command{buildReleased},
 			shows: "backups and rollbacks: under constant overwriting, killed at every step, broken targets, several machines and versions, " +
 				"options, a wrong clock",
-			run: []command{test("-timeout 1h -run "+backupTests, "./tests/machines"), test("-timeout 30m", "./pkg/internal/protect")},
+			run: []command{test("-timeout 1h -run "+backupTests, "./tests/machines"), test("-timeout 30m", "./pkg/internal/backups/protect")},
 		},
 		{
 			name: "rescue", shows: "`holdfast rescue`: killed at every step, from a backup, without a disk or keys, of an encrypted OSD",
@@ -177,7 +177,7 @@ func longParts() []part {
 		},
 		{
 			name: "web", shows: "a stack created and grown in Chromium; axe-core on every page in every state", minutes: 20, cores: 1.5,
-			run: []command{test("-timeout 1h -run WebPage", "./tests/uml"), test("-timeout 1h", "./pkg/internal/web")},
+			run: []command{test("-timeout 1h -run WebPage", "./tests/uml"), test("-timeout 1h", "./pkg/internal/webui/web")},
 		},
 		{
 			name: "kept",
@@ -185,7 +185,7 @@ func longParts() []part {
 				"members, clients, backups",
 			minutes: 28, cores: 0.7, needs: []command{buildReleased},
 			run: []command{
-				test("-timeout 1h", "./tests/kept"), test("-timeout 1h -run Released", "./pkg/internal/certstore", "./tests/uml"),
+				test("-timeout 1h", "./tests/kept"), test("-timeout 1h -run Released", "./pkg/internal/certificates/certstore", "./tests/uml"),
 				test("-timeout 1h -run "+keptMemberTests, "./tests/machines"),
 			},
 		},

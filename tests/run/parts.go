@@ -38,7 +38,7 @@ func quickParts() []part {
 			name: "rules", shows: "unit tests of placement, CRUSH, layouts, disk images and the command line; the charts; the Debian package",
 			minutes: 9, cores: 1, after: checked,
 			run: []command{
-				test("-timeout 30m", slices.Concat(computing, []string{"./pkg/internal/claimbackup", "./pkg/internal/web"})...),
+				test("-timeout 30m", slices.Concat(computing, []string{"./pkg/internal/backups/claimbackup", "./pkg/internal/webui/web"})...),
 				testModule("", "deploy/monitoring/boards"),
 				test("-timeout 10m -skip Reboot", "./tests/package"), test("-run TestAllMembersMove", "./pkg/coordinator/raftnode"),
 			},
@@ -77,8 +77,9 @@ var concurrent = []string{
 	"./pkg/internal/support", "./pkg/keylock", "./pkg/ledger", "./pkg/lvm", "./pkg/machine", "./pkg/md", "./pkg/metrics",
 	"./pkg/objectstore", "./pkg/osd", "./pkg/pools", "./pkg/process", "./pkg/rebalance", "./pkg/replaced", "./pkg/rescue", "./pkg/rpc/...",
 	"./pkg/smart", "./pkg/stack/live", "./pkg/standalone",
-	"./pkg/internal/pathid", "./pkg/internal/datadir", "./pkg/internal/keyexport", "./pkg/internal/osdfile",
-	"./pkg/internal/bay", "./pkg/internal/filelock", "./pkg/internal/nas", "./pkg/internal/overview", "./pkg/internal/uibackend", "./pkg/ui",
+	"./pkg/internal/files/pathid", "./pkg/internal/machines/datadir", "./pkg/internal/keys/keyexport", "./pkg/internal/disks/osdfile",
+	"./pkg/internal/disks/bay", "./pkg/internal/files/filelock", "./pkg/internal/disks/nas", "./pkg/internal/webui/overview",
+	"./pkg/internal/webui/uibackend", "./pkg/ui",
 }
 
 // computing lists the remaining, CPU-bound packages. The race detector would slow them tenfold, so only `make test-long PARTS=race` uses it
@@ -86,13 +87,18 @@ var concurrent = []string{
 var computing = []string{
 	"./pkg/placement/...", "./pkg/cli", "./pkg/vdisk/...",
 	"./pkg/api/...", "./pkg/coordinator/fsm", "./pkg/crush/...", "./pkg/fault", "./pkg/fleet", "./pkg/health",
-	"./pkg/internal/acmedns/...", "./pkg/internal/certstore", "./pkg/internal/tlscert/...",
-	"./pkg/internal/cephadmin", "./pkg/internal/cluster", "./pkg/internal/kubectl", "./pkg/internal/passphrase", "./pkg/internal/pgstate",
-	"./pkg/internal/notify/...", "./pkg/internal/cephjson", "./pkg/internal/dumpfile", "./pkg/internal/sizes", "./pkg/internal/rookconvert",
-	"./pkg/internal/clientfile", "./pkg/internal/roster", "./pkg/internal/peer", "./pkg/internal/reconcile", "./pkg/internal/machineapi",
-	"./pkg/internal/plural", "./pkg/internal/shell", "./pkg/kubejoin", "./pkg/layout", "./pkg/manual", "./pkg/obs/...", "./pkg/operator/...",
+	"./pkg/internal/certificates/acmedns/...", "./pkg/internal/certificates/certstore", "./pkg/internal/certificates/tlscert/...",
+	"./pkg/internal/admin/cephadmin", "./pkg/internal/admin/cluster", "./pkg/internal/kube/kubectl", "./pkg/internal/keys/passphrase",
+	"./pkg/internal/admin/pgstate",
+	"./pkg/internal/notify/...", "./pkg/internal/admin/cephjson", "./pkg/internal/admin/dumpfile", "./pkg/internal/text/sizes",
+	"./pkg/internal/kube/rookconvert",
+	"./pkg/internal/machines/clientfile", "./pkg/internal/machines/roster", "./pkg/internal/machines/peer",
+	"./pkg/internal/admin/reconcile", "./pkg/internal/machines/machineapi",
+	"./pkg/internal/text/plural", "./pkg/internal/text/shell", "./pkg/kubejoin", "./pkg/layout", "./pkg/manual", "./pkg/obs/...",
+	"./pkg/operator/...",
 	"./pkg/partition/...", "./pkg/plan", "./pkg/preflight", "./pkg/stack", "./pkg/storage",
-	"./pkg/internal/backup", "./pkg/internal/protect", "./pkg/internal/retention", "./pkg/internal/supervisor/...",
-	"./pkg/internal/backupjob/...", "./tests/bench/start", "./tests/charts", "./tests/kube/backup", "./tests/model",
-	"./pkg/internal/diskgrow", "./pkg/internal/osdhold", "./tests/arch", "./tests/dist", "./tests/image", "./tests/kept/...", "./tests/run",
+	"./pkg/internal/backups/backup", "./pkg/internal/backups/protect", "./pkg/internal/backups/retention", "./pkg/internal/supervisor/...",
+	"./pkg/internal/backups/backupjob/...", "./tests/bench/start", "./tests/charts", "./tests/kube/backup", "./tests/model",
+	"./pkg/internal/disks/diskgrow", "./pkg/internal/disks/osdhold", "./tests/arch", "./tests/dist", "./tests/image", "./tests/kept/...",
+	"./tests/run",
 }

@@ -80,7 +80,7 @@ func systemParts() []part {
 		},
 		{
 			name: "web", shows: "the web page in Chromium: on a real cluster, and with axe-core on examples", minutes: 2, cores: 0.8,
-			run: []command{test("-timeout 30m", "./pkg/internal/web"), test("-timeout 30m", "./tests/web")},
+			run: []command{test("-timeout 30m", "./pkg/internal/webui/web"), test("-timeout 30m", "./tests/web")},
 		},
 		{
 			name: "faults", shows: "a cluster that breaks under the services", minutes: 2, cores: 0.4,
@@ -107,7 +107,7 @@ func systemParts() []part {
 		{
 			name: "claims", shows: "snapshots, backups and restores of claims on a real API server, with the operator's permissions", minutes: 0.8,
 			cores: 0.4, needs: []command{buildKubernetes},
-			run: []command{test("-timeout 20m", "./pkg/internal/claimbackup")},
+			run: []command{test("-timeout 20m", "./pkg/internal/backups/claimbackup")},
 		},
 		{
 			name: "placement", shows: "placement plans carried out on a cluster of six OSDs", minutes: 1.5, cores: 0.5,

@@ -15,7 +15,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephjson"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephjson"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 

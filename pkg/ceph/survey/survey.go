@@ -1,5 +1,5 @@
 // Package survey reads a running cluster as a whole: its health, OSDs, pools and free space. Holdfast's own services use the
-// snapshots of pkg/internal/cluster, which build on this package.
+// snapshots of pkg/internal/admin/cluster, which build on this package.
 package survey
 
 import (
@@ -10,7 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 )

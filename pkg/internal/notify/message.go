@@ -16,7 +16,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 )
 
 // Event is the reason for a message.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kubectl"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
 )
 
 // logLines is the number of lines collected from the end of each container's log.

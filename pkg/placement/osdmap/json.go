@@ -10,7 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephjson"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephjson"
 )
 
 // Forms describes the input of Parse, for help texts.

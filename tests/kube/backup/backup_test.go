@@ -185,7 +185,7 @@ func (n namespace) receiveMachineBackup(t *testing.T, user int) string {
 	must(t, os.Mkdir(data, 0o755))
 	run(command.Cmd{Name: "python3", Args: []string{"testdata/files.py", "fill", data}})
 	run(command.Cmd{
-		Name: "go", Args: []string{"run", "./pkg/internal/backupjob/machinetest", "photos", volume}, Dir: n.Repo,
+		Name: "go", Args: []string{"run", "./pkg/internal/backups/backupjob/machinetest", "photos", volume}, Dir: n.Repo,
 		Env: []string{"RESTIC_REPOSITORY=" + repository, "RESTIC_PASSWORD=machine"},
 	})
 	n.claim(t, "repository", cephfsClass, "no")

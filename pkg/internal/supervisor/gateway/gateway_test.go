@@ -12,8 +12,8 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/tlscert/tlscerttest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
-	"github.com/holdfast-storage/holdfast/pkg/internal/tlscert/tlscerttest"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"

@@ -17,9 +17,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephjson"
-	"github.com/holdfast-storage/holdfast/pkg/internal/osdhold"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephjson"
+	"github.com/holdfast-storage/holdfast/pkg/internal/disks/osdhold"
 )
 
 // History keeps OSDs with another history out of a rescued cluster.

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/internal/certstore"
-	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
-	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
-	"github.com/holdfast-storage/holdfast/pkg/internal/tlscert"
+	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/certstore"
+	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/tlscert"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 )
 
 // createDirs creates DIR/ui, which only root can enter, and the page's working directory, in which the page cannot create files.

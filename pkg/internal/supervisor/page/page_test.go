@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/certstore"
-	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
-	"github.com/holdfast-storage/holdfast/pkg/internal/tlscert/tlscerttest"
+	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/certstore"
+	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/tlscert/tlscerttest"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 )
 
 func TestThePageGetsTheUsersCertificate(t *testing.T) {

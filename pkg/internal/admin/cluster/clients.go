@@ -1,0 +1,252 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/csi/fence"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// Ceph is the only record of the clients. A client exists if the default pool has its RBD namespace, and it has access if its users
+// exist. So the list of clients survives a rescue, which loses the users.
+
+// ClientCluster is an administrator's connection that can manage clients.
+type ClientCluster interface {
+	ceph.Cluster
+	ceph.ClientAdmin
+}
+
+// EnsureClient creates a client's namespaces, subvolume group and users, and returns the provisioner and the node with their keys. A
+// repeated call keeps the keys, and adds the pools that were created meanwhile.
+func EnsureClient(ctx context.Context, c ClientCluster, name daemon.Client) ([]daemon.Entity, error) {
+	if err := name.Check(); err != nil {
+		return nil, err
+	}
+	created, err := imagePools(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	pools := sortedSet([]string{daemon.PoolRBD}, created)
+	for _, pool := range pools {
+		if err := c.EnsureImageNamespace(ctx, pool, name.Namespace()); err != nil && !errors.Is(err, fault.Unsupported) {
+			return nil, err
+		}
+	}
+	// The users come last: a subvolume that was created before the group has its namespace would be unreadable for the client.
+	group := cephadmin.Group{Filesystem: daemon.Filesystem, Name: name.Namespace()}
+	if err := EnsureGroup(ctx, c, group, ""); err != nil {
+		return nil, err
+	}
+	if err := c.SetGroupNamespace(ctx, group.Filesystem, group.Name, name.Namespace()); err != nil {
+		return nil, err
+	}
+	users := name.Users(pools)
+	for i, user := range users {
+		if users[i], err = EnsureUser(ctx, c, user); err != nil {
+			return nil, err
+		}
+	}
+	return users, nil
+}
+
+// revocationCheckTimeout keeps OSDs that do not respond from holding up the list of clients.
+const revocationCheckTimeout = 3 * time.Second
+
+// Clients lists the clients by name, including the revoked ones.
+func Clients(ctx context.Context, c ClientCluster) ([]localapi.ClientInfo, error) {
+	names, err := clientNames(ctx, c)
+	if err != nil || len(names) == 0 {
+		return []localapi.ClientInfo{}, err
+	}
+	users, err := cephadmin.AuthList(ctx, c)
+	if err != nil {
+		return nil, fmt.Errorf("list the Ceph users: %w", err)
+	}
+	sessions, err := monitorSessions(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	blocked, unreadable := blocklisted(ctx, c)
+	checking, cancel := context.WithTimeout(ctx, revocationCheckTimeout)
+	defer cancel()
+	var list []localapi.ClientInfo
+	for _, name := range names {
+		info := localapi.ClientInfo{Name: string(name), Namespace: name.Namespace()}
+		connections := connectionsOf(name, sessions)
+		if info.Revoked = !slices.ContainsFunc(users, func(u cephadmin.User) bool { return isUserOf(name, u.Name) }); info.Revoked {
+			if unreadable != nil {
+				info.Unchecked = true
+				list = append(list, info)
+				continue
+			}
+			connections, info.Unconfirmed, err = notBlocklisted(checking, c, name, connections, blocked)
+			info.Unchecked = err != nil
+		}
+		info.Machines = hostsOf(connections)
+		list = append(list, info)
+	}
+	return list, nil
+}
+
+// blocklisted returns the connections in the blocklist. It needs no working OSD.
+func blocklisted(ctx context.Context, c ceph.Cluster) (map[ceph.ClientAddress]bool, error) {
+	osdMap, err := cephadmin.OSDDump(ctx, c)
+	if err != nil {
+		return nil, fmt.Errorf("read the blocklist: %w", err)
+	}
+	blocked := map[ceph.ClientAddress]bool{}
+	for entry := range osdMap.Blocklist {
+		if address, err := ceph.ParseClient(entry); err == nil {
+			blocked[address] = true
+		}
+	}
+	return blocked, nil
+}
+
+// notBlocklisted returns the open connections, and those of the client's attached volumes, that an interrupted revocation has left. It
+// also returns the nodes that have a mount whose connection is unknown. With an error, it returns those that it could check.
+func notBlocklisted(
+	ctx context.Context, c ceph.Cluster, name daemon.Client, open []ceph.ClientAddress, blocked map[ceph.ClientAddress]bool,
+) (left []ceph.ClientAddress, unknown []string, err error) {
+	attached, unknown, err := attachmentsOf(ctx, c, name)
+	return slices.DeleteFunc(slices.Concat(open, attached), func(a ceph.ClientAddress) bool { return blocked[a] }), sortedSet(unknown), err
+}
+
+// attachmentsOf returns the connections of a client's attached volumes, and the nodes that have a mount whose connection is unknown. With
+// an error, it returns those that it could read.
+func attachmentsOf(ctx context.Context, c ceph.Cluster, name daemon.Client) (attached []ceph.ClientAddress, unknown []string, err error) {
+	notes, err := fence.NotesOf(c, name.Namespace()).List(ctx, "")
+	for _, note := range notes {
+		attached = append(attached, note.Value.Addresses()...)
+		if note.Value.Unknown != "" {
+			unknown = append(unknown, strings.TrimPrefix(string(note.Value.Node), fence.NodePrefix))
+		}
+	}
+	return attached, unknown, err
+}
+
+func clientNames(ctx context.Context, c ClientCluster) (names []daemon.Client, err error) {
+	namespaces, err := c.ImageNamespaces(ctx, daemon.PoolRBD)
+	for _, namespace := range sortedSet(namespaces) {
+		if name, ok := daemon.ClientOfNamespace(namespace); ok {
+			names = append(names, name)
+		}
+	}
+	return names, err
+}
+
+// RevokeClient removes a client's users, and returns when its open connections can no longer write. The client's volumes stay. An
+// interrupted call can be repeated.
+//
+// Removing a user only prevents new connections. The open ones are therefore blocklisted: those that the monitors list, and those in the
+// notes of attached volumes, which include machines that are suspended or disconnected.
+func RevokeClient(ctx context.Context, c ClientCluster, name daemon.Client) (info localapi.ClientInfo, err error) {
+	if err := name.Check(); err != nil {
+		return info, err
+	}
+	for _, user := range []string{name.Provisioner(), name.Node()} {
+		if err := cephadmin.AuthRemove(ctx, c, user); err != nil && !errors.Is(err, fault.NotFound) {
+			return info, fmt.Errorf("remove the Ceph user %s: %w", user, err)
+		}
+	}
+	sessions, err := monitorSessions(ctx, c)
+	if err != nil {
+		return info, err
+	}
+	// The sessions are blocklisted first, because reading the notes needs working OSDs.
+	open := connectionsOf(name, sessions)
+	if err := blocklist(ctx, c, open); err != nil {
+		return info, err
+	}
+	attached, unconfirmed, err := attachmentsOf(ctx, c, name)
+	attached = slices.DeleteFunc(attached, func(a ceph.ClientAddress) bool { return slices.Contains(open, a) })
+	if err := errors.Join(err, blocklist(ctx, c, attached)); err != nil {
+		return info, err
+	}
+	if names, err := clientNames(ctx, c); err != nil || !slices.Contains(names, name) { // last, because it needs working OSDs too
+		return info, cmp.Or(err, fault.New(fault.NotFound, "there is no client %s: `holdfast client list` shows the clients", name))
+	}
+	return localapi.ClientInfo{
+		Name: string(name), Namespace: name.Namespace(), Revoked: true, Machines: hostsOf(append(open, attached...)),
+		Unconfirmed: sortedSet(unconfirmed),
+	}, awaitBlocklist(ctx, c)
+}
+
+func blocklist(ctx context.Context, c ceph.Fencer, addresses []ceph.ClientAddress) error {
+	for _, address := range addresses {
+		if err := c.Fence(ctx, address, fence.Lasting); err != nil {
+			return fmt.Errorf("blocklist %s: %w", address, err)
+		}
+	}
+	return nil
+}
+
+// awaitBlocklist waits until the OSDs of every pool that a client can write to know the current blocklist.
+func awaitBlocklist(ctx context.Context, c ceph.Cluster) error {
+	pools, err := c.Pools(ceph.Fresh(ctx))
+	if err != nil {
+		return err
+	}
+	for _, p := range pools {
+		if p.MayHoldImages() || p.Name == daemon.PoolData || p.Name == daemon.PoolRecords {
+			if err := c.Barrier(ctx, p.Name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// monitorSessions returns the sessions of the monitors in the quorum. A monitor outside of the quorum closes its sessions.
+func monitorSessions(ctx context.Context, c ClientCluster) (all []cephadmin.Session, err error) {
+	quorum, err := cephadmin.QuorumStatus(ctx, c)
+	if err != nil {
+		return nil, fmt.Errorf("list the monitors: %w", err)
+	}
+	for _, id := range quorum.Members {
+		sessions, err := cephadmin.MonSessions(ctx, c, id)
+		if err != nil {
+			return nil, fmt.Errorf("list the open connections: %w", err)
+		}
+		all = append(all, sessions...)
+	}
+	// This connection is one of them. Without it, the list is in a form that this version cannot read, and would look empty.
+	if !slices.ContainsFunc(all, func(s cephadmin.Session) bool {
+		_, err := ceph.ParseClient(s.Address())
+		return err == nil && s.User == daemon.Admin
+	}) {
+		return nil, fault.New(fault.Unavailable, "the monitors' list of open connections is incomplete or unreadable: try again")
+	}
+	return all, nil
+}
+
+func isUserOf(client daemon.Client, user string) bool {
+	return user == client.Provisioner() || user == client.Node()
+}
+
+func connectionsOf(client daemon.Client, sessions []cephadmin.Session) (list []ceph.ClientAddress) {
+	for _, s := range sessions {
+		if address, err := ceph.ParseClient(s.Address()); err == nil && isUserOf(client, s.User) {
+			list = append(list, address)
+		}
+	}
+	return list
+}
+
+func hostsOf(addresses []ceph.ClientAddress) []string {
+	var hosts []string
+	for _, a := range addresses {
+		hosts = append(hosts, a.Host())
+	}
+	return append([]string{}, sortedSet(hosts)...)
+}

@@ -1,0 +1,105 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+)
+
+// Options are values of Ceph's options, by section or daemon and then by name.
+type Options = map[string]map[string]string
+
+// optionsKey records the options that EnsureOptions has set.
+const optionsKey = "holdfast/ceph-config"
+
+// EnsureOptions sets the user's options, and restores the default of each option that an earlier call set and that is no longer listed.
+func EnsureOptions(ctx context.Context, c cephadmin.Conn, desired Options) error {
+	previous := Options{}
+	if err := loadJSON(ctx, c, optionsKey, &previous); err != nil {
+		return err
+	}
+	if maps.EqualFunc(previous, desired, maps.Equal) {
+		return nil
+	}
+	// Record the options with placeholder values first. If Ceph refuses one, the next attempt then knows which options may have been set,
+	// and does not assume that any value was applied.
+	touched := Options{}
+	for _, options := range []Options{previous, desired} {
+		for who, name := range sortedOptions(options) {
+			if touched[who] == nil {
+				touched[who] = map[string]string{}
+			}
+			touched[who][name] = "(being set)"
+		}
+	}
+	if err := storeJSON(ctx, c, optionsKey, touched); err != nil {
+		return err
+	}
+	for who, name := range sortedOptions(desired) {
+		if err := cephadmin.ConfigSet(ctx, c, who, name, desired[who][name]); err != nil {
+			return fmt.Errorf("set %s of %s: %w", name, who, err)
+		}
+	}
+	for who, name := range sortedOptions(previous) {
+		if _, stays := desired[who][name]; stays {
+			continue
+		}
+		if err := cephadmin.ConfigRemove(ctx, c, who, name); err != nil {
+			return fmt.Errorf("reset option %s for %s to its default: %w", name, who, err)
+		}
+	}
+	return storeJSON(ctx, c, optionsKey, desired)
+}
+
+// sortedOptions yields the section and the name of each option.
+func sortedOptions(options Options) iter.Seq2[string, string] {
+	return func(yield func(who, name string) bool) {
+		for _, who := range slices.Sorted(maps.Keys(options)) {
+			for _, name := range slices.Sorted(maps.Keys(options[who])) {
+				if !yield(who, name) {
+					return
+				}
+			}
+		}
+	}
+}
+
+const (
+	concurrentClones = "mgr/volumes/max_concurrent_clones"
+	clonesDoNotWait  = "mgr/volumes/snapshot_clone_no_wait"
+)
+
+// EnsureSerialClones configures the manager to clone one subvolume at a time, unless an administrator has set another limit. With
+// concurrent clones (the default is 4), a clone that finishes while another starts can leak a lock. The manager then stops responding to
+// volume commands until it restarts. (In 16.2 and newer, lock_timeout_log in mgr_util.py does not release the lock after an exception, and
+// get_oldest_clone_entry in volumes/fs/operations/clone_index.py raises an exception if an entry has vanished.)
+func EnsureSerialClones(ctx context.Context, c cephadmin.Conn) error {
+	current, err := cephadmin.ConfigDump(ctx, c)
+	if err != nil {
+		return fmt.Errorf("read the manager's options: %w", err)
+	}
+	set := func(name, value string) error {
+		if slices.ContainsFunc(current, func(o cephadmin.Option) bool { return o.Name == name }) {
+			return nil
+		}
+		if err := cephadmin.ConfigSet(ctx, c, "mgr", name, value); err != nil {
+			return fmt.Errorf("set %s: %w", name, err)
+		}
+		return nil
+	}
+	if err := set(concurrentClones, "1"); err != nil {
+		return err
+	}
+	// Newer managers refuse a second clone unless clones are allowed to wait. Older managers do not know the option and always let clones
+	// wait.
+	if err := set(clonesDoNotWait, "false"); !errors.Is(err, fault.Invalid) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,107 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// KeyTypes are the key types that the monitors use. All fields are zero if the Ceph version supports only one type.
+type KeyTypes struct{ cephadmin.Ciphers }
+
+// ReadKeyTypes returns the monitors' current types of keys.
+func ReadKeyTypes(ctx context.Context, c cephadmin.Conn) (KeyTypes, error) {
+	ciphers, err := cephadmin.MonCiphers(ctx, c)
+	if err != nil {
+		return KeyTypes{}, fmt.Errorf("read which cephx key types the monitors allow: %w", err)
+	}
+	return KeyTypes{ciphers}, nil
+}
+
+// Allows reports whether the monitors support several key types and accept the type t.
+func (k KeyTypes) Allows(t daemon.KeyType) bool {
+	return slices.Contains(k.Allowed, cephadmin.Cipher{Type: uint16(t)})
+}
+
+func (k KeyTypes) canRaiseTo(t daemon.KeyType) bool {
+	return k.Allows(t) && daemon.KeyType(k.Service.Type) < t
+}
+
+// Prefer makes a type the default for new keys. Existing keys do not change.
+func (k KeyTypes) Prefer(ctx context.Context, c cephadmin.Conn, t daemon.KeyType) error {
+	return setCipher(ctx, c, "auth_preferred_cipher", k.Preferred, t)
+}
+
+// KeyType returns the newest key type that all daemons support. It returns the oldest type if no OSD is running.
+func (v Versions) KeyType() daemon.KeyType {
+	var types []daemon.KeyType
+	for version := range v.counts() {
+		types = append(types, version.KeyType())
+	}
+	if len(types) == 0 || len(v["osd"]) == 0 {
+		return daemon.AES
+	}
+	return slices.Min(types)
+}
+
+// RaiseKeyType configures the monitors to use a newer key type for new keys and for the tickets that clients present to daemons. All
+// daemons must support that type. Clients need not, because they never decrypt a ticket. Existing keys do not change, so no running client
+// or daemon loses access.
+//
+// The ticket type is changed last. After that, RaiseKeyType no longer overrides an administrator's choice of type for new keys.
+func RaiseKeyType(ctx context.Context, c cephadmin.Conn, t daemon.KeyType) error {
+	k, err := ReadKeyTypes(ctx, c)
+	if err != nil || !k.canRaiseTo(t) {
+		return err
+	}
+	if err := k.Prefer(ctx, c, t); err != nil {
+		return err
+	}
+	return setCipher(ctx, c, "auth_service_cipher", k.Service, t)
+}
+
+func setCipher(ctx context.Context, c cephadmin.Conn, setting string, current cephadmin.Cipher, t daemon.KeyType) error {
+	if daemon.KeyType(current.Type) == t {
+		return nil
+	}
+	if err := cephadmin.MonSet(ctx, c, setting, t.String()); err != nil {
+		return fmt.Errorf("set %s to %s: %w", setting, t, err)
+	}
+	return nil
+}
+
+// RotateKey gives an entity a new key of the given type. The old key stops working, so the entity must not be running.
+func RotateKey(ctx context.Context, c cephadmin.Conn, entity string, t daemon.KeyType) (storage.Secret, error) {
+	key, err := cephadmin.AuthRotate(ctx, c, entity, t.String())
+	if err != nil {
+		return key, fmt.Errorf("renew the key of %s: %w", entity, err)
+	}
+	return key, nil
+}
+
+// OutdatedKeys lists the entities whose keys have an older type than the tickets. It also returns that type, which all daemons support.
+func OutdatedKeys(ctx context.Context, c cephadmin.Conn) (entities []string, current daemon.KeyType, err error) {
+	types, err := ReadKeyTypes(ctx, c)
+	if current = daemon.KeyType(types.Service.Type); err != nil || current <= daemon.AES {
+		return nil, current, err
+	}
+	entities, err = keysOlderThan(ctx, c, current)
+	return entities, current, err
+}
+
+func keysOlderThan(ctx context.Context, c cephadmin.Conn, newer daemon.KeyType) (entities []string, err error) {
+	users, err := cephadmin.AuthList(ctx, c)
+	if err != nil {
+		return nil, fmt.Errorf("read the keys: %w", err)
+	}
+	for _, u := range users {
+		if t, err := daemon.TypeOfKey(u.Key.Reveal()); err == nil && t < newer {
+			entities = append(entities, u.Name)
+		}
+	}
+	return entities, nil
+}

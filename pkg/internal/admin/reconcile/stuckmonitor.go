@@ -1,0 +1,166 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
+)
+
+const (
+	// stuckAfter is the age at which a monitor's operation counts as stuck. It is three times the age at which Ceph reports it.
+	stuckAfter = 90 * time.Second
+	// stuckRestartPause is the minimum time between two restarts of one monitor, in case a restart does not help.
+	stuckRestartPause = time.Hour
+	// stuckRestartGap is the minimum time between the restarts of different monitors, in which the quorum settles.
+	stuckRestartGap = time.Minute
+	// opsTimeout limits the query of one monitor, so that a monitor that hangs does not hide the others.
+	opsTimeout = 3 * time.Second
+	// minStuckQuorum is the smallest quorum that can spare a monitor.
+	minStuckQuorum = 3
+	slowOpsCheck   = "SLOW_OPS"
+)
+
+// StuckMonitor finds a monitor that has to be restarted. A monitor tracks each request until it has sent the response, and Ceph drops some
+// requests without a response, for example a log message that is forwarded while a monitor joins. The monitor then reports SLOW_OPS until
+// it restarts, which hides real slow operations. The zero value is ready to use; calls must not overlap.
+type StuckMonitor struct {
+	last      time.Time            // the last restart of any monitor
+	restarted map[string]time.Time // by monitor ID
+}
+
+// HasSlowOps reports whether Ceph warns about slow operations. Without that warning, Find finds nothing.
+func HasSlowOps(s cephadmin.Status) bool {
+	_, warns := s.Health.Checks[slowOpsCheck]
+	return warns
+}
+
+// Find returns the ID of the monitor to restart and its oldest operation, or "". The caller checks that the cluster tolerates a restart.
+// Find queries each monitor that the status names, because the status lags behind and has only the age of the oldest operation of all.
+// It returns an error if it found no stuck monitor and a query failed.
+func (m *StuckMonitor) Find(ctx context.Context, c cephadmin.Teller, s cephadmin.Status, now time.Time) (string, cephadmin.Op, error) {
+	if now.Sub(m.last) < stuckRestartGap {
+		return "", cephadmin.Op{}, nil
+	}
+	var failed error
+	for _, id := range suspectMonitors(s) {
+		if now.Sub(m.restarted[id]) < stuckRestartPause {
+			continue
+		}
+		bounded, cancel := context.WithTimeout(ctx, opsTimeout)
+		ops, err := cephadmin.MonOps(bounded, c, id)
+		cancel()
+		if err != nil {
+			failed = errors.Join(failed, fmt.Errorf("list the operations of mon.%s: %w", id, err))
+		}
+		var oldest cephadmin.Op
+		for _, op := range ops {
+			if op.AgeSeconds > oldest.AgeSeconds {
+				oldest = op
+			}
+		}
+		if oldest.AgeSeconds >= stuckAfter.Seconds() {
+			return id, oldest, nil
+		}
+	}
+	return "", cephadmin.Op{}, failed
+}
+
+// Restarted records that the caller has restarted the monitor, or has tried to.
+func (m *StuckMonitor) Restarted(id string, now time.Time) {
+	if m.restarted == nil {
+		m.restarted = map[string]time.Time{}
+	}
+	m.last, m.restarted[id] = now, now
+}
+
+// IsSuspect reports whether the status allows the restart of a monitor that Find has returned for an earlier status.
+func IsSuspect(s cephadmin.Status, id string) bool { return slices.Contains(suspectMonitors(s), id) }
+
+// restartStuckMonitor restarts a monitor that would otherwise report a slow operation forever. While it cannot, the status shows
+// HF-OPS-SLOW.
+func (u *Upkeep) restartStuckMonitor(ctx context.Context, round Round) error {
+	isNews := func(reason string) (changed bool) {
+		changed, u.stuckReason = reason != u.stuckReason, reason
+		return changed
+	}
+	if !HasSlowOps(round.Seen.Status) {
+		u.stuckReason = ""
+		return nil
+	}
+	monitors, ok := round.Ceph.(cephadmin.Teller)
+	if !ok {
+		return fault.New(fault.Unsupported, "this connection to Ceph cannot query a single monitor")
+	}
+	id, op, err := u.stuck.Find(ctx, monitors, round.Seen.Status, time.Now())
+	if id == "" {
+		if isNews(fmt.Sprint(err)) && err != nil {
+			u.Log.Warn("cannot check whether a monitor has a stuck operation", obs.KeyError, err)
+		}
+		return nil
+	}
+	monitor, reason := whyMonitorStays(ctx, round, id)
+	if reason == "" {
+		if err = round.Runtime.RestartMonitor(ctx, monitor); errors.Is(err, ErrNotNow) {
+			reason = err.Error()
+		}
+	}
+	if isNews(id+reason) && reason != "" {
+		u.Log.Warn("cannot restart the monitor with a stuck operation now", obs.KeyDaemon, "mon."+id, "why", reason)
+	}
+	if reason != "" {
+		return nil
+	}
+	u.Log.Warn("restarted a monitor with a stuck operation", obs.KeyDaemon, monitor.Name, obs.KeyNode, monitor.Host,
+		"operation", op.Description, "seconds", int(op.AgeSeconds))
+	u.stuck.Restarted(id, time.Now())
+	return err
+}
+
+// whyMonitorStays returns why a monitor must not restart now, or else the monitor. Ceph cannot know that another monitor is about to
+// stop for a maintenance or an upgrade, so the runtime is queried too.
+func whyMonitorStays(ctx context.Context, round Round, id string) (monitor fleet.Daemon, reason string) {
+	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	defer cancel()
+	r, err := round.Runtime.Rollout(ctx)
+	if err != nil {
+		return monitor, err.Error()
+	}
+	i := slices.IndexFunc(r.All, func(d fleet.Daemon) bool { return d.Kind == fleet.Mon && d.ID == id })
+	switch status, err := cephadmin.GetStatus(ctx, round.Ceph); { // the snapshot that Find used can be seconds old
+	case err != nil:
+		return monitor, err.Error()
+	case !IsSuspect(status, id):
+		return monitor, "the warning about slow operations has changed"
+	case i < 0:
+		return monitor, "Holdfast does not run it"
+	case len(r.Pending) > 0:
+		return monitor, "an upgrade is pending"
+	}
+	r.Pending, r.AllowPause = r.All[i:i+1], false
+	step, err := r.Next(ctx)
+	if err != nil {
+		return monitor, err.Error()
+	}
+	return r.All[i], step.Reason
+}
+
+// suspectMonitors returns the IDs of the monitors with slow operations if one is stuck and no other daemon has slow operations.
+func suspectMonitors(s cephadmin.Status) []string {
+	check := s.Health.Checks[slowOpsCheck]
+	ids, oldest := cluster.SlowMonitors(check.Summary.Message)
+	if check.Muted || len(s.Quorum) < minStuckQuorum || oldest < stuckAfter {
+		return nil
+	}
+	if len(ids) >= len(s.Quorum) { // the monitors are probably overloaded, and a restart would add to that
+		return nil
+	}
+	return ids
+}

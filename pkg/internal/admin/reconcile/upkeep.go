@@ -1,0 +1,218 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
+)
+
+const (
+	// upkeepInterval is the pause between two checks that need a command of their own. It is long because the monitors log each command.
+	upkeepInterval = time.Minute
+	// dutyTimeout limits a duty that only sends commands.
+	dutyTimeout = 15 * time.Second
+	// filesystemGrace is how long a removed file system may be missing, so that an administrator can recreate it by Ceph's procedure.
+	filesystemGrace = 2 * time.Minute
+)
+
+// Duty is one of the recurring repairs. Its value completes "could not".
+type Duty string
+
+// The duties.
+const (
+	RepeerLaggyPGs      Duty = "repeer laggy PGs"
+	ResetFullRatio      Duty = "restore the full ratio"
+	RecreateFilesystem  Duty = "recreate the removed file system"
+	RestartStuckMonitor Duty = "restart the monitor with a stuck operation"
+	CompleteUpgrade     Duty = "finish the upgrade"
+)
+
+// duties is the list of recurring repairs for every kind of cluster.
+var duties = []struct {
+	Duty
+
+	isUrgent bool // clients wait until it is done
+	run      func(*Upkeep, context.Context, Round) error
+}{
+	{RepeerLaggyPGs, true, (*Upkeep).repeerLaggyPGs},
+	{ResetFullRatio, false, (*Upkeep).resetFullRatio},
+	{RecreateFilesystem, false, (*Upkeep).recreateFilesystem},
+	{RestartStuckMonitor, false, (*Upkeep).restartStuckMonitor},
+	{CompleteUpgrade, false, (*Upkeep).completeUpgrade},
+}
+
+// UpkeepRuntime runs the daemons of a cluster.
+type UpkeepRuntime interface {
+	// Rollout describes the daemons now, as input for an upgrade. It returns fault.Busy while they must not be disturbed, for example
+	// because a machine is in maintenance.
+	Rollout(ctx context.Context) (Rollout, error)
+	// RestartMonitor restarts a monitor at once, or returns ErrNotNow.
+	RestartMonitor(ctx context.Context, monitor fleet.Daemon) error
+}
+
+// ErrNotNow means that the runtime has not tried to restart a daemon.
+var ErrNotNow = errors.New("the restart must wait")
+
+// Round is the input of one run of an Upkeep.
+type Round struct {
+	Ceph    ceph.Cluster
+	Seen    cluster.Snapshot
+	Runtime UpkeepRuntime // not needed by RunUrgent
+	// Target is the version that the daemons should run. An upgrade is checked until it is complete, and again when Target has changed.
+	Target daemon.Version
+}
+
+// Upkeep does the recurring repairs of one cluster. The caller has the timer. RunUrgent and Run may overlap with each other, but not with
+// themselves.
+type Upkeep struct {
+	Log *slog.Logger
+	// Omitted has the reason for each duty that the caller leaves out.
+	Omitted map[Duty]string
+	// Filesystem is the file system that is recreated after `ceph fs rm`.
+	Filesystem cluster.Filesystem
+	// IsOnlyMachine is set if no command that was started before this process can still be running.
+	IsOnlyMachine bool
+
+	laggy    cluster.LaggyRepair
+	hasLaggy atomic.Bool
+
+	ratioChecked, filesystemChecked time.Time
+	filesystemMissing               time.Time // zero while it exists
+	stuck                           StuckMonitor
+	stuckReason                     string // why the last run could not restart a stuck monitor
+	finished                        atomic.Pointer[daemon.Version]
+}
+
+// RunUrgent does the repairs that clients wait for. The caller runs it after each observation.
+func (u *Upkeep) RunUrgent(ctx context.Context, round Round) error { return u.run(ctx, round, true) }
+
+// Run does the other repairs. The caller runs it at least once a minute.
+func (u *Upkeep) Run(ctx context.Context, round Round) error { return u.run(ctx, round, false) }
+
+func (u *Upkeep) run(ctx context.Context, round Round, urgent bool) (failed error) {
+	for _, d := range duties {
+		if d.isUrgent != urgent || u.Omitted[d.Duty] != "" {
+			continue
+		}
+		if err := d.run(u, ctx, round); err != nil {
+			failed = errors.Join(failed, fmt.Errorf("%s: %w", d.Duty, err))
+		}
+	}
+	return failed
+}
+
+// NeedsObservations reports whether the caller must keep observing the cluster often, because PGs are laggy.
+func (u *Upkeep) NeedsObservations() bool { return u.hasLaggy.Load() }
+
+// Suspend is called in place of RunUrgent while another process does the repairs.
+func (u *Upkeep) Suspend() {
+	u.laggy = cluster.LaggyRepair{}
+	u.hasLaggy.Store(false)
+	u.RecheckUpgrade()
+}
+
+// RecheckUpgrade makes the next Run check for an unfinished upgrade, even if the target has not changed.
+func (u *Upkeep) RecheckUpgrade() { u.finished.Store(nil) }
+
+// HasFinished reports whether the upgrade to a version was found complete.
+func (u *Upkeep) HasFinished(target daemon.Version) bool {
+	finished := u.finished.Load()
+	return finished != nil && *finished == target
+}
+
+func (u *Upkeep) repeerLaggyPGs(ctx context.Context, round Round) error {
+	check, err := u.laggy.Run(ctx, round.Ceph, round.Seen)
+	check.Log(u.Log)
+	u.hasLaggy.Store(u.laggy.Waiting())
+	return err
+}
+
+// resetFullRatio undoes the change of a killed `volume reclaim --full`, when the command's time limit has expired.
+func (u *Upkeep) resetFullRatio(ctx context.Context, round Round) error {
+	if time.Since(u.ratioChecked) < upkeepInterval {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	defer cancel()
+	ratio, err := cluster.RestoreFullRatio(ctx, round.Ceph, u.IsOnlyMachine && u.ratioChecked.IsZero())
+	if err != nil {
+		return err
+	}
+	if u.ratioChecked = time.Now(); ratio > 0 {
+		u.Log.Info("restored the full ratio", "ratio", ratio)
+	}
+	return nil
+}
+
+// recreateFilesystem gives the monitors a removed file system back. Its pools still contain the files.
+func (u *Upkeep) recreateFilesystem(ctx context.Context, round Round) error {
+	if u.filesystemMissing.IsZero() && (round.Seen.Status.HasActiveMDS() || time.Since(u.filesystemChecked) < upkeepInterval) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	defer cancel()
+	u.filesystemChecked = time.Now()
+	switch isMissing, err := cluster.NeedsFilesystemRecovery(ctx, round.Ceph, u.Filesystem); {
+	case err != nil:
+		return err
+	case !isMissing:
+		u.filesystemMissing = time.Time{}
+		return nil
+	case u.filesystemMissing.IsZero():
+		u.filesystemMissing = time.Now()
+		u.Log.Warn("the file system was removed; it will be recreated from its pools", obs.KeyName, u.Filesystem.Name, "in", filesystemGrace)
+	}
+	if time.Since(u.filesystemMissing) < filesystemGrace {
+		return nil
+	}
+	if err := cluster.EnsureFilesystem(ctx, round.Ceph, u.Filesystem); err != nil {
+		return err
+	}
+	u.Log.Info("recreated the file system from its pools", obs.KeyName, u.Filesystem.Name)
+	return cluster.ExpectNoStandbys(ctx, round.Ceph, u.Filesystem.Name)
+}
+
+// completeUpgrade makes the changes to Ceph that an upgrade needs, even if reboots have restarted the daemons or a command was killed.
+func (u *Upkeep) completeUpgrade(ctx context.Context, round Round) error {
+	if u.HasFinished(round.Target) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	defer cancel()
+	r, err := round.Runtime.Rollout(ctx)
+	if errors.Is(err, fault.Busy) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	step, _ := r.Peek()
+	if step.Kind != Admit {
+		if len(r.Pending) > 0 {
+			return nil
+		}
+		if isUnfinished, err := r.IsUnfinished(ctx); err != nil {
+			return err
+		} else if !isUnfinished {
+			u.finished.Store(&round.Target)
+			return nil
+		}
+		if step, err = r.Next(ctx); err != nil {
+			return err
+		}
+	}
+	note, err := r.Execute(ctx, step)
+	if note != "" {
+		u.Log.Info("finalized the upgrade", "text", note)
+	}
+	return err
+}

@@ -1,0 +1,183 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/moby/sys/mountinfo"
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
+	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
+)
+
+func (s *saver) saveFiles(ctx context.Context, earlier []Backup) error {
+	dir := pathid.Resolve(s.Source) // restic compares the patterns with this path
+	root := filepath.Join(dir, DataDir)
+	before, err := os.Stat(root)
+	if err != nil {
+		return err
+	}
+	version, err := s.repo.Version(ctx)
+	if err = cmp.Or(err, checkReplayed(root)); err != nil {
+		return err
+	}
+	parent := s.chooseParent(earlier)
+	found, scanErr := s.scanFiles(ctx, root, parent) // restic's report of unreadable files is more complete
+	if s.Flush != nil && scanErr == nil && s.Flush.writer.Epoch() == s.Flush.epoch {
+		s.result.flush = s.Flush.flushed
+	} else {
+		parent = nil
+	}
+	from := restic.Source{Dir: dir, Name: DataDir, Exclude: s.Backup.Volume.Options.patterns(root)}
+	if err := cmp.Or(s.writeFiles(ctx, from, parent, &found), scanErr); err != nil {
+		return err
+	}
+	if s.result.samples, err = found.picks.sample(root, s.result.Size); err != nil {
+		return err
+	}
+	if after, err := os.Stat(root); err != nil || !os.SameFile(before, after) {
+		return fault.New(fault.Aborted, "the volume's snapshot was unmounted during the backup")
+	}
+	if s.result.Empty, s.result.traits = s.result.Files == 0, found.traits; !version.KeepsLinks() && found.traits.links > 0 {
+		s.result.traits.links, s.result.traits.lostLinks = 0, found.traits.links
+		s.warn("restic %s does not store %s exactly, such as %s (a target that is not UTF-8, or extended attributes): install restic 0.16 "+
+			"or later", version, plural.Count(int(found.traits.links), "symbolic link"), Printable(found.link))
+	}
+	return nil
+}
+
+// chooseParent returns the newest backup since which every write has changed a file's times, or nil.
+func (s *saver) chooseParent(earlier []Backup) *Backup {
+	if s.Flush == nil || s.isDamaged() {
+		return nil
+	}
+	for _, b := range slices.Backward(earlier) {
+		if b.flush.epoch == s.Flush.epoch {
+			return &b
+		}
+	}
+	return nil
+}
+
+// writeFiles reads the files that have changed since the parent, and the doubtful ones. restic has no list of files to read in any case,
+// so a first snapshot leaves these out, and is the parent of a second one.
+func (s *saver) writeFiles(ctx context.Context, from restic.Source, parent *Backup, found *scan) error {
+	doubtful, again := found.doubtful, cover(found.doubtful, found.patternLimit())
+	if parent != nil && len(doubtful) == 0 {
+		from.Parent = parent.ID
+	}
+	if parent == nil || len(again) == 0 {
+		_, err := s.write(ctx, from, 0)
+		return err
+	}
+	without := from
+	without.Parent, without.Exclude = parent.ID, slices.Clone(from.Exclude)
+	for _, name := range again {
+		without.Exclude = append(without.Exclude, restic.Literal(filepath.Join(from.Dir, DataDir, name)))
+	}
+	first, err := s.write(ctx, without, 0)
+	if err != nil {
+		return err
+	}
+	from.Parent = first.Snapshot
+	second, err := s.write(ctx, from, 0)
+	if s.result.Unchanged = first.FilesUnmodified; err == nil && second.Files-first.Files < int64(len(doubtful)) {
+		from.Parent = "" // restic has not understood a pattern
+		_, err = s.write(ctx, from, 0)
+	}
+	return err
+}
+
+// checkReplayed refuses a file system that was mounted without replaying its journal, because it lacks the latest files.
+func checkReplayed(root string) error {
+	mounts, err := mountinfo.GetMounts(mountinfo.SingleEntryFilter(pathid.Resolve(root)))
+	if err == nil && len(mounts) > 0 && slices.Contains(strings.Split(mounts[0].VFSOptions, ","), "norecovery") {
+		return fault.New(fault.Precondition, "the journal of the volume's snapshot could not be replayed; the pool may be full")
+	}
+	return err
+}
+
+// FilesystemOf returns "xfs" or "ext4" for a directory on such a file system, and otherwise "".
+func FilesystemOf(dir string) string {
+	var stat unix.Statfs_t
+	if unix.Statfs(dir, &stat) != nil {
+		return ""
+	}
+	return map[int64]string{unix.XFS_SUPER_MAGIC: "xfs", unix.EXT4_SUPER_MAGIC: "ext4"}[stat.Type]
+}
+
+// RestoreFiles restores a volume's files into DataDir below dir, where an empty volume should be mounted. The files are on disk when it
+// returns.
+func RestoreFiles(ctx context.Context, repo restic.Repository, b Backup, dir string) error {
+	if err := repo.Restore(ctx, b.ID, "", dir); err != nil {
+		return err
+	}
+	return SyncFilesystem(filepath.Join(dir, DataDir))
+}
+
+// SyncFilesystem writes the cached data of a directory's file system to its disk.
+func SyncFilesystem(dir string) error {
+	opened, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer opened.Close()
+	return os.NewSyscallError("syncfs", unix.Syncfs(int(opened.Fd())))
+}
+
+// PlanPath returns a path as the backup spells it, and the place in a directory to which RestorePath would restore it.
+func PlanPath(ctx context.Context, repo restic.Repository, b Backup, name, into string) (stored, result string, err error) {
+	if b.Volume.Raw && path.Clean("/"+name) == "/" {
+		return "", "", b.lacks(name)
+	}
+	entry, _, err := Lookup(ctx, repo, b, name)
+	if err != nil {
+		return "", "", err
+	}
+	stored = path.Join(b.root(), entry.Path)
+	result = filepath.Join(into, path.Base(stored))
+	if _, err := os.Lstat(result); !errors.Is(err, fs.ErrNotExist) {
+		return "", "", errors.Join(err,
+			fault.New(fault.Exists, "%s exists, and a restore overwrites nothing: choose another directory", Printable(result)))
+	}
+	return stored, result, nil
+}
+
+// RestorePath restores one file or directory of a volume into a directory, which it creates if needed, and returns the new path. It
+// overwrites nothing, and the path appears only when it is complete.
+func RestorePath(ctx context.Context, repo restic.Repository, b Backup, name, into string) (string, error) {
+	name, result, err := PlanPath(ctx, repo, b, name, into)
+	if err != nil {
+		return "", err
+	}
+	if err := os.MkdirAll(into, 0o700); err != nil {
+		return "", err
+	}
+	work, err := os.MkdirTemp(into, ".holdfast-restore-")
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(work)
+	if err := repo.Restore(ctx, b.ID, name, work); err != nil {
+		return "", err
+	}
+	err = unix.Renameat2(unix.AT_FDCWD, filepath.Join(work, name), unix.AT_FDCWD, result, unix.RENAME_NOREPLACE)
+	if _, missing := os.Lstat(result); errors.Is(err, unix.EINVAL) && missing != nil { // NFS and FUSE do not support the flag
+		err = os.Rename(filepath.Join(work, name), result)
+	}
+	if err != nil {
+		return "", fmt.Errorf("move the restored files into place: %w", err)
+	}
+	return result, SyncFilesystem(into)
+}

@@ -1,0 +1,77 @@
+package backupjob
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
+)
+
+func (j *job) save(ctx context.Context) (err error) {
+	b, source := j.Backup, j.path(VolumeDir)
+	if b.Volume.Raw {
+		source, b.Volume.Options.Exclude = j.path(Device), nil
+		if b.Volume.Bytes, err = backup.DeviceSize(source); err != nil { // it may differ from the claim's capacity
+			return err
+		}
+	} else if b.Volume.Type == backup.TypeRBD {
+		b.Volume.Filesystem = backup.FilesystemOf(j.path(VolumeDir, backup.DataDir))
+	}
+	result, err := backup.Save(ctx, j.repo, backup.Request{
+		Backup: b, Source: source, Progress: j.logProgress,
+		Policy: func() backup.Policy { return backup.Policy{Keep: b.Volume.Backups, Damaged: j.KeepAll} },
+	})
+	if errors.Is(err, restic.ErrUnreadable) && os.Geteuid() != 0 {
+		return fmt.Errorf("as user %d (spec.job.runAs), %w", os.Geteuid(), err)
+	}
+	if result.ID == "" {
+		return err
+	}
+	r := &j.report
+	if err = errors.Join(err, result.Damage); err != nil {
+		r.Message = "expired backups could not be removed: " + err.Error()
+	}
+	j.noteDamage(err)
+	r.ID, r.Files, r.Warning = result.ID, result.Files, strings.Join(result.Warnings, "; ")
+	r.Emptied, r.Wiped, r.AppendOnly = result.Emptied, result.Wiped, result.AppendOnly
+	j.log.Info("backup is complete", "id", result.ShortID(), "files", result.Files, "added", result.Added.String())
+	return nil
+}
+
+// test restores samples of the given backups and checks the repository. It prunes only a repository that has passed.
+func (j *job) test(ctx context.Context) error {
+	tested, err := backup.Test(ctx, j.repo, backup.TestRequest{
+		Full: j.Full, Choose: j.chooseTested, Progress: func(step string) { j.log.Info("progress", "state", step) },
+	})
+	if err != nil {
+		return err
+	}
+	if j.report.Passed, j.report.Full = true, j.Full; tested.AppendOnly {
+		return nil
+	}
+	ran, err := backup.Prune(ctx, j.repo)
+	if err != nil {
+		return fmt.Errorf("the test passed, but the space of expired backups was not freed: %w", err)
+	}
+	if !ran {
+		j.report.Message = "another restic uses the repository, so the space of expired backups is freed only after the next test"
+	}
+	return nil
+}
+
+func (j *job) chooseTested(list []backup.Backup) (chosen []backup.Backup, err error) {
+	for _, claim := range slices.Sorted(maps.Keys(j.Tested)) {
+		i := slices.IndexFunc(list, func(b backup.Backup) bool { return b.HasID(j.Tested[claim]) })
+		if i < 0 {
+			return nil, restic.Damaged("the last backup of the claim %s, %.8s, is missing from the repository", claim, j.Tested[claim])
+		}
+		chosen = append(chosen, list[i])
+	}
+	return chosen, nil
+}

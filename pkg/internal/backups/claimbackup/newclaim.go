@@ -1,0 +1,82 @@
+package claimbackup
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	apivalidation "k8s.io/apimachinery/pkg/api/validation"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/validation"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// checkMetadata refuses before the restore what Kubernetes would refuse after it. It also refuses the annotations that describe a binding,
+// because they would make Kubernetes treat the new claim as lost.
+func checkMetadata(claim v1alpha1.RestoredClaim) error {
+	annotations := field.NewPath("spec", "claim", "annotations")
+	errs := append(validation.ValidateLabels(claim.Labels, field.NewPath("spec", "claim", "labels")),
+		apivalidation.ValidateAnnotations(claim.Annotations, annotations)...)
+	for name := range claim.Annotations {
+		for _, prefix := range []string{"pv.kubernetes.io/", "volume.kubernetes.io/", "volume.beta.kubernetes.io/"} {
+			if strings.HasPrefix(name, prefix) {
+				errs = append(errs, field.Forbidden(annotations.Key(name), "Kubernetes sets this annotation: leave it out"))
+			}
+		}
+	}
+	if len(errs) > 0 {
+		return fault.As(fault.Precondition, errs.ToAggregate())
+	}
+	return nil
+}
+
+// originalClaim ignores the values that Kubernetes would refuse.
+func originalClaim(stored backup.Claim) *v1alpha1.OriginalClaim {
+	var claim v1alpha1.OriginalClaim
+	if request, err := resource.ParseQuantity(stored.Request); err == nil && request.Sign() > 0 {
+		claim.Request = &request
+	}
+	for _, mode := range []corev1.PersistentVolumeAccessMode{
+		corev1.ReadWriteOnce, corev1.ReadOnlyMany, corev1.ReadWriteMany, corev1.ReadWriteOncePod,
+	} {
+		if slices.Contains(stored.AccessModes, string(mode)) {
+			claim.AccessModes = append(claim.AccessModes, mode)
+		}
+	}
+	slices.SortFunc(claim.AccessModes, func(a, b corev1.PersistentVolumeAccessMode) int { // a manifest cannot even change the order
+		return slices.Index(stored.AccessModes, string(a)) - slices.Index(stored.AccessModes, string(b))
+	})
+	if claim.Request == nil && len(claim.AccessModes) == 0 {
+		return nil
+	}
+	return &claim
+}
+
+// claimSpec describes the new claim. By default it is like the original, so that the application's manifest applies to it.
+func (s *restore) claimSpec(driver string) corev1.PersistentVolumeClaimSpec {
+	wanted, found, mode := s.Spec.Claim, s.Status.Backup, corev1.PersistentVolumeFilesystem
+	if found.Block {
+		mode = corev1.PersistentVolumeBlock
+	}
+	original, shared := cmp.Or(found.Claim, &v1alpha1.OriginalClaim{}), backup.TypeOf(storage.Driver(driver)) == backup.TypeCephFS
+	switch {
+	case len(wanted.AccessModes) > 0:
+	case len(original.AccessModes) > 0 && (shared || found.Block || !slices.Contains(original.AccessModes, corev1.ReadWriteMany)):
+		wanted.AccessModes = original.AccessModes
+	case shared:
+		wanted.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteMany}
+	default:
+		wanted.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
+	}
+	size := cmp.Or(wanted.Size, original.Request, resource.NewQuantity(found.Bytes, resource.BinarySI))
+	return corev1.PersistentVolumeClaimSpec{
+		StorageClassName: &wanted.StorageClassName, AccessModes: wanted.AccessModes, VolumeMode: &mode,
+		Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: *size}},
+	}
+}

@@ -1,0 +1,227 @@
+package protect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
+)
+
+const (
+	testInterval       = 7 * 24 * time.Hour
+	failedTestInterval = 24 * time.Hour
+	pruneInterval      = 24 * time.Hour
+	// A target that hangs must not keep its lease for ever. Prune and check report no progress, so they get a limit for their whole time.
+	stallTimeout       = time.Hour
+	maintenanceTimeout = 24 * time.Hour
+)
+
+// elapsed reports whether an interval has passed since a time, or the clock has jumped back.
+func elapsed(since, now time.Time, interval time.Duration) bool {
+	return now.Sub(since) >= interval || retention.InFuture(since, now)
+}
+
+func (v volumeState) backupDue(now time.Time) bool {
+	h, pause := v.History[v.Target], retryAfter
+	if h.Damaged { // each attempt reads the whole volume, and then the backup
+		pause = failedTestInterval
+	}
+	return v.Restoring == nil && (v.Backups.Due(h.Last, v.Options.At.Shift(v.local(now))) || h.Error != "") &&
+		elapsed(h.Failed, now, pause)
+}
+
+// testDue is also true for a volume's first backup, so that a mistake shows at once.
+func (v view) testDue(name string, now time.Time) bool {
+	state, backedUp, untested := v.states[name], false, false
+	for _, s := range v.scheduledTo(name) {
+		h := s.History[name]
+		backedUp, untested = backedUp || !h.Last.IsZero(), untested || !h.Last.IsZero() && h.Tested.IsZero()
+	}
+	if state.TestError != "" {
+		return backedUp && elapsed(state.TestTried, now, failedTestInterval)
+	}
+	return backedUp && (untested || elapsed(state.Tested, now, testInterval)) &&
+		(state.TestTried.Equal(state.Tested) || elapsed(state.TestTried, now, retryAfter))
+}
+
+// pruneDue waits for restores, which take no lock in the repository. It leaves a damaged repository unchanged.
+func (v view) pruneDue(name string, now time.Time) bool {
+	state := v.states[name]
+	return !v.restores() && state.NeedsPrune && !state.Damaged && !state.AppendOnly && elapsed(state.Pruned, now, pruneInterval)
+}
+
+func (v view) restores() bool {
+	return slices.ContainsFunc(v.volumes, func(s volumeState) bool { return s.Restoring != nil && s.Restoring.Error == "" })
+}
+
+// tendTarget does a target's scheduled work. A machine that cannot reach the target only cleans up after the one that can.
+func (x *session) tendTarget(ctx context.Context, t target, v view) error {
+	orphaned := v.states[t.Name].Running != nil // if this machine gets the lease
+	due := func(s volumeState) bool { return s.backupDue(x.Now()) && x.shouldRun(ctx, t, s, orphaned) }
+	hasWork := slices.ContainsFunc(v.scheduledTo(t.Name), due) || v.testDue(t.Name, x.Now()) || v.pruneDue(t.Name, x.Now())
+	if !orphaned && (!hasWork || !x.reaches(t)) {
+		return nil
+	}
+	return x.holdTarget(ctx, t, nil, func(ctx context.Context) (err error) {
+		if v, err = x.view(ctx); err != nil || !x.reaches(t) { // another machine may have done the work
+			return err
+		}
+		var errs []error
+		for _, s := range slices.DeleteFunc(v.scheduledTo(t.Name), func(s volumeState) bool { return !due(s) }) {
+			_, err := x.backUp(ctx, t, s, true)
+			errs = append(errs, err)
+		}
+		if v, err = x.view(ctx); err != nil {
+			return err
+		}
+		if v.pruneDue(t.Name, x.Now()) {
+			errs = append(errs, x.prune(ctx, t))
+		}
+		if v.testDue(t.Name, x.Now()) {
+			_, err := x.test(ctx, t, false, maintenanceTimeout)
+			errs = append(errs, err)
+		}
+		return errors.Join(errs...)
+	})
+}
+
+// headStart is how long the other machines leave a backup to the one that has mounted the volume, which can skip its unchanged files.
+const headStart = 10 * time.Minute
+
+// shouldRun reports whether this machine should make a backup that is due. A volume with commands is backed up only where they are.
+func (x *session) shouldRun(ctx context.Context, t target, v volumeState, orphaned bool) bool {
+	if v.Commands.Machine != "" {
+		return v.Commands.Machine == x.Machine
+	}
+	h := v.History[t.Name]
+	if t.Machine != "" || orphaned || h.Last.IsZero() || elapsed(h.Last, x.Now(), headStart) && v.backupDue(x.Now().Add(-headStart)) {
+		return true
+	}
+	r, err := x.lookUp(ctx, record.KindVolume, v.driver(), v.Name)
+	if err != nil || r == nil || r.Block || r.Tenure == nil {
+		return true
+	}
+	node, err := x.csi.NodeID(ctx)
+	return err != nil || node == r.Tenure.Node
+}
+
+// holdTarget runs work under a target's lease, after cleaning up what the last holder has left.
+func (x *session) holdTarget(ctx context.Context, t target, waiting func(), work func(context.Context) error) error {
+	host, err := os.Hostname()
+	if err != nil {
+		return err
+	}
+	return x.hold(ctx, targetKey(t.Name), waiting, func(held context.Context) error {
+		err := x.editTarget(held, t.Name, func(s *targetState) {
+			if s.Running != nil {
+				killed := map[string]time.Time{}
+				maps.Copy(killed, s.Killed)
+				killed[s.Running.Host], s.Killed = time.Now().UTC(), killed
+			}
+			s.Running = &run{Machine: x.Machine, Host: host}
+		})
+		if err == nil {
+			err = x.removeScratch(held, t)
+		}
+		if err != nil {
+			err = fmt.Errorf("clean up after an earlier backup: %w", err)
+			return errors.Join(err, x.editTarget(held, t.Name, func(s *targetState) { s.CleanupError = errorText(err) }))
+		}
+		err = work(held)
+		if held.Err() != nil && ctx.Err() == nil { // the lease is lost, and the next holder cleans up
+			return err
+		}
+		ending := context.WithoutCancel(held)
+		if failed := x.removeScratch(ending, t); failed != nil {
+			return errors.Join(err, fmt.Errorf("remove the backup's temporary volume: %w", failed))
+		}
+		return errors.Join(err, x.editTarget(ending, t.Name, func(s *targetState) { s.Running, s.CleanupError = nil, "" }))
+	})
+}
+
+// awaitTarget is holdTarget for a command, which waits for its turn.
+func (x *session) awaitTarget(ctx context.Context, t target, work func(context.Context) error) error {
+	if _, err := x.repository(t); err != nil {
+		return err
+	}
+	return x.holdTarget(ctx, t, sync.OnceFunc(func() { x.say("waiting for other work on target %s", t.Name) }), work)
+}
+
+// prune leaves the work for the next day if another program uses the repository.
+func (x *session) prune(ctx context.Context, t target) error {
+	var ran bool
+	err := x.useHeld(ctx, t, func(repo restic.Repository) (err error) {
+		x.say("freeing the space of deleted backups")
+		pruning, cancel := context.WithTimeout(ctx, maintenanceTimeout)
+		defer cancel()
+		if ran, err = backup.Prune(pruning, repo); !ran {
+			x.say("another restic uses the repository, so the space is freed later")
+		}
+		return err
+	})
+	return errors.Join(err, x.editTarget(ctx, t.Name, func(s *targetState) {
+		s.Pruned, s.NeedsPrune, s.PruneError = x.Now().UTC(), err != nil || !ran, errorText(err)
+	}))
+}
+
+// runByHand backs up one volume, or all that have a rule for backups.
+func (x *session) runByHand(ctx context.Context, request backupapi.RunRequest) (saved []backupapi.Saved, err error) {
+	volumes, err := x.volumesToRun(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	defer x.wakeUp() // for the first test
+	for _, v := range volumes {
+		t, failed := x.findTarget(ctx, cmp.Or(request.Target, v.Target))
+		if on := v.Commands.Machine; on != "" && on != x.Machine {
+			failed = fault.New(fault.Precondition, "the backups of volume %s have commands on %s: run this command there", v.Name, on)
+		}
+		if failed == nil {
+			failed = x.awaitTarget(ctx, t, func(ctx context.Context) error {
+				result, err := x.backUp(ctx, t, v, false)
+				state, unknown := load[targetState](context.WithoutCancel(ctx), x.store, targetKey(t.Name))
+				if result.ID != "" {
+					saved = append(saved, backupapi.Saved{Result: result, Target: t.Name, TargetDamaged: state.Damaged})
+				}
+				if err = cmp.Or(err, unknown); err != nil || state.PruneError == "" {
+					return err
+				}
+				return x.editTarget(ctx, t.Name, func(s *targetState) { s.Pruned = time.Time{} }) // the user may have fixed the cause
+			})
+		}
+		err = errors.Join(err, failed)
+	}
+	return saved, err
+}
+
+func (x *session) volumesToRun(ctx context.Context, request backupapi.RunRequest) (list []volumeState, err error) {
+	if request.Volume == "" {
+		all, err := x.view(ctx)
+		if list = slices.DeleteFunc(all.volumes, func(v volumeState) bool { return v.Backups.IsZero() }); err == nil && len(list) == 0 {
+			err = fault.New(fault.NotFound, "no volume has a rule for backups: name a volume, or see `%s`", x.Command("volume", "protect", "--help"))
+		}
+		return list, err
+	}
+	r, err := x.findVolume(ctx, request.Volume, request.Type)
+	if err != nil {
+		return nil, err
+	}
+	err = x.updateVolume(ctx, backup.TypeOf(r.Driver), r.Name, func(v *volumeState) error {
+		err := v.claim(r)
+		list = []volumeState{*v}
+		return err
+	})
+	return list, err
+}

@@ -1,0 +1,225 @@
+package protect
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+
+	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/files/filelock"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// A backup reads a temporary volume that shows a temporary snapshot. Both are named after the target, whose lease protects them.
+
+const (
+	backingSnapshot = "backingSnapshot"
+	temporaryKey    = "csi.storage.k8s.io/" + record.OwnerTemporary
+)
+
+// scratchName contains a part of the repository's random ID, so that no user's volume has this name.
+func (t target) scratchName() string {
+	return "holdfast-backup-" + t.Name + "-" + t.Repository[:min(len(t.Repository), 12)]
+}
+
+// takeScratch takes a backup's snapshot. The evidence is nil unless the backup may skip unchanged files.
+func (x *session) takeScratch(ctx context.Context, t target, r *volumeapi.Record) (csiclient.Snapshot, *backup.Flush, error) {
+	var flush *backup.Flush
+	first := x.writerOf(ctx, r)
+	if first.epoch != "" {
+		flush = backup.BeginFlush(backup.Writer{
+			Epoch: func() string { return x.writerOf(ctx, r).epoch }, Mount: first.mount,
+			Keep: func() (func(), error) { return x.csi.KeepMounts(ctx, r.ID) },
+		})
+	}
+	step, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	snapshot, err := x.csi.Snapshot(step, volumeOf(r), t.scratchName()) // it syncs a volume that is mounted here
+	if flush = flush.End(); flush != nil && x.writerOf(ctx, r) != first {
+		flush = nil
+	}
+	return snapshot, flush, err
+}
+
+// writer describes this machine's use of a volume. It is zero unless this machine is known to be the volume's only writer.
+type writer struct {
+	epoch   string // see backup.BeginFlush
+	mount   string
+	changed int64 // when the volume was last attached or released
+}
+
+func (x *session) writerOf(ctx context.Context, volume *volumeapi.Record) writer {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	r, err := x.lookUp(ctx, record.KindVolume, volume.Driver, volume.ID)
+	if err != nil || r == nil || r.Block || r.Tenure == nil {
+		return writer{}
+	}
+	node, err := x.csi.NodeID(ctx)
+	if err != nil || node != r.Tenure.Node {
+		return writer{}
+	}
+	interruption, mounts, err := x.csi.LastInterruption(ctx, volumeOf(r))
+	if err != nil || len(mounts) == 0 && len(r.Nodes) > 0 { // another program of this machine has attached the volume
+		return writer{}
+	}
+	sum := sha256.Sum256(fmt.Appendln(nil, r.ID, node, r.Tenure.Since.UnixNano(), interruption))
+	return writer{epoch: hex.EncodeToString(sum[:12]), mount: cmp.Or(mounts...), changed: r.Tenure.Latest.UnixNano()}
+}
+
+// mountScratch mounts a volume's snapshot read-only. A volume that was never mounted has no file system yet. It counts as empty only if
+// mayBeBlank is set, because a volume that was wiped looks the same.
+func (x *session) mountScratch(
+	ctx context.Context, t target, r *volumeapi.Record, snapshot csiclient.Snapshot, at mountPoint, mayBeBlank bool,
+) (blank bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*stepTimeout)
+	defer cancel()
+	request := csiclient.Request{
+		Name: t.scratchName(), Driver: r.Driver, Block: r.Block, FromSnapshot: snapshot.ID, Parameters: map[string]string{temporaryKey: "true"},
+	}
+	maps.Copy(request.Parameters, r.Parameters)
+	if r.Driver == storage.CephFS { // a clone would copy all files, and give them new inodes
+		request.Parameters[backingSnapshot], request.ReadOnly = "true", true
+	}
+	scratch, err := x.csi.Create(ctx, request)
+	if err != nil {
+		return false, err
+	}
+	options := csiclient.MountOptions{Target: at.path(), Block: r.Block, ReadOnly: true, Temporary: true}
+	err = x.csi.Mount(ctx, scratch, options)
+	if errors.Is(err, fault.Precondition) && r.Driver == storage.RBD && !r.Block && mayBeBlank {
+		options.ReadOnly = false
+		return true, x.csi.Mount(ctx, scratch, options)
+	}
+	return false, err
+}
+
+// removeScratch removes a target's temporary volume and snapshot, wherever they were in use.
+func (x *session) removeScratch(ctx context.Context, t target) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	if err := x.removeStaleMounts(ctx); err != nil { // a mount that is stuck must not stop the backups of other targets
+		x.Log.Warn("could not unmount the volume of an earlier backup", obs.KeyError, err)
+	}
+	for _, driver := range csiclient.Drivers {
+		volume, err := x.lookUp(ctx, record.KindVolume, driver, t.scratchName())
+		if err == nil && volume != nil {
+			err = x.deleteVolume(ctx, volume, func(string) bool { return true })
+		}
+		if err != nil {
+			return err
+		}
+		snapshot, err := x.lookUp(ctx, record.KindSnapshot, driver, t.scratchName())
+		if err == nil && snapshot != nil {
+			err = x.csi.DeleteSnapshot(ctx, csiclient.Snapshot{ID: snapshot.ID, Driver: driver})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// deleteVolume first takes the volume away from the nodes that had it for work that has ended.
+func (x *session) deleteVolume(ctx context.Context, r *volumeapi.Record, ended func(node string) bool) error {
+	for _, n := range r.Nodes {
+		if !ended(n.ID) {
+			continue
+		}
+		if err := x.csi.Admin().Unpublish(ctx, volumeapi.UnpublishRequest{ID: r.ID, Driver: r.Driver, Node: storage.NodeID(n.ID)}); err != nil {
+			return fmt.Errorf("detach volume %s from %s: %w", r.Name, n.ID, err)
+		}
+	}
+	return x.csi.Delete(ctx, volumeOf(r))
+}
+
+// mountPoint is a private directory for one mount. It is locked while it is in use, so a directory without a lock is stale.
+type mountPoint struct {
+	dir  string
+	lock *filelock.File
+}
+
+func (m mountPoint) path() string { return filepath.Join(m.dir, backup.DataDir) }
+
+// withMountPoint runs work that mounts a volume, and unmounts it afterwards, even if ctx is done.
+func (x *session) withMountPoint(ctx context.Context, work func(mountPoint) error) error {
+	m, err := x.newMountPoint()
+	if err != nil {
+		return err
+	}
+	defer m.lock.Close()
+	err = work(m)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
+	defer cancel()
+	return errors.Join(err, x.removeMountPoint(ctx, m))
+}
+
+func (x *session) newMountPoint() (m mountPoint, err error) {
+	x.mounting.Lock()
+	defer x.mounting.Unlock()
+	dir := x.path("mounts", rand.Text())
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return m, err
+	}
+	return lockMountPoint(dir)
+}
+
+func lockMountPoint(dir string) (mountPoint, error) {
+	lock, err := filelock.Open(dir, os.O_RDONLY, 0)
+	if err != nil {
+		return mountPoint{}, err
+	}
+	if err := lock.TryLock(filelock.Exclusive); err != nil {
+		return mountPoint{}, errors.Join(err, lock.Close())
+	}
+	return mountPoint{dir, lock}, nil
+}
+
+func (x *session) removeMountPoint(ctx context.Context, m mountPoint) error {
+	if err := x.csi.UnmountTemporary(ctx, m.dir); err != nil {
+		return err
+	}
+	if err := os.Remove(m.path()); err != nil && !errors.Is(err, fs.ErrNotExist) { // never recursively: it may be a volume
+		return err
+	}
+	return os.Remove(m.dir)
+}
+
+// removeStaleMounts unmounts what an earlier supervisor of this machine has left.
+func (x *session) removeStaleMounts(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	x.mounting.Lock()
+	defer x.mounting.Unlock()
+	entries, _ := os.ReadDir(x.path("mounts")) // the directory may not exist
+	for _, e := range entries {
+		if m, inUse := lockMountPoint(x.path("mounts", e.Name())); inUse == nil {
+			if failed := x.removeMountPoint(ctx, m); !errors.Is(failed, fs.ErrNotExist) {
+				err = errors.Join(err, failed)
+			}
+			m.lock.Close()
+		}
+	}
+	return err
+}
+
+// RemoveStaleMounts unmounts what an earlier supervisor has left, so that the cluster can stop.
+func (s *Service) RemoveStaleMounts(ctx context.Context) error {
+	if entries, _ := os.ReadDir(s.path("mounts")); len(entries) == 0 {
+		return nil
+	}
+	return s.withSession(ctx, func(ctx context.Context, x *session) error { return x.removeStaleMounts(ctx) })
+}

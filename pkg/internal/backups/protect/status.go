@@ -1,0 +1,178 @@
+package protect
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// refresh reads the state, and keeps it for Status.
+func (s *Service) refresh(ctx context.Context) (v view, err error) {
+	st, err := s.openStore(ctx)
+	if err == nil {
+		v, err = st.view(ctx)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case err == nil:
+		s.seen, s.failing, s.lastFail = v, time.Time{}, nil
+	case ctx.Err() == nil:
+		s.failing, s.lastFail = cmp.Or(s.failing, time.Now()), err
+	}
+	return v, err
+}
+
+func (v view) rows(now time.Time) []localapi.Protected {
+	list := []localapi.Protected{}
+	for _, s := range v.volumes {
+		if !s.Snapshots.IsZero() || !s.Backups.IsZero() || len(s.History) > 0 || s.needsNewestFormat() {
+			list = append(list, v.rowsOf(s, now)...)
+		}
+	}
+	slices.SortStableFunc(list, func(a, b localapi.Protected) int { return cmp.Compare(a.Volume, b.Volume) })
+	return list
+}
+
+// rowsOf returns a row for the volume's rules, and one for each other target that has its backups.
+func (v view) rowsOf(s volumeState, now time.Time) (list []localapi.Protected) {
+	targets := slices.Sorted(maps.Keys(s.History))
+	if s.Target != "" || len(targets) == 0 {
+		targets = append([]string{s.Target}, slices.DeleteFunc(targets, func(t string) bool { return t == s.Target })...)
+	}
+	for i, name := range targets {
+		h, state, none := s.History[name], v.states[name], retention.Rule{}.String()
+		row := localapi.Protected{
+			Volume: s.Name, Type: s.Type, Snapshots: none, Backups: none, Target: name, LastBackup: h.Last, Error: h.Error, LastTest: h.Tested,
+			TestError: state.TestError, Emptied: h.Emptied, Wiped: h.Wiped, Warning: h.Warning, AppendOnly: state.AppendOnly,
+		}
+		if len(v.scheduledTo(name)) > 0 { // no test is due for a disk that is only connected now and then
+			row.TestError = cmp.Or(row.TestError, state.OpenError)
+		}
+		if state.Running != nil && state.Running.Volume == s.key() {
+			row.RunningOn = state.Running.Machine
+		}
+		if i == 0 {
+			row.Options = s.shownOptions()
+			row.Snapshots, row.LastSnapshot, row.SnapshotError = s.Snapshots.String(), s.lastSnapshot(), s.SnapshotError
+			if row.SnapshotError == "" && s.Snapshots.Late(latest(row.LastSnapshot, s.SnapshotsSince, now), now) {
+				row.SnapshotError = "the snapshot is overdue"
+			}
+		}
+		if name == s.Target && name != "" {
+			row.Backups, row.Late = s.Backups.String(), s.Backups.Late(latest(h.Last, s.BackupsSince, now), now)
+			if row.Error = cmp.Or(state.CleanupError, row.Error); row.Error == "" && state.PruneError != "" && !state.Damaged {
+				row.Error = "unused space could not be freed (retried daily, and after `holdfast backup run`): " + state.PruneError
+			}
+			if !slices.ContainsFunc(v.targets, func(t target) bool { return t.Name == name }) {
+				row.Error = "the target is missing: add it again"
+			}
+		}
+		list = append(list, row)
+	}
+	return list
+}
+
+func (v volumeState) shownOptions() *localapi.BackupOptions {
+	if !v.needsNewestFormat() {
+		return nil
+	}
+	o := &localapi.BackupOptions{Exclude: v.Options.Exclude, BandwidthLimit: int64(v.Options.BandwidthLimit), CommandsOn: v.Commands.Machine}
+	if v.Options.At != 0 {
+		o.At, o.UTCOffset = v.Options.At.String(), v.local(time.Time{}).Format("-07:00")
+	}
+	return o
+}
+
+// latest returns the time from which lateness is counted. A rule's start does not count if the clock was ahead then.
+func latest(last, since, now time.Time) time.Time {
+	if last.After(since) || !last.IsZero() && retention.InFuture(since, now) {
+		return last
+	}
+	return since
+}
+
+// unreadableAfter is how long the state may be unreadable before that is a fault of its own.
+const unreadableAfter = 10 * time.Minute
+
+const testFailed = "backup target %s has failed a test or a check: %s"
+
+// Status returns the last known state and its problems. It does not wait for the cluster.
+func (s *Service) Status() (rows []localapi.Protected, checks []localapi.Check) {
+	s.mu.Lock()
+	v, failing, lastFail := s.seen, s.failing, s.lastFail
+	s.mu.Unlock()
+	// There is one check for each code, because notifications and alerts identify a problem by its code.
+	problems := map[codes.Code][]string{}
+	note := func(code codes.Code, format string, args ...any) {
+		if text := fmt.Sprintf(format, args...); !slices.Contains(problems[code], text) {
+			problems[code] = append(problems[code], text)
+		}
+	}
+	if isDamaged(lastFail) || lastFail != nil && time.Since(failing) > unreadableAfter && len(v.volumes)+len(v.targets) > 0 {
+		note(codes.BackupLate, "the state of the backups is unknown: %v", lastFail)
+	}
+	for _, problem := range v.damaged {
+		note(codes.BackupLate, "the state of the backups is unknown: %v", problem)
+	}
+	rows = v.rows(s.Now())
+	for _, r := range rows {
+		if r.SnapshotError != "" {
+			note(codes.SnapshotFailed, "scheduled snapshots of volume %s: %s", r.Volume, r.SnapshotError)
+		}
+		if r.TestError != "" {
+			note(codes.BackupTestFailed, testFailed, r.Target, r.TestError)
+		}
+		if r.Backups == (retention.Rule{}).String() {
+			continue
+		}
+		if r.Error != "" {
+			note(codes.BackupFailed, "the backup of volume %s to %s has failed: %s", r.Volume, r.Target, r.Error)
+		}
+		if r.Wiped {
+			note(codes.BackupEmpty, "the last backup found volume %s empty, although it had files before", r.Volume)
+		}
+		if r.Late {
+			note(codes.BackupLate, "the backup of volume %s to %s is overdue", r.Volume, r.Target)
+		}
+		if slices.ContainsFunc(v.targets, func(t target) bool { return t.Name == r.Target && t.Local }) {
+			note(codes.BackupLocal, "backup target %s is stored in this cluster, and would be lost with it", r.Target)
+		}
+	}
+	for _, t := range v.targets {
+		if state := v.states[t.Name]; state.Damaged { // also if none of its volumes exists
+			note(codes.BackupTestFailed, testFailed, t.Name, state.TestError)
+		}
+	}
+	for _, state := range v.volumes {
+		if state.Restoring != nil && state.Restoring.Error != "" {
+			note(codes.BackupFailed, "%s", state.Restoring.Error)
+		}
+	}
+	for _, code := range slices.Sorted(maps.Keys(problems)) {
+		checks = append(checks, s.check(code, problems[code]))
+	}
+	return rows, checks
+}
+
+func (s *Service) check(code codes.Code, problems []string) localapi.Check {
+	c := localapi.Check{Code: string(code), Severity: localapi.HealthWarn, Message: problems[0], Action: s.Command("backup", "status")}
+	if len(problems) > 1 {
+		c.Message += fmt.Sprintf(" (and %d more)", len(problems)-1)
+	}
+	// `backup status` has no advice on these, and no row for a target without volumes.
+	if code == codes.BackupLocal || code == codes.BackupEmpty || code == codes.BackupTestFailed {
+		c.Action = s.Command("explain", string(code))
+	}
+	if code == codes.BackupLocal {
+		c.Severity = localapi.SeverityInfo
+	}
+	return c
+}

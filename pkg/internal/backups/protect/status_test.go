@@ -1,0 +1,105 @@
+package protect
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+)
+
+var noon = time.Date(2027, 1, 5, 12, 0, 0, 0, time.UTC)
+
+func daily(h history) view {
+	v := volumeState{Name: "data", Type: "rbd", ID: "id"}
+	v.setRules(retention.Rule{}, retention.Rule{Daily: 7}, "usb", noon.AddDate(0, -1, 0))
+	v.record("usb", func(to *history) { *to = h })
+	return view{volumes: []volumeState{v}, targets: []target{{Target: backupapi.Target{Name: "usb"}}}, states: map[string]targetState{}}
+}
+
+func codesOf(v view, now time.Time) (list []string) {
+	s := New(Config{Now: func() time.Time { return now }, Command: func(words ...string) string { return strings.Join(words, " ") }})
+	s.seen = v
+	_, checks := s.Status()
+	for _, c := range checks {
+		list = append(list, c.Code)
+	}
+	return list
+}
+
+func TestProblemsHaveHealthCodes(t *testing.T) {
+	good := history{Last: noon.Add(-time.Hour)}
+	unopenedAfter := func(days int) func(*view) {
+		state := targetState{Tested: noon.AddDate(0, 0, -days)}
+		state.recordUnopened(fault.NotFound, noon)
+		return func(v *view) { v.states["usb"] = state }
+	}
+	for name, c := range map[string]struct {
+		history history
+		change  func(*view)
+		want    []codes.Code
+	}{
+		"a recent backup":           {good, func(*view) {}, nil},
+		"no backup for a month":     {history{}, func(*view) {}, []codes.Code{codes.BackupLate}},
+		"two days old":              {history{Last: noon.AddDate(0, 0, -2)}, func(*view) {}, []codes.Code{codes.BackupLate}},
+		"dated in the future":       {history{Last: noon.AddDate(1, 0, 0)}, func(*view) {}, []codes.Code{codes.BackupLate}},
+		"failed after a good one":   {history{Last: good.Last, Error: "full"}, func(*view) {}, []codes.Code{codes.BackupFailed}},
+		"the target is missing":     {good, func(v *view) { v.targets = nil }, []codes.Code{codes.BackupFailed}},
+		"the target is the cluster": {good, func(v *view) { v.targets[0].Local = true }, []codes.Code{codes.BackupLocal}},
+		"the test failed": {good, func(v *view) { v.states["usb"] = targetState{TestError: "x"} },
+			[]codes.Code{codes.BackupTestFailed}},
+		"a test cannot open the target": {good, unopenedAfter(7), nil},
+		"nor on the next day":           {good, unopenedAfter(8), []codes.Code{codes.BackupTestFailed}},
+		"a target without a schedule is unplugged": {good, func(v *view) {
+			unopenedAfter(30)(v)
+			v.volumes[0].Backups, v.volumes[0].Target = retention.Rule{}, ""
+		}, nil},
+		"a new rule": {history{}, func(v *view) { v.volumes[0].BackupsSince = noon }, nil},
+		"no snapshot for days": {good, func(v *view) {
+			v.volumes[0].Snapshots, v.volumes[0].SnapshotsSince = retention.Rule{Hourly: 3}, noon.AddDate(0, 0, -2)
+		}, []codes.Code{codes.SnapshotFailed}},
+	} {
+		v := daily(c.history)
+		if c.change(&v); fmt.Sprint(codesOf(v, noon)) != fmt.Sprint(c.want) {
+			t.Errorf("%s: got %v, want %v", name, codesOf(v, noon), c.want)
+		}
+	}
+}
+
+func TestAFailedBackupIsRetriedAfterAPause(t *testing.T) {
+	v := daily(history{Last: noon.Add(-time.Hour), Error: "full", Failed: noon}).volumes[0]
+	for after, want := range map[time.Duration]bool{time.Minute: false, retryAfter: true, -24 * time.Hour: true} {
+		if v.backupDue(noon.Add(after)) != want {
+			t.Errorf("after %s, due is not %v", after, want)
+		}
+	}
+}
+
+func TestANewVolumeInheritsNothing(t *testing.T) {
+	v := daily(history{Last: noon}).volumes[0]
+	v.ID = lineageOf(&volumeapi.Record{ID: "first", Created: noon})
+	if err := v.claim(&volumeapi.Record{ID: "rolled back", Created: noon}); err != nil || v.Backups.IsZero() {
+		t.Errorf("a rollback has ended the rule: %v", err)
+	}
+	if err := v.claim(&volumeapi.Record{ID: "another", Created: noon.Add(time.Millisecond)}); err != nil || !v.Backups.IsZero() ||
+		len(v.History) > 0 {
+		t.Errorf("the new volume has %+v: %v", v, err)
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	seed, _ := encode(daily(history{Last: noon}).volumes[0])
+	f.Add(seed)
+	f.Add([]byte(`{"format":2}`))
+	f.Fuzz(func(_ *testing.T, data []byte) {
+		if v, err := decode[volumeState]("fuzz", data); err == nil {
+			codesOf(view{volumes: []volumeState{v}}, noon)
+			v.snapshotsNeedWork(noon)
+		}
+	})
+}

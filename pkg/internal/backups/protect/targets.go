@@ -1,0 +1,238 @@
+package protect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/durable"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// targetPrefix is the place of the targets in the monitors' key-value store. They have passwords, and CSI clients can read the pool with
+// the rest of the state.
+const targetPrefix = "holdfast/backup-target/"
+
+type target struct {
+	backupapi.Target
+
+	Access backupapi.Access `json:"access"`
+}
+
+func (st store) targets(ctx context.Context) (list []target, err error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	stored, err := cephadmin.ConfigKeyDump(ctx, st.ceph, targetPrefix)
+	if err != nil {
+		return nil, fmt.Errorf("read the backup targets: %w", err)
+	}
+	for _, key := range slices.Sorted(maps.Keys(stored)) {
+		t, err := decode[target](key, []byte(stored[key]))
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, t)
+	}
+	return list, nil
+}
+
+func (x *session) saveTarget(ctx context.Context, t target) error {
+	data, err := encode(t)
+	if err != nil {
+		return err
+	}
+	x.changed = true
+	return cephadmin.ConfigKeySetSecret(ctx, x.ceph, targetPrefix+t.Name, storage.NewSecret(string(data)))
+}
+
+// findTarget returns the target with the name. If the name is empty, it returns the only target.
+func (x *session) findTarget(ctx context.Context, name string) (target, error) {
+	all, err := x.targets(ctx)
+	var names []string
+	for _, t := range all {
+		if names = append(names, t.Name); t.Name == name || name == "" && len(all) == 1 {
+			return t, nil
+		}
+	}
+	switch {
+	case err != nil:
+		return target{}, err
+	case len(all) == 0:
+		return target{}, fault.New(fault.NotFound, "there is no backup target: add one with `%s NAME LOCATION`",
+			x.Command("backup", "target", "add"))
+	case name == "":
+		return target{}, fault.New(fault.Invalid, "name one of the backup targets: %s", strings.Join(names, ", "))
+	}
+	return target{}, fault.New(fault.NotFound, "there is no backup target %q; the targets are: %s", name, strings.Join(names, ", "))
+}
+
+func (s *Service) reaches(t target) bool { return t.Machine == "" || t.Machine == s.Machine }
+
+// lockWait is how long restic waits for another program's lock, such as that of another cluster's backup.
+const lockWait = 10 * time.Minute
+
+func (x *session) repository(t target) (restic.Repository, error) {
+	repo := restic.Repository{
+		Runner: x.Runner, Location: t.locationWithLogin(), Password: storage.NewSecret(t.Access.Password), Env: t.Access.Env,
+		CacheDir: x.path("cache"), LockWait: lockWait,
+		Waiting: func() { x.say("waiting up to %s for another restic that has locked target %s", lockWait, t.Name) },
+	}
+	if !x.reaches(t) {
+		return repo, fault.New(fault.Precondition, "backup target %s is on %s: run the command there. To move the target, "+
+			"connect its disk here and run `%s`", t.Name, t.Machine, x.Command("backup", "target", "add", t.Name, t.Location))
+	}
+	for _, option := range t.Access.Options {
+		repo.Flags = append(repo.Flags, "--option="+option)
+	}
+	if err := os.MkdirAll(repo.CacheDir, 0o700); err != nil || t.Access.CACert == "" {
+		return repo, err
+	}
+	repo.Flags = append(repo.Flags, "--cacert="+x.path(t.Name+".crt"))
+	return repo, durable.WriteFile(x.path(t.Name+".crt"), []byte(t.Access.CACert), 0o600)
+}
+
+// openTimeout limits the first contact with a target, which restic would retry for a long time.
+const openTimeout = time.Minute
+
+func repositoryID(ctx context.Context, repo restic.Repository) (string, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, openTimeout, fault.New(fault.Unavailable, "no response after %s", openTimeout))
+	defer cancel()
+	return repo.ID(ctx)
+}
+
+// use runs work on a target's repository, and records the damage that it meets. A directory's disk cannot be unmounted meanwhile.
+func (x *session) use(ctx context.Context, t target, work func(restic.Repository) error) error {
+	repo, err := x.repository(t)
+	if err != nil {
+		return err
+	}
+	if err = x.checkIdentity(ctx, t, repo); err == nil {
+		pinned, release := repo.Pin()
+		defer release()
+		err = work(pinned)
+	}
+	return x.reportDamage(ctx, t.Name, err)
+}
+
+// useHeld is use for a target whose lease the caller holds. The repository may remove the locks of runs that were killed.
+func (x *session) useHeld(ctx context.Context, t target, work func(restic.Repository) error) error {
+	state, err := load[targetState](ctx, x.store, targetKey(t.Name))
+	if err != nil {
+		return err
+	}
+	return x.use(ctx, t, func(repo restic.Repository) error {
+		repo.Abandoned = func(l restic.Lock) bool { return l.Time.Before(state.Killed[l.Hostname]) }
+		return work(repo)
+	})
+}
+
+// reportDamage records damage like a failed test, and adds the next step to the error. It returns other errors unchanged.
+func (x *session) reportDamage(ctx context.Context, name string, err error) error {
+	if !errors.Is(err, restic.ErrDamaged) {
+		return err
+	}
+	now := x.Now().UTC()
+	return errors.Join(
+		fmt.Errorf("%w; nothing expires on target %s until it passes a test: see `%s`", err, name,
+			x.Command("explain", string(codes.BackupTestFailed))),
+		x.editTarget(context.WithoutCancel(ctx), name, func(s *targetState) { s.recordTest(err, 0, now, now) }))
+}
+
+// checkIdentity checks that a target's location still has the repository that was added.
+func (x *session) checkIdentity(ctx context.Context, t target, repo restic.Repository) error {
+	id, err := repositoryID(ctx, repo)
+	switch {
+	case t.Repository == "":
+		err = fault.New(fault.Precondition, "it was not added completely: repeat `%s`", x.Command("backup", "target", "add"))
+	case errors.Is(err, fault.NotFound) && filepath.IsAbs(t.Location):
+		err = fault.New(fault.Unavailable, "there is no repository in %s: check that its disk is mounted. If the target was added "+
+			"without the disk, remove it and add it again", t.Location)
+	case errors.Is(err, restic.ErrWrongPassword):
+		err = fmt.Errorf("%w in %s: check that the right disk is mounted", err, t.Location)
+	case err == nil && id != t.Repository:
+		err = fault.New(fault.Precondition, "%s has another repository than the one that was added: connect the right disk, or add this "+
+			"repository under another name", t.Location)
+	}
+	if err != nil {
+		return fmt.Errorf("backup target %s: %w", t.Name, err)
+	}
+	return nil
+}
+
+// locationWithLogin puts the login of a REST server into the location, because restic before 0.16.1 has no variables for it.
+func (t target) locationWithLogin() string {
+	address, isREST := strings.CutPrefix(t.Location, "rest:")
+	variables := map[string]string{}
+	for _, assignment := range t.Access.Env {
+		name, value, _ := strings.Cut(assignment, "=")
+		variables[name] = value
+	}
+	u, err := url.Parse(address)
+	if !isREST || err != nil || variables[backupapi.RESTUser] == "" {
+		return t.Location
+	}
+	u.User = url.UserPassword(variables[backupapi.RESTUser], variables[backupapi.RESTPassword])
+	return "rest:" + u.String()
+}
+
+func (x *session) listTargets(ctx context.Context, _ peer.None) ([]backupapi.Target, error) {
+	all, err := x.view(ctx)
+	list := []backupapi.Target{}
+	for _, t := range all.targets {
+		t.AppendOnly = all.states[t.Name].AppendOnly
+		list = append(list, t.Target)
+	}
+	return list, err
+}
+
+func (x *session) password(ctx context.Context, name string) (backupapi.Added, error) {
+	t, err := x.findTarget(ctx, name)
+	return backupapi.Added{Target: t.Target, Password: t.Access.Password}, err
+}
+
+// removeTarget forgets a target and its password. It does not change the repository.
+func (x *session) removeTarget(ctx context.Context, name string) (backupapi.Target, error) {
+	t, err := x.findTarget(ctx, name)
+	if err != nil {
+		return t.Target, err
+	}
+	all, err := x.view(ctx)
+	if err != nil {
+		return t.Target, err
+	}
+	if users := all.scheduledTo(t.Name); len(users) > 0 {
+		return t.Target, fault.New(fault.Busy, "volume %s is backed up to %s: first run `%s`, or choose another target with --to",
+			users[0].Name, t.Name, x.Command("volume", "protect", users[0].Name, "--type", users[0].Type, "--backups", "none"))
+	}
+	return t.Target, x.hold(ctx, targetKey(t.Name), func() {}, func(ctx context.Context) error {
+		if err := x.removeScratch(ctx, t); err != nil {
+			return err
+		}
+		for _, v := range all.volumes {
+			if err := x.editVolume(ctx, v, func(v *volumeState) { delete(v.History, t.Name) }); err != nil {
+				return err
+			}
+		}
+		if err := cephadmin.ConfigKeyRemove(ctx, x.ceph, targetPrefix+t.Name); err != nil {
+			return err
+		}
+		return update(ctx, x, targetKey(t.Name), func(*targetState) error { return errRemove })
+	})
+}
+
+func (v view) scheduledTo(target string) []volumeState {
+	return slices.DeleteFunc(slices.Clone(v.volumes), func(s volumeState) bool { return s.Target != target || s.Backups.IsZero() })
+}

@@ -1,0 +1,187 @@
+package uibackend
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+)
+
+const (
+	actionTimeout = 2 * time.Minute
+	// proposalWait is how long an action waits for its proposal to appear. An agent forwards a proposal to the coordinators within a second.
+	proposalWait   = 10 * time.Second
+	maxLabelLength = 40
+)
+
+// Act implements overview.Backend. An action continues if the browser disconnects.
+func (b *Backend) Act(ctx context.Context, a overview.Action) (result overview.Result, err error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), actionTimeout)
+	defer cancel()
+	b.inUse.RLock()
+	defer b.inUse.RUnlock()
+	if b.closed {
+		return result, errClosed()
+	}
+	if a.Verb == overview.RememberBrowser || a.Verb == overview.RenewBrowser || a.Verb == overview.ForgetBrowser {
+		return result, b.history.changeBrowser(ctx, a, time.Now())
+	}
+	before := b.overview(ctx)
+	switch a.Verb {
+	case overview.Approve, overview.Pause, overview.Resume, overview.Cancel:
+		err = b.changePlan(ctx, &before, a)
+	case overview.PlanBalance:
+		result, err = b.planBalance(ctx, a.User)
+	case overview.Label:
+		err = b.label(ctx, &before, a)
+	default:
+		result, err = b.config.Act(ctx, a)
+	}
+	if text := describe(&before, a); err == nil && text != "" {
+		b.history.record(ctx, overview.Event{At: time.Now(), Kind: overview.EventUser, Who: a.User, Text: text})
+	}
+	b.invalidate()
+	if err == nil && result.Plan != "" {
+		err = b.awaitProposal(ctx, result.Plan)
+	}
+	return result, err
+}
+
+func (b *Backend) invalidate() {
+	b.cluster.invalidate()
+	b.nodes.invalidate()
+	b.plans.invalidate()
+	b.storage.invalidate()
+}
+
+func (b *Backend) awaitProposal(ctx context.Context, id plan.ID) error {
+	ctx, cancel := context.WithTimeout(ctx, proposalWait)
+	defer cancel()
+	err := poll.Until(ctx, minPause/4, func() (bool, error) {
+		b.plans.invalidate()
+		o := b.overview(ctx)
+		p, found := o.Plan(id)
+		return found && !p.Over, nil
+	})
+	if err != nil {
+		return fault.New(fault.Unavailable, "plan %s was created, but the coordinators do not list it as a proposal yet: "+
+			"look for it on the Plans page, or read the agent's log", id)
+	}
+	return nil
+}
+
+// describe returns the text of an action's event. The coordinators record the actions on their plans themselves.
+func describe(o *overview.Overview, a overview.Action) string {
+	volume := a.Volume
+	if i := slices.IndexFunc(o.Storage.Volumes, func(v overview.Volume) bool { return v.ID == a.Volume }); i >= 0 {
+		volume = o.Storage.Volumes[i].Name
+	}
+	switch a.Verb {
+	case overview.CreateVolume:
+		return fmt.Sprintf("created volume %s of %s", a.Name, a.Size)
+	case overview.GrowVolume:
+		return fmt.Sprintf("expanded volume %s to %s", volume, a.Size)
+	case overview.SnapshotVolume:
+		return fmt.Sprintf("created snapshot %s of volume %s", a.Name, volume)
+	case overview.EndSessions:
+		return "logged out all users"
+	}
+	if p, found := o.Plan(a.Plan); found && p.Local {
+		return fmt.Sprintf("%s: %s", p.ID, a.Verb)
+	}
+	return ""
+}
+
+func (b *Backend) changePlan(ctx context.Context, o *overview.Overview, a overview.Action) error {
+	p, found := o.Plan(a.Plan)
+	if !found || p.Body == nil {
+		return fault.New(fault.NotFound, "plan %s no longer exists: create a new plan", a.Plan)
+	}
+	token := ""
+	if a.Verb == overview.Approve {
+		if p.Approval != "" {
+			return fault.New(fault.Denied, "nothing was approved; %s", p.Approval)
+		}
+		for _, stake := range o.Stakes(p) {
+			if err := stake.Check(a.Typed[stake.ID]); err != nil {
+				return err
+			}
+		}
+		token = p.Body.Token()
+	}
+	if p.Local {
+		return b.config.OrderLocal(ctx, p, a.Verb, token)
+	}
+	verb := map[overview.Verb]v1.ChangePlanRequest_Verb{
+		overview.Approve: v1.ChangePlanRequest_VERB_APPROVE, overview.Pause: v1.ChangePlanRequest_VERB_PAUSE,
+		overview.Resume: v1.ChangePlanRequest_VERB_RESUME, overview.Cancel: v1.ChangePlanRequest_VERB_CANCEL,
+	}[a.Verb]
+	client, err := b.config.Coordinators(ctx, a.User)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, coordinatorTimeout)
+	defer cancel()
+	_, err = call(ctx, client, api.ChangePlan,
+		&v1.ChangePlanRequest{Id: string(p.ID), Verb: verb, Token: token, Why: "paused by " + a.User, Key: rand.Text()})
+	return err
+}
+
+func (b *Backend) planBalance(ctx context.Context, user string) (overview.Result, error) {
+	client, err := b.config.Coordinators(ctx, user)
+	if err != nil {
+		return overview.Result{}, err
+	}
+	defer client.Close()
+	p, err := coordinatorapi.Once(ctx, client, func(ctx context.Context, leader api, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
+		return leader.PlanRebalance(ctx, &v1.PlanRebalanceRequest{}, o...)
+	})
+	if err != nil {
+		return overview.Result{}, err
+	}
+	proposed, err := plan.Parse(p.GetPlan())
+	if err == nil && len(proposed.Steps) == 0 {
+		err = fault.New(fault.Precondition, "no plan was created, because the OSDs are already balanced as well as possible")
+	}
+	return overview.Result{Plan: proposed.ID}, err
+}
+
+func (b *Backend) label(ctx context.Context, o *overview.Overview, a overview.Action) error {
+	node, _ := o.Node(a.Node)
+	if len(a.Disks) != 1 {
+		return fault.New(fault.Invalid, "select one disk")
+	}
+	if _, found := node.Disk(string(a.Disks[0])); !found {
+		return fault.New(fault.NotFound, "there is no disk %s on %s", a.Disks[0], a.Node)
+	}
+	name := strings.TrimSpace(a.Name)
+	if utf8.RuneCountInString(name) > maxLabelLength || strings.ContainsFunc(name, unicode.IsControl) {
+		return fault.New(fault.Invalid, "a disk's name must be on one line and have at most %d characters", maxLabelLength)
+	}
+	return b.history.label(ctx, labelKey(a.Node, a.Disks[0]), name)
+}
+
+// CertificateName returns the name under which the coordinators record a user of the page.
+func CertificateName(user string) string {
+	if user == "" {
+		return "ui"
+	}
+	return strings.Map(func(r rune) rune {
+		if r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune(".-_@", r) {
+			return '_'
+		}
+		return r
+	}, user) + "@ui"
+}

@@ -1,0 +1,75 @@
+package uibackend
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+func unknownStatus() localapi.Status {
+	return localapi.Status{Health: localapi.HealthUnknown, Verdict: localapi.VerdictOf(health.Unwatched(), "")}
+}
+
+// addSnapshot adds Ceph's figures.
+func addSnapshot(o *overview.Overview, seen cluster.Snapshot) {
+	facts := seen.Facts(health.ProbeOmitted)
+	o.Raw, o.RawUsed, o.Quorum = storage.Bytes(seen.Status.PGMap.Total), storage.Bytes(seen.Status.PGMap.Used), seen.Status.Quorum
+	for _, osd := range facts.OSDs {
+		usage := seen.Usage[osd.ID]
+		o.OSDs = append(o.OSDs, overview.OSD{
+			ID: osd.ID, Host: osd.Host, Up: osd.Up, In: osd.In,
+			Used: storage.Bytes(usage.Used) * storage.KiB, Size: storage.Bytes(usage.KB) * storage.KiB,
+		})
+	}
+	for _, p := range seen.Pools {
+		data := 1
+		if i := slices.IndexFunc(facts.Pools, func(f health.Pool) bool { return f.Name == p.Name }); i >= 0 {
+			data = max(1, facts.Pools[i].Data)
+		}
+		o.Pools = append(o.Pools, overview.Pool{
+			Name: p.Name, Size: p.Size, Data: data, Stored: p.Stored, Available: p.MaxAvail, Full: p.Full, Uses: p.Applications,
+		})
+	}
+}
+
+// addNodes adds the agents' reports to the overview, and the cluster's status including the agents' health checks.
+func addNodes(o *overview.Overview, nodes []overview.Node, status localapi.Status) {
+	status.Checks = slices.Clone(status.Checks)
+	current := o.Source(overview.FromAgents)
+	for _, n := range nodes {
+		if !current.Current() && n.SilentSince.IsZero() {
+			n.SilentSince = current.At
+		}
+		for _, c := range n.Checks {
+			if len(nodes) > 1 {
+				c.Message = n.Name + ": " + c.Message
+			}
+			if !slices.ContainsFunc(status.Checks, func(has localapi.Check) bool { return has.Code == c.Code && has.Message == c.Message }) {
+				status.AddCheck(c)
+			}
+		}
+		o.Plans = append(o.Plans, n.Plans...)
+		n.Plans, n.Checks, n.Disks = nil, nil, slices.Clone(n.Disks)
+		o.Nodes = append(o.Nodes, n)
+	}
+	slices.SortFunc(o.Nodes, func(a, b overview.Node) int { return cmp.Compare(a.Name, b.Name) })
+	o.Health, o.Verdict, o.Checks, o.Machines = status.Health, status.Verdict, status.Checks, status.Machines
+	o.Protected = status.Protected
+}
+
+// restrictApprovals prevents the web page from approving an OSD's deletion if the plan has no disk whose serial number the user would
+// have to type. Such a plan must be approved on the command line.
+func restrictApprovals(o *overview.Overview) {
+	for i, p := range o.Plans {
+		if p.Body != nil && len(o.Stakes(p)) == 0 && osd.Purges(*p.Body) {
+			o.Plans[i].Approval = "this plan deletes an OSD: run `" + o.Command + " plan approve " + shell.Quote(string(p.ID)) + "`"
+		}
+	}
+}

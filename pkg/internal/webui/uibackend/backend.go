@@ -1,0 +1,143 @@
+// Package uibackend collects the data that the web page shows, and performs the page's actions. It runs in the supervisor and in the
+// operator, which have the keys that the page's own process lacks.
+//
+// Invariant: a source that hangs delays no other source, and its last data is never presented as current.
+//
+// It must not import the packages that render the page.
+package uibackend
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// Cluster holds the part of an Overview that also appears in the cluster's status.
+type Cluster struct {
+	Status   localapi.Status // only Health, Verdict and Checks are used
+	Snapshot cluster.Snapshot
+	Daemons  []overview.Daemon
+	Targets  []overview.Target
+	Plans    []overview.Plan // proposals that are not stored by a coordinator or an agent
+	// InTransition is true during an ordinary start or stop. Daemons are expected to be down then, so checks cause no events.
+	InTransition bool
+}
+
+// Config has the parts that differ between a single machine and Kubernetes. Its functions must return when their context is done.
+type Config struct {
+	// Identity provides the overview's Name, FSID, Namespace and Command.
+	Identity overview.Overview
+	Cluster  func(context.Context) (Cluster, error)
+	// Nodes returns the agents' reports. Their checks are added to those of Cluster, unless they are already among them.
+	Nodes   func(context.Context) ([]overview.Node, error)
+	Storage func(context.Context) (overview.Storage, error)
+	// Coordinators returns a new client. The user's name appears in the coordinators' history; it is "" for reads.
+	Coordinators func(ctx context.Context, user string) (*coordinatorapi.Client, error)
+	// Act performs the actions that concern a node, a volume, a notification target, the sessions, or a Local plan.
+	Act func(context.Context, overview.Action) (overview.Result, error)
+	// OrderLocal applies a verb to a Local plan. It may be nil if all agents have coordinators.
+	OrderLocal func(ctx context.Context, p overview.Plan, verb overview.Verb, token string) error
+	// Events are added to the history, unless it already has them.
+	Events []overview.Event
+	// Load and Save store the history. Load returns nil if nothing is stored.
+	Load func(context.Context) ([]byte, error)
+	Save func(context.Context, []byte) error
+	Log  *slog.Logger
+}
+
+// Backend implements overview.Backend. It reads its sources only while overviews are requested.
+type Backend struct {
+	config  Config
+	stop    context.CancelFunc
+	inUse   sync.RWMutex // calls hold it for reading, and Close for writing
+	closed  bool
+	readers sync.WaitGroup
+	cluster *source[Cluster]
+	nodes   *source[[]overview.Node]
+	storage *source[overview.Storage]
+	plans   *source[coordinated]
+	history history
+}
+
+// The minimum pauses between two reads of a source.
+const (
+	minPause     = time.Second
+	plansPause   = 2 * time.Second
+	storagePause = 10 * time.Second
+)
+
+// New returns a backend that works until ctx is done or Close is called.
+func New(ctx context.Context, c Config) *Backend {
+	b := &Backend{config: c, history: history{initial: c.Events, load: c.Load, save: c.Save, log: c.Log}}
+	ctx, b.stop = context.WithCancel(ctx)
+	start := func(read func(context.Context)) { b.readers.Go(func() { read(ctx) }) }
+	b.history.start = start
+	b.cluster = &source[Cluster]{kind: overview.FromCeph, read: c.Cluster, pause: minPause, start: start}
+	b.nodes = &source[[]overview.Node]{kind: overview.FromAgents, read: c.Nodes, pause: minPause, start: start}
+	b.storage = &source[overview.Storage]{kind: overview.FromVolumes, read: c.Storage, pause: storagePause, start: start}
+	plans := &planReader{dial: c.Coordinators}
+	b.plans = &source[coordinated]{kind: overview.FromCoordinators, read: plans.read, pause: plansPause, start: start}
+	return b
+}
+
+// Close waits for calls and reads that are in progress. Later calls fail.
+func (b *Backend) Close() {
+	b.inUse.Lock()
+	defer b.inUse.Unlock()
+	b.closed = true
+	b.stop()
+	b.readers.Wait()
+	b.history.warn(b.history.flush(context.Background()))
+}
+
+func errClosed() error { return fault.New(fault.Unavailable, "the web page is stopping") }
+
+// Overview implements overview.Backend.
+func (b *Backend) Overview(ctx context.Context) (overview.Overview, error) {
+	b.inUse.RLock()
+	defer b.inUse.RUnlock()
+	if b.closed {
+		return overview.Overview{}, errClosed()
+	}
+	return b.overview(ctx), nil
+}
+
+func (b *Backend) overview(ctx context.Context) overview.Overview {
+	wait, cancel := context.WithTimeout(ctx, sourceWait)
+	defer cancel()
+	for _, done := range []<-chan struct{}{b.cluster.refresh(), b.nodes.refresh(), b.plans.refresh(), b.storage.refresh()} {
+		select {
+		case <-done:
+		case <-wait.Done():
+		}
+	}
+	o := b.config.Identity
+	ceph, fromCeph := b.cluster.last()
+	nodes, fromAgents := b.nodes.last()
+	plans, fromCoordinators := b.plans.last()
+	stored, fromVolumes := b.storage.last()
+	if fromCeph.Current() {
+		if fromCeph.At = ceph.Snapshot.At; ceph.Snapshot.Stale() {
+			fromCeph.Error = "the monitors do not respond"
+		}
+	} else {
+		ceph.Status = unknownStatus()
+	}
+	o.Sources = []overview.Source{fromCeph, fromAgents, fromCoordinators, fromVolumes}
+	o.Daemons, o.Targets, o.Storage, o.Plans = ceph.Daemons, ceph.Targets, stored, slices.Concat(plans.plans, ceph.Plans)
+	addSnapshot(&o, ceph.Snapshot)
+	addNodes(&o, nodes, ceph.Status)
+	restrictApprovals(&o)
+	slices.SortStableFunc(o.Plans, func(a, b overview.Plan) int { return cmp.Or(b.Changed.Compare(a.Changed), cmp.Compare(a.ID, b.ID)) })
+	b.history.apply(ctx, &o, plans.events, ceph, time.Now())
+	return o
+}

@@ -1,0 +1,257 @@
+package uibackend
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/executor"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
+)
+
+// machine is a cluster without coordinators. Tests change it between overviews, while no read is running.
+type machine struct {
+	mu       sync.Mutex
+	node     overview.Node
+	stored   storage.Bytes
+	hung     bool // Ceph does not respond
+	noAgent  bool
+	starting bool
+	initial  []overview.Event
+	history  []byte
+	tokens   []string
+}
+
+func (m *machine) start(t *testing.T) *Backend {
+	b := New(t.Context(), Config{
+		Cluster: func(ctx context.Context) (c Cluster, _ error) {
+			m.mu.Lock()
+			hung, stored := m.hung, m.stored
+			m.mu.Unlock()
+			if hung {
+				<-ctx.Done()
+				return c, ctx.Err()
+			}
+			c.Status.Health, c.Snapshot.At, c.InTransition = localapi.HealthOK, time.Now(), m.starting
+			c.Snapshot.Status.PGMap.Total, c.Snapshot.Status.PGMap.Used = 1000, int64(stored)
+			c.Snapshot.Pools = []ceph.PoolInfo{{Name: "rbd", Size: 1, Stored: stored, MaxAvail: 1000 - stored}}
+			return c, nil
+		},
+		Nodes: func(context.Context) ([]overview.Node, error) {
+			if m.noAgent {
+				return nil, errors.New("the agent does not respond")
+			}
+			return []overview.Node{m.node}, nil
+		},
+		Storage:      func(context.Context) (overview.Storage, error) { return overview.Storage{}, nil },
+		Coordinators: func(context.Context, string) (*coordinatorapi.Client, error) { return nil, errors.New("no leader") },
+		OrderLocal: func(_ context.Context, _ overview.Plan, _ overview.Verb, token string) error {
+			m.tokens = append(m.tokens, token)
+			return nil
+		},
+		Events: m.initial,
+		Load:   func(context.Context) ([]byte, error) { return m.history, nil },
+		Save:   func(_ context.Context, data []byte) error { m.history = data; return nil },
+		Log:    slog.New(slog.DiscardHandler),
+	})
+	t.Cleanup(b.Close)
+	return b
+}
+
+func after(t *testing.T, b *Backend, d time.Duration) overview.Overview {
+	time.Sleep(d)
+	o, err := b.Overview(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Wait() // for the save
+	return o
+}
+
+func TestAHungSourceDelaysNoOtherAndIsNeverHealthy(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		for _, idle := range []time.Duration{2 * time.Second, time.Minute} {
+			m := &machine{node: overview.Node{Name: "n"}}
+			b := m.start(t)
+			if o := after(t, b, 0); o.Health != localapi.HealthOK || o.Source(overview.FromCoordinators).Error != "no leader" {
+				t.Fatalf("the first overview is %+v", o)
+			}
+			m.hung = true
+			o := after(t, b, idle)
+			for time.Since(o.Source(overview.FromCeph).At) <= 15*time.Second {
+				o = after(t, b, 2*time.Second)
+			}
+			if o.Health != localapi.HealthUnknown || o.Source(overview.FromCeph).Current() || !o.Source(overview.FromAgents).Current() {
+				t.Errorf("after %s the health is %s, and the sources are %+v", idle, o.Health, o.Sources)
+			}
+		}
+	})
+}
+
+func TestACheckClearsOnlyOnEvidenceAndEventsOutliveARestart(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		m := &machine{node: overview.Node{Name: "n", Checks: []localapi.Check{{Code: "HF-DISK-FAILING", Severity: localapi.HealthErr}}}}
+		if o := after(t, m.start(t), 0); o.Health != localapi.HealthErr {
+			t.Errorf("the health with a failing disk is %s", o.Health)
+		}
+		m.noAgent, m.node.Checks = true, nil
+		b := m.start(t)
+		if o := after(t, b, time.Minute); len(o.Events) != 1 {
+			t.Errorf("without an agent the events are %+v", o.Events)
+		}
+		m.noAgent, m.node.SilentSince = false, time.Now()
+		if o := after(t, b, time.Minute); len(o.Events) != 1 {
+			t.Errorf("with a silent agent the events are %+v", o.Events)
+		}
+		m.node.SilentSince = time.Time{}
+		if o := after(t, b, time.Minute); len(o.Events) != 2 || o.Events[0].Kind != overview.EventCleared {
+			t.Errorf("the events are %+v", o.Events)
+		}
+	})
+}
+
+func TestAStartCausesNoEventsButAGapIsRecordedOnce(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		m := &machine{starting: true, node: overview.Node{Name: "n", Checks: []localapi.Check{{Code: "HF-MGR-DOWN"}}}}
+		m.initial = []overview.Event{{At: time.Now(), Kind: overview.EventRaised, Code: "HF-SUPERVISOR-DOWN"}}
+		for range 2 {
+			if o := after(t, m.start(t), time.Minute); len(o.Events) != 1 || o.Events[0].Code != "HF-SUPERVISOR-DOWN" {
+				t.Errorf("the events are %+v", o.Events)
+			}
+		}
+	})
+}
+
+func TestADeadOSDIsNotResolvedByBeingMarkedOut(t *testing.T) {
+	var seen cluster.Snapshot
+	seen.OSDMap.OSDs = []cephadmin.OSD{{ID: 0, Up: 1, In: 1}, {ID: 1}}
+	now := time.Now()
+	o := &overview.Overview{Sources: []overview.Source{{Kind: overview.FromCeph, At: now}, {Kind: overview.FromAgents, At: now}}}
+	s := &stored{Failing: map[string]string{"HF-OSD-DOWN": "1 osds down"}}
+	if s.recordChecks(o, seen.Unresolved(), now) {
+		t.Errorf("the events are %+v", s.Events)
+	}
+	seen.OSDMap.OSDs[1].State = []string{"destroyed", "exists"}
+	if !s.recordChecks(o, seen.Unresolved(), now) {
+		t.Error("the code stays after the OSD was destroyed")
+	}
+}
+
+func TestAProblemThatBecameAnotherOneIsNotResolved(t *testing.T) {
+	now := time.Now()
+	o := &overview.Overview{Sources: []overview.Source{{Kind: overview.FromCeph, At: now}, {Kind: overview.FromAgents, At: now}}}
+	o.Checks = []localapi.Check{{Code: "HF-DAEMON-CRASHLOOP", Severity: localapi.HealthWarn}}
+	s := &stored{Failing: map[string]string{"HF-DAEMON-DOWN": "osd.1 exited"}}
+	if s.recordChecks(o, nil, now); len(s.Events) != 1 || s.Events[0].Kind != overview.EventRaised {
+		t.Errorf("the events are %+v", s.Events)
+	}
+	o.Checks = nil
+	if s.recordChecks(o, nil, now); len(s.Events) != 2 || s.Events[1].Code != "HF-DAEMON-CRASHLOOP" {
+		t.Errorf("the events are %+v", s.Events)
+	}
+}
+
+func TestARememberedBrowserOutlivesARestartUntilItExpiresOrIsRevoked(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		m := &machine{}
+		act := func(verb overview.Verb, id string) error {
+			_, err := m.start(t).Act(t.Context(), overview.Action{Verb: verb, Browser: overview.Browser{ID: id}})
+			return err
+		}
+		if err := errors.Join(act(overview.RememberBrowser, "used"), act(overview.RememberBrowser, "unused"),
+			act(overview.RememberBrowser, "revoked"), act(overview.ForgetBrowser, "revoked")); err != nil {
+			t.Fatal(err)
+		}
+		if act(overview.RememberBrowser, "revoked") == nil {
+			t.Error("a revoked login was remembered again")
+		}
+		after(t, m.start(t), 20*day)
+		if err := act(overview.RenewBrowser, "used"); err != nil || !errors.Is(act(overview.RenewBrowser, "revoked"), fault.NotFound) {
+			t.Errorf("renewal: %v", err)
+		}
+		if list := after(t, m.start(t), 20*day).Browsers; len(list) != 1 || list[0].ID != "used" {
+			t.Errorf("the browsers are %+v", list)
+		}
+	})
+}
+
+func TestTheForecastNeedsThreeDaysOfGrowth(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		m := &machine{}
+		b := m.start(t)
+		var got []int
+		for range 5 {
+			m.stored += 10
+			got = append(got, after(t, b, day).FullInDays)
+		}
+		m.stored = 5
+		if diff := cmp.Diff([]int{0, 0, 0, 96, 95, 0}, append(got, after(t, b, day).FullInDays)); diff != "" {
+			t.Error(diff)
+		}
+	})
+}
+
+func TestAPlanIsApprovedOnlyWithEverySerialNumber(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		body := &plan.Plan{ID: "p", Disks: []plan.Disk{{ID: "b", Use: plan.Take}, {ID: "a", Use: plan.Release}, {ID: "c", Use: plan.Keep}}}
+		m := &machine{node: overview.Node{
+			Name: "n", Disks: []overview.Disk{{ID: "a", Serial: "S-1111"}, {ID: "b", Serial: "S-2222"}, {ID: "c", Serial: "S-3333"}},
+			Plans: []overview.Plan{{ID: "p", Node: "n", Phase: executor.Proposed, Body: body, Local: true}},
+		}}
+		b := m.start(t)
+		approve := func(typed map[plan.DiskID]string) error {
+			_, err := b.Act(t.Context(), overview.Action{Verb: overview.Approve, Plan: "p", Typed: typed})
+			return err
+		}
+		for _, typed := range []map[plan.DiskID]string{nil, {"b": "2222"}, {"a": "2222", "b": "1111"}, {"a": "a,b", "b": "a,b"}} {
+			if err := approve(typed); !errors.Is(err, fault.Denied) {
+				t.Errorf("%v: %v, want a refusal", typed, err)
+			}
+		}
+		if err := approve(map[plan.DiskID]string{"a": "1111", "b": "S-2222"}); err != nil || !cmp.Equal(m.tokens, []string{"a,b"}) {
+			t.Errorf("the agent got the tokens %v: %v", m.tokens, err)
+		}
+	})
+}
+
+func TestAnOSDIsNotDeletedByOneClick(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		body := &plan.Plan{ID: "p", Disks: []plan.Disk{{ID: "a", Use: plan.Keep}}, Steps: []plan.Step{{Kind: "osd-purge"}}}
+		m := &machine{node: overview.Node{Name: "n", Plans: []overview.Plan{{ID: "p", Phase: executor.Proposed, Body: body, Local: true}}}}
+		if _, err := m.start(t).Act(t.Context(), overview.Action{Verb: overview.Approve, Plan: "p"}); !errors.Is(err, fault.Denied) {
+			t.Errorf("Act returns %v", err)
+		}
+	})
+}
+
+func TestADisksNameIsStoredAndADamagedHistoryIsKept(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		m := &machine{node: overview.Node{Name: "n", Disks: []overview.Disk{{ID: "a"}}}}
+		name := overview.Action{Verb: overview.Label, Node: "n", Disks: []storage.DiskID{"a"}, Name: "왼쪽 위"}
+		if _, err := m.start(t).Act(t.Context(), name); err != nil {
+			t.Fatal(err)
+		}
+		if got := after(t, m.start(t), 0).Nodes[0].Disks[0].Label; got != name.Name {
+			t.Errorf("after a restart the disk is called %q", got)
+		}
+		m.history = []byte(`{"version": 2}`)
+		if _, err := m.start(t).Act(t.Context(), name); !errors.Is(err, fault.Invalid) || string(m.history) != `{"version": 2}` {
+			t.Errorf("with a newer history: %v, %s", err, m.history)
+		}
+	})
+}

@@ -1,0 +1,29 @@
+package web
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+func memberCluster(t testing.TB) overview.Overview {
+	o := fineCluster(t)
+	o.Machines = &localapi.Machines{This: "m1", Summary: "3, and none may fail: only 2 of the 3 monitors are up", List: []localapi.Machine{
+		{Name: "m1", Address: "10.0.0.1", State: localapi.MachineUp},
+		{Name: "m2", Address: "10.0.0.2", State: localapi.MachineDown},
+		{Name: hostileName, Address: "10.0.0.3", State: localapi.MachineJoining},
+	}}
+	return o
+}
+
+func TestAMemberShowsTheMachines(t *testing.T) {
+	e := example{name: "member", Overview: memberCluster(t)}
+	s := newSite(t, e)
+	cookie := s.logIn(Viewer)
+	for language, down := range map[string]string{"en": "Not responding", "ko": "응답 없음"} {
+		w := s.request(e.urls()["cluster"], nil, "Cookie", cookie, "Accept-Language", language)
+		wantResponse(t, w, http.StatusOK, "m2", "10.0.0.2", down, e.Machines.Summary)
+	}
+}

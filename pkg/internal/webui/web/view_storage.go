@@ -1,0 +1,201 @@
+package web
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/smart"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// bar is a horizontal bar whose parts add up to its whole width.
+type bar struct {
+	Title string
+	Parts []barPart
+	// Mark is the position of a vertical line in percent, or 0.
+	Mark float64
+}
+
+type barPart struct {
+	Class    string
+	Name     string
+	Size     storage.Bytes
+	X, Width float64 // in percent
+}
+
+func newBar(title string, parts ...barPart) bar {
+	var total storage.Bytes
+	for _, p := range parts {
+		total += p.Size
+	}
+	x := 0.0
+	for i, p := range parts {
+		parts[i].X, parts[i].Width = x, 100*float64(p.Size)/float64(max(total, 1))
+		x += parts[i].Width
+	}
+	return bar{Title: title, Parts: parts}
+}
+
+// SpaceBar returns a bar that divides the raw capacity into its parts. The bar's mark shows the size that the volumes may grow to.
+func (v *view) SpaceBar() bar {
+	s, t := v.Space(), v.language.text
+	b := newBar(t("space.picture", s.Stored, s.Available),
+		barPart{Class: "stored", Name: t("space.stored"), Size: s.Stored},
+		barPart{Class: "available", Name: t("space.available"), Size: s.Available},
+		barPart{Class: "copies", Name: t("space.copies"), Size: s.Copies},
+		barPart{Class: "unusable", Name: t("space.unusable"), Size: s.Unusable})
+	b.Mark = min(99.7, 100*float64(min(s.Promised, v.Usable()))/float64(max(v.Raw, 1)))
+	return b
+}
+
+// Usable returns the total amount of data that the cluster can store.
+func (v *view) Usable() storage.Bytes {
+	s := v.Space()
+	return s.Stored + s.Available
+}
+
+// Overcommitted reports whether the volumes cannot all be filled.
+func (v *view) Overcommitted() bool { return v.Space().Promised > v.Usable() }
+
+type poolView struct {
+	overview.Pool
+	Total      storage.Bytes
+	Protection badge
+}
+
+// DataPools returns the pools with users' data.
+func (v *view) DataPools() (list []poolView) {
+	for _, p := range v.Pools {
+		if p.Internal() {
+			continue
+		}
+		shown := poolView{Pool: p, Total: p.Stored + p.Available, Protection: v.badge(neutral, "pool.copies#", p.Size)}
+		switch {
+		case p.Full:
+			shown.Protection = v.badge(bad, "pool.full")
+		case p.Data > 1:
+			shown.Protection = v.badge(neutral, "pool.erasure", p.Data, p.Size-p.Data)
+		case p.Size == 1:
+			shown.Protection.Tone = careful
+		}
+		list = append(list, shown)
+	}
+	return list
+}
+
+type stackView struct {
+	overview.Stack
+	badge
+	Node string
+	host overview.Node
+	view *view
+}
+
+func (s stackView) Picture() columns {
+	return s.view.columns(s.Layout, s.host, largestDisk(s.Layout), nil)
+}
+
+func (v *view) Stacks() (list []stackView) {
+	for _, n := range v.Nodes {
+		for _, s := range n.Stacks {
+			shown := stackView{Stack: s, Node: n.Name, host: n, view: v}
+			changing := slices.ContainsFunc(v.Plans, func(p overview.Plan) bool { return p.ID == s.Plan && p.Phase.Moves() })
+			switch {
+			case !n.SilentSince.IsZero():
+				shown.badge = v.badge(unknown, "state.unknown")
+			case changing && s.Survives < 0:
+				shown.badge = v.badge(busy, "stack.changing")
+			case s.Survives < 0:
+				shown.badge = v.badge(bad, "stack.down")
+			case s.Degraded && !changing:
+				shown.badge = v.badge(bad, "stack.degraded#", s.Survives)
+			case s.Survives == 0:
+				shown.badge = v.badge(careful, "stack.unprotected")
+			case slices.ContainsFunc(n.Disks, func(d overview.Disk) bool { return d.Stack == s.Name && d.Health == smart.Failing }):
+				shown.badge = v.badge(bad, "stack.failing")
+			case changing:
+				shown.badge = v.badge(busy, "stack.changing-survives#", s.Survives)
+			default:
+				shown.badge = v.badge(fine, "finding.spare#", s.Survives)
+			}
+			list = append(list, shown)
+		}
+	}
+	return list
+}
+
+func volumeTitle(v overview.Volume) string { return cmp.Or(v.Claim, v.Name) }
+
+// Volumes lists the volumes, starting with those that have a fault.
+func (v *view) Volumes() listOf[overview.Volume] {
+	list := slices.Clone(matching(v, v.Storage.Volumes, func(x overview.Volume) string { return x.Claim + " " + x.Name }))
+	slices.SortFunc(list, func(a, b overview.Volume) int {
+		return cmp.Or(cmp.Compare(min(len(b.Fault), 1), min(len(a.Fault), 1)), cmp.Compare(volumeTitle(a), volumeTitle(b)))
+	})
+	return firstOf(list, maxRows)
+}
+
+// Volume returns the volume in the query, or nil.
+func (v *view) Volume() *overview.Volume { return v.findVolume(v.Query.Get("id")) }
+
+func (v *view) findVolume(id string) *overview.Volume {
+	if i := slices.IndexFunc(v.Storage.Volumes, func(x overview.Volume) bool { return x.ID == id }); i >= 0 {
+		return &v.Storage.Volumes[i]
+	}
+	return nil
+}
+
+// UnitOf returns the unit in which the page shows a size, limited to the units of the forms.
+func (*view) UnitOf(size storage.Bytes) string {
+	switch {
+	case size < storage.GiB:
+		return "MiB"
+	case size < storage.TiB:
+		return "GiB"
+	}
+	return "TiB"
+}
+
+// Snapshots lists the newest snapshots first. On a volume's page, it lists only that volume's.
+func (v *view) Snapshots() listOf[overview.Snapshot] {
+	list := slices.Clone(matching(v, v.Storage.Snapshots, func(s overview.Snapshot) string { return s.Name + " " + s.Volume }))
+	if of := v.Volume(); of != nil {
+		list = slices.DeleteFunc(list, func(s overview.Snapshot) bool { return s.Volume != of.Name && s.Volume != of.Claim })
+	}
+	slices.SortStableFunc(list, func(a, b overview.Snapshot) int { return b.Created.Compare(a.Created) })
+	return firstOf(list, maxRows/2)
+}
+
+func (v *view) Buckets() listOf[overview.Bucket] {
+	return firstOf(matching(v, v.Storage.Buckets, func(b overview.Bucket) string { return b.Name }), maxRows/2)
+}
+
+// CommandLine returns a `holdfast` command for the user to copy.
+func (v *view) CommandLine(words ...any) string {
+	var line []string
+	for _, w := range words {
+		line = append(line, fmt.Sprint(w))
+	}
+	return v.Command + " " + shell.Join(line...)
+}
+
+// ClaimCommand returns the kubectl command that expands a volume's claim.
+func (v *view) ClaimCommand(volume overview.Volume) string {
+	namespace, name, _ := strings.Cut(volume.Claim, "/")
+	patch := fmt.Sprintf(`{"spec":{"resources":{"requests":{"storage":"%dGi"}}}}`, (2*volume.Size+storage.GiB-1)/storage.GiB)
+	return "kubectl " + shell.Join("-n", namespace, "patch", "pvc", name, "-p", patch)
+}
+
+// ClaimManifest returns a PersistentVolumeClaim for the user to adapt.
+func (v *view) ClaimManifest() string {
+	class := "holdfast-rbd"
+	if len(v.Storage.Classes) > 0 {
+		class = v.Storage.Classes[0]
+	}
+	return "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata:\n  name: data\nspec:\n  storageClassName: " + class +
+		"\n  accessModes: [ReadWriteOnce]\n  resources:\n    requests:\n      storage: 10Gi"
+}
