@@ -60,7 +60,7 @@ func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
 	later.orphans(t)
 	expect("after the deletion of a volume", 1, true)
 	later.sweep(t)
-	later.refreshLostNotes(t.Context())
+	later.orphans(t)
 	expect("after the deletion of the orphans", 0, true)
 }
 
@@ -189,6 +189,9 @@ func TestOnlyLostVolumesAreCheckedBetweenSearches(t *testing.T) {
 			b.expectLostAfter(t, 5*time.Minute, 1)
 			b.must(t, b.remove(t, deleted.GetVolumeId()))
 			b.expectLostAfter(t, 5*time.Minute, 0)
+			if n := b.notedLosses(t); n != 0 {
+				t.Errorf("%s: the cluster still lists %d losses", driver, n)
+			}
 
 			b.lose(t, replaced)
 			if n := b.calls(anHour, ""); n != 0 {
