@@ -48,14 +48,14 @@ func (c volumeCopy) await(ctx context.Context, progress io.Writer) (v csiclient.
 		if v, err = c.create(limited); !errors.Is(err, fault.Unavailable) {
 			return true, err
 		}
-		work := c.work(ctx)
+		work, unread := c.work(ctx)
 		switch {
 		case work.Copy == storage.CopyPending && time.Since(started) > copyPendingLimit:
 			return true, fault.New(fault.Unavailable, "Ceph has not started the copy in %s; it runs four copies at a time. "+
 				"Check `holdfast status`, and run this command again to keep waiting", copyPendingLimit)
 		case work.Copy != "":
 			lastSeen = time.Now()
-		case time.Since(lastSeen) > copyUnknownLimit:
+		case time.Since(lastSeen) > copyUnknownLimit && (unread == nil || time.Since(started) > copyUnknownLimit):
 			return true, err
 		default:
 			work.What = "the state of the copy is unknown"
@@ -66,13 +66,13 @@ func (c volumeCopy) await(ctx context.Context, progress io.Writer) (v csiclient.
 	return v, err
 }
 
-// work returns the operation in progress for the new volume, or the zero value if there is none or the lookup fails.
-func (c volumeCopy) work(ctx context.Context) volumeapi.Work {
+// work returns the operation in progress for the new volume, or the zero value.
+func (c volumeCopy) work(ctx context.Context) (volumeapi.Work, error) {
 	ctx, cancel := context.WithTimeout(ctx, volumeTimeout/4)
 	defer cancel()
-	found, _ := c.lookUp(ctx) // the caller reports the error of its call
+	found, err := c.lookUp(ctx)
 	if len(found) == 0 || found[0].Work == nil {
-		return volumeapi.Work{}
+		return volumeapi.Work{}, err
 	}
-	return *found[0].Work
+	return *found[0].Work, nil
 }

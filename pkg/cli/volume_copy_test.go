@@ -17,7 +17,7 @@ import (
 )
 
 func TestACloneWaitsOnlyWhileCephIsCopying(t *testing.T) {
-	const running, pending, unknown = storage.CopyRunning, storage.CopyPending, storage.CopyState("")
+	const running, pending, unknown, failed storage.CopyState = storage.CopyRunning, storage.CopyPending, "", "the lookup fails"
 	repeat := func(s storage.CopyState, n int) []storage.CopyState { return slices.Repeat([]storage.CopyState{s}, n) }
 	for name, test := range map[string]struct {
 		states []storage.CopyState // after each call that times out; the next call succeeds
@@ -26,6 +26,8 @@ func TestACloneWaitsOnlyWhileCephIsCopying(t *testing.T) {
 		"a copy of hours":              {repeat(running, 100), "<nil>"},
 		"a queued copy":                {[]storage.CopyState{pending, pending, running}, "<nil>"},
 		"a failover of the manager":    {[]storage.CopyState{running, unknown, running}, "<nil>"},
+		"a first lookup that fails":    {[]storage.CopyState{failed, running}, "<nil>"},
+		"lookups that keep failing":    {repeat(failed, 5), "the call did not finish"},
 		"no copy":                      {repeat(unknown, 1), "the call did not finish"},
 		"a manager that stays away":    {append(repeat(running, 1), repeat(unknown, 5)...), "the call did not finish"},
 		"a copy that is never started": {repeat(pending, 100), "Ceph has not started the copy"},
@@ -41,6 +43,9 @@ func TestACloneWaitsOnlyWhileCephIsCopying(t *testing.T) {
 					return csiclient.Volume{}, fault.New(fault.Unavailable, "the call did not finish")
 				},
 				lookUp: func(context.Context) ([]volumeapi.Record, error) {
+					if test.states[calls-1] == failed {
+						return nil, fault.Unavailable
+					}
 					return []volumeapi.Record{{Work: &volumeapi.Work{What: "working", Copy: test.states[calls-1]}}}, nil
 				},
 			}
