@@ -28,7 +28,8 @@ type notedLoss struct {
 // noteLost updates a cluster's list of losses. After a failure, or while the list is not empty, WatchOrphans repeats that.
 func (s *Server) noteLost(ctx context.Context, site clustermap.Site) {
 	cluster := site.Entry.ID
-	notes, name := site.Cluster.Notes(daemon.PoolRecords, daemon.NamespaceLost), string(s.Backend.Driver())+"/"+string(cluster)
+	notes := site.Cluster.Notes(daemon.PoolRecords, daemon.NamespaceLost)
+	name := string(s.Backend.Driver()) + "/" + site.Entry.RadosNamespace // not the entry's ID, which the administrator may change
 	lost := s.census.lostByCluster()[cluster]
 	old, err := notes.Read(ctx, name)
 	if err == nil || errors.Is(err, fault.NotFound) {
