@@ -123,7 +123,7 @@ func (s Settings) Port() int {
 func (s Settings) checkPort() error {
 	host, _, _ := net.SplitHostPort(s.Listen)
 	if err := listen.CheckPort(host, s.Port()); err != nil {
-		return fmt.Errorf("the S3 gateway: %w; choose another address with --s3-address IP:PORT", err)
+		return fmt.Errorf("the S3 gateway: %w; choose another address with --s3-listen IP:PORT", err)
 	}
 	return nil
 }
