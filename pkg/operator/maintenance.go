@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -12,7 +13,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 )
 
@@ -34,7 +37,6 @@ func (c *clusterReconciler) maintain(name types.NamespacedName, image string, se
 		if err != nil {
 			return err
 		}
-		// The observed versions are a limit, because chooseImage relies on them to refuse older images.
 		return upkeep.Run(ctx, reconcile.Round{
 			Ceph: reached, Seen: seen.Snapshot, Target: newestIn(seen.Versions), Runtime: deployedDaemons{c, name, image, reached},
 		})
@@ -53,9 +55,19 @@ type deployedDaemons struct {
 func (d deployedDaemons) Rollout(ctx context.Context) (reconcile.Rollout, error) {
 	seen, _ := d.c.observer.last(d.name)
 	r, err := d.c.rolloutOf(ctx, d.name, seen, d.image)
+	r.All = slices.DeleteFunc(r.All, func(one fleet.Daemon) bool { // the data of a dead OSD that is out is elsewhere
+		return one.Kind == fleet.OSD && slices.ContainsFunc(seen.OSDMap.OSDs, func(o cephadmin.OSD) bool {
+			return strconv.Itoa(o.ID) == one.ID && o.Up == 0 && o.In == 0
+		})
+	})
 	r.Ceph, r.Pending = d.ceph, slices.DeleteFunc(slices.Clone(r.All), func(one fleet.Daemon) bool {
 		return one.Image == d.image && d.c.applied.whyWaiting(one.Name) == ""
 	})
+	// chooseImage refuses an older image by the observed versions, so they must allow the newer key type before Ceph uses it.
+	if step, _ := r.Peek(); err == nil && step.Kind != reconcile.Admit && seen.Versions != "" &&
+		keyTypeIn(seen.Versions) < r.Target.KeyType() {
+		err = fault.New(fault.Busy, "the daemons run Ceph %s", seen.Versions)
+	}
 	return r, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -101,6 +102,7 @@ func TestTheNewerKeyTypeIsUsedAfterAnUpgrade(t *testing.T) {
 		"one daemon is not upgraded":                {before + "," + after, up, 1, 1, nil},
 		"an OSD is down, so its version is unknown": {after, up.withDown(1), 1, 1, nil},
 		"data is degraded":                          {after, up.withPGs("active+undersized"), 1, 1, nil},
+		"the operator still sees an old daemon":     {after, up.withVersions("20.2.1 (1), 20.2.4 (6)"), 1, 1, nil},
 		"an administrator prefers the older type":   {after, up, 2, 1, nil},
 		"an old daemon appears later":               {before + "," + after, up, 2, 2, nil},
 	} {
@@ -121,6 +123,22 @@ func TestOSDsAreAdmittedAfterAnUnfinishedUpgrade(t *testing.T) {
 	sent := maintenanceOf(t, seen, map[string]string{"osd dump": `{"require_osd_release": "pacific"}`})
 	if !slices.Equal(sent, []string{"osd require-osd-release reef true"}) {
 		t.Errorf("sent %q", sent)
+	}
+}
+
+func TestOnlyADeadOSDThatIsOutDoesNotDelayTheFinalization(t *testing.T) {
+	for in, want := range []string{"", "an OSD is down"} {
+		c, seen := bed(t), observed("a").withOSDs("n1", "n1").withDown(1).withVersions("20.2.4")
+		seen.OSDMap.OSDs[1].In = in
+		noError(t, c.apply(t.Context(), c.objects(theCluster(t, c), "f").OSD(1, "n1")))
+		sent := maintenanceWith(t, c, seen, map[string]string{
+			"versions": `{"osd": {"ceph version 20.2.4 (b)": 1}, "overall": {"ceph version 20.2.4 (b)": 1}}`,
+			"osd dump": `{"require_osd_release": "reef"}`,
+		})
+		warnings := strings.Join(c.warnings(theCluster(t, c), nil, seen), "; ")
+		if (len(sent) > 0) != (want == "") || !strings.Contains(warnings, want) {
+			t.Errorf("in=%d: sent %q, with the warnings %q", in, sent, warnings)
+		}
 	}
 }
 

@@ -105,7 +105,7 @@ func (c *clusterReconciler) nextRestart(cluster types.NamespacedName, r reconcil
 	case isFinal || step.Kind == reconcile.Admit: // the upkeep admits OSDs
 		return step
 	}
-	first, question := step.Daemons[0].Name, fmt.Sprint(step.Daemons, r.Image, r.AllowPause, restarted.UnixNano())
+	first, question := step.Daemons[0].Name, fmt.Sprint(step.Daemons, r.Image, restarted.UnixNano())
 	c.applied.mu.Lock()
 	last := c.applied.decisions[first]
 	c.applied.mu.Unlock()

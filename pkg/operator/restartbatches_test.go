@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -26,8 +28,9 @@ type stoppable struct {
 	ceph.Cluster
 
 	without  []string // e.g. "0 1"
-	needsAll bool     // not even one daemon may stop
-	err      error    // if set, the result of every command
+	status   cephadmin.Status
+	needsAll bool  // not even one daemon may stop
+	err      error // if set, the result of every command
 }
 
 func (s *stoppable) Dial(context.Context, ceph.Endpoint, ceph.Credentials) (ceph.Cluster, error) {
@@ -38,8 +41,16 @@ func (s *stoppable) Mon(ctx context.Context, command map[string]any, input []byt
 	if command["prefix"] == "mgr dump" {
 		return []byte(`{"available_modules": [{"name": "volumes", "can_run": true}]}`), nil
 	}
+	switch command["prefix"] {
+	case "status":
+		return json.Marshal(s.status)
+	case "osd dump":
+		return []byte("{}"), nil
+	}
 	return s.Mgr(ctx, command, input)
 }
+
+func (*stoppable) Pools(context.Context) ([]ceph.PoolInfo, error) { return nil, nil }
 
 // consult reconciles twice with a cluster that responds: the first call queries Ceph, and the second uses the response.
 func consult(t *testing.T, c *clusterReconciler, cluster ceph.Dialer, reconcile func()) {
@@ -144,10 +155,12 @@ func TestAnOSDThatCephNeedsWaitsForMovingDataAndThenReportsThePause(t *testing.T
 		pgs        pgstate.State
 		have, says string
 	}{
-		{"active+remapped+backfilling", "", "because stopping osd.0 would make data unavailable"},
+		{"active+remapped+backfilling", "", "data is moving, and stopping osd.0 would make data unavailable"},
 		{"active+clean", "0", "volumes pause while ceph-osd-0 restarts"},
 	} {
 		r.seen = r.seen.withPGs(step.pgs)
+		s.status, r.applied.decisions = r.seen.Status, nil
+		clear(r.jobs.all)
 		for range 2 { // the first call queries Ceph, the second uses the response
 			r.look(t, "two")
 			r.jobs.running.Wait()

@@ -21,7 +21,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -189,8 +188,7 @@ func (c *clusterReconciler) rolloutOf(
 ) (r reconcile.Rollout, err error) {
 	r = reconcile.Rollout{
 		Image: image, Required: daemon.ReleaseNumber(seen.OSDMap.RequireOSDRelease), Target: newestIn(seen.Versions), RanksFromSpec: true,
-		// A cluster of one node must upgrade too. But while data moves, Ceph may only need the daemon until that has finished.
-		AllowPause: seen.Status.PGMap.Count(pgstate.State.Copying) == 0,
+		AllowPause: true, AwaitsMoves: true, // a cluster of one node must upgrade too
 	}
 	r.All, r.State, err = c.daemons(ctx, cluster, seen)
 	return r, err

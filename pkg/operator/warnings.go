@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
@@ -49,6 +51,9 @@ func (c *clusterReconciler) warnings(cluster *v1alpha1.CephCluster, monitors []c
 	speaksV1 := func(o cephadmin.OSD) bool { return o.Up == 1 && len(o.Addresses.List) > 1 }
 	if cluster.Spec.Network.Connections.RequireMsgr2 && slices.ContainsFunc(seen.OSDMap.OSDs, speaksV1) {
 		list = append(list, "spec.network.connections.requireMsgr2: OSDs still offer the v1 protocol: set a newer spec.cephVersion.image")
+	}
+	if upkeep := c.observer.upkeepOf(client.ObjectKeyFromObject(cluster)); upkeep != nil && seen.UpOSDs() > 0 && upkeep.WhyUnfinished() != "" {
+		list = append(list, "spec.cephVersion.image: the upgrade is not finalized, because "+upkeep.WhyUnfinished())
 	}
 	if text := c.requests.warning(); text != "" {
 		list = append(list, text)

@@ -19,7 +19,7 @@ import (
 // unexported counts the encrypted volumes and OSDs whose keys are not in the last export.
 type unexported struct{ volumes, osds int }
 
-// exportWatch caches the number of unexported keys. Counting lists all volumes, so the result is reused (see recountPause).
+// exportWatch caches the number of unexported keys. Counting lists all volumes, so the result is reused (see wait.RecountPause).
 type exportWatch struct {
 	mu    sync.Mutex
 	count unexported

@@ -87,7 +87,7 @@ func (l *loader) loadMember(ctx context.Context, o Options) error {
 	return l.checkEnvironment()
 }
 
-// configureOwnMonitors limits s.config to the monitors that this machine has at startup. clusterConfig has those of all machines.
+// configureOwnMonitors limits the configuration to the monitors that this machine has at startup. clusterConfig has those of all machines.
 func (l *loader) configureOwnMonitors() {
 	l.config.Machines, l.config.Monitors = true, nil
 	for _, m := range l.roster().MonitorsOn(l.self()) {

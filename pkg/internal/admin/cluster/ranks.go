@@ -22,6 +22,9 @@ func RanksOf(fs *cephadmin.Filesystem) Ranks {
 	return Ranks{Active: fs.MDSMap.Max, Replay: fs.AllowsStandbyReplay()}
 }
 
+// IsStopped reports whether an administrator has stopped a file system. Setting max_mds would start it.
+func IsStopped(fs *cephadmin.Filesystem) bool { return fs.MDSMap.Max == 0 || !fs.IsJoinable() }
+
 // ReducedRanks returns the former settings of the file systems that ReduceRanks has changed, by name.
 func ReducedRanks(ctx context.Context, c cephadmin.Conn) (former map[string]Ranks, err error) {
 	former = map[string]Ranks{}
@@ -41,7 +44,7 @@ func ReduceRanks(ctx context.Context, c ceph.Cluster) error {
 		return fmt.Errorf("list the file systems: %w", err)
 	}
 	for _, fs := range all {
-		if RanksOf(&fs) == (Ranks{Active: 1}) {
+		if RanksOf(&fs) == (Ranks{Active: 1}) || IsStopped(&fs) {
 			continue
 		}
 		if _, isRecorded := former[fs.MDSMap.Name]; !isRecorded {
@@ -58,7 +61,7 @@ func ReduceRanks(ctx context.Context, c ceph.Cluster) error {
 }
 
 // RestoreRanks undoes ReduceRanks. The caller repeats it until ReducedRanks is empty, because the standby servers take the ranks before
-// they may follow a journal. A number of ranks that an administrator has raised meanwhile stays.
+// they may follow a journal. A file system that an administrator has stopped or given more ranks meanwhile stays as it is.
 func RestoreRanks(ctx context.Context, c ceph.Cluster) error {
 	former, err := ReducedRanks(ctx, c)
 	if err != nil {
@@ -78,6 +81,7 @@ func RestoreRanks(ctx context.Context, c ceph.Cluster) error {
 	}
 	for _, fs := range all {
 		switch ranks, now := former[fs.MDSMap.Name], RanksOf(&fs); {
+		case IsStopped(&fs):
 		case now.Active == 1 && ranks.Active > 1:
 			isComplete, err = false, EnsureRanks(ctx, c, &fs, ranks.Active, false)
 		case !ranks.Replay || now.Replay:

@@ -35,9 +35,17 @@ type fakeCeph struct {
 func newFakeCeph() *fakeCeph {
 	return &fakeCeph{
 		required: "reef", versions: []string{"18.2.7"}, ranks: 1, in: 1, store: map[string]string{},
-		canSpare: func([]string) error { return nil },
+		canSpare: func([]string) error { return nil }, status: withPGs("active+clean", "a", "b", "c"),
 	}
 }
+
+func withPGs(state string, quorum ...string) (s cephadmin.Status) {
+	_ = json.Unmarshal(fmt.Appendf(nil, `{"pgmap": {"num_pgs": 1, "pgs_by_state": [{"state_name": %q, "count": 1}]}}`, state), &s)
+	s.Quorum, s.MgrMap.Available = quorum, true
+	return s
+}
+
+func (*fakeCeph) Pools(context.Context) ([]ceph.PoolInfo, error) { return nil, nil }
 
 func (f *fakeCeph) Mgr(_ context.Context, cmd map[string]any, _ []byte) ([]byte, error) {
 	ids, _ := cmd["ids"].([]string)

@@ -38,6 +38,7 @@ func (r Rollout) reduceRanks(ctx context.Context) (step Step, isNeeded bool, err
 	for _, fs := range all {
 		reason := "file system " + fs.MDSMap.Name + " is being reduced to one active metadata server"
 		switch ranks, mayChange := (ServerUpgrade{Outdated: true}).Next(&fs); {
+		case cluster.IsStopped(&fs):
 		case ranks != cluster.RanksOf(&fs):
 			return Step{Kind: ReduceRanks, Reason: reason}, true, nil
 		case !mayChange:

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 )
 
 // Rollout decides the next step of a restart or an upgrade. It is a description of the cluster at one time, and keeps no state.
@@ -27,6 +28,8 @@ type Rollout struct {
 	Kinds []string
 	// AllowPause allows the restart of a daemon that Ceph cannot spare.
 	AllowPause bool
+	// AwaitsMoves postpones such a restart of an OSD while data moves, because Ceph may need the OSD only until that has finished.
+	AwaitsMoves bool
 	// RanksFromSpec is set if the caller sets the file systems' ranks itself, with ServerUpgrade.
 	RanksFromSpec bool
 }
@@ -105,21 +108,39 @@ func (r Rollout) Next(ctx context.Context) (Step, error) {
 			return Step{}, err
 		}
 	}
-	return r.withConsent(ctx, step.Daemons), nil
+	return r.withConsent(ctx, step.Daemons)
 }
 
 // withConsent restarts the whole batch if Ceph agrees. If not, as when a pool has several copies on one host, its daemons restart one by
 // one.
-func (r Rollout) withConsent(ctx context.Context, batch []fleet.Daemon) Step {
+func (r Rollout) withConsent(ctx context.Context, batch []fleet.Daemon) (Step, error) {
 	need := WhyDaemonsNeeded(ctx, r.Ceph, batch)
 	if need.Refused && len(batch) > 1 {
 		batch = batch[:1]
 		need = WhyDaemonsNeeded(ctx, r.Ceph, batch)
 	}
-	if need.Reason == "" || need.Refused && r.AllowPause {
-		return Step{Kind: Restart, Daemons: batch, Need: need}
+	switch {
+	case need.Reason == "":
+		return Step{Kind: Restart, Daemons: batch}, nil
+	case !need.Refused || !r.AllowPause:
+		return Step{Kind: Wait, Daemons: batch, Reason: need.Reason, Need: need}, nil
 	}
-	return Step{Kind: Wait, Daemons: batch, Reason: need.Reason, Need: need}
+	if reason, err := r.whyNotPause(ctx, batch[0], need); reason != "" || err != nil {
+		return Step{Kind: Wait, Daemons: batch, Reason: reason}, err
+	}
+	return Step{Kind: Restart, Daemons: batch, Need: need}, nil
+}
+
+// whyNotPause observes the cluster again, because the cause of Ceph's refusal may be a failure that State does not have yet.
+func (r Rollout) whyNotPause(ctx context.Context, d fleet.Daemon, need Need) (string, error) {
+	now, err := cluster.ObserveMonitors(ctx, r.Ceph)
+	if err != nil {
+		return "", err
+	}
+	if r.AwaitsMoves && d.Kind == fleet.OSD && now.Status.PGMap.Count(pgstate.State.Copying) > 0 {
+		return "data is moving, and " + need.Reason, nil
+	}
+	return fleet.WhyNotRestart(d, r.Image, r.All, now.State()), nil
 }
 
 // WhyDaemonsNeeded is WhyNeeded for the OSDs and monitors among the daemons.

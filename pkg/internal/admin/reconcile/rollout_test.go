@@ -39,6 +39,17 @@ func TestTheStepsOfARollout(t *testing.T) {
 			"mon.a osd.0@a osd.2@a", func(f *fakeCeph, r *Rollout) { f.canSpare, r.AllowPause = refuseMoreThan(0), true },
 			"mon.a (pause), osd.0 (pause), osd.2 (pause)",
 		},
+		"a pause is not allowed because of a failure since the last observation": {
+			"mon.a mon.b mon.c", func(f *fakeCeph, r *Rollout) {
+				f.canSpare, f.status, r.AllowPause = refuseMoreThan(0), withPGs("active+clean", "a", "b"), true
+			}, "wait: a monitor is not in the quorum",
+		},
+		"only the pause for an OSD waits for moving data": {
+			"mon.a osd.0@a", func(f *fakeCeph, r *Rollout) {
+				f.canSpare, f.status, r.AllowPause, r.AwaitsMoves = refuseMoreThan(0), withPGs("active+backfill_toofull", "a"), true, true
+			}, "mon.a (pause), wait: data is moving, and stopping osd.0 would make data unavailable: needed",
+		},
+		"a stopped file system stays stopped": {servers, func(f *fakeCeph, _ *Rollout) { f.ranks = 0 }, "mds.a, mds.b"},
 		"an allowed pause does not replace Ceph's response": {
 			"osd.0@a", func(f *fakeCeph, r *Rollout) {
 				f.canSpare, r.AllowPause = func([]string) error { return fault.New(fault.Unavailable, "no statistics") }, true

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -86,11 +87,13 @@ type Upkeep struct {
 	laggy    cluster.LaggyRepair
 	hasLaggy atomic.Bool
 
-	ratioChecked, filesystemChecked time.Time
-	filesystemMissing               time.Time // zero while it exists
-	stuck                           StuckMonitor
-	stuckReason                     string // why the last run could not restart a stuck monitor
-	finished                        atomic.Pointer[daemon.Version]
+	ratioChecked      time.Time
+	filesystemChecked time.Time
+	filesystemMissing time.Time // zero while it exists
+	stuck             StuckMonitor
+	stuckReason       string // why the last run could not restart a stuck monitor
+	finished          atomic.Pointer[daemon.Version]
+	upgradeWaits      atomic.Pointer[string]
 }
 
 // RunUrgent does the repairs that clients wait for. The caller runs it after each observation.
@@ -130,6 +133,9 @@ func (u *Upkeep) HasFinished(target daemon.Version) bool {
 	return finished != nil && *finished == target
 }
 
+// WhyUnfinished returns what the finalization of an upgrade last had to wait for, or "".
+func (u *Upkeep) WhyUnfinished() string { return *cmp.Or(u.upgradeWaits.Load(), new(string)) }
+
 func (u *Upkeep) repeerLaggyPGs(ctx context.Context, round Round) error {
 	check, err := u.laggy.Run(ctx, round.Ceph, round.Seen)
 	check.Log(u.Log)
@@ -156,12 +162,19 @@ func (u *Upkeep) resetFullRatio(ctx context.Context, round Round) error {
 
 // recreateFilesystem gives the monitors a removed file system back. Its pools still contain the files.
 func (u *Upkeep) recreateFilesystem(ctx context.Context, round Round) error {
-	if u.filesystemMissing.IsZero() && (round.Seen.Status.HasActiveMDS() || time.Since(u.filesystemChecked) < upkeepInterval) {
-		return nil
+	switch {
+	case round.Seen.Status.HasActiveMDS():
+		u.filesystemMissing = time.Time{}
+	case time.Since(u.filesystemChecked) >= upkeepInterval:
+		defer func() { u.filesystemChecked = time.Now() }()
+		return u.checkFilesystem(ctx, round)
 	}
+	return nil
+}
+
+func (u *Upkeep) checkFilesystem(ctx context.Context, round Round) error {
 	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
 	defer cancel()
-	u.filesystemChecked = time.Now()
 	switch isMissing, err := cluster.NeedsFilesystemRecovery(ctx, round.Ceph, u.Filesystem); {
 	case err != nil:
 		return err
@@ -190,7 +203,7 @@ func (u *Upkeep) completeUpgrade(ctx context.Context, round Round) error {
 	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
 	defer cancel()
 	r, err := round.Runtime.Rollout(ctx)
-	if errors.Is(err, fault.Busy) {
+	if errors.Is(err, fault.Busy) || err == nil && r.Target != round.Target { // the next round has the new target
 		return nil
 	} else if err != nil {
 		return err
@@ -204,11 +217,18 @@ func (u *Upkeep) completeUpgrade(ctx context.Context, round Round) error {
 			return err
 		} else if !isUnfinished {
 			u.finished.Store(&round.Target)
+			u.upgradeWaits.Store(nil)
 			return nil
 		}
 		if step, err = r.Next(ctx); err != nil {
 			return err
 		}
+	}
+	if step.Kind != Wait {
+		step.Reason = ""
+	}
+	if last := u.upgradeWaits.Swap(&step.Reason); step.Reason != "" && (last == nil || *last != step.Reason) {
+		u.Log.Info("the upgrade is not finalized yet", "why", step.Reason)
 	}
 	note, err := r.Execute(ctx, step)
 	if note != "" {

@@ -50,7 +50,10 @@ func (s *Member) Upgrade(ctx context.Context, request machineapi.UpgradeRequest)
 	case step.Kind == reconcile.Restart:
 		result.Restarted, err = s.restartForUpgrade(ctx, r.Ceph, step.Daemons)
 	case step.Kind == reconcile.Done:
-		result.Done, err = true, cluster.EnsureSerialClones(ctx, r.Ceph) // the new release may have another option for that
+		var renews bool
+		renews, err = hasOutdatedKey(ctx, r.Ceph, r.All)           // the leader may have finalized the upgrade since the keys were read
+		err = cmp.Or(err, cluster.EnsureSerialClones(ctx, r.Ceph)) // the new release may have another option for that
+		result.Done = err == nil && !renews
 	default:
 		var note string
 		if note, err = r.Execute(ctx, step); note != "" {
