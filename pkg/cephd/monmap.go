@@ -44,7 +44,23 @@ func mapFile(c daemon.Config, r daemon.Ref) string { return c.Paths.MonMap() + "
 
 // mapCommand returns the command by which a stopped monitor writes or reads its mapFile.
 func mapCommand(c daemon.Config, r daemon.Ref, action string) command.Cmd {
-	return command.Cmd{Name: r.Program(), Args: []string{"--conf", c.Paths.Conf(), "--id", r.ID, action, mapFile(c, r)}}
+	return offlineMonitor(c.Paths.Conf(), r, action, mapFile(c, r))
+}
+
+// InjectMapCommand returns the command that stores the monitor map of a file in a stopped monitor's store.
+func InjectMapCommand(conf string, r daemon.Ref, file string) command.Cmd {
+	return offlineMonitor(conf, r, "--inject-monmap", file)
+}
+
+// offlineStoreOptions is the default of mon_rocksdb_options, without compactions. After it has injected or extracted a map, ceph-mon exits
+// without closing its store (src/ceph_mon.cc), and crashes if a compaction is still running.
+const offlineStoreOptions = "write_buffer_size=33554432,compression=kNoCompression,level_compaction_dynamic_level_bytes=true," +
+	"disable_auto_compactions=true"
+
+func offlineMonitor(conf string, r daemon.Ref, action, file string) command.Cmd {
+	return command.Cmd{
+		Name: r.Program(), Args: []string{"--conf", conf, "--id", r.ID, "--mon-rocksdb-options", offlineStoreOptions, action, file},
+	}
 }
 
 // extractMonitorMap returns the map in a stopped monitor's store, and leaves a copy in its mapFile.

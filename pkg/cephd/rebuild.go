@@ -76,11 +76,7 @@ func Rebuild(ctx context.Context, runner command.Runner, d Database) error {
 	}); err != nil {
 		return fault.New(fault.Invalid, "rebuild the monitors' store: ceph-monstore-tool exited with status %d", command.ExitCode(err))
 	}
-	for _, cmd := range []command.Cmd{
-		config.MonMapCommand(), {
-			Name: d.Monitor.Program(), Args: []string{"--conf", conf, "--id", d.Monitor.ID, "--inject-monmap", work.MonMap()},
-		},
-	} {
+	for _, cmd := range []command.Cmd{config.MonMapCommand(), InjectMapCommand(conf, d.Monitor, work.MonMap())} {
 		if _, err := runner.Run(ctx, cmd); err != nil {
 			return fmt.Errorf("write the monitor map of %s: %w", d.Monitor.Name(), err)
 		}

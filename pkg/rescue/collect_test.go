@@ -94,9 +94,7 @@ func TestMonitorsComeBackFromWhatOSDsKnow(t *testing.T) {
 	key, err := os.ReadFile(nodes[1].Paths.Keyring("osd.1"))
 	must(t, err)
 	must(t, os.WriteFile(home.Keyring("osd.1"), key, 0o600))
-	_, err = command.System{}.Run(t.Context(), command.Cmd{
-		Name: "ceph-mon", Args: []string{"--conf", home.Conf(), "--id", "a", "--inject-monmap", home.MonMap()},
-	})
+	_, err = command.System{}.Run(t.Context(), cephd.InjectMapCommand(home.Conf(), monitor, home.MonMap()))
 	must(t, err)
 	for _, r := range []daemon.Ref{monitor, daemon.OSDRef(0), daemon.OSDRef(1)} {
 		start(t, daemon.Config{Paths: home}.Command(r))

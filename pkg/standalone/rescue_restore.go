@@ -184,7 +184,7 @@ func (r *rescuer) rebuildMonitors(ctx context.Context) error {
 	}
 	for _, cmd := range []command.Cmd{
 		config.MonMapCommand(),
-		{Name: first.Program(), Args: []string{"--conf", paths.Conf(), "--id", first.ID, "--inject-monmap", paths.MonMap()}},
+		cephd.InjectMapCommand(paths.Conf(), first, paths.MonMap()),
 	} {
 		if _, err := r.tools.Runner.Run(ctx, cmd); err != nil {
 			return fmt.Errorf("set the monitors' addresses: %w", err)
