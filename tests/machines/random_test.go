@@ -68,3 +68,30 @@ func TestRandomStepsFindADamagedFile(t *testing.T) {
 		t.Errorf("after the steps %q, the model reports %q", r.steps, found)
 	}
 }
+
+// rareSteps has the operations that a run of 30 minutes may never draw, because each takes long or needs another one first.
+const rareSteps = `create v1 m2 cephfs
+create v2 m1 ext4
+cut-cable m3 20s
+recover
+maintenance m2 m1 3s kill=500ms
+recover
+change-address m3 3s
+recover
+add-osd m2
+recover
+remove-osd m2 kill=1s
+recover
+add-osd m2 kill=3s
+recover
+leave m3 3s kill=2s
+recover`
+
+func TestRandomStepsThatAreRarelyDrawn(t *testing.T) {
+	long.Only(t)
+	t.Parallel()
+	steps, r := parseSteps(t, rareSteps), newRandomRun(t, 3)
+	if found := r.run(func() { r.replay(steps) }); len(found) > 0 || len(r.steps) != len(steps) {
+		t.Errorf("after %d of %d steps, the model reports %q", len(r.steps), len(steps), found)
+	}
+}
