@@ -77,6 +77,8 @@ func awaitConsent(ctx context.Context, r reconcile.Rollout, limit time.Duration)
 	switch {
 	case !isBlocked():
 		return step, cmp.Or(err, waited)
+	case r.AllowPause: // Ceph has not responded yet. A manager without a standby can need minutes to start
+		return step, ctx.Err()
 	case step.Need.Refused:
 		return step, fault.New(fault.Precondition, "%s. Add --allow-pause to let volumes wait during the restarts", step.Reason)
 	default:

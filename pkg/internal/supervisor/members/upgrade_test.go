@@ -47,10 +47,7 @@ func TestAnUpgradeOffersAPauseOnlyAfterARefusal(t *testing.T) {
 		"no answer anymore": {errs: []error{refusal, silence}, want: silence},
 	} {
 		bubble.Test(t, func(t *testing.T) {
-			osds := []fleet.Daemon{{Kind: fleet.OSD, Name: "osd.0", ID: "0", Ready: true}}
-			_, err := awaitConsent(t.Context(), reconcile.Rollout{
-				Ceph: &scriptedManager{errs: c.errs}, All: osds, Pending: osds, State: fleet.State{Quorum: 1, Manager: true, Serving: true, Safe: true},
-			}, time.Minute)
+			_, err := awaitConsent(t.Context(), rolloutOfOneOSD(c.errs...), time.Minute)
 			if c.want == nil && err == nil {
 				return
 			}
@@ -60,4 +57,20 @@ func TestAnUpgradeOffersAPauseOnlyAfterARefusal(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAnUpgradeWithAPauseKeepsWaitingForASlowManager(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := rolloutOfOneOSD(fault.New(fault.Unavailable, "the manager does not respond"))
+		r.AllowPause = true
+		if step, err := awaitConsent(t.Context(), r, time.Minute); err != nil || step.Kind != reconcile.Wait {
+			t.Errorf("got %+v, %v", step, err)
+		}
+	})
+}
+
+func rolloutOfOneOSD(responses ...error) reconcile.Rollout {
+	osds := []fleet.Daemon{{Kind: fleet.OSD, Name: "osd.0", ID: "0", Ready: true}}
+	healthy := fleet.State{Quorum: 1, Manager: true, Serving: true, Safe: true}
+	return reconcile.Rollout{Ceph: &scriptedManager{errs: responses}, All: osds, Pending: osds, State: healthy}
 }
