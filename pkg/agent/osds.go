@@ -228,5 +228,27 @@ func (a *Agent) planOSD(r *http.Request) (agentapi.Plan, error) {
 	if want.DryRun {
 		return agentapi.Plan{Plan: p, Status: executor.Status{Plan: p.ID, Phase: executor.Proposed, Steps: len(p.Steps)}}, nil
 	}
+	// A repeated command follows the plan of the first. A second plan would wait for that one, and then stop because it is stale.
+	plans, err := a.Ledger.List()
+	if err != nil {
+		return agentapi.Plan{}, err
+	}
+	for _, e := range plans {
+		if phase := e.Status.Phase; (phase == executor.Running || phase == executor.Waiting) && hasSameSteps(e.Plan, p) {
+			return a.view(e), nil
+		}
+	}
 	return a.Take(r.Context(), Order{Do: agentapi.Propose, Plan: &p})
+}
+
+// hasSameSteps reports whether two plans do the same. Their estimates, and with those their IDs, may differ.
+func hasSameSteps(a, b plan.Plan) bool {
+	return a.Subject == b.Subject && slices.EqualFunc(a.Steps, b.Steps, func(x, y plan.Step) bool {
+		return x.Kind == y.Kind && compactJSON(x.Args) == compactJSON(y.Args)
+	})
+}
+
+func compactJSON(text json.RawMessage) string {
+	compact, _ := json.Marshal(text) // a plan has been validated
+	return string(compact)
 }

@@ -1,11 +1,15 @@
 package agent_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -316,4 +320,23 @@ func keepsWith(t *testing.T, w *worker) []storage.DiskID {
 	cancel()
 	all.Wait()
 	return busy
+}
+
+func TestARepeatedRequestGetsThePlanThatIsAlreadyApproved(t *testing.T) {
+	records := ledger.Of(t.TempDir())
+	records.Fresh = func(plan.Plan) error { return nil }
+	o := &osds{list: []agentapi.OSD{{ID: 0, Disk: "D0", Size: storage.GiB}, {ID: 1, Disk: "D1", Size: storage.GiB}}}
+	first, err := o.Plan(t.Context(), agentapi.OSDRequest{Do: "grow"})
+	if err = cmp.Or(err, records.Approve(first, first.Token())); err != nil {
+		t.Fatal(err)
+	}
+	o.list[0].Size *= 2 // so the next plan has another ID
+	a := agent.New(agent.Config{Ledger: records, OSDs: o, Log: slog.New(slog.DiscardHandler)})
+	for id, want := range []bool{true, false} {
+		response, request := httptest.NewRecorder(), strings.NewReader(fmt.Sprintf(`{"do": "grow", "id": %d}`, id))
+		a.Handler().ServeHTTP(response, httptest.NewRequest(http.MethodPost, agentapi.PathOSDPlan, request))
+		if got := strings.Contains(response.Body.String(), string(first.ID)); got != want {
+			t.Errorf("osd.%d: %s", id, response.Body)
+		}
+	}
 }
