@@ -17,7 +17,7 @@ import (
 
 func runWithClientFile(t *testing.T, dir string, args ...string) (string, error) {
 	t.Helper()
-	file, err := os.ReadFile("../internal/clientfile/testdata/version1.json")
+	file, err := os.ReadFile("../internal/machines/clientfile/testdata/version1.json")
 	if err != nil {
 		t.Fatal(err)
 	}
