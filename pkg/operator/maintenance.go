@@ -15,8 +15,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 // omittedDuties has the recurring repairs that the cluster's controller leaves out.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 // observed is a healthy cluster without OSDs, with these monitors in its quorum.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 func TestWhereTheMapHasAnOSD(t *testing.T) {

@@ -38,7 +38,7 @@ var layers = [][]string{
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
 		"pkg/command", "pkg/coordinator/raftnode", "pkg/csiclient", "pkg/daemon", "pkg/disk", "pkg/durable", "pkg/executor/journal",
-		"pkg/filesystem", "pkg/gpt", "pkg/headroom", "pkg/internal/admin/cephadmin", "pkg/internal/kube/kubectl",
+		"pkg/filesystem", "pkg/gpt", "pkg/headroom", "pkg/internal/cephadmin", "pkg/internal/kube/kubectl",
 		"pkg/internal/keys/passphrase", "pkg/lvm",
 		"pkg/manual", "pkg/md", "pkg/metrics", "pkg/objectstore", "pkg/obs", "pkg/partition/edit", "pkg/process", "pkg/replaced",
 		"pkg/rpc/agentapi", "pkg/rpc/coordinatorapi", "pkg/rpc/coordinatorapi/coordinatorv1", "pkg/rpc/localapi", "pkg/rpc/unixhttp",
@@ -69,10 +69,10 @@ var neighbours = map[string][]string{
 	"pkg/ceph":       {"csi/clustermap", "csi/fence", "csi/journal", "csi/record", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey"},
 	"pkg/ceph/dumps": {"pkg/ceph/survey"},
 
-	"pkg/internal/files/filelock":  {"*"},
-	"pkg/internal/files/pathid":    {"*"},
-	"pkg/internal/admin/cephadmin": {"pkg/ceph/survey", "pkg/headroom"},
-	"pkg/pools":                    {"pkg/internal/admin/cluster"},
+	"pkg/internal/files/filelock": {"*"},
+	"pkg/internal/files/pathid":   {"*"},
+	"pkg/internal/cephadmin":      {"pkg/ceph/survey", "pkg/headroom"},
+	"pkg/pools":                   {"pkg/internal/admin/cluster"},
 
 	"pkg/internal/notify": {"pkg/internal/support", "pkg/internal/webui/uibackend"}, // to remove the targets' secrets; to list the targets
 

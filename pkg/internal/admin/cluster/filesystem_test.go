@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 func TestRanksThatAreRefusedBecauseOfAWarningWaitForIt(t *testing.T) {

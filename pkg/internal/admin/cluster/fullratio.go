@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/headroom"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 // RestoreFullRatio restores the full ratio after `volume reclaim --full` raised it and was then killed. It returns the restored ratio, or 0

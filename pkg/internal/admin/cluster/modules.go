@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 // EnsureModules enables or disables the listed modules of the manager, and does not change other modules. It returns one message for each

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 // noOutPrefix is the prefix of the keys in the monitors' store that mark the hosts on which Holdfast set noout. The marks distinguish these

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 // ranksKey stores the Ranks that file systems had before an upgrade reduced them, by name.

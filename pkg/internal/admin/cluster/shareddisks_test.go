@@ -4,7 +4,7 @@ import (
 	"maps"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 func TestSharedDisksIncludeOSDsThatAreDownButNotThoseThatAreOut(t *testing.T) {

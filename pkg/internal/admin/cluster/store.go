@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 // loadJSON reads a value from the monitors' key-value store. If the key is missing, the value stays as it is.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 // Bucket identifies a bucket of the CRUSH map.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 // withTree returns monitors whose CRUSH map has these paths, such as "root=default zone=a host=n1". Each host has one OSD, which has no

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 func TestOnlyAnInstalledModuleThatWasSkippedNeedsARestart(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 // Versions counts the running daemons by their kind ("mon", "osd", ..., and "overall") and then by the text of their version.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 // fakeRuntime returns its rollout, and records the restarts of monitors.

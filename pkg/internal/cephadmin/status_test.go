@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph/answertest"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 func TestStatusOfEachRelease(t *testing.T) {
