@@ -12,11 +12,21 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
+func lostVolumesJob(cluster string) string { return "lost volumes of " + cluster }
+
+// lostVolumeWarnings reports that the last attempt to read the losses has failed.
+func (c *clusterReconciler) lostVolumeWarnings(cluster string) []string {
+	if _, err := c.jobs.result(lostVolumesJob(cluster), ""); err != nil {
+		return []string{"it is unknown whether volumes have lost their data: " + err.Error()}
+	}
+	return nil
+}
+
 // lostVolumeChecks reports the losses that the CSI controllers have found. It reads them in the background, because that waits for OSDs.
 // The last count stays while they cannot be read; until the first one, the check that the status already has stays.
 func (c *clusterReconciler) lostVolumeChecks(name types.NamespacedName, status *v1alpha1.CephClusterStatus) []localapi.Check {
 	if seen, _ := c.observer.last(name); seen.UpOSDs() > 0 {
-		_ = c.jobs.do(c.lifetime, "lost volumes of "+name.Name, "", func(ctx context.Context) error { // Ceph's checks explain a failure
+		_ = c.jobs.do(c.lifetime, lostVolumesJob(name.Name), "", func(ctx context.Context) error { // see lostVolumeWarnings
 			ctx, cancel := context.WithTimeout(ctx, cephTimeout)
 			defer cancel()
 			reached, err := c.observer.dial(ctx, name)

@@ -44,4 +44,9 @@ func TestALostVolumeReachesTheStatusAndSurvivesARestartOfTheOperator(t *testing.
 	noError(t, notes.Swap(t.Context(), "rbd/f", list, nil))
 	count()
 	expect("after the repair", false)
+	noError(t, notes.Swap(t.Context(), "rbd/f", nil, []byte("damaged")))
+	count()
+	if status, _ := show(working()); !strings.Contains(strings.Join(status.Warnings, "\n"), "unknown whether volumes have lost") {
+		t.Errorf("with an unreadable list, the warnings are %q", status.Warnings)
+	}
 }
