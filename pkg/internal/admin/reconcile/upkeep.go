@@ -90,6 +90,7 @@ type Upkeep struct {
 	ratioChecked      time.Time
 	filesystemChecked time.Time
 	filesystemMissing time.Time // zero while it exists
+	filesystemFailure error     // of the last attempt to recreate it
 	stuck             StuckMonitor
 	stuckReason       string // why the last run could not restart a stuck monitor
 	finished          atomic.Pointer[daemon.Version]
@@ -164,12 +165,15 @@ func (u *Upkeep) resetFullRatio(ctx context.Context, round Round) error {
 func (u *Upkeep) recreateFilesystem(ctx context.Context, round Round) error {
 	switch {
 	case round.Seen.Status.HasActiveMDS():
-		u.filesystemMissing = time.Time{}
+		u.filesystemMissing, u.filesystemFailure = time.Time{}, nil
 	case time.Since(u.filesystemChecked) >= upkeepInterval:
-		defer func() { u.filesystemChecked = time.Now() }()
-		return u.checkFilesystem(ctx, round)
+		err := u.checkFilesystem(ctx, round)
+		if u.filesystemChecked, u.filesystemFailure = time.Now(), nil; !u.filesystemMissing.IsZero() {
+			u.filesystemFailure = err // the caller shows it until the next attempt
+		}
+		return err
 	}
-	return nil
+	return u.filesystemFailure
 }
 
 func (u *Upkeep) checkFilesystem(ctx context.Context, round Round) error {
@@ -204,13 +208,15 @@ func (u *Upkeep) completeUpgrade(ctx context.Context, round Round) error {
 	defer cancel()
 	r, err := round.Runtime.Rollout(ctx)
 	if errors.Is(err, fault.Busy) || err == nil && r.Target != round.Target { // the next round has the new target
+		u.upgradeWaits.Store(nil)
 		return nil
 	} else if err != nil {
 		return err
 	}
 	step, _ := r.Peek()
 	if step.Kind != Admit {
-		if len(r.Pending) > 0 {
+		if len(r.Pending) > 0 { // the rollout reports its own reasons
+			u.upgradeWaits.Store(nil)
 			return nil
 		}
 		if isUnfinished, err := r.IsUnfinished(ctx); err != nil {

@@ -50,6 +50,14 @@ func TestTheUpkeepCompletesAnInterruptedUpgrade(t *testing.T) {
 	expect("during a maintenance", "")
 	runtime.rollout.State.Safe, runtime.busy = false, nil
 	expect("while data is degraded", "")
+	if u.WhyUnfinished() == "" {
+		t.Error("degraded data is not given as the reason")
+	}
+	runtime.rollout.Pending = runtime.rollout.All
+	if expect("during a later rollout", ""); u.WhyUnfinished() != "" {
+		t.Errorf("during a later rollout, the reason is still %q", u.WhyUnfinished())
+	}
+	runtime.rollout.Pending = nil
 	runtime.rollout.State.Safe = true
 	expect("in a healthy cluster", "max_mds=2, require reef")
 }
