@@ -38,7 +38,7 @@ func (t KeyType) size() int { return map[KeyType]int{AES: 16, AES256K: 32}[t] }
 
 // KeyType returns the type of the keys that a new cluster of this version uses.
 func (v Version) KeyType() KeyType {
-	if v.before(Version{19, 2, 6}) || v.Major == 20 && v.before(Version{20, 2, 4}) {
+	if v.Compare(Version{19, 2, 6}) < 0 || v.Major == 20 && v.Compare(Version{20, 2, 4}) < 0 {
 		return AES
 	}
 	return AES256K

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -15,15 +16,9 @@ type Version struct{ Major, Minor, Patch int }
 
 func (v Version) String() string { return fmt.Sprintf("%d.%d.%d", v.Major, v.Minor, v.Patch) }
 
-// before reports whether this version is older than the other.
-func (v Version) before(other Version) bool {
-	if v.Major != other.Major {
-		return v.Major < other.Major
-	}
-	if v.Minor != other.Minor {
-		return v.Minor < other.Minor
-	}
-	return v.Patch < other.Patch
+// Compare returns a negative number if this version is older than the other, zero if both are equal, and otherwise a positive number.
+func (v Version) Compare(other Version) int {
+	return cmp.Or(cmp.Compare(v.Major, other.Major), cmp.Compare(v.Minor, other.Minor), cmp.Compare(v.Patch, other.Patch))
 }
 
 // releases holds Ceph's names for the supported releases, as `ceph osd require-osd-release` takes them.

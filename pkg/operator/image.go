@@ -18,7 +18,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
-	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -151,7 +150,7 @@ func keyTypeIn(text string) (kind daemon.KeyType) {
 
 // newestIn returns the newest version in the text, or the zero value.
 func newestIn(text string) daemon.Version {
-	return slices.MaxFunc(append(versionsIn(text), daemon.Version{}), cephcluster.CompareVersions)
+	return slices.MaxFunc(append(versionsIn(text), daemon.Version{}), daemon.Version.Compare)
 }
 
 // releasesIn returns the oldest and the newest release in the text, or zeros if the text contains no version.

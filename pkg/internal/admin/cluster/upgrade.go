@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -53,7 +52,7 @@ func (v Versions) counts() map[daemon.Version]int {
 func (v Versions) String() string {
 	all := v.counts()
 	var list []string
-	for _, version := range slices.SortedFunc(maps.Keys(all), CompareVersions) {
+	for _, version := range slices.SortedFunc(maps.Keys(all), daemon.Version.Compare) {
 		text := version.String()
 		if len(all) > 1 {
 			text += fmt.Sprintf(" (%d)", all[version])
@@ -63,14 +62,9 @@ func (v Versions) String() string {
 	return strings.Join(list, ", ")
 }
 
-// CompareVersions orders versions by their age.
-func CompareVersions(a, b daemon.Version) int {
-	return cmp.Or(cmp.Compare(a.Major, b.Major), cmp.Compare(a.Minor, b.Minor), cmp.Compare(a.Patch, b.Patch))
-}
-
 // Oldest returns the oldest version that a daemon runs, or the zero value.
 func (v Versions) Oldest() daemon.Version {
-	if all := slices.SortedFunc(maps.Keys(v.counts()), CompareVersions); len(all) > 0 {
+	if all := slices.SortedFunc(maps.Keys(v.counts()), daemon.Version.Compare); len(all) > 0 {
 		return all[0]
 	}
 	return daemon.Version{}
@@ -124,30 +118,25 @@ func RaiseRelease(ctx context.Context, c cephadmin.Conn, running Versions) (prev
 	return required, nil
 }
 
-// UpgradeResult is the result of FinishUpgrade.
-type UpgradeResult struct {
-	Previous int  // the release that was required before, or 0 if that has not changed
-	Waits    bool // the key type can be raised once all OSDs are up or out
-}
-
 // FinishUpgrade enables the features of the release that all daemons run, and the newest key type that they support, up to a limit. It
-// rotates no key, because the daemons and clients that use them are running. The result is valid even with an error.
+// rotates no key, because the daemons and clients that use them are running. Even with an error, it returns the result
+// of RaiseRelease.
 func FinishUpgrade(
 	ctx context.Context, c cephadmin.Conn, running Versions, osds []cephadmin.OSD, limit daemon.KeyType,
-) (r UpgradeResult, err error) {
-	if r.Previous, err = RaiseRelease(ctx, c, running); err != nil {
-		return r, err
+) (previous int, err error) {
+	if previous, err = RaiseRelease(ctx, c, running); err != nil {
+		return previous, err
 	}
 	keyType := min(running.KeyType(), limit)
 	current, err := ReadKeyTypes(ctx, c)
 	if err != nil || !current.canRaiseTo(keyType) {
-		return r, err
+		return previous, err
 	}
 	// An OSD that is down may come back with the old version.
-	if r.Waits = slices.ContainsFunc(osds, cephadmin.OSD.Missing); r.Waits {
-		return r, nil
+	if slices.ContainsFunc(osds, cephadmin.OSD.Missing) {
+		return previous, nil
 	}
-	return r, RaiseKeyType(ctx, c, keyType)
+	return previous, RaiseKeyType(ctx, c, keyType)
 }
 
 // UpgradePreview lists the changes that FinishUpgrade will make once all daemons run a version.

@@ -88,9 +88,9 @@ func (r Rollout) finalize(ctx context.Context) (note string, err error) {
 	if err != nil {
 		return "", err
 	}
-	result, err := cluster.FinishUpgrade(ctx, r.Ceph, running, m.OSDs, r.Target.KeyType())
-	if result.Previous != 0 {
-		note = fmt.Sprintf("the cluster now runs Ceph %s instead of %d: the upgrade cannot be undone", running, result.Previous)
+	previous, err := cluster.FinishUpgrade(ctx, r.Ceph, running, m.OSDs, r.Target.KeyType())
+	if previous != 0 {
+		note = fmt.Sprintf("the cluster now runs Ceph %s instead of %d: the upgrade cannot be undone", running, previous)
 	}
 	return note, err
 }

@@ -53,7 +53,7 @@ type Step struct {
 	Kind StepKind
 	// Daemons lists the daemons whose turn it is: one daemon, or OSDs of one failure domain.
 	Daemons []fleet.Daemon
-	// Reason says what the rollout waits for. It is set for all kinds except Restart and Done.
+	// Reason describes what the rollout waits for. It is set for all kinds except Restart and Done.
 	Reason string
 	// Failed is a daemon that does not work and that the rollout waits for, or the zero value.
 	Failed fleet.Daemon

@@ -36,8 +36,8 @@ type StuckMonitor struct {
 	restarted map[string]time.Time // by monitor ID
 }
 
-// HasSlowOps reports whether Ceph warns about slow operations. Without that warning, Find finds nothing.
-func HasSlowOps(s cephadmin.Status) bool {
+// hasSlowOps reports whether Ceph warns about slow operations. Without that warning, Find finds nothing.
+func hasSlowOps(s cephadmin.Status) bool {
 	_, warns := s.Health.Checks[slowOpsCheck]
 	return warns
 }
@@ -81,8 +81,8 @@ func (m *StuckMonitor) Restarted(id string, now time.Time) {
 	m.last, m.restarted[id] = now, now
 }
 
-// IsSuspect reports whether the status allows the restart of a monitor that Find has returned for an earlier status.
-func IsSuspect(s cephadmin.Status, id string) bool { return slices.Contains(suspectMonitors(s), id) }
+// isSuspect reports whether the status allows the restart of a monitor that Find has returned for an earlier status.
+func isSuspect(s cephadmin.Status, id string) bool { return slices.Contains(suspectMonitors(s), id) }
 
 // restartStuckMonitor restarts a monitor that would otherwise report a slow operation forever. While it cannot, the status shows
 // HF-OPS-SLOW.
@@ -91,7 +91,7 @@ func (u *Upkeep) restartStuckMonitor(ctx context.Context, round Round) error {
 		changed, u.stuckReason = reason != u.stuckReason, reason
 		return changed
 	}
-	if !HasSlowOps(round.Seen.Status) {
+	if !hasSlowOps(round.Seen.Status) {
 		u.stuckReason = ""
 		return nil
 	}
@@ -137,7 +137,7 @@ func whyMonitorStays(ctx context.Context, round Round, id string) (monitor fleet
 	switch status, err := cephadmin.GetStatus(ctx, round.Ceph); { // the snapshot that Find used can be seconds old
 	case err != nil:
 		return monitor, err.Error()
-	case !IsSuspect(status, id):
+	case !isSuspect(status, id):
 		return monitor, "the warning about slow operations has changed"
 	case i < 0:
 		return monitor, "Holdfast does not run it"

@@ -61,8 +61,8 @@ func TestAMonitorIsStuckIfAnOperationIsOldAndOtherDaemonsWork(t *testing.T) {
 		if got, _, err := m.Find(t.Context(), allStuck, slowOps(c.summary, c.quorum, c.muted), time.Now()); got != c.want || err != nil {
 			t.Errorf("%+v: got %q, %v", c, got, err)
 		}
-		if s := slowOps(c.summary, c.quorum, c.muted); IsSuspect(s, cmp.Or(c.want, "b")) != (c.want != "") || IsSuspect(s, "c") {
-			t.Errorf("%+v: IsSuspect disagrees with Find", c)
+		if s := slowOps(c.summary, c.quorum, c.muted); isSuspect(s, cmp.Or(c.want, "b")) != (c.want != "") || isSuspect(s, "c") {
+			t.Errorf("%+v: isSuspect disagrees with Find", c)
 		}
 	}
 }

@@ -23,7 +23,7 @@ import (
 // resumeGrace is how long noout stays set for the OSDs of a machine after its maintenance, while they start.
 const resumeGrace = 5 * time.Minute
 
-// Maintain requests or ends a machine's maintenance.
+// Maintain requests or cancels a machine's maintenance.
 func (s *Member) Maintain(ctx context.Context, request machineapi.MaintainRequest) (peer.None, error) {
 	action := "maintenance of " + request.Machine
 	if request.End {

@@ -131,7 +131,7 @@ func OSDsOn(seen cluster.Snapshot, machine string) (list []daemon.Ref) {
 	return list
 }
 
-// RemovedError tells the user of a removed machine what to do.
+// RemovedError gives the next step for a removed machine.
 func RemovedError(dir string) error {
 	return fault.New(fault.Precondition, "this machine is no longer a member of the cluster. Delete its files with `%s`; after that, `%s` "+
 		"can add it again", datadir.Command(dir, "down", "--wipe"), datadir.Command(dir, "join"))

@@ -46,7 +46,7 @@ type reportRequest struct {
 
 // Report is a supervisor's description of its machine.
 type Report struct {
-	// Revoked tells the caller that it was removed from the cluster. All other fields are then empty.
+	// Revoked reports that the caller was removed from the cluster. All other fields are then empty.
 	Revoked  bool            `json:"revoked,omitempty"`
 	Version  roster.Version  `json:"version"`
 	Roster   json.RawMessage `json:"roster,omitempty"` // if it is newer than the caller's
@@ -74,8 +74,8 @@ type PeerState struct {
 	Report Report
 	Seen   time.Time // the time of the report; zero if there was none
 	Err    error     // the error of the last attempt
-	since  time.Time // when the attempts began to fail
-	// behindSince is when the machine began to refuse the current roster, for example because its disk is full. It is zero otherwise.
+	since  time.Time // when the attempts started to fail
+	// behindSince is when the machine started to refuse the current roster, for example because its disk is full. It is zero otherwise.
 	behindSince time.Time
 }
 
