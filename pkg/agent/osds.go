@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"reflect"
 	"slices"
 	"time"
 
@@ -234,7 +235,8 @@ func (a *Agent) planOSD(r *http.Request) (agentapi.Plan, error) {
 		return agentapi.Plan{}, err
 	}
 	for _, e := range plans {
-		if phase := e.Status.Phase; (phase == executor.Running || phase == executor.Waiting) && hasSameSteps(e.Plan, p) {
+		willRun := (e.Status.Phase == executor.Running || e.Status.Phase == executor.Waiting) && !e.Cancelling
+		if isStale := !e.Touched && e.Plan.Parent != p.Parent; willRun && !isStale && hasSameSteps(e.Plan, p) {
 			return a.view(e), nil
 		}
 	}
@@ -244,11 +246,18 @@ func (a *Agent) planOSD(r *http.Request) (agentapi.Plan, error) {
 // hasSameSteps reports whether two plans do the same. Their estimates, and with those their IDs, may differ.
 func hasSameSteps(a, b plan.Plan) bool {
 	return a.Subject == b.Subject && slices.EqualFunc(a.Steps, b.Steps, func(x, y plan.Step) bool {
-		return x.Kind == y.Kind && compactJSON(x.Args) == compactJSON(y.Args)
+		return x.Kind == y.Kind && sameOperation(x, y)
 	})
 }
 
-func compactJSON(text json.RawMessage) string {
-	compact, _ := json.Marshal(text) // a plan has been validated
-	return string(compact)
+// sameOperation compares the arguments of two steps, except for the UUID of a new OSD, which each request draws.
+func sameOperation(x, y plan.Step) bool {
+	var a, b osd.Args
+	if json.Unmarshal(x.Args, &a) != nil || json.Unmarshal(y.Args, &b) != nil {
+		return false
+	}
+	if a.Prepare != nil && b.Prepare != nil {
+		b.Prepare.UUID = a.Prepare.UUID
+	}
+	return reflect.DeepEqual(a, b)
 }

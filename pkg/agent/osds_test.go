@@ -3,6 +3,8 @@ package agent_test
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -322,21 +324,54 @@ func keepsWith(t *testing.T, w *worker) []storage.DiskID {
 	return busy
 }
 
-func TestARepeatedRequestGetsThePlanThatIsAlreadyApproved(t *testing.T) {
-	records := ledger.Of(t.TempDir())
-	records.Fresh = func(plan.Plan) error { return nil }
-	o := &osds{list: []agentapi.OSD{{ID: 0, Disk: "D0", Size: storage.GiB}, {ID: 1, Disk: "D1", Size: storage.GiB}}}
-	first, err := o.Plan(t.Context(), agentapi.OSDRequest{Do: "grow"})
-	if err = cmp.Or(err, records.Approve(first, first.Token())); err != nil {
-		t.Fatal(err)
+// replacements plans the replacement of an OSD. Each plan has a new UUID, as those of a real machine have.
+type replacements struct {
+	agent.OSDs
+
+	situation string
+}
+
+func (o *replacements) Plan(_ context.Context, r agentapi.OSDRequest) (plan.Plan, error) {
+	args, err := json.Marshal(osd.Args{Prepare: &osd.Request{UUID: rand.Text(), Disk: storage.DiskID(r.Disk)}})
+	if err != nil {
+		return plan.Plan{}, err
 	}
-	o.list[0].Size *= 2 // so the next plan has another ID
-	a := agent.New(agent.Config{Ledger: records, OSDs: o, Log: slog.New(slog.DiscardHandler)})
-	for id, want := range []bool{true, false} {
-		response, request := httptest.NewRecorder(), strings.NewReader(fmt.Sprintf(`{"do": "grow", "id": %d}`, id))
+	steps := []plan.Step{{Kind: "osd-claim", What: "claim", Args: args}}
+	return plan.Plan{Subject: "osd 0", What: r.Do, Parent: o.situation, Steps: steps}.Seal(-1)
+}
+
+func TestARepeatedRequestGetsThePlanThatIsAlreadyApproved(t *testing.T) {
+	for name, c := range map[string]struct {
+		disk, situation      string
+		isCancelled, isBegun bool
+		follows              bool
+	}{
+		"queued":               {disk: "D1", follows: true},
+		"begun":                {disk: "D1", situation: "drained", isBegun: true, follows: true},
+		"for another disk":     {disk: "D2"},
+		"queued, but stale":    {disk: "D1", situation: "changed"},
+		"queued and cancelled": {disk: "D1", isCancelled: true},
+	} {
+		records := ledger.Of(t.TempDir())
+		records.Fresh = func(plan.Plan) error { return nil }
+		first, err := (&replacements{}).Plan(t.Context(), agentapi.OSDRequest{Do: "replace", Disk: "D1"})
+		if err = cmp.Or(err, records.Approve(first, first.Token())); err == nil && c.isCancelled {
+			err = journal.Ask(records.Dir, first.ID, journal.WishCancel)
+		} else if err == nil && c.isBegun {
+			var j *journal.Journal
+			if j, err = records.Open(first.ID); err == nil {
+				err = errors.Join(j.Append(executor.Record{Event: executor.StepBegun}), j.Close())
+			}
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		a := agent.New(agent.Config{Ledger: records, OSDs: &replacements{situation: c.situation}, Log: slog.New(slog.DiscardHandler)})
+		response, request := httptest.NewRecorder(), strings.NewReader(fmt.Sprintf(`{"do": "replace", "disk": %q}`, c.disk))
 		a.Handler().ServeHTTP(response, httptest.NewRequest(http.MethodPost, agentapi.PathOSDPlan, request))
-		if got := strings.Contains(response.Body.String(), string(first.ID)); got != want {
-			t.Errorf("osd.%d: %s", id, response.Body)
+		isProposed := strings.Contains(response.Body.String(), `"unavailable"`) // this agent does not run, so it refuses new plans
+		if isProposed == c.follows || strings.Contains(response.Body.String(), string(first.ID)) != c.follows {
+			t.Errorf("%s: %s", name, response.Body)
 		}
 	}
 }
