@@ -90,7 +90,7 @@ func (s *startup) steps() []step {
 	}
 	list = append(list, []step{
 		{name: "pools", check: neverDone, do: s.makePools},
-		{name: "file system", check: neverDone, do: s.makeFilesystem, verify: s.awaitMDS},
+		{name: "file system", check: neverDone, do: s.makeFilesystem, verify: s.awaitMDS, independent: s.state.Formed},
 		{name: "copies", check: neverDone, do: s.recordCopies},
 		{name: "manager", check: neverDone, do: s.prepareManager},
 		{name: "users", check: neverDone, do: s.access.ensureUsers},
@@ -302,7 +302,7 @@ func (s *startup) awaitHealth(ctx context.Context) error {
 				return false, err
 			}
 			last = r
-			return r.settled() || s.state.Formed && r.serving() && s.onlyFailedOSDsAreDown(ctx), r.summary()
+			return r.settled() || s.state.Formed && r.serving() && (!r.mdsActive() || s.onlyFailedOSDsAreDown(ctx)), r.summary()
 		})
 	if last != nil && !last.settled() && s.state.Formed && ctx.Err() == nil {
 		s.life.notify(fmt.Sprintf("the cluster is up with status %s: see `holdfast status`", last.health()))

@@ -10,8 +10,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 )
 
@@ -90,14 +92,41 @@ func (s *startup) startMDS(ctx context.Context) error {
 	return err
 }
 
+// awaitMDS waits for CephFS. An existing cluster starts without it, because RBD volumes and S3 do not need it.
 func (s *startup) awaitMDS(ctx context.Context) error {
-	return wait.Within(ctx, mdsTimeout, "no MDS became active", s.paths.Log(), func(ctx context.Context) (bool, error) {
+	isOptional := s.state.Formed && s.state.Rescue.Stage != rescueStarting
+	if isOptional && s.isFilesystemFailed(ctx) {
+		s.life.notify(fmt.Sprintf("CephFS stays down, because an administrator has stopped it: to start it, run `%s`",
+			datadir.Command(s.dir, "ceph", "fs", "set", daemon.Filesystem, "joinable", "true")))
+		return nil
+	}
+	err := wait.Within(ctx, mdsTimeout, "no MDS became active", s.paths.Log(), func(ctx context.Context) (bool, error) {
 		r, err := s.access.cephReport(ctx)
 		if err != nil {
 			return false, err
 		}
 		return r.mdsActive(), fmt.Errorf("the MDS is not active yet")
 	})
+	if isOptional && errors.Is(err, fault.Unavailable) && ctx.Err() == nil {
+		s.life.notify("CephFS is not available, because no MDS became active: see `holdfast status`")
+		return nil
+	}
+	return err
+}
+
+// isFilesystemFailed reports whether `ceph fs fail` is known to keep every MDS from serving the file system.
+func (s *startup) isFilesystemFailed(ctx context.Context) bool {
+	c, err := s.access.connect(ctx)
+	if err != nil {
+		return false
+	}
+	all, err := cephadmin.FSDump(ctx, c)
+	isFailed := func(fs cephadmin.Filesystem) bool { return fs.MDSMap.Name == daemon.Filesystem && !fs.IsJoinable() }
+	if err != nil || !slices.ContainsFunc(all, isFailed) {
+		return false
+	}
+	r, err := s.access.cephReport(ctx)
+	return err == nil && !r.mdsActive()
 }
 
 // recordCopies marks the pools created during bring-up as sized by Holdfast, so that they get more replicas when the cluster grows.
@@ -127,6 +156,9 @@ func (s *startup) makeGroup(ctx context.Context) error {
 			r, err := s.access.cephReport(ctx)
 			if err != nil || !r.MgrMap.Available {
 				return false, err
+			}
+			if s.state.Formed && !r.mdsActive() { // the command would wait for an MDS
+				return true, nil
 			}
 			c, err := s.access.connect(ctx)
 			if err == nil {
