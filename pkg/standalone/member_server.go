@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
@@ -71,6 +72,10 @@ func (s *Supervisor) registerMachines(mux *http.ServeMux) {
 	if !s.isMember() {
 		mux.HandleFunc("/v1/machines/", func(w http.ResponseWriter, _ *http.Request) {
 			peer.Fail(w, fault.New(fault.Precondition, "this cluster has only one machine: `holdfast invite` adds more"))
+		})
+		machineapi.Upgrade.Handle(mux, func(context.Context, machineapi.UpgradeRequest) (step machineapi.UpgradeStep, _ error) {
+			return step, fault.New(fault.Precondition, "this cluster has only one machine, whose daemons restart together: unmount the volumes, "+
+				"then run `%s` and `%s`", datadir.Command(s.dir, "down"), datadir.Command(s.dir, "up"))
 		})
 		return
 	}

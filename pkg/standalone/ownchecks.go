@@ -131,6 +131,35 @@ func (f facts) upgradeChecks() []localapi.Check {
 	}}
 }
 
+// filesystemChecks reports a CephFS that was removed or taken down. Ceph has no health check for either.
+func (f facts) filesystemChecks() []localapi.Check {
+	pool, _ := f.observed.OSDMap.Pool(daemon.PoolMeta)
+	_, isReported := f.observed.Status.Health.Checks["MDS_ALL_DOWN"]
+	if f.client != nil || f.state != localapi.StateUp || f.observed.Stale() || pool.Applications["cephfs"]["metadata"] != daemon.Filesystem ||
+		len(f.observed.Status.FSMap.ByRank) > 0 || isReported {
+		return nil
+	}
+	return []localapi.Check{{
+		Code: string(codes.MDSDown), Severity: localapi.HealthErr, Message: "the CephFS file system was removed or taken down",
+		Action: fmt.Sprintf("after `ceph fs rm`, wait: Holdfast recreates it from its pools within four minutes (docs/volumes.md). "+
+			"Otherwise run `%s`", f.command("ceph", "fs", "set", daemon.Filesystem, "down", "false")),
+	}}
+}
+
+// mdsAction returns advice if CephFS works, but lacks servers for further ranks.
+func (f facts) mdsAction() string {
+	checks := f.observed.Status.Health.Checks
+	_, lacksServers := checks["MDS_UP_LESS_THAN_MAX"]
+	for name := range checks {
+		lacksServers = lacksServers && (name == "MDS_UP_LESS_THAN_MAX" || codes.OfCeph(name) != codes.MDSDown)
+	}
+	if !lacksServers || !f.observed.Status.HasActiveMDS() {
+		return ""
+	}
+	return fmt.Sprintf("CephFS works, but max_mds asks for more metadata servers than are running: if none is expected back, run `%s`",
+		f.command("ceph", "fs", "set", daemon.Filesystem, "max_mds", "1"))
+}
+
 // crashLoopCheck reports a daemon that has exited several times.
 func (f facts) crashLoopCheck(d localapi.Daemon) localapi.Check {
 	const stable = 30 // seconds

@@ -83,7 +83,7 @@ func (f facts) machineChecks() (list []localapi.Check) {
 	} else if f.state == localapi.StateStarting && f.client == nil && !f.observed.At.IsZero() && len(f.observed.OSDMap.Pools) == 0 {
 		add(codes.DataUnknown, localapi.HealthWarn, "wait until the startup has finished", "the cluster has no pools for a test write yet")
 	}
-	list = slices.Concat(list, f.memberChecks(), f.upgradeChecks(), f.deadDiskChecks(), f.holdChecks())
+	list = slices.Concat(list, f.memberChecks(), f.upgradeChecks(), f.deadDiskChecks(), f.holdChecks(), f.filesystemChecks())
 	for _, d := range f.daemons {
 		switch {
 		case f.hasDeadDisk(d.Name): // the restarts are only a consequence of the dead disk
@@ -138,6 +138,8 @@ func (f facts) action(code codes.Code) string {
 		return "wait for the monitors to come up; " + f.logHint("mon.a.log")
 	case codes.OSDDown:
 		return f.osdDownAction()
+	case codes.MDSDown:
+		return f.mdsAction()
 	case codes.DataUnavailable:
 		return f.unavailableAction()
 	case codes.DataDegraded:

@@ -137,7 +137,11 @@ func TestIncidentOfARemovedFileSystemIsReported(t *testing.T) {
 	}
 	c.must("volume", "umount", "files")
 	c.must("volume", "snapshot", "create", "files", "nightly")
+	testRBDStartsWithoutCephFS(t, c)
 	removeFilesystem(t, c)
+	c.await("the status reports the file system", func(st *localapi.Status) bool {
+		return st.Health == localapi.HealthErr && check(st, string(codes.MDSDown)) && hasFinding(st, health.WritesRBDOnly)
+	})
 	c.refused([]string{"nightly", "docs/volumes.md"}, "volume", "orphans") // the snapshot cannot be checked
 	if output := c.must("volume", "snapshot", "list", "-o", "json"); !strings.Contains(output, `"unknown"`) {
 		t.Errorf("the snapshot of a removed file system:\n%s", output)
@@ -157,6 +161,26 @@ func TestIncidentOfARemovedFileSystemIsReported(t *testing.T) {
 	testNoRecoveryWithoutTheDataPool(t, c)
 }
 
+func testRBDStartsWithoutCephFS(t *testing.T, c *cluster) {
+	c.refused([]string{"restart together"}, "upgrade")
+	c.tool(t, "", "ceph", "fs", "set", daemon.Filesystem, "max_mds", "2")
+	c.await("CephFS works with one of two ranks", func(st *localapi.Status) bool {
+		return check(st, string(codes.MDSDown)) && hasFinding(st, health.WritesWork)
+	})
+	c.tool(t, "", "ceph", "fs", "set", daemon.Filesystem, "max_mds", "1")
+	c.tool(t, "", "ceph", "fs", "fail", daemon.Filesystem)
+	c.must("down")
+	if output := c.must("up"); !strings.Contains(output, "joinable true") {
+		t.Errorf("the start does not name the next step:\n%s", output)
+	}
+	c.must("volume", "create", "disk", "--size", "16MiB", "--block")
+	c.must("volume", "mount", "disk", filepath.Join(scratch.Dir(t, "m"), "disk"), "--block")
+	c.must("volume", "umount", "disk")
+	c.must("volume", "delete", "disk", "--yes")
+	c.tool(t, "", "ceph", "fs", "set", daemon.Filesystem, "joinable", "true")
+	c.await("CephFS is back", healthy)
+}
+
 func removeFilesystem(t *testing.T, c *cluster) {
 	t.Helper()
 	c.tool(t, "", "ceph", "fs", "fail", daemon.Filesystem)
@@ -170,6 +194,7 @@ func testNoRecoveryWithoutTheDataPool(t *testing.T, c *cluster) {
 	if output, err := c.run("up"); err == nil || !strings.Contains(output, daemon.PoolMeta) || !strings.Contains(output, "Missing data") {
 		t.Fatalf("the old metadata was not refused: %v\n%s", err, output)
 	}
+	c.must("volume", "create", "meanwhile", "--size", "16MiB", "--block")
 	c.tool(t, "", "ceph", "osd", "pool", "rename", daemon.PoolMeta, "old.meta")
 	c.must("down")
 	c.must("up")

@@ -78,10 +78,12 @@ func storageTexts() map[Code]Text {
 			Verify:   "`holdfast status` shows no HF-MGR-DOWN.",
 		},
 		MDSDown: {
-			Meaning:  "The metadata server of CephFS is not active, or the file system is damaged.",
-			Impact:   "CephFS volumes hang until the server is active again. RBD volumes work.",
+			Meaning: "The metadata server of CephFS is not active, the file system is damaged or missing, or it has fewer servers " +
+				"than its max_mds.",
+			Impact:   "CephFS volumes hang until a server is active again. RBD volumes work.",
 			Diagnose: "`ceph fs status`; DIR/log/mds.a.log.",
-			Fix: "A restart takes a few seconds. If the file system is damaged, run `ceph tell mds.a damage ls`, and read Ceph's page on " +
+			Fix: "A restart takes a few seconds. If you have run `ceph fs fail`, undo it with `ceph fs set NAME joinable true`. " +
+				"If the file system is damaged, run `ceph tell mds.a damage ls`, and read Ceph's page on " +
 				"disaster recovery before you repair anything.",
 			Verify: "`holdfast status` shows no HF-MDS-DOWN.",
 		},

@@ -307,7 +307,9 @@ func infoChecks(v health.Verdict) (list []localapi.Check) {
 func (e Evidence) facts(checks []localapi.Check) health.Facts {
 	f := e.Snapshot.Facts(e.Probe)
 	for _, c := range checks {
-		f.Codes = append(f.Codes, codes.Code(c.Code))
+		if c.Ceph != "MDS_UP_LESS_THAN_MAX" || !e.Snapshot.Status.HasActiveMDS() { // the existing ranks serve all files
+			f.Codes = append(f.Codes, codes.Code(c.Code))
+		}
 	}
 	return f
 }
