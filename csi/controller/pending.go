@@ -158,12 +158,16 @@ func (s *Server) explain(ctx context.Context, k storedRecord) (volumeapi.Pending
 func (s *Server) explainUnfinished(ctx context.Context, k storedRecord, lease ceph.LeaseState, add func(what, next string)) {
 	r := k.record
 	what, _ := s.work(ctx, k)
+	state := "it is " + what.What
+	if !strings.HasPrefix(what.What, "being ") { // the condition of a copy is a whole sentence
+		state = what.What
+	}
 	if lease.Held {
-		add(fmt.Sprintf("it is %s (handled by the controller %s)",
-			what.What, lease.Holder), "wait: the operation will continue automatically, even if that controller fails")
+		add(fmt.Sprintf("%s (handled by the %s)", state, lease.Holder),
+			"wait: the operation will continue automatically, even if that controller fails")
 		return
 	}
-	text := fmt.Sprintf("it is %s, and no controller has worked on it since %s", what.What, lease.Changed.UTC().Format(time.RFC3339))
+	text := fmt.Sprintf("%s, and no controller has worked on it since %s", state, lease.Changed.UTC().Format(time.RFC3339))
 	next := retryAdvice(r.Owner)
 	if s.Now().Sub(lease.Changed) >= orphanMinAge {
 		if fromKubernetes(r.Owner) {

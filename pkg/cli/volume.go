@@ -5,6 +5,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -71,7 +73,10 @@ func withVolume(cmd *cobra.Command, name string, fn func(context.Context, *csicl
 		if err != nil {
 			return err
 		}
-		return fn(ctx, c, v)
+		if err = fn(ctx, c, v); v.Abnormal && errors.Is(err, fault.NotFound) {
+			return fmt.Errorf("%w\nIf the volume's data is missing, `%s volume orphans` shows whether it can be recovered", err, self(cmd))
+		}
+		return err
 	})
 }
 

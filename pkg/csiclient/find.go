@@ -54,6 +54,12 @@ func (c *Client) findByID(ctx context.Context, id string, driver storage.Driver)
 	if refused != nil {
 		return Volume{}, refused
 	}
+	// After a failed lookup, the message is only less specific.
+	records, _ := c.Admin().Lookup(ctx, volumeapi.Query{Kind: "volume", Name: id, Driver: driver})
+	if slices.ContainsFunc(records, func(r volumeapi.Record) bool { return r.State == "creating" }) {
+		return Volume{}, fault.New(fault.NotFound, "there is no volume %q yet, because its creation has not finished: "+
+			"`holdfast volume why-pending` shows the progress. You can delete the volume when it is ready", id)
+	}
 	which := ""
 	if driver != "" {
 		which = " of this type"
