@@ -2,11 +2,11 @@ package rebalance
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -148,28 +148,10 @@ func (g *gate) isAtOSDLimit(bounds Throttle, osds []int32) bool {
 }
 
 // commitLatency returns the commit latency of the slowest OSD.
-func commitLatency(ctx context.Context, c ceph.Cluster) (time.Duration, error) {
-	data, err := c.Mgr(ctx, map[string]any{"prefix": "osd perf"}, nil)
-	if err != nil {
-		return 0, err
+func commitLatency(ctx context.Context, c ceph.Cluster) (most time.Duration, err error) {
+	latencies, err := cephadmin.OSDCommitLatencies(ctx, c)
+	for _, latency := range latencies {
+		most = max(most, latency)
 	}
-	type infos struct {
-		OSDs []struct {
-			Stats struct {
-				Commit float64 `json:"commit_latency_ms"`
-			} `json:"perf_stats"`
-		} `json:"osd_perf_infos"`
-	}
-	var perf struct {
-		Wrapped infos `json:"osdstats"`
-		infos
-	}
-	if err := json.Unmarshal(data, &perf); err != nil {
-		return 0, fmt.Errorf("read latencies from %.200q: %w", data, err)
-	}
-	var most float64
-	for _, osd := range append(perf.Wrapped.OSDs, perf.OSDs...) {
-		most = max(most, osd.Stats.Commit)
-	}
-	return time.Duration(most * float64(time.Millisecond)), nil
+	return most, err
 }

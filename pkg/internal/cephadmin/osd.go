@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -24,6 +25,27 @@ func OSDDF(ctx context.Context, c Conn) ([]OSDUsage, error) {
 		Nodes []OSDUsage `json:"nodes"`
 	}](ctx, c, "osd df", nil)
 	return usage.Nodes, err
+}
+
+// OSDCommitLatencies returns the time that each OSD has recently needed to store a write, by its ID. It is 0 for an idle OSD.
+func OSDCommitLatencies(ctx context.Context, c Conn) (map[int]time.Duration, error) {
+	type infos struct {
+		OSDs []struct {
+			ID    int `json:"id"`
+			Stats struct {
+				Commit float64 `json:"commit_latency_ms"`
+			} `json:"perf_stats"`
+		} `json:"osd_perf_infos"`
+	}
+	perf, err := mgrJSON[struct {
+		Wrapped infos `json:"osdstats"`
+		infos
+	}](ctx, c, "osd perf", nil)
+	latencies := map[int]time.Duration{}
+	for _, osd := range append(perf.Wrapped.OSDs, perf.OSDs...) {
+		latencies[osd.ID] = time.Duration(osd.Stats.Commit * float64(time.Millisecond))
+	}
+	return latencies, err
 }
 
 // Tree is the response to "osd tree".
