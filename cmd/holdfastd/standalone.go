@@ -55,6 +55,7 @@ func standaloneCommand() *cobra.Command {
 	flags.StringVar(&f.options.Listen, "listen", "", "HOST:PORT for metrics and health checks; if HOST is not a loopback address, "+
 		"clients need a certificate of role viewer, admin, operator or coordinator")
 	flags.StringVar(&f.options.CephAddr, "ceph-addr", "", "IP address of Ceph's daemons")
+	flags.StringVar(&f.options.Memory, "memory", "", `memory for Ceph's daemons on this machine, or "auto"`)
 	flags.IntVar(&f.options.PortBase, "port-base", 0, "first TCP port of the range that a new cluster uses")
 	flags.BoolVar(&f.csi, "csi", true, "run the CSI services")
 	flags.BoolVar(&f.agent, "agent", true,
@@ -104,9 +105,9 @@ func reexec() error {
 		return fmt.Errorf("find the path of this executable: %w", err)
 	}
 	args := slices.Clone(os.Args)
-	// These descriptors were used once and are closed. Standard error already goes to the log. The address is stored, and
-	// may have changed since.
-	for _, flag := range []string{"--progress-fd", "--client-fd", "--client-keys-fd", "--join-fd", "--ceph-addr"} {
+	// These descriptors were used once and are closed. Standard error already goes to the log. The address and the memory limit are
+	// stored, and may have changed since.
+	for _, flag := range []string{"--progress-fd", "--client-fd", "--client-keys-fd", "--join-fd", "--ceph-addr", "--memory"} {
 		if i := slices.Index(args, flag); i > 0 {
 			args = slices.Delete(args, i, i+2)
 		}

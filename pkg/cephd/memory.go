@@ -3,8 +3,10 @@ package cephd
 import (
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -12,24 +14,16 @@ import (
 // sets it to the node's allocatable memory.
 const MemoryLimitVariable = "HOLDFAST_MEMORY_LIMIT"
 
-const (
-	defaultCache       = 4 * storage.GiB   // Ceph's default of osd_memory_target and of mds_cache_memory_limit
-	minOSDMemoryTarget = 896 * storage.MiB // Ceph ignores a smaller value
-)
-
 // MemoryArguments returns the arguments that keep a daemon's caches below the limit in MemoryLimitVariable. The arguments only lower Ceph's
-// default, so a value in the central configuration takes precedence. An MDS's cache gets only half of the limit, because the MDS uses much
-// more memory than its cache size.
+// default, so a value in the central configuration takes precedence.
 func MemoryArguments(kind daemon.Kind, limit string) []string {
 	bytes, err := strconv.ParseUint(limit, 10, 63)
 	if err != nil || bytes == 0 {
 		return nil
 	}
-	switch size := storage.Bytes(bytes); {
-	case kind == daemon.OSD && size/5*4 < defaultCache:
-		return []string{fmt.Sprintf("--default-osd-memory-target=%d", max(size/5*4, minOSDMemoryTarget))}
-	case kind == daemon.MDS && size/2 < defaultCache:
-		return []string{fmt.Sprintf("--default-mds-cache-memory-limit=%d", size/2)}
+	option, size := sizing.CacheOption(kind), sizing.CacheWithin(kind, storage.Bytes(bytes))
+	if option == "" || size == sizing.DefaultCache {
+		return nil
 	}
-	return nil
+	return []string{fmt.Sprintf("--default-%s=%d", strings.ReplaceAll(option, "_", "-"), size)}
 }

@@ -28,7 +28,7 @@ func cephToolCommands() (list []*cobra.Command) {
 		cmd := &cobra.Command{
 			Use: name + " -- ARGUMENT...", Short: "Run Ceph's program " + name + " as the cluster's administrator",
 			Long: "The arguments after `--`, the standard input and output, and the exit status pass through unchanged. Holdfast does not check " +
-				"what the command does.\n\n" +
+				"what the command does, but warns if `ceph config set` changes an option that Holdfast overrides.\n\n" +
 				"On Kubernetes the program runs in a monitor's pod, and you need permission to `exec` there. File names then refer to files in that " +
 				"pod: use `-` for the standard input or output.",
 			Example: fmt.Sprintf("  %[1]s %[2]s -- %[3]s\n  %[4]s %[1]s %[2]s -- %[3]s", "holdfast", name, example, "kubectl"),
@@ -60,6 +60,9 @@ func runCephToolHere(cmd *cobra.Command, args []string) error {
 	if status.State == localapi.StateDown { // without this check, the program would wait for five minutes
 		return fault.New(fault.Unavailable, "the cluster in %s is not running on this machine: start it with `%s up`", dir, self(cmd))
 	}
+	if conf, err := os.ReadFile(paths.Conf()); err == nil && cmd.Name() == "ceph" { // otherwise the program reports the error
+		warnOfOverride(cmd.ErrOrStderr(), args, string(conf))
+	}
 	args = forceSkippedModule(args, cluster.ModulesDir, func() ([]cephadmin.Module, error) { return loadedModules(cmd.Context(), paths) })
 	return passThrough(cmd, command.Cmd{Name: cmd.Name(), Args: args, Env: paths.AdminEnvironment()})
 }
@@ -71,6 +74,9 @@ func runCephToolInPod(cmd *cobra.Command, client kubectl.Client, args []string) 
 	}
 	if !ready {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: no monitor pod is ready, so Ceph may not respond: see `%s`\n", pluginCommand(client, "status"))
+	}
+	if cmd.Name() == "ceph" {
+		warnOfOverride(cmd.ErrOrStderr(), args, daemon.Config{Gateway: daemon.Ref{Kind: daemon.RGW, ID: "a"}}.PodConf())
 	}
 	flags := []string{"--stdin"}
 	if allTerminals(cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()) {

@@ -42,6 +42,7 @@ func joinCommand() *cobra.Command {
 	flags.String("ceph-addr", "", "`IP` address on which this machine's daemons listen (default: the one that reaches the cluster)")
 	flags.String("port-base", "", "first TCP `PORT` of this machine's range (default: that of the inviting machine, if it is free)")
 	flags.String("listen", "", "`HOST:PORT` for metrics and health checks (default: a free port of 127.0.0.1)")
+	flags.String("memory", "", memoryUsage)
 	flags.Bool("no-monitor", false, "never run a monitor, manager or MDS on this machine")
 	flags.Bool("no-csi", false, "do not run the CSI services, so that no volumes can be mounted on this machine")
 	return cmd

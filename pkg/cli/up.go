@@ -16,9 +16,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -34,7 +36,11 @@ var upFlags = [...]struct{ name, value, usage string }{
 		"clients need a certificate"},
 	{"ceph-addr", "IP", "address on which Ceph's daemons listen (default 127.0.0.1); a new address moves a stopped cluster"},
 	{"port-base", "PORT", "first TCP port of the range that the cluster uses (default: chosen automatically)"},
+	{"memory", "SIZE", memoryUsage + "; also works on a running cluster"},
 }
+
+const memoryUsage = "`SIZE` of the memory to which Ceph's daemons on this machine fit their caches (default \"auto\": about two thirds " +
+	"of the machine's at most)"
 
 func upCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -87,7 +93,11 @@ func runUp(cmd *cobra.Command, _ []string) error {
 		if s3 != (localapi.Gateway{}) {
 			err = localapi.NewClient(dir).SetGateway(cmd.Context(), s3)
 		}
-		if len(upArgs(cmd, dir)) > len(baseArgs(dir))+len(s3Args(s3)) {
+		applied := len(baseArgs(dir)) + len(s3Args(s3))
+		if limit, _ := cmd.Flags().GetString("memory"); limit != "" && status.Client == "" {
+			applied, err = applied+2, errors.Join(err, limitMemory(cmd.ErrOrStderr(), dir, limit))
+		}
+		if len(upArgs(cmd, dir)) > applied {
 			fmt.Fprintln(cmd.ErrOrStderr(), "note: these flags have no effect on a running cluster: run `holdfast down` first")
 		}
 	case err == nil && status.State == localapi.StateStopping:
@@ -101,6 +111,29 @@ func runUp(cmd *cobra.Command, _ []string) error {
 	}
 	show.close()
 	return endUp(cmd, dir, unit, err)
+}
+
+// limitMemory changes the limit of a running machine. The supervisor notices that.
+func limitMemory(w io.Writer, dir, limit string) error {
+	if err := sizing.CheckLimit(limit); err != nil {
+		return err
+	}
+	wasLow := sizing.Read(daemon.Paths{Dir: dir}).WhySmallCaches() != ""
+	if err := sizing.SaveLimit(dir, limit); err != nil {
+		return err
+	}
+	switch machine := sizing.Read(daemon.Paths{Dir: dir}); {
+	case len(machine.Disks) == 0:
+		fmt.Fprintln(w, "note: the limit is stored, but OSDs in files always have small caches")
+	case machine.WhySmallCaches() != "":
+		fmt.Fprintf(w, "note: %s. An OSD gets small caches at its next start, and may use %s until then\n",
+			machine.WhySmallCaches(), sizing.MinOSDMemory)
+	case wasLow:
+		fmt.Fprintf(w, "note: an OSD keeps its small caches until its next start, and may then use %s\n", machine.Memory.Cache(daemon.OSD))
+	default:
+		fmt.Fprintf(w, "each OSD on a disk may use %s, unless you have set osd_memory_target\n", machine.Memory.Cache(daemon.OSD))
+	}
+	return nil
 }
 
 // endUp activates the systemd unit if there is one, and reports the outcome of a start.

@@ -1,6 +1,10 @@
 package daemon
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephconf"
+)
 
 // scale has the parts of ceph.conf that depend on whether a network is between the daemons.
 type scale struct{ global, mon, mds, osd, client string }
@@ -66,10 +70,10 @@ osd crush initial weight = 0
 client mount timeout = ` + connectSeconds + "\n",
 }
 
-// confTemplate is ceph.conf for the daemons of `holdfast up`. It aims for low memory use (0.6 GB in total), a fast start (HEALTH_OK in
-// about ten seconds on two cores), fast detection of dead daemons, and clients that never hang forever.
+// confTemplate is ceph.conf for the daemons of `holdfast up`. It overrides `ceph config set`, so it has only what Holdfast needs:
+// addresses, paths, security, and the timeouts on which the status and failovers rely. The rest is in pkg/internal/machines/sizing.
 const confTemplate = `# Written by holdfast on every start: changes here are lost.
-# To add your own settings: ceph --conf {dir}/ceph.conf config set ...
+# Holdfast needs these options. To change any other: holdfast ceph -- config set WHO NAME VALUE
 [global]
 fsid = {fsid}
 mon host = {hosts}
@@ -89,48 +93,31 @@ log flush on exit = true
 crash dir = {dir}/crash
 # one machine: the OSD is the failure domain
 osd crush chooseleaf type = 0
-{global}# few PGs: each costs memory and peering time; each pool's PG count is set at creation
-osd pool default pg num = 8
-osd pool default pgp num = 8
-osd pool default pg autoscale mode = off
-mon max pg per osd = 1000
-mon warn on pool no redundancy = false
-# CVE-2021-20288: every client here supports secure global ID reclaim
+{global}# CVE-2021-20288: every client here supports secure global ID reclaim
 auth allow insecure global id reclaim = false
+# the graces above need frequent heartbeats and ticks
 osd heartbeat interval = 1
+mds beacon interval = 1
+mon tick interval = 1
 mon osd adjust heartbeat grace = false
 mon osd min down reporters = 1
-mon osd down out interval = 600
-# the defaults batch map changes for up to a second and tick every five: start-up is a chain of such waits
-mon tick interval = 1
-paxos propose interval = 0.1
-paxos min wait = 0.01
-mgr stats period = 1
-mgr mon bytes = 8388608
-mds beacon interval = 1
-osd mon report interval = 1
-# no SMART queries: file-backed OSDs have no SMART data
-device failure prediction mode = none
-` + quietAll + `
+
 [mon]
 # the optional modules cost a second each at start; volumes, status and crash are always on
 mgr initial modules = iostat
 mon data = {dir}/$name
-# the store is small, and holdfast monitors the host's free space
+# the store is small, and holdfast monitors the host's free space; the tools of a rescue check this limit too
 mon data avail warn = 2
 mon data avail crit = 1
 mon cluster log file = {dir}/log/cluster.log
-mon memory autotune = false
-{mon}mon rocksdb options = write_buffer_size=16777216,compression=kNoCompression,level_compaction_dynamic_level_bytes=true
-` + quietMon + `
+` + cephconf.QuietClusterLog + `{mon}# a monitor opens its store before it can read the settings in it
+mon rocksdb options = write_buffer_size=16777216,compression=kNoCompression,level_compaction_dynamic_level_bytes=true
+
 [mgr]
 mgr data = {dir}/$name
-` + quietMgr + `
+
 [mds]
 mds data = {dir}/$name
-mds cache memory limit = 134217728
-# removal and cloning of subvolumes advance by ticks: 10 s for an empty clone at the default 5 s
-mds tick interval = 0.2
 {mds}
 [osd]
 osd data = {dir}/$name
@@ -138,30 +125,6 @@ osd objectstore = bluestore
 crush location = root=default host={node}
 {osd}bluestore block create = true
 bluestore block size = {osdbytes}
-# autotuning cannot go below 896 MiB: off, with a fixed small cache
-osd memory target = 939524096
-bluestore cache autotune = false
-bluestore cache size = 67108864
-bluestore rocksdb options = compression=kNoCompression,max_write_buffer_number=4,min_write_buffer_number_to_merge=1,recycle_log_file_num=2,write_buffer_size=4194304,max_background_jobs=2,level0_file_num_compaction_trigger=4,max_bytes_for_level_base=16777216
-bluestore throttle bytes = 16777216
-bluefs buffered io = true
-# fewer threads: several OSDs share the cores
-osd op num shards = 2
-osd op num threads per shard = 1
-# the scheduler that Ceph 17 and newer would use measures the speed of each OSD at its first start, and ignores the limits below
-osd op queue = wpq
-# small disks recover quickly and need no sleeps between operations
-osd max backfills = 4
-osd recovery max active = 8
-osd recovery sleep = 0
-osd recovery sleep hdd = 0
-osd recovery sleep ssd = 0
-osd delete sleep = 0
-# the load average of a busy small machine would postpone scrubs indefinitely
-osd scrub load threshold = 99
-# short PG logs save memory
-osd min pg log entries = 50
-osd max pg log entries = 100
 osd class load list = *
 osd class default list = *
 
@@ -169,35 +132,10 @@ osd class default list = *
 # no socket, no log file of each client in the cluster's directory
 admin socket =
 log file =
-rbd cache = true
-client quota = true
-# a full or dead cluster gives EIO, not a process in D state: a mount that hangs blocks every sync on the machine
-# (rados mon op timeout stays unset: in the tools of 16.2, a manager's response after that timeout writes to freed memory)
-rados osd op timeout = 15
 # a request that is waiting for a hung OSD makes the client fetch a new OSD map; the defaults take up to 15 s
 objecter timeout = 2
 objecter tick interval = 2
 {client}`
-
-// These settings keep an idle cluster from writing to disk, whether it runs on one machine or in pods. By default, the manager logs its
-// statistics to the cluster log at each tick, and each log entry is a commit to the monitors' store. `clog to monitors` must be the same
-// for all channels of a daemon. If only the audit channel is disabled, a Ceph 16 monitor fails an assertion in LogClient.
-const (
-	quietMon = `# commands that only read are in the monitor's own log; Ceph 19 renamed the option
-mon cluster log file level = info
-mon cluster log level = info
-# RocksDB compacts as needed; a compaction after each trim rewrites the store every few minutes
-mon compact on trim = false
-`
-	quietMgr = `# statistics and commands are in the manager's own log
-clog to monitors = false
-# warnings of the modules, without their progress lines
-debug mgr = 1/5
-`
-	quietAll = `# no tables of RocksDB's statistics every ten minutes; a crash still logs them from memory
-debug rocksdb = 1/5
-`
-)
 
 // gatewayTemplate is the ceph.conf section for the S3 gateway.
 const gatewayTemplate = `

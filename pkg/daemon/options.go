@@ -1,6 +1,10 @@
 package daemon
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephconf"
+)
 
 // HeartbeatGrace is the option that distinguishes the timeouts for one machine from those for several.
 const HeartbeatGrace = "osd_heartbeat_grace"
@@ -17,9 +21,9 @@ func MemberOptions(kind Kind, grace string) map[string]string {
 // options returns the options for a kind of daemon that are the same in all clusters.
 func (s scale) options(kind Kind) map[string]string {
 	options := map[string]string{}
-	for line := range strings.Lines(s.global + map[Kind]string{Mon: s.mon, MDS: s.mds}[kind]) {
-		if name, value, ok := strings.Cut(strings.TrimSpace(line), " = "); ok && !strings.ContainsAny(line, "#{") {
-			options[strings.ReplaceAll(name, " ", "_")] = value
+	for _, o := range cephconf.Parse(s.global + map[Kind]string{Mon: s.mon, MDS: s.mds}[kind]) {
+		if !strings.Contains(o.Value, "{") {
+			options[o.Name] = o.Value
 		}
 	}
 	return options

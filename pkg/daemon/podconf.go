@@ -1,6 +1,10 @@
 package daemon
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephconf"
+)
 
 // Ports of monitors that have an address of their own.
 const (
@@ -88,7 +92,7 @@ crash dir = {dir}/crash
 log to file = false
 log to stderr = true
 err to stderr = true
-` + quietAll + `{secure}
+` + cephconf.QuietAll + `{secure}
 [client.admin]
 # for ceph, rbd and rados in a monitor's container: several can run at once, and they give up without a quorum
 admin socket =
@@ -103,12 +107,12 @@ mgr initial modules = iostat
 # After a power failure, a monitor returns with a new pod address, so nothing resets the connections to its old one. The other monitors
 # reject it as stale until they have closed those connections, which by default takes 15 minutes.
 ms connection idle timeout = 60
-` + quietMon + `
+` + cephconf.QuietClusterLog + cephconf.QuietMon + `
 [mgr]
 mgr data = {dir}/$name
 # not the address that a monitor behind a Service sees
 public addr = {addr}
-` + quietMgr + `
+` + cephconf.QuietMgr + `
 [mds]
 mds data = {dir}/$name
 public addr = {addr}

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/filelock"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -252,7 +253,8 @@ func (n *Node) mkfs(ctx context.Context, r Request) error {
 			return err
 		}
 	}
-	_, err = n.Run.Run(ctx, n.Paths.OSDMkfsCommand(daemon.OSDRef(e.ID), r.UUID))
+	ref := daemon.OSDRef(e.ID)
+	_, err = n.Run.Run(ctx, sizing.WithDefaults(n.Paths.OSDMkfsCommand(ref, r.UUID), n.Paths, ref))
 	if err != nil || r.DB == nil {
 		return err
 	}

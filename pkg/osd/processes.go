@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/disks/osdhold"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
@@ -49,7 +50,7 @@ func (p Processes) Start(_ context.Context, id int) error {
 		return fmt.Errorf("start %s: %w", name(id), err)
 	}
 	defer output.Close()
-	started, err := command.Start(p.command(id), output)
+	started, err := command.Start(sizing.WithDefaults(p.command(id), p.Paths, daemon.OSDRef(id)), output)
 	if err != nil {
 		return err
 	}

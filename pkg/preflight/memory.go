@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -15,20 +17,22 @@ import (
 type memory struct{ total, swap storage.Bytes }
 
 func parseMemory(meminfo string) memory {
-	var m memory
-	for line := range strings.Lines(meminfo) {
-		var kib int64
-		if n, _ := fmt.Sscanf(line, "MemTotal: %d kB", &kib); n == 1 {
-			m.total = storage.Bytes(kib) * storage.KiB
-		}
-		if n, _ := fmt.Sscanf(line, "SwapTotal: %d kB", &kib); n == 1 {
-			m.swap = storage.Bytes(kib) * storage.KiB
-		}
-	}
-	return m
+	return memory{total: sizing.Meminfo(meminfo, "MemTotal"), swap: sizing.Meminfo(meminfo, "SwapTotal")}
 }
 
-// judgeMemory evaluates the machine's memory. The disks parameter is the number of disks that have an OSD or could get one.
+// judgeSharedMemory is judgeMemory for a machine without Kubernetes, whose OSDs fit their caches to the memory.
+func judgeSharedMemory(m sizing.Memory) Finding {
+	if m.Total == 0 || m.OSDs == 0 {
+		return judgeMemory(memory{total: m.Total}, 0)
+	}
+	if m.IsLow() {
+		advice := "OSDs then work with small caches, which is slower. Add memory, or give Ceph more of it with `holdfast up --memory SIZE`"
+		return Finding{"memory", Warning, fmt.Sprintf("with OSDs on %d disks, %s", m.OSDs, m.Shortage()), advice}
+	}
+	return Finding{"memory", OK, fmt.Sprintf("%s; OSDs on %d disks get %s each", m.Total, m.OSDs, m.Cache(daemon.OSD)), ""}
+}
+
+// judgeMemory evaluates the memory of a Kubernetes node. The disks parameter is the number of disks that have an OSD or could get one.
 func judgeMemory(m memory, disks int) Finding {
 	const check = "memory"
 	each := placement.DefaultPolicy().OSDMemory

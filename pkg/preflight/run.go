@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
@@ -86,7 +87,13 @@ func (cfg Config) hardware(ctx context.Context, kubernetes bool) []Finding {
 		findings = append(findings, unreadableFinding("memory", "/proc/meminfo", err))
 	} else {
 		m := parseMemory(string(meminfo))
-		findings = append(findings, judgeMemory(m, all), judgeSwap(m, kubernetes))
+		enough := judgeMemory(m, all)
+		if limit, err := sizing.ReadLimit(filepath.Join(cfg.Root, cfg.DataDir)); err != nil {
+			enough = unreadableFinding("memory", "the limit", err)
+		} else if !kubernetes {
+			enough = judgeSharedMemory(sizing.Memory{Total: m.total, Limit: limit, OSDs: all})
+		}
+		findings = append(findings, enough, judgeSwap(m, kubernetes))
 	}
 	used, err := readNumber(cfg.Root, "proc/sys/fs/aio-nr")
 	limit, err2 := readNumber(cfg.Root, "proc/sys/fs/aio-max-nr")

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/filelock"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -72,7 +73,7 @@ func isLeftover(entry os.DirEntry) bool {
 
 // removePartialFiles removes partly written state files. The lock is held, so no process is writing one.
 func removePartialFiles(dir string) error {
-	halves, err := durable.Leftovers(localapi.StateFile(dir))
+	halves, err := durable.Leftovers(localapi.StateFile(dir), sizing.LimitFile(dir))
 	for _, path := range halves {
 		err = errors.Join(err, os.Remove(path))
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
@@ -30,6 +31,11 @@ func (l *loader) loadCluster(ctx context.Context, o Options, installed daemon.Ve
 	state, note, err := loadOrCreateState(ctx, o)
 	if err != nil {
 		return err
+	}
+	if o.Memory != "" {
+		if err := sizing.SaveLimit(l.dir, o.Memory); err != nil {
+			return err
+		}
 	}
 	l.useState(state)
 	l.listCluster()

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 )
 
@@ -76,7 +77,7 @@ func (s *startup) makeOSD(ctx context.Context, osd OSDState) error {
 	if err := os.Mkdir(data, 0o750); err != nil {
 		return fmt.Errorf("create the BlueStore data of %s: %w", r.Name(), err)
 	}
-	if _, err := s.tools.Runner.Run(ctx, s.config.OSDMkfsCommand(r, osd.UUID)); err != nil {
+	if _, err := s.tools.Runner.Run(ctx, sizing.WithDefaults(s.config.OSDMkfsCommand(r, osd.UUID), s.paths, r)); err != nil {
 		return fmt.Errorf("create the BlueStore data of %s: %w", r.Name(), err)
 	}
 	return cephd.Mark(s.paths, r)

@@ -34,7 +34,9 @@ type Options struct {
 	// Agent specifies whether to run the agent, which creates OSDs and storage stacks. By default it runs unless another agent serves
 	// DataDir.
 	Agent *bool
-	S3    localapi.Gateway // the requested settings of the S3 gateway
+	// Memory limits the memory of Ceph's daemons: a size, or "auto" for a share of the machine's.
+	Memory string
+	S3     localapi.Gateway // the requested settings of the S3 gateway
 	// ClientFile is a file of `holdfast client export` to import, which makes DataDir a client's directory. ClientKeys is an optional file
 	// of `holdfast keys export` to import with it.
 	ClientFile, ClientKeys io.Reader

@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -87,6 +88,7 @@ func (s *Supervisor) readMachine(ctx context.Context, f *facts) {
 	} else if !s.isClient() {
 		f.outdated = s.processes.outdated()
 	}
+	f.whySmallCaches = sizing.Read(s.paths).WhySmallCaches()
 	f.state, f.startupErr = s.life.current()
 	f.daemons, f.looping = s.children.List()
 	if s.state.CSI && f.state == localapi.StateUp {

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/filelock"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
@@ -109,6 +110,11 @@ func (o *Options) prepareLoad(ctx context.Context, tools Tools) (load func(*load
 		return func(l *loader) error { return l.loadClient(ctx, *o) }, err
 	}
 	var installed daemon.Version
+	if o.Memory != "" {
+		if err := sizing.CheckLimit(o.Memory); err != nil {
+			return nil, err
+		}
+	}
 	if !o.Stop {
 		if err := preflight.CheckPackages(o.runsCSI()); err != nil {
 			return nil, err
@@ -177,6 +183,7 @@ func (s *Supervisor) loops() []func(context.Context) {
 	} else { // among members, the leader does the repairs
 		list = append(list, s.observer.repair)
 	}
+	list = append(list, (&cacheWatch{installation: s.installation}).run)
 	return append(list, s.renew, s.s3.Run, s.ui.Run, s.watchHangs, s.watchCertificates, s.protection.Run, s.watchLockedVolumes)
 }
 

@@ -34,6 +34,7 @@ type facts struct {
 	noAgent             bool             // OSDs need the agent, and none responds
 	absentOSDs          []string         // the names of the OSDs that are down and have no directory here
 	outdated            []string         // the daemons of a single machine that run a replaced program
+	whySmallCaches      string           // see sizing.Machine
 	lostAddress         string           // the cluster's address, if the machine no longer has it
 
 	client   *clientfile.File   // nil unless this machine is a client
@@ -98,7 +99,7 @@ func (f facts) machineChecks() (list []localapi.Check) {
 	for _, socket := range f.unresponsiveSockets {
 		add(codes.CSIDown, localapi.HealthWarn, f.logHint("csi.out"), "no CSI service responds on %s", socket)
 	}
-	list = slices.Concat(list, f.orphanChecks(), f.lockedChecks(), f.exportChecks(), f.certificates)
+	list = slices.Concat(list, f.orphanChecks(), f.lockedChecks(), f.exportChecks(), f.memoryChecks(), f.certificates)
 	switch free := f.observed.hostFree; {
 	case f.observed.At.IsZero() || f.client != nil: // a client stores no data in its directory
 	case free < hostFull:

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/certstore"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
@@ -77,7 +78,7 @@ func (s *Supervisor) wipe() error {
 func (s *Supervisor) ownEntries() map[string]bool {
 	// The "mounts" directory holds the staging paths of the volume commands.
 	names := map[string]bool{"csi": true, "mounts": true, filepath.Base(localapi.CoordinatorDir(s.dir)): true}
-	for _, path := range []string{s.paths.Conf(), s.paths.Keys(), s.paths.Log(), s.paths.Crash(), s.paths.Run()} {
+	for _, path := range []string{s.paths.Conf(), s.paths.Keys(), s.paths.Log(), s.paths.Crash(), s.paths.Run(), sizing.LimitFile(s.dir)} {
 		names[filepath.Base(path)] = true
 	}
 	for _, r := range append(s.daemons(), s.agentOSDs()...) {

@@ -33,7 +33,7 @@ var layers = [][]string{
 		"pkg/internal/backups/protect",
 		"pkg/internal/backups/backupjob", "pkg/internal/backups/claimbackup", "pkg/internal/disks/osdfile",
 		"pkg/internal/supervisor/child", "pkg/internal/supervisor/gateway", "pkg/internal/supervisor/listen", "pkg/internal/supervisor/members",
-		"pkg/internal/supervisor/mounts", "pkg/internal/supervisor/page"},
+		"pkg/internal/supervisor/mounts", "pkg/internal/supervisor/page", "pkg/internal/machines/sizing"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
@@ -54,7 +54,7 @@ var layers = [][]string{
 	{"csi/capability", "csi/parameter", "csi/topology", "csi/volumeid", "pkg/coordinator/fsm", "pkg/crush", "pkg/disk/signature",
 		"pkg/executor", "pkg/fleet", "pkg/flight", "pkg/health", "pkg/keylock", "pkg/layout", "pkg/obs/alerts", "pkg/obs/codes", "pkg/partition",
 		"pkg/placement", "pkg/placement/osdmap", "pkg/plan", "pkg/poll", "pkg/stack", "pkg/vdisk/content", "pkg/internal/admin/cephjson",
-		"pkg/internal/text/sizes", "pkg/internal/backups/retention"},
+		"pkg/internal/text/sizes", "pkg/internal/backups/retention", "pkg/internal/admin/cephconf"},
 	// The domain.
 	{"pkg/fault", "pkg/internal/admin/pgstate", "pkg/internal/text/plural", "pkg/internal/text/shell", "pkg/storage"},
 }
@@ -122,6 +122,8 @@ var neighbours = map[string][]string{
 	"pkg/internal/machines/peer": {"pkg/internal/machines/machineapi"},
 	"pkg/smart":                  {"pkg/internal/webui/overview"},
 	"pkg/internal/admin/cluster": {"pkg/internal/webui/uibackend", "pkg/internal/admin/reconcile", "pkg/internal/supervisor/members"},
+
+	"pkg/internal/machines/sizing": {"pkg/cephd", "pkg/osd", "pkg/preflight", "pkg/internal/supervisor/child"},
 
 	"pkg/kubejoin":   {"pkg/internal/machines/clientfile"},
 	"pkg/ledger":     {"pkg/cephd", "pkg/internal/support", "pkg/machine"},

@@ -40,6 +40,8 @@ func (c grownCluster) joinOSD(t *testing.T, host string, size storage.Bytes) {
 	args := []string{
 		"--conf", daemon.Paths{Dir: c.Dir}.Conf(), "-i", id, "--osd-data", dir, "--keyring", keyring, "--osd-uuid", uuid,
 		"--crush-location", "root=default host=" + host, "--bluestore-block-size", fmt.Sprint(int64(size)),
+		"--osd-op-queue=wpq", "--osd-max-backfills=4", "--osd-recovery-sleep-hdd=0", "--osd-mon-report-interval=1", // as in a file of `up`
+		"--bluestore-rocksdb-options=write_buffer_size=4194304", "--mon-max-pg-per-osd=1000",
 	}
 	if out, err := exec.CommandContext(t.Context(), "ceph-osd", append(args, "--mkfs")...).CombinedOutput(); err != nil {
 		t.Fatalf("create osd.%s: %v: %s", id, err, out)

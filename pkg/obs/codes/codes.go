@@ -54,6 +54,7 @@ const (
 	VolumeDown      Code = "HF-VOLUME-DOWN"
 	VolumeEvicted   Code = "HF-VOLUME-EVICTED"
 	VolumeCached    Code = "HF-VOLUME-CACHED"
+	MemoryLow       Code = "HF-MEMORY-LOW"
 	VolumeLost      Code = "HF-VOLUME-LOST"
 	VolumeNearFull  Code = "HF-VOLUME-NEARFULL"
 	VolumeFull      Code = "HF-VOLUME-FULL"

@@ -30,6 +30,7 @@ func WhyNotReported(c Code, kind Kind) string {
 			AddressLost: "the operator replaces a monitor whose address is lost",
 			MachineDown: "the next step of HF-OSD-DOWN names the node that is not ready",
 			HostFull:    "kubelet reports DiskPressure",
+			MemoryLow:   "each daemon fits its caches to the limit of its container",
 			OSDDiskDead: "the operator does not read the disks; HF-OSD-DOWN names the OSD and its node",
 			OSDDiverged: "a restore of the monitors does not compare the histories of OSDs",
 			VolumeDown:  kubelet, VolumeEvicted: kubelet, VolumeNearFull: kubelet, VolumeFull: kubelet,

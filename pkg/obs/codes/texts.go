@@ -160,6 +160,16 @@ func storageTexts() map[Code]Text {
 				"`holdfast ceph config set client fuse_disable_pagecache true`. With that option, reads are slower and a shared mmap fails.",
 			Verify: "Within a minute, `holdfast status` shows no HF-VOLUME-CACHED.",
 		},
+		MemoryLow: {
+			Meaning: "The machine's memory, or the limit of `holdfast up --memory`, does not give each of its OSDs 896 MiB. The OSDs " +
+				"therefore start with small fixed caches, so that the machine does not run out of memory.",
+			Impact: "The data is as safe as usual, but reads and small writes are slower. On a single machine, an OSD that was down also " +
+				"needs longer to recover.",
+			Diagnose: "`holdfast preflight` shows the memory and the number of disks.",
+			Fix: "Add memory, or give Ceph more of it with `holdfast up --memory SIZE`. An OSD gets larger caches at its next start " +
+				"(docs/settings.md).",
+			Verify: "`holdfast status` shows no HF-MEMORY-LOW.",
+		},
 		VolumeLost: {
 			Meaning: "The last search for orphans found a volume or snapshot whose data was removed outside of Holdfast, for example by " +
 				"`rbd rm` or with its pool.",

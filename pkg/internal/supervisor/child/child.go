@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/process"
@@ -177,9 +179,14 @@ func (c *child) writeRecord(p process.Process) {
 	}
 }
 
-// start starts the program. A manager's environment depends on the installed packages, which may have been upgraded since its last start.
+// start starts the program. The environment of Ceph's daemons depends on the machine and on the installed packages, which may have changed
+// since their last start.
 func (c *child) start(out *os.File) (*os.Process, error) {
 	cmd := c.cmd
+	kind, id, _ := strings.Cut(c.name, ".")
+	if r := (daemon.Ref{Kind: daemon.Kind(kind), ID: id}); cmd.Name == r.Program() {
+		cmd = sizing.WithDefaults(cmd, c.paths, r)
+	}
 	if cmd.Name == (daemon.Ref{Kind: daemon.Mgr}).Program() {
 		python, err := c.paths.ManagerEnvironment("/")
 		if err != nil {

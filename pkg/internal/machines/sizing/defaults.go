@@ -1,0 +1,111 @@
+package sizing
+
+import (
+	"fmt"
+
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephconf"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// Every option in this file must exist in all supported releases, because a daemon refuses to start with an unknown one. No value may
+// contain a space.
+
+// The reasons for these settings hold on any hardware.
+const (
+	everyDaemon = cephconf.QuietAll + `# a pool's number of PGs changes by a plan, because that moves data
+osd pool default pg autoscale mode = off
+# the PGs of a lost disk gather on the few others, and a PG above the limit does not become active
+mon max pg per osd = 1000
+# status reports a single copy, and the next step
+mon warn on pool no redundancy = false
+`
+	everyMon = cephconf.QuietMon + `# a start and a failover are chains of map changes, and the defaults delay each by up to a second
+paxos propose interval = 0.1
+paxos min wait = 0.01
+# the store is small, and its cache would grow to 2 GiB
+mon memory autotune = false
+`
+	everyMgr = cephconf.QuietMgr + `# status and plans wait for the statistics of PGs
+mgr stats period = 1
+`
+	everyMDS = `# removal and cloning of subvolumes advance by ticks: 10 s for an empty clone at the default 5 s
+mds tick interval = 0.2
+`
+	everyOSD = `# a failed peer is reported without a delay of up to 5 s
+osd mon report interval = 1
+# mClock, the default since Ceph 17, ignores the limits for recovery that users set. It also relies on one measurement of the disk, which an
+# existing OSD would make during the restart of an upgrade
+osd op queue = wpq
+`
+)
+
+// These settings give a cluster in files a low memory use (0.6 GB in total) and a fast start.
+const (
+	demoDaemon = `# each PG costs memory and peering time
+osd pool default pg num = 8
+osd pool default pgp num = 8
+mgr mon bytes = 8388608
+`
+	smallCaches = `bluestore cache autotune = false
+bluestore cache size = 67108864
+bluestore throttle bytes = 16777216
+osd op num shards = 2
+osd op num threads per shard = 1
+`
+	// smallWriteBuffers replaces 1 GiB of buffers, which also need that much space for their log.
+	smallWriteBuffers = "bluestore rocksdb options = compression=kNoCompression,max_write_buffer_number=4," +
+		"min_write_buffer_number_to_merge=1,recycle_log_file_num=2,write_buffer_size=4194304,max_background_jobs=2," +
+		"level0_file_num_compaction_trigger=4,max_bytes_for_level_base=16777216\n"
+	// shortPGLogs save memory, but an OSD that has missed more writes needs a backfill.
+	shortPGLogs = `osd min pg log entries = 50
+osd max pg log entries = 100
+`
+	osdInFile = `# small OSDs recover quickly and need no sleeps between operations
+osd max backfills = 4
+osd recovery max active = 8
+osd recovery sleep hdd = 0
+# the load average of a busy small machine would postpone scrubs
+osd scrub load threshold = 99
+`
+)
+
+// On smaller devices, the log of Ceph's default write buffers could fill the space that a full OSD has left.
+const (
+	minDataForWriteBuffers = 32 * storage.GiB
+	minDBForWriteBuffers   = 4 * storage.GiB
+)
+
+// Defaults returns the options in which a daemon differs from Ceph's defaults, apart from ceph.conf.
+func (m Machine) Defaults(r daemon.Ref) []cephconf.Option {
+	text := everyDaemon + map[daemon.Kind]string{daemon.Mon: everyMon, daemon.Mgr: everyMgr, daemon.MDS: everyMDS}[r.Kind]
+	if m.isDemo() {
+		text += demoDaemon
+	}
+	if r.Kind == daemon.OSD {
+		text += m.osdDefaults(r)
+	}
+	if option := CacheOption(r.Kind); option != "" {
+		text += fmt.Sprintf("%s = %d\n", option, m.Cache(r))
+	}
+	return cephconf.Parse(text)
+}
+
+func (m Machine) osdDefaults(r daemon.Ref) string {
+	text := everyOSD
+	disk, isOnDisk := m.Disks[r]
+	if !isOnDisk {
+		text += osdInFile
+	}
+	hasSpace := disk.DB >= minDBForWriteBuffers || disk.DB == 0 && disk.Data >= minDataForWriteBuffers
+	if !isOnDisk || m.Memory.IsLow() {
+		text += smallCaches + smallWriteBuffers
+	} else if !hasSpace {
+		text += smallWriteBuffers
+	}
+	// A PG's primary trims the logs of all copies, so an OSD in a file needs long logs if another OSD is on a disk.
+	if m.isDemo() || !m.IsMember && m.Memory.IsLow() {
+		text += shortPGLogs
+	}
+	return text
+}
