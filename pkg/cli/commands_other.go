@@ -25,6 +25,7 @@ func linuxOnly(name string, aliases ...string) *cobra.Command {
 }
 
 func preflightCommand() *cobra.Command   { return linuxOnly("preflight") }
+func benchCommand() *cobra.Command       { return linuxOnly("bench") }
 func upCommand() *cobra.Command          { return linuxOnly("up") }
 func watchdogCommand() *cobra.Command    { return linuxOnly("watchdog") }
 func downCommand() *cobra.Command        { return linuxOnly("down") }

@@ -90,7 +90,7 @@ func New(streams Streams, version string) *cobra.Command {
 	addGroup(root, groupCluster, preflightCommand(), upCommand(), downCommand(), clusterOnly(inviteCommand()), joinCommand(),
 		clusterOnly(leaveCommand()), clusterOnly(upgradeCommand()), rescueCommand(), keysCommand(), statusCommand(),
 		clusterOnly(uiCommand()), explainCommand(), clusterOnly(nodesCommand()), clientCommand(), clusterOnly(poolCommand()),
-		watchdogCommand(),
+		watchdogCommand(), clusterOnly(benchCommand()),
 		clusterOnly(coordinatorCommand()))
 	for _, tool := range cephToolCommands() {
 		addGroup(root, groupCluster, clusterOnly(tool))

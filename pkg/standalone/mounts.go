@@ -7,10 +7,14 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/bench"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -87,6 +91,18 @@ func (s *Supervisor) watchMounts(ctx context.Context) {
 	default:
 		s.mounts.Run(ctx, cluster, nil)
 	}
+}
+
+// removeBenchVolumes removes the volume of each `holdfast bench` that was killed, until ctx is done.
+func (s *Supervisor) removeBenchVolumes(ctx context.Context) {
+	wait.Repeat(ctx, 5*time.Second, func() error {
+		if !s.life.isUp() {
+			return nil
+		}
+		return bench.RemoveLeftover(ctx, s.dir)
+	}, func(err error) {
+		s.tools.Log.Warn("could not remove the volume of a benchmark; will retry", obs.KeyError, err)
+	})
 }
 
 func (s *startup) mountVolumes(ctx context.Context) error {

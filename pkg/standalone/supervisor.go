@@ -183,7 +183,7 @@ func (s *Supervisor) loops() []func(context.Context) {
 	} else { // among members, the leader does the repairs
 		list = append(list, s.observer.repair)
 	}
-	list = append(list, (&cacheWatch{installation: s.installation}).run)
+	list = append(list, (&cacheWatch{installation: s.installation}).run, s.removeBenchVolumes)
 	return append(list, s.renew, s.s3.Run, s.ui.Run, s.watchHangs, s.watchCertificates, s.protection.Run, s.watchLockedVolumes)
 }
 

@@ -1,0 +1,124 @@
+//go:build linux
+
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/bench"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+func benchCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "bench", Short: "Measure how fast a volume on this machine is, and find a slow disk",
+		Long: "The command runs five tests on a temporary rbd volume: sequential and random writes and reads, and synced writes. That takes " +
+			"about a minute, and slows down other users of the cluster. It names an OSD that is much slower than the others of its device " +
+			"class.\n\nThe volume takes a tenth of the free space, and at most 16 GiB. It is removed even if the command is killed. " +
+			"The command refuses to run on a nearly full cluster.",
+		Example: "  holdfast bench\n  holdfast bench --duration 1m -o json",
+		Args:    cobra.NoArgs, RunE: runBench,
+	}
+	cmd.Flags().Duration("duration", 10*time.Second, "duration of each test, from 1s to 10m")
+	cmd.Flags().Bool("dry-run", false, "only check the cluster, and show the size of the temporary volume")
+	addOutputFlag(cmd)
+	return cmd
+}
+
+func runBench(cmd *cobra.Command, _ []string) error {
+	dir, err := dataDir(cmd)
+	if err != nil {
+		return err
+	}
+	duration, _ := cmd.Flags().GetDuration("duration")
+	if duration < time.Second || duration > 10*time.Minute {
+		return fault.New(fault.Invalid, "--duration %s is not between 1s and 10m", duration)
+	}
+	if format, _ := cmd.Flags().GetString("output"); format != "json" && format != "yaml" { // report a typing error before the tests
+		if err := emit(cmd, nil, nil, func(io.Writer) {}); err != nil {
+			return err
+		}
+	}
+	status, err := runningStatus(cmd, dir)
+	if err != nil {
+		return err
+	}
+	size, err := bench.VolumeSize(status)
+	if err != nil {
+		return err
+	}
+	if dryRun, _ := cmd.Flags().GetBool("dry-run"); dryRun {
+		planned := bench.Result{VolumeSize: size, Health: status.Health, Tests: []bench.Measurement{}, OSDs: []bench.OSDLatency{}}
+		return emit(cmd, planned, nil, func(w io.Writer) { fmt.Fprintf(w, "+ temporary volume of %s (dry run: nothing was created)\n", size) })
+	}
+	show := newProgress(cmd.ErrOrStderr())
+	b := bench.Benchmark{Dir: dir, Ceph: cephProgram{Dir: dir}, Size: size, Duration: duration, Progress: show.event}
+	result, err := b.Run(cmd.Context())
+	show.close()
+	if err != nil {
+		return err
+	}
+	result.Health = status.Health
+	return emit(cmd, result, nil, func(w io.Writer) { printBench(w, result, self(cmd)) })
+}
+
+// runningStatus returns the status of a running cluster.
+func runningStatus(cmd *cobra.Command, dir string) (*localapi.Status, error) {
+	if _, err := localapi.ReadIdentity(dir); err != nil {
+		return nil, err
+	}
+	return localapi.NewClient(dir).Status(cmd.Context())
+}
+
+func printBench(w io.Writer, r bench.Result, program string) {
+	milliseconds := func(seconds float64) string { return fmt.Sprintf("%.1f ms", seconds*1000) }
+	t := &Table{Header: []string{"TEST", "BLOCK", "PARALLEL", "MiB/s", "IOPS", "MEDIAN", "99 %"}}
+	for _, m := range r.Tests {
+		t.Rows = append(t.Rows, []string{
+			m.Name, m.BlockSize.String(), strconv.Itoa(m.Parallel), fmt.Sprintf("%.1f", m.BytesPerSecond/float64(storage.MiB)),
+			fmt.Sprintf("%.0f", m.IOPS), milliseconds(m.MedianLatency), milliseconds(m.P99Latency),
+		})
+	}
+	_ = t.print(w, "") // like the lines below, it has no other place to report a failure
+	fmt.Fprintf(w, "\nThe tests used %s of data. Reads of more data than the OSDs can cache may be slower.\n", r.Written)
+	if r.Health != localapi.HealthOK {
+		fmt.Fprintf(w, "The cluster had %s, which may lower the figures: see `%s status`.\n", r.Health, program)
+	}
+	verdict := "No OSD is much slower than the others of its device class.\n"
+	if r.OSDsUnknown != "" {
+		verdict = "It is unknown whether an OSD is slow: " + r.OSDsUnknown + "\n"
+	}
+	for _, osd := range r.OSDs {
+		if osd.IsSlow {
+			verdict = ""
+			fmt.Fprintf(w, "osd.%d on %s is slow: a write takes %s, and %s on the other OSDs of class %s. "+
+				"Check its disk with `%s disks list` there.\n", osd.ID, osd.Host,
+				milliseconds(osd.Latency), milliseconds(*osd.Others), osd.Class, program)
+		}
+	}
+	fmt.Fprint(w, verdict)
+}
+
+// cephProgram is a cephadmin.Conn for commands without arguments. It runs `ceph`, because this program does not link librados.
+type cephProgram daemon.Paths
+
+func (p cephProgram) Mon(ctx context.Context, cmd map[string]any, _ []byte) ([]byte, error) {
+	args := append(strings.Fields(fmt.Sprint(cmd["prefix"])), "--format", "json")
+	result, err := command.System{}.Run(ctx, command.Cmd{Name: "ceph", Args: args, Env: daemon.Paths(p).AdminEnvironment()})
+	return result.Stdout, err
+}
+
+func (p cephProgram) Mgr(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error) {
+	return p.Mon(ctx, cmd, input)
+}

@@ -1,0 +1,89 @@
+package bench
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+func TestTheVolumeTakesATenthOfTheFreeSpaceAndAFullClusterIsRefused(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*localapi.Status)
+		want   storage.Bytes
+	}{
+		"half full":        {func(*localapi.Status) {}, 4 * storage.GiB},
+		"large":            {func(s *localapi.Status) { s.Pools[0].MaxAvail = 1 << 44 }, maxVolume},
+		"in a sparse file": {func(s *localapi.Status) { s.OSDs.List[0].Store, s.Capacity.HostFree = "bench.go", 30<<30 }, storage.GiB},
+		"one full OSD":     {func(s *localapi.Status) { s.OSDs.List[0].Used = 81 }, 0},
+		"little space":     {func(s *localapi.Status) { s.Pools[0].MaxAvail = 600 << 20 }, 0},
+		"no pools":         {func(s *localapi.Status) { s.Pools = nil }, 0},
+		"a warning":        {func(s *localapi.Status) { s.Checks = []localapi.Check{{Code: string(codes.PoolNearFull)}} }, 0},
+		"an error":         {func(s *localapi.Status) { s.Checks = []localapi.Check{{Severity: localapi.HealthErr}} }, 0},
+	} {
+		st := &localapi.Status{
+			State: localapi.StateUp, Pools: []localapi.Pool{{MaxAvail: 40 << 30, Applications: []string{"rbd"}}},
+			OSDs: localapi.OSDs{List: []localapi.OSD{{In: true, Used: 50, Size: 100}}},
+		}
+		c.change(st)
+		if got, err := VolumeSize(st); got != c.want || errors.Is(err, fault.Precondition) != (c.want == 0) {
+			t.Errorf("%s: %s, %v", name, got, err)
+		}
+	}
+}
+
+func TestOnlyAnOSDThatIsMuchSlowerThanItsClassIsNamed(t *testing.T) {
+	const ms = time.Millisecond
+	tree := cephadmin.Tree{Nodes: []cephadmin.TreeNode{{ID: -1, Name: "m1", Children: []int{0, 1, 2, 3, 4, 5, 6}}}}
+	for id, class := range []string{"ssd", "ssd", "ssd", "ssd", "hdd", "hdd", "nvme"} {
+		tree.Nodes = append(tree.Nodes, cephadmin.TreeNode{ID: id, Status: "up", Weight: 1, Class: class})
+	}
+	samples := map[int][]time.Duration{
+		0: {0}, 1: {ms, 900 * ms, ms}, 2: {5 * ms}, 3: {40 * ms}, 4: {30 * ms}, 5: {80 * ms}, 6: {500 * ms},
+	}
+	slow := slices.DeleteFunc(compareOSDs(tree, samples), func(o OSDLatency) bool { return !o.IsSlow })
+	if len(slow) != 1 || slow[0].ID != 3 || slow[0].Host != "m1" || *slow[0].Others != ms.Seconds() {
+		t.Errorf("slow: %+v", slow)
+	}
+}
+
+type silentCeph struct{ cephadmin.Conn }
+
+func (silentCeph) Mon(context.Context, map[string]any, []byte) ([]byte, error) {
+	return nil, fault.Unavailable
+}
+func (silentCeph) Mgr(context.Context, map[string]any, []byte) ([]byte, error) {
+	return nil, fault.Unavailable
+}
+
+func TestTheTestsUseOnlyWrittenDataAndReportUnknownOSDs(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "device")
+	file, err := os.Create(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	b := Benchmark{Ceph: silentCeph{}, Progress: func(localapi.Event) {}}
+	r, err := b.runTests(t.Context(), &device{file: file, size: int64(maxVolume)}) // a read beyond the written data would fail
+	data, _ := os.ReadFile(path)
+	if err != nil || len(r.Tests) != len(workloads()) || r.Written != 4*largeBlock || len(data) != int(r.Written) || r.OSDsUnknown == "" {
+		t.Fatalf("%+v, %v; the file has %d bytes", r, err, len(data))
+	}
+	if bytes.Contains(data, make([]byte, 16)) {
+		t.Error("the data has holes")
+	}
+	file.Close()
+	if _, err := b.runTests(t.Context(), &device{file: file, size: int64(maxVolume)}); !errors.Is(err, os.ErrClosed) {
+		t.Errorf("a failed write gives %v", err)
+	}
+}
