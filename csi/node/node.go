@@ -109,14 +109,15 @@ type Config struct {
 // Server implements csi.NodeServer. Its errors carry classes of package fault.
 type Server struct {
 	csi.UnimplementedNodeServer
-	cfg    Config
-	fs     *filesystems
-	mounts mounts
-	state  *store
-	locks  *keylock.Locks
-	work   sync.WaitGroup // the goroutines that the exclusive method starts
-	boot   string
-	probes sync.Map // path -> *probe: the statfs calls in progress
+	cfg        Config
+	fs         *filesystems
+	mounts     mounts
+	state      *store
+	locks      *keylock.Locks
+	work       sync.WaitGroup // the goroutines that the exclusive method starts
+	boot       string
+	probes     sync.Map // path -> *probe: the statfs calls in progress
+	hungChecks sync.Map // the start of each check that checkInTime has given up on, by volume ID
 
 	evictions evictions
 	users     sync.Map // storage.ClusterID -> ceph.Credentials of the last stage call

@@ -20,6 +20,10 @@ import (
 // statfsTimeout bounds a statfs call on a file system whose server may be dead.
 const statfsTimeout = 5 * time.Second
 
+// deviceTimeout bounds the check of a loop device, which waits for the process behind it. That process serves the volume's reads and
+// writes first.
+const deviceTimeout = 10 * time.Second
+
 // NodeGetVolumeStats reports the volume's usage and condition. An unresponsive volume is abnormal, not an error.
 func (s *Server) NodeGetVolumeStats(ctx context.Context, req *csi.NodeGetVolumeStatsRequest) (*csi.NodeGetVolumeStatsResponse, error) {
 	if req.GetVolumeId() == "" {
@@ -76,7 +80,7 @@ func (s *Server) NodeGetVolumeStats(ctx context.Context, req *csi.NodeGetVolumeS
 
 // checkAndAnnounce checks a staged volume, and sets the trailers that describe its problem.
 func (s *Server) checkAndAnnounce(ctx context.Context, v *staged) error {
-	problem, trailer := s.checkStaged(ctx, v), metadata.MD{}
+	problem, trailer := s.checkInTime(ctx, v), metadata.MD{}
 	if errors.Is(problem, attach.ErrLost) {
 		trailer.Set(volumeapi.TrailerLost, "true")
 	}
@@ -88,6 +92,32 @@ func (s *Server) checkAndAnnounce(ctx context.Context, v *staged) error {
 	}
 	_ = grpc.SetTrailer(ctx, trailer) // fails only outside of a gRPC call
 	return problem
+}
+
+// checkInTime is checkStaged, but reports a loop device whose check hangs in the kernel. No further check starts until that one returns.
+func (s *Server) checkInTime(ctx context.Context, v *staged) error {
+	if v.Device == nil || v.Device.Mounter != attach.FuseLoop {
+		return s.checkStaged(ctx, v)
+	}
+	stored, _ := s.hungChecks.Load(v.Volume)
+	started, isHung := stored.(time.Time)
+	if !isHung {
+		started = time.Now()
+		done := make(chan error, 1)
+		go func() { done <- s.checkStaged(ctx, v) }()
+		select {
+		case err := <-done:
+			return err
+		case <-time.After(deviceTimeout):
+		}
+		s.hungChecks.Store(v.Volume, started)
+		go func() {
+			<-done
+			s.hungChecks.Delete(v.Volume)
+		}()
+	}
+	return fault.New(fault.Unavailable, "the device %s has not responded for %s: if the cluster works, the volume's qemu-storage-daemon or "+
+		"`holdfastd attach` hangs", v.Device.Path, time.Since(started).Round(time.Second))
 }
 
 func normal(usage ...*csi.VolumeUsage) *csi.NodeGetVolumeStatsResponse {

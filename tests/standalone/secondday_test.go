@@ -34,6 +34,7 @@ func TestMountsAndStatusOnTheSecondDay(t *testing.T) {
 	c.must("volume", "create", "data", "--size", "320MiB")
 	c.must("volume", "mount", "data", c.data)
 	c.write(c.data, "on RBD")
+	t.Run("a hung attacher is reported", c.testHungAttacher)
 	t.Run("a dead volume is reported, and reattached when no process uses it", c.testDeadAttacher)
 	c.must("volume", "create", "inner", "--type", "cephfs")
 	c.must("volume", "mount", "inner", c.inner)
@@ -139,6 +140,22 @@ func (c mounted) testFrozen(t *testing.T) {
 	}
 	_ = unix.Kill(osd, unix.SIGCONT)
 	c.await("writes work again", func(st *localapi.Status) bool { return healthy(st) && hasFinding(st, health.WritesWork) })
+}
+
+func (c mounted) testHungAttacher(t *testing.T) {
+	signal := func(s unix.Signal) {
+		for pid, line := range c.pids() {
+			if strings.Contains(line, "qemu-storage-daemon") {
+				_ = unix.Kill(pid, s)
+			}
+		}
+	}
+	signal(unix.SIGSTOP)
+	defer signal(unix.SIGCONT)
+	c.await("the status reports the volume", func(st *localapi.Status) bool { return check(st, "HF-VOLUME-DOWN") })
+	signal(unix.SIGCONT)
+	c.await("the warning has cleared", healthy)
+	c.requireText(t, c.data, "on RBD")
 }
 
 func (c mounted) testDeadAttacher(t *testing.T) {
