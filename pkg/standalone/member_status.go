@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -18,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // machines describes all machines. Without a quorum, it still has what their supervisors report.
@@ -127,6 +129,35 @@ func (f facts) absentMachines() (names []string) {
 		}
 	}
 	return names
+}
+
+// waitingVolumeChecks reports the CephFS volumes whose files may wait for the client of another machine, although the test write works.
+// After that machine has returned, its client may need another half minute, which only the MDS notices.
+func (f facts) waitingVolumeChecks() (list []localapi.Check) {
+	if f.machines == nil {
+		return nil
+	}
+	var silent []string
+	for _, m := range f.machines.List {
+		if m.State == localapi.MachineDown {
+			silent = append(silent, m.Name)
+		}
+	}
+	_, isLate := f.observed.Status.Health.Checks["MDS_CLIENT_LATE_RELEASE"]
+	_, isSlow := f.observed.Status.Health.Checks["MDS_SLOW_REQUEST"]
+	if len(silent) == 0 && !isLate && !isSlow {
+		return nil
+	}
+	for _, m := range f.mounts {
+		if m.Volume.Driver == storage.CephFS && len(m.Volume.Mounts) > 0 {
+			list = append(list, localapi.Check{
+				Code: string(codes.VolumeWaits), Severity: localapi.SeverityInfo, Action: "holdfast explain " + string(codes.VolumeWaits),
+				Message: fmt.Sprintf("volume %q: if %s was using some of its files, access to those may wait for up to five minutes",
+					m.Volume.Name, cmp.Or(strings.Join(silent, " or "), "a machine that does not respond")),
+			})
+		}
+	}
+	return list
 }
 
 // memberChecks reports the machines that are down, in maintenance or partly upgraded.

@@ -111,6 +111,19 @@ func TestARenameFailsIfAnEvictionLosesIt(t *testing.T) {
 	l.requireNoZombies()
 }
 
+func TestASharedVolumeIsReportedWhileAnotherMachineIsCutOff(t *testing.T) {
+	l := longLab(t, 3)
+	l.grow(3)
+	m1, m3 := l.m(1), l.m(3)
+	m1.holdfast("volume", "create", "shared", "--type", "cephfs", "--size", "64MiB")
+	m1.mount("shared", "")
+	m3.mount("shared", "")
+	m3.cut()
+	m1.await("its files may wait for m3", func(s localapi.Status) bool { return hasCheck(s, codes.VolumeWaits) })
+	m3.mend()
+	m1.await("the note has cleared", func(s localapi.Status) bool { return !hasCheck(s, codes.VolumeWaits) })
+}
+
 // TestCephFuseWithoutPageCacheReadsTheWritesOfOthers follows the note of `volume mount`. Both machines keep the file open.
 func TestCephFuseWithoutPageCacheReadsTheWritesOfOthers(t *testing.T) {
 	l := longLab(t, 2)

@@ -173,7 +173,7 @@ func (r *randomRun) note(format string, args ...any) {
 }
 
 // watchStatus records whether the machine's status promises that writes work. A warning about one of the machine's mounts
-// withdraws the promise for that volume.
+// withdraws the promise for that volume. So does the note that its files wait for another machine, if one has mounted it too.
 func (r *randomRun) watchStatus(m *machine) {
 	for ; ; r.sleep(statusInterval) {
 		start := r.now()
@@ -181,8 +181,10 @@ func (r *randomRun) watchStatus(m *machine) {
 		works := slices.ContainsFunc(s.Verdict.Findings, func(f health.Finding) bool { return f.Key == health.WritesWork })
 		e := model.Event{Kind: model.Status, Start: start, Machine: m.name, OK: works, Text: describeChecks(s)}
 		for _, p := range r.mounts {
+			isShared := slices.ContainsFunc(r.mounts, func(other *mountPoint) bool { return other.on != m && other.object == p.object })
 			if p.on == m && slices.ContainsFunc(s.Checks, func(c localapi.Check) bool {
-				return c.Machine == "" && c.Code == string(codes.VolumeDown) && strings.Contains(c.Message, strconv.Quote(p.volume))
+				withdraws := c.Code == string(codes.VolumeDown) || isShared && c.Code == string(codes.VolumeWaits)
+				return c.Machine == "" && withdraws && strings.Contains(c.Message, strconv.Quote(p.volume))
 			}) {
 				e.Warned = append(e.Warned, p.object)
 			}

@@ -2,7 +2,9 @@
 // that explains it, and a test fails if one is missing. The package imports nothing of this module.
 package codes
 
-import "sort"
+import (
+	"sort"
+)
 
 // Code names one fault. A code never changes its meaning.
 type Code string
@@ -54,6 +56,7 @@ const (
 	VolumeDown      Code = "HF-VOLUME-DOWN"
 	VolumeEvicted   Code = "HF-VOLUME-EVICTED"
 	VolumeCached    Code = "HF-VOLUME-CACHED"
+	VolumeWaits     Code = "HF-VOLUME-WAITS"
 	MemoryLow       Code = "HF-MEMORY-LOW"
 	VolumeLost      Code = "HF-VOLUME-LOST"
 	VolumeNearFull  Code = "HF-VOLUME-NEARFULL"

@@ -160,6 +160,16 @@ func storageTexts() map[Code]Text {
 				"`holdfast ceph config set client fuse_disable_pagecache true`. With that option, reads are slower and a shared mmap fails.",
 			Verify: "Within a minute, `holdfast status` shows no HF-VOLUME-CACHED.",
 		},
+		VolumeWaits: {
+			Meaning: "This machine has mounted a CephFS volume, and another machine does not respond, or the metadata server reports " +
+				"waiting requests. CephFS lets a machine cache the files that it uses, and others must wait until it gives them back.",
+			Impact: "A program that uses such a file or directory waits until that machine returns, or until Ceph evicts its client. That " +
+				"takes one to five minutes. Other files and RBD volumes are not affected by this.",
+			Diagnose: "`holdfast volume list` shows which machines have mounted the volume. `ceph health detail` names a client that " +
+				"does not respond.",
+			Fix:    "Wait, or bring the other machine back.",
+			Verify: "`holdfast status` shows no HF-VOLUME-WAITS.",
+		},
 		MemoryLow: {
 			Meaning: "The machine's memory, or the limit of `holdfast up --memory`, does not give each of its OSDs 896 MiB. The OSDs " +
 				"therefore start with small fixed caches, so that the machine does not run out of memory.",
