@@ -73,10 +73,12 @@ func runBench(cmd *cobra.Command, _ []string) error {
 	return emit(cmd, result, nil, func(w io.Writer) { printBench(w, result, self(cmd)) })
 }
 
-// runningStatus returns the status of a running cluster.
+// runningStatus returns the status of a running cluster that can mount volumes on this machine.
 func runningStatus(cmd *cobra.Command, dir string) (*localapi.Status, error) {
-	if _, err := localapi.ReadIdentity(dir); err != nil {
+	if id, err := localapi.ReadIdentity(dir); err != nil {
 		return nil, err
+	} else if !id.CSI {
+		return nil, fault.New(fault.Precondition, "the benchmark needs a volume, but this machine was set up with --no-csi")
 	}
 	return localapi.NewClient(dir).Status(cmd.Context())
 }

@@ -64,6 +64,9 @@ func runJoin(cmd *cobra.Command, _ []string) error {
 	show, unit := newProgress(cmd.ErrOrStderr()), needsUnit(cmd.Context(), dir)
 	if isSupervised(cmd.Context(), dir) {
 		if err = checkSameCluster(cmd, dir, token); err == nil {
+			err = limitMemory(cmd, dir)
+		}
+		if err == nil {
 			err = localapi.NewClient(dir).Follow(cmd.Context(), show.event)
 		}
 	} else {

@@ -94,8 +94,8 @@ func runUp(cmd *cobra.Command, _ []string) error {
 			err = localapi.NewClient(dir).SetGateway(cmd.Context(), s3)
 		}
 		applied := len(baseArgs(dir)) + len(s3Args(s3))
-		if limit, _ := cmd.Flags().GetString("memory"); limit != "" && status.Client == "" {
-			applied, err = applied+2, errors.Join(err, limitMemory(cmd.ErrOrStderr(), dir, limit))
+		if cmd.Flags().Changed("memory") {
+			applied, err = applied+2, errors.Join(err, limitMemory(cmd, dir))
 		}
 		if len(upArgs(cmd, dir)) > applied {
 			fmt.Fprintln(cmd.ErrOrStderr(), "note: these flags have no effect on a running cluster: run `holdfast down` first")
@@ -105,7 +105,9 @@ func runUp(cmd *cobra.Command, _ []string) error {
 			err = startCluster(cmd, dir, unit, show.event)
 		}
 	case err == nil:
-		err = localapi.NewClient(dir).Follow(cmd.Context(), show.event)
+		if err = limitMemory(cmd, dir); err == nil {
+			err = localapi.NewClient(dir).Follow(cmd.Context(), show.event)
+		}
 	case errors.Is(err, fault.Unavailable):
 		err = startCluster(cmd, dir, unit, show.event)
 	}
@@ -113,8 +115,15 @@ func runUp(cmd *cobra.Command, _ []string) error {
 	return endUp(cmd, dir, unit, err)
 }
 
-// limitMemory changes the limit of a running machine. The supervisor notices that.
-func limitMemory(w io.Writer, dir, limit string) error {
+// limitMemory applies --memory, if it is set, to a machine whose supervisor runs. The supervisor notices the change.
+func limitMemory(cmd *cobra.Command, dir string) error {
+	if !cmd.Flags().Changed("memory") {
+		return nil
+	}
+	if id, _ := localapi.ReadIdentity(dir); id.Client != "" {
+		return fault.New(fault.Invalid, "--memory limits Ceph's daemons, and a client runs none")
+	}
+	w, limit := cmd.ErrOrStderr(), cmd.Flags().Lookup("memory").Value.String()
 	if err := sizing.CheckLimit(limit); err != nil {
 		return err
 	}
@@ -122,16 +131,16 @@ func limitMemory(w io.Writer, dir, limit string) error {
 	if err := sizing.SaveLimit(dir, limit); err != nil {
 		return err
 	}
-	switch machine := sizing.Read(daemon.Paths{Dir: dir}); {
-	case len(machine.Disks) == 0:
+	switch now := sizing.Read(daemon.Paths{Dir: dir}); {
+	case len(now.Disks) == 0:
 		fmt.Fprintln(w, "note: the limit is stored, but OSDs in files always have small caches")
-	case machine.WhySmallCaches() != "":
+	case now.WhySmallCaches() != "":
 		fmt.Fprintf(w, "note: %s. An OSD gets small caches at its next start, and may use %s until then\n",
-			machine.WhySmallCaches(), sizing.MinOSDMemory)
+			now.WhySmallCaches(), sizing.MinOSDMemory)
 	case wasLow:
-		fmt.Fprintf(w, "note: an OSD keeps its small caches until its next start, and may then use %s\n", machine.Memory.Cache(daemon.OSD))
+		fmt.Fprintf(w, "note: an OSD keeps its small caches until its next start, and may then use %s\n", now.Memory.Cache(daemon.OSD))
 	default:
-		fmt.Fprintf(w, "each OSD on a disk may use %s, unless you have set osd_memory_target\n", machine.Memory.Cache(daemon.OSD))
+		fmt.Fprintf(w, "each OSD on a disk may use %s, unless you have set osd_memory_target\n", now.Memory.Cache(daemon.OSD))
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 )
 
-// firstPools are the pools that a cluster starts with. They have few PGs: see ceph.conf.
+// firstPools are the pools that a cluster starts with. They have few PGs, because each costs memory and peering time.
 var firstPools = []cluster.Pool{
 	{Name: daemon.PoolRBD, Application: "rbd", PGs: 16},
 	{Name: daemon.PoolRecords, Application: cluster.RecordsApplication, PGs: 8},
@@ -57,6 +57,8 @@ func (s *startup) makeFilesystem(ctx context.Context) error {
 		return nil
 	}
 	// Validate the pool for snapshots now, so that the first image does not have to wait for the validation.
+	ctx, cancel := context.WithTimeout(ctx, osdsTimeout)
+	defer cancel()
 	_, err = s.tools.Runner.Run(ctx, command.Cmd{Name: "rbd", Args: []string{
 		"--conf", s.paths.Conf(), "--name", daemon.Admin, "pool", "init", daemon.PoolRBD,
 	}})

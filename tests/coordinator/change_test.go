@@ -56,7 +56,7 @@ func mixedHosts(t *testing.T, ceph realceph.Cluster) {
 
 // clients starts clients that read at random and rewrite the same objects, so that the PGs keep their sizes.
 //
-// The clients check that data stays available, not how fast it is. They therefore get a longer timeout than the one in ceph.conf, and
+// The clients check that data stays available, not how fast it is. They therefore get a long timeout, and
 // pause between calls instead of keeping a processor busy.
 func clients(t *testing.T, ceph realceph.Cluster) {
 	t.Helper()

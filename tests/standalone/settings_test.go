@@ -58,6 +58,7 @@ func TestOSDsOnDisksGetCephsDefaultsAndUsersChangeThem(t *testing.T) {
 		"osd_op_num_shards=0", "osd_op_queue=wpq", "debug_rocksdb=1/5")
 	c.awaitOptions(t, "mds.a", "mds_cache_memory_limit=335544320")
 
+	c.refused([]string{"--no-csi"}, "bench")
 	c.must("up", "--memory", "5312MiB")
 	c.awaitOptions(t, "osd.1", "osd_memory_target=1610612736")
 	c.awaitOptions(t, "mds.a", "mds_cache_memory_limit=503316480")

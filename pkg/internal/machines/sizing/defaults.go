@@ -53,7 +53,6 @@ bluestore throttle bytes = 16777216
 osd op num shards = 2
 osd op num threads per shard = 1
 `
-	// smallWriteBuffers replaces 1 GiB of buffers, which also need that much space for their log.
 	smallWriteBuffers = "bluestore rocksdb options = compression=kNoCompression,max_write_buffer_number=4," +
 		"min_write_buffer_number_to_merge=1,recycle_log_file_num=2,write_buffer_size=4194304,max_background_jobs=2," +
 		"level0_file_num_compaction_trigger=4,max_bytes_for_level_base=16777216\n"
@@ -61,7 +60,9 @@ osd op num threads per shard = 1
 	shortPGLogs = `osd min pg log entries = 50
 osd max pg log entries = 100
 `
-	osdInFile = `# small OSDs recover quickly and need no sleeps between operations
+	// fewerPGLogEntries is a third of Ceph's budget for all PGs of an OSD, which takes some hundred MiB.
+	fewerPGLogEntries = "osd target pg log entries per osd = 100000\n"
+	osdInFile         = `# small OSDs recover quickly and need no sleeps between operations
 osd max backfills = 4
 osd recovery max active = 8
 osd recovery sleep hdd = 0
@@ -70,10 +71,12 @@ osd scrub load threshold = 99
 `
 )
 
-// On smaller devices, the log of Ceph's default write buffers could fill the space that a full OSD has left.
+// Ceph's default write buffers may take 1 GiB of memory, which shrinking the caches does not give back. On a small device, their log
+// could also fill the space that a full OSD has left.
 const (
-	minDataForWriteBuffers = 32 * storage.GiB
-	minDBForWriteBuffers   = 4 * storage.GiB
+	minMemoryForWriteBuffers = 2 * storage.GiB
+	minDataForWriteBuffers   = 32 * storage.GiB
+	minDBForWriteBuffers     = 4 * storage.GiB
 )
 
 // Defaults returns the options in which a daemon differs from Ceph's defaults, apart from ceph.conf.
@@ -100,12 +103,14 @@ func (m Machine) osdDefaults(r daemon.Ref) string {
 	hasSpace := disk.DB >= minDBForWriteBuffers || disk.DB == 0 && disk.Data >= minDataForWriteBuffers
 	if !isOnDisk || m.Memory.IsLow() {
 		text += smallCaches + smallWriteBuffers
-	} else if !hasSpace {
+	} else if !hasSpace || m.Cache(r) < minMemoryForWriteBuffers {
 		text += smallWriteBuffers
 	}
 	// A PG's primary trims the logs of all copies, so an OSD in a file needs long logs if another OSD is on a disk.
 	if m.isDemo() || !m.IsMember && m.Memory.IsLow() {
 		text += shortPGLogs
+	} else if isOnDisk && m.Memory.IsLow() {
+		text += fewerPGLogEntries
 	}
 	return text
 }

@@ -51,9 +51,9 @@ func TestTheSettingsFollowTheMachine(t *testing.T) {
 		"a member with files": {asMember(files), 896 * mib, 4 * gib, "caches buffers recovery"},
 		"much memory":         {withDisks(256*gib, 4, large), 4 * gib, 4 * gib, ""},
 		"some memory":         {withDisks(20*gib, 4, large), 2 * gib, 1280 * mib, ""},
-		"just enough":         {withDisks(7*gib, 4, large), 896 * mib, 448 * mib, ""},
+		"just enough":         {withDisks(7*gib, 4, large), 896 * mib, 448 * mib, "buffers"},
 		"4 GiB and six OSDs":  {withDisks(4*gib, 6, large), 896 * mib, 128 * mib, "caches buffers logs"},
-		"such a member":       {asMember(withDisks(4*gib, 6, large)), 896 * mib, 128 * mib, "caches buffers"},
+		"such a member":       {asMember(withDisks(4*gib, 6, large)), 896 * mib, 128 * mib, "caches buffers budget"},
 		"unknown memory":      {withDisks(0, 1, large), 896 * mib, 128 * mib, "caches buffers logs"},
 		"a tiny disk":         {withDisks(256*gib, 1, Disk{Data: 8 * gib}), 4 * gib, 4 * gib, "buffers"},
 		"a tiny DB device":    {withDisks(256*gib, 1, Disk{Data: 4000 * gib, DB: gib}), 4 * gib, 4 * gib, "buffers"},
@@ -61,7 +61,7 @@ func TestTheSettingsFollowTheMachine(t *testing.T) {
 		var differences []string
 		for _, pair := range [][2]string{
 			{"caches", "bluestore_cache_autotune"}, {"buffers", "bluestore_rocksdb_options"}, {"logs", "osd_max_pg_log_entries"},
-			{"recovery", "osd_recovery_sleep_hdd"},
+			{"recovery", "osd_recovery_sleep_hdd"}, {"budget", "osd_target_pg_log_entries_per_osd"},
 		} {
 			if valueOf(c.machine, daemon.OSDRef(0), pair[1]) != "" {
 				differences = append(differences, pair[0])

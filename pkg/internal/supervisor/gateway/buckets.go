@@ -91,9 +91,11 @@ func countBuckets(ctx context.Context, dir string, into *localapi.S3) error {
 	return nil
 }
 
-// storeTool returns radosgw-admin, configured for the cluster's object store.
+// storeTool returns radosgw-admin, configured for the cluster's object store. Without the timeout, it would wait for ever on a full
+// cluster.
 func (g *Gateway) storeTool() objectstore.Tool {
-	return objectstore.Tool{Runner: g.Runner, Args: []string{"--conf", g.Ceph.Paths.Conf(), "--name", daemon.Admin}}
+	args := []string{"--conf", g.Ceph.Paths.Conf(), "--name", daemon.Admin, "--rados-osd-op-timeout=15"}
+	return objectstore.Tool{Runner: g.Runner, Args: args}
 }
 
 // Status returns the gateway's status, or nil if there is no gateway.
