@@ -3,17 +3,13 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/bench"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -63,7 +59,7 @@ func runBench(cmd *cobra.Command, _ []string) error {
 		return emit(cmd, planned, nil, func(w io.Writer) { fmt.Fprintf(w, "+ temporary volume of %s (dry run: nothing was created)\n", size) })
 	}
 	show := newProgress(cmd.ErrOrStderr())
-	b := bench.Benchmark{Dir: dir, Ceph: cephProgram{Dir: dir}, Size: size, Duration: duration, Progress: show.event}
+	b := bench.Benchmark{Dir: dir, Ceph: bench.CephProgram{Dir: dir}, Size: size, Duration: duration, Progress: show.event}
 	result, err := b.Run(cmd.Context())
 	show.close()
 	if err != nil {
@@ -110,17 +106,4 @@ func printBench(w io.Writer, r bench.Result, program string) {
 		}
 	}
 	fmt.Fprint(w, verdict)
-}
-
-// cephProgram is a cephadmin.Conn for commands without arguments. It runs `ceph`, because this program does not link librados.
-type cephProgram daemon.Paths
-
-func (p cephProgram) Mon(ctx context.Context, cmd map[string]any, _ []byte) ([]byte, error) {
-	args := append(strings.Fields(fmt.Sprint(cmd["prefix"])), "--format", "json")
-	result, err := command.System{}.Run(ctx, command.Cmd{Name: "ceph", Args: args, Env: daemon.Paths(p).AdminEnvironment()})
-	return result.Stdout, err
-}
-
-func (p cephProgram) Mgr(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error) {
-	return p.Mon(ctx, cmd, input)
 }
