@@ -63,7 +63,7 @@ func (d *device) measure(ctx context.Context, w workload, duration time.Duration
 	var next atomic.Int64
 	offset := func() int64 {
 		if w.isRandom {
-			return mathrand.Int64N(blocks) * block
+			return mathrand.Int64N(blocks) * block //nolint:gosec // an offset is no secret
 		}
 		return (next.Add(1) - 1) % blocks * block
 	}
@@ -101,7 +101,7 @@ func (d *device) work(ctx context.Context, w workload, offset func() int64, dead
 	defer func() { _ = unix.Munmap(buffer) }()
 	_, _ = rand.Read(buffer) // data that cannot be compressed; Read never fails
 	for err == nil && ctx.Err() == nil && (len(latencies) == 0 || time.Now().Before(deadline)) {
-		binary.LittleEndian.PutUint64(buffer, mathrand.Uint64())
+		binary.LittleEndian.PutUint64(buffer, mathrand.Uint64()) //nolint:gosec // it only makes the blocks differ
 		started := time.Now()
 		if !w.writes {
 			_, err = d.file.ReadAt(buffer, offset())
