@@ -336,16 +336,17 @@ spec:
     - alert: HoldfastServiceDown
       annotations:
         fix: '{{ "{{" }} if eq $labels.code "HF-MDS-DOWN" }}A restart takes a few seconds.
-          If the file system is damaged, run `ceph tell mds.a damage ls`, and read
-          Ceph''s page on disaster recovery before you repair anything.{{ "{{" }} else if
-          eq $labels.code "HF-CSI-DOWN" }}The supervisor restarts the service. If
-          the service keeps exiting, the log names the reason.{{ "{{" }} else if eq $labels.code
+          If you have run `ceph fs fail`, undo it with `ceph fs set NAME joinable
+          true`. If the file system is damaged, run `ceph tell mds.a damage ls`, and
+          read Ceph''s page on disaster recovery before you repair anything.{{ "{{" }} else
+          if eq $labels.code "HF-CSI-DOWN" }}The supervisor restarts the service.
+          If the service keeps exiting, the log names the reason.{{ "{{" }} else if eq $labels.code
           "HF-MGR-DOWN" }}The supervisor restarts the manager within seconds. If the
           manager keeps exiting, its log names the reason.{{ "{{" }} else if eq $labels.code
           "HF-ADDRESS-LOST" }}Give the machine its old address again, or move the
           cluster: `holdfast down`, then `holdfast up --ceph-addr NEWADDRESS`.{{ "{{" }} end
           }}'
-        impact: '{{ "{{" }} if eq $labels.code "HF-MDS-DOWN" }}CephFS volumes hang until the
+        impact: '{{ "{{" }} if eq $labels.code "HF-MDS-DOWN" }}CephFS volumes hang until a
           server is active again. RBD volumes work.{{ "{{" }} else if eq $labels.code "HF-CSI-DOWN"
           }}Volumes cannot be created, mounted or unmounted. Mounted volumes work.{{ "{{" }}
           else if eq $labels.code "HF-MGR-DOWN" }}Reads and writes work. CephFS volumes
@@ -358,12 +359,12 @@ spec:
           else if eq $labels.code "HF-ADDRESS-LOST" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-address-lost{{ "{{" }}
           end }}'
         summary: '{{ "{{" }} if eq $labels.code "HF-MDS-DOWN" }}The metadata server of CephFS
-          is not active, or the file system is damaged.{{ "{{" }} else if eq $labels.code
-          "HF-CSI-DOWN" }}A CSI service should be running, but its socket does not
-          respond.{{ "{{" }} else if eq $labels.code "HF-MGR-DOWN" }}No manager daemon is
-          active.{{ "{{" }} else if eq $labels.code "HF-ADDRESS-LOST" }}The machine no longer
-          has the IP address on which the cluster of `holdfast up` listens.{{ "{{" }} end
-          }}'
+          is not active, the file system is damaged or missing, or it has fewer servers
+          than its max_mds.{{ "{{" }} else if eq $labels.code "HF-CSI-DOWN" }}A CSI service
+          should be running, but its socket does not respond.{{ "{{" }} else if eq $labels.code
+          "HF-MGR-DOWN" }}No manager daemon is active.{{ "{{" }} else if eq $labels.code "HF-ADDRESS-LOST"
+          }}The machine no longer has the IP address on which the cluster of `holdfast
+          up` listens.{{ "{{" }} end }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-MDS-DOWN|HF-CSI-DOWN|HF-MGR-DOWN|HF-ADDRESS-LOST"})
         > 0
       for: 5m
