@@ -51,6 +51,7 @@ type startup struct {
 
 	bootedAfter map[string]int // the map's epoch before this process started each OSD
 	oldMgr      uint64         // the ID of the active manager before this process started one; 0: none
+	deadMDS     string         // the key in the MDS map of the process that this machine's MDS has replaced
 }
 
 // steps returns the bring-up steps. They work for a new cluster, and for one that was stopped, killed or interrupted at any point.

@@ -90,8 +90,30 @@ func (s *startup) startMDS(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = s.processes.startDaemon(mdsRef())
+	before, err := s.mdsMap(ctx)
+	if err != nil {
+		return err
+	}
+	started, err := s.processes.startDaemon(mdsRef())
+	for key, server := range before.MDSMap.Info {
+		if started && server.Name == mdsRef().ID {
+			s.deadMDS = key
+		}
+	}
 	return err
+}
+
+// mdsMap returns the zero value if the file system does not exist.
+func (s *startup) mdsMap(ctx context.Context) (none cephadmin.Filesystem, err error) {
+	c, err := s.access.connect(ctx)
+	if err != nil {
+		return none, err
+	}
+	all, err := cephadmin.FSDump(ctx, c)
+	if i := slices.IndexFunc(all, func(fs cephadmin.Filesystem) bool { return fs.MDSMap.Name == daemon.Filesystem }); i >= 0 {
+		return all[i], nil
+	}
+	return none, err
 }
 
 // awaitMDS waits for CephFS. An existing cluster starts without it, because RBD volumes and S3 do not need it.
@@ -103,11 +125,12 @@ func (s *startup) awaitMDS(ctx context.Context) error {
 		return nil
 	}
 	err := wait.Within(ctx, mdsTimeout, "no MDS became active", s.paths.Log(), func(ctx context.Context) (bool, error) {
-		r, err := s.access.cephReport(ctx)
+		fs, err := s.mdsMap(ctx)
 		if err != nil {
 			return false, err
 		}
-		return r.mdsActive(), fmt.Errorf("the MDS is not active yet")
+		delete(fs.MDSMap.Info, s.deadMDS) // after a power cut, the map shows it as active until the monitors hear of the new one
+		return fs.Active() > 0, fmt.Errorf("the MDS is not active yet")
 	})
 	if isOptional && errors.Is(err, fault.Unavailable) && ctx.Err() == nil {
 		s.life.notify("CephFS is not available, because no MDS became active: see `holdfast status`")
@@ -118,17 +141,8 @@ func (s *startup) awaitMDS(ctx context.Context) error {
 
 // isFilesystemFailed reports whether `ceph fs fail` is known to keep every MDS from serving the file system.
 func (s *startup) isFilesystemFailed(ctx context.Context) bool {
-	c, err := s.access.connect(ctx)
-	if err != nil {
-		return false
-	}
-	all, err := cephadmin.FSDump(ctx, c)
-	isFailed := func(fs cephadmin.Filesystem) bool { return fs.MDSMap.Name == daemon.Filesystem && !fs.IsJoinable() }
-	if err != nil || !slices.ContainsFunc(all, isFailed) {
-		return false
-	}
-	r, err := s.access.cephReport(ctx)
-	return err == nil && !r.mdsActive()
+	fs, err := s.mdsMap(ctx)
+	return err == nil && fs.MDSMap.Name != "" && !fs.IsJoinable() && fs.Active() == 0
 }
 
 // recordCopies marks the pools created during bring-up as sized by Holdfast, so that they get more replicas when the cluster grows.

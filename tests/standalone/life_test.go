@@ -72,6 +72,10 @@ func TestLife(t *testing.T) {
 		c.put("kept", "second")
 		c.killAll()
 		c.must("up")
+		socket := filepath.Join(c.dir, "run", "mds.a.asok") // the monitors' map may still show the dead MDS
+		if status := c.tool(t, "", "ceph", "--admin-daemon", socket, "status"); !strings.Contains(status, `"state": "up:active"`) {
+			t.Errorf("up has returned before CephFS works: %s", status)
+		}
 		if after := requireHealthy(t, c); after.FSID != st.FSID {
 			t.Errorf("fsid %s became %s", st.FSID, after.FSID)
 		}

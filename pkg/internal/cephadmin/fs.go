@@ -30,8 +30,9 @@ type Filesystem struct {
 		In    []int  `json:"in"` // the file system's ranks
 		// Stopped lists the former ranks that were shut down cleanly.
 		Stopped []int `json:"stopped"`
-		// Info lists the metadata servers that hold a rank or follow one as standby-replay.
+		// Info lists the metadata servers that hold a rank or follow one as standby-replay. Each process has a key of its own.
 		Info map[string]struct {
+			Name  string `json:"name"`
 			State string `json:"state"`
 		} `json:"info"`
 	} `json:"mdsmap"`
