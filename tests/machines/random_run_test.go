@@ -182,11 +182,15 @@ func (r *randomRun) watchStatus(m *machine) {
 		e := model.Event{Kind: model.Status, Start: start, Machine: m.name, OK: works, Text: describeChecks(s)}
 		for _, p := range r.mounts {
 			isShared := slices.ContainsFunc(r.mounts, func(other *mountPoint) bool { return other.on != m && other.object == p.object })
-			if p.on == m && slices.ContainsFunc(s.Checks, func(c localapi.Check) bool {
-				withdraws := c.Code == string(codes.VolumeDown) || isShared && c.Code == string(codes.VolumeWaits)
-				return c.Machine == "" && withdraws && strings.Contains(c.Message, strconv.Quote(p.volume))
-			}) {
+			has := func(code codes.Code) bool {
+				return p.on == m && slices.ContainsFunc(s.Checks, func(c localapi.Check) bool {
+					return c.Machine == "" && c.Code == string(code) && strings.Contains(c.Message, strconv.Quote(p.volume))
+				})
+			}
+			if has(codes.VolumeDown) {
 				e.Warned = append(e.Warned, p.object)
+			} else if isShared && has(codes.VolumeWaits) {
+				e.Waiting = append(e.Waiting, p.object)
 			}
 		}
 		r.record(e)

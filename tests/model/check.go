@@ -25,6 +25,8 @@ const (
 	// StatusDelay is how long the status may promise writes that do not work: the 15 seconds of docs/status.md, and as much again for the
 	// interval of Holdfast's checks and for a busy test machine.
 	StatusDelay = 30 * time.Second
+	// FileWait is how long a CephFS file may wait for the client of another machine: Ceph's session_autoclose.
+	FileWait = 5 * time.Minute
 	// statusGap is the longest time between two responses across which the status counts as unchanged.
 	statusGap = 15 * time.Second
 )
@@ -119,7 +121,8 @@ func longestPromise(responses []Event, object string, from, to time.Duration) (l
 	}
 	var first, last *Event
 	for _, r := range responses {
-		if !r.OK || slices.Contains(r.Warned, object) || r.Start < from || r.End > to {
+		isExcused := slices.Contains(r.Warned, object) || slices.Contains(r.Waiting, object) && r.Start < from+FileWait
+		if !r.OK || isExcused || r.Start < from || r.End > to {
 			first = nil
 			continue
 		}

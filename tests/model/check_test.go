@@ -50,6 +50,14 @@ func responses(from, to int, ok bool, warned ...string) (events []Event) {
 	return events
 }
 
+// waiting adds the note that the files of v wait for another machine.
+func waiting(responses []Event) []Event {
+	for i := range responses {
+		responses[i].Waiting = []string{"v"}
+	}
+	return responses
+}
+
 type historyCase struct {
 	name   string
 	broken Rule // empty if the history is valid
@@ -116,6 +124,10 @@ func TestAWrongPromiseOfWritesIsFound(t *testing.T) {
 	checkCases(t, false, []historyCase{
 		{"the status never notices", TrueStatus, [][]Event{responses(0, 100, true), writing}},
 		{"the status warns about the volume", "", [][]Event{responses(0, 100, true, "v"), writing}},
+		{"a file waits for another machine", "", [][]Event{waiting(responses(0, 100, true)), writing}},
+		{"a file waits for longer than the status says", TrueStatus, [][]Event{
+			waiting(responses(0, 400, true)), during(0, 400, Event{Kind: Writing, Machine: "m1", Object: "v", Writer: "m1"}),
+		}},
 		{"the status warns about another volume", TrueStatus, [][]Event{responses(0, 100, true, "other"), writing}},
 		{"writes continue in time", "", [][]Event{responses(0, 70, true), written(35, "m1", "a", "2"), written(65, "m1", "a", "3"), writing}},
 		{"the status notices in time", "", [][]Event{responses(0, 30, true), responses(35, 75, false), responses(80, 100, true), writing}},

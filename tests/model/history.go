@@ -63,6 +63,8 @@ type Event struct {
 	Content map[string]string `json:"content,omitempty"` // the values by key, without the keys that are absent or zero
 
 	Warned []string `json:"warned,omitempty"`
+	// Waiting is like Warned, but excuses only the first FileWait of a pause.
+	Waiting []string `json:"waiting,omitempty"`
 
 	OK   bool   `json:"ok,omitempty"`
 	Text string `json:"text,omitempty"` // the command and its output, for the reader of a violation
