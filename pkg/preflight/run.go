@@ -91,7 +91,8 @@ func (cfg Config) hardware(ctx context.Context, kubernetes bool) []Finding {
 		if limit, err := sizing.ReadLimit(filepath.Join(cfg.Root, cfg.DataDir)); err != nil {
 			enough = unreadableFinding("memory", "the limit", err)
 		} else if !kubernetes {
-			enough = judgeSharedMemory(sizing.Memory{Total: m.total, Limit: limit, OSDs: all})
+			total, _ := sizing.TotalMemory(cfg.Root) // 0 gives an unknown result
+			enough = judgeSharedMemory(sizing.Memory{Total: total, Limit: limit, OSDs: all})
 		}
 		findings = append(findings, enough, judgeSwap(m, kubernetes))
 	}

@@ -41,7 +41,7 @@ func CheckLimit(text string) error {
 	if err != nil {
 		return fmt.Errorf("--memory: %w", err)
 	}
-	total, err := totalMemory("/")
+	total, err := TotalMemory("/")
 	if err == nil && limit > total {
 		return fault.New(fault.Invalid, "--memory %s is more than the %s of this machine", text, total)
 	}
@@ -82,8 +82,8 @@ func Meminfo(text, name string) storage.Bytes {
 	return 0
 }
 
-// totalMemory returns the machine's memory, or the limit of this process's cgroup if that is lower. The daemons inherit the cgroup.
-func totalMemory(root string) (storage.Bytes, error) {
+// TotalMemory returns the machine's memory, or the limit of this process's cgroup if that is lower. The daemons inherit the cgroup.
+func TotalMemory(root string) (storage.Bytes, error) {
 	meminfo, err := os.ReadFile(filepath.Join(root, "proc/meminfo"))
 	total := Meminfo(string(meminfo), "MemTotal")
 	if total <= 0 {
@@ -95,7 +95,7 @@ func totalMemory(root string) (storage.Bytes, error) {
 		controller, group, _ := strings.Cut(rest, ":")
 		name, hasLimit := map[string]string{"": "memory.max", "memory": "memory.limit_in_bytes"}[controller] // versions 2 and 1
 		for group = filepath.Join("/", group); hasLimit; group = filepath.Dir(group) {
-			text, _ := os.ReadFile(filepath.Join(root, "sys/fs/cgroup", controller, group, name)) // a missing file is no limit, like "max"
+			text, _ := os.ReadFile(filepath.Join(root, "sys/fs/cgroup", controller, group, name)) // a missing file means "max"
 			if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && limit > 0 {
 				total = min(total, storage.Bytes(limit))
 			}

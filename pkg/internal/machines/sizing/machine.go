@@ -52,7 +52,7 @@ func read(root string, paths daemon.Paths) Machine {
 			m.Disks[r] = Disk{deviceSize(root, paths.Block(id)), deviceSize(root, filepath.Join(paths.Data(r), daemon.DBLink))}
 		}
 	}
-	total, totalErr := totalMemory(root)
+	total, totalErr := TotalMemory(root)
 	limit, limitErr := ReadLimit(paths.Dir)
 	if m.Err = errors.Join(listErr, totalErr, limitErr); m.Err == nil {
 		m.Memory.Total, m.Memory.Limit = total, limit
