@@ -6,11 +6,11 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
@@ -27,21 +27,26 @@ type cacheWatch struct {
 	*installation
 
 	unchanged map[daemon.Ref]storage.Bytes // the daemons that were started with this share, and so need no queries
+	isFailing map[daemon.Ref]bool          // a failure is logged once
 }
 
 func (w *cacheWatch) run(ctx context.Context) {
-	for w.unchanged = map[daemon.Ref]storage.Bytes{}; wait.For(ctx, cacheInterval); {
+	w.unchanged, w.isFailing = map[daemon.Ref]storage.Bytes{}, map[daemon.Ref]bool{}
+	for wait.For(ctx, cacheInterval) {
 		machine := sizing.Read(w.paths)
 		servers := slices.DeleteFunc(w.daemons(), func(r daemon.Ref) bool { return r.Kind != daemon.MDS })
 		for _, r := range slices.AppendSeq(servers, maps.Keys(machine.Disks)) {
-			if err := w.resize(ctx, r, machine.Cache(r)); errors.Is(err, fault.Invalid) {
-				w.tools.Log.Warn("could not resize the cache of a daemon", obs.KeyDaemon, r.Name(), obs.KeyError, err)
+			err := w.resize(ctx, r, machine.Cache(r))
+			isStopped := errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)
+			isFailing := err != nil && !isStopped && ctx.Err() == nil
+			if isFailing && !w.isFailing[r] {
+				w.tools.Log.Warn("could not check or resize the cache of a daemon", obs.KeyDaemon, r.Name(), obs.KeyError, err)
 			}
+			w.isFailing[r] = isFailing
 		}
 	}
 }
 
-// resize returns fault.Unavailable if the daemon does not run.
 func (w *cacheWatch) resize(ctx context.Context, r daemon.Ref, share storage.Bytes) error {
 	if w.unchanged[r] == share {
 		return nil

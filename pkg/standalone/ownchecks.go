@@ -156,7 +156,7 @@ func (f facts) mdsAction() string {
 	if !lacksServers || !f.observed.Status.HasActiveMDS() {
 		return ""
 	}
-	return fmt.Sprintf("CephFS works, but max_mds asks for more metadata servers than are running: if none is expected back, run `%s`",
+	return fmt.Sprintf("CephFS works, but max_mds is higher than the number of running metadata servers: if none is expected back, run `%s`",
 		f.command("ceph", "fs", "set", daemon.Filesystem, "max_mds", "1"))
 }
 
