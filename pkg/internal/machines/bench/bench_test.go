@@ -55,6 +55,14 @@ func TestOnlyAnOSDThatIsMuchSlowerThanItsClassIsNamed(t *testing.T) {
 	if len(slow) != 1 || slow[0].ID != 3 || slow[0].Host != "m1" || *slow[0].Others != ms.Seconds() {
 		t.Errorf("slow: %+v", slow)
 	}
+	if why := whyUnknown(compareOSDs(tree, samples)); why != "" {
+		t.Errorf("the result is unknown: %s", why)
+	}
+	for _, silent := range []map[int][]time.Duration{{0: {0}, 1: {0}}, {0: {ms}, 4: {ms}}} {
+		if whyUnknown(compareOSDs(tree, silent)) == "" {
+			t.Errorf("the latencies %v count as evidence", silent)
+		}
+	}
 }
 
 type silentCeph struct{ cephadmin.Conn }

@@ -63,7 +63,7 @@ func (d *device) measure(ctx context.Context, w workload, duration time.Duration
 	var next atomic.Int64
 	offset := func() int64 {
 		if w.isRandom {
-			return mathrand.Int64N(blocks) * block //nolint:gosec // an offset is no secret
+			return mathrand.Int64N(blocks) * block //nolint:gosec // offsets need not be unpredictable
 		}
 		return (next.Add(1) - 1) % blocks * block
 	}

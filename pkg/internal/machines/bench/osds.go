@@ -55,11 +55,19 @@ func sampleOSDs(ctx context.Context, c cephadmin.Conn) (compare func() ([]OSDLat
 			return []OSDLatency{}, err.Error()
 		}
 		list := compareOSDs(tree, samples)
-		if !slices.ContainsFunc(list, func(o OSDLatency) bool { return o.Others != nil }) {
-			return list, "no two OSDs of one device class have reported their latency"
-		}
-		return list, ""
+		return list, whyUnknown(list)
 	}
+}
+
+// whyUnknown returns why the latencies do not show whether an OSD is slow, or "" if they do.
+func whyUnknown(list []OSDLatency) string {
+	if !slices.ContainsFunc(list, func(o OSDLatency) bool { return o.Others != nil }) {
+		return "no two OSDs of one device class have reported their latency"
+	}
+	if !slices.ContainsFunc(list, func(o OSDLatency) bool { return o.Latency > 0 }) {
+		return "every OSD has reported 0 ms: its writes take less than a millisecond, or it has not measured them yet"
+	}
+	return ""
 }
 
 func addSample(ctx context.Context, c cephadmin.Conn, samples map[int][]time.Duration) error {
