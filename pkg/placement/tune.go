@@ -120,8 +120,10 @@ func (t *tuner) search() *savedPlacement {
 	}
 	rounds *= t.durationFactor
 	next := rounds / 2
+	cooling := math.Pow(t.cold/t.hot, 1/float64(rounds))
+	t.heat = mean * t.hot / cooling
 	for i := 0; i < rounds && least > 0; i++ {
-		t.heat = mean * t.hot * math.Pow(t.cold/t.hot, float64(i)/float64(rounds))
+		t.heat *= cooling
 		if !t.propose() {
 			continue
 		}
@@ -169,7 +171,7 @@ func (t *tuner) propose() bool {
 		return false
 	}
 	if kind%2 == 0 {
-		return t.try([]relocation{{s, to}})
+		return t.try(t.energyAfter(t.cur[s], to, t.effectOf(s, to), effect{}), relocation{s, to})
 	}
 	return t.tryBest(s, to, t.held[to], func(int32) bool { return true })
 }
@@ -181,20 +183,23 @@ func (t *tuner) tryBest(s, to int32, list []int32, may func(int32) bool) bool {
 		return false
 	}
 	best, least := none, math.Inf(1)
-	first := t.randomBelow(len(list))
-	for i := range min(swapCandidates, len(list)) {
-		y := list[(first+i)%len(list)]
+	i, from, out := t.randomBelow(len(list)), t.cur[s], t.effectOf(s, to)
+	for range min(swapCandidates, len(list)) {
+		y := list[i]
+		if i++; i == len(list) {
+			i = 0
+		}
 		if t.owner[y] == t.owner[s] || !may(y) {
 			continue
 		}
-		if e := t.energyAfter([]relocation{{s, to}, {y, t.cur[s]}}); e < least {
+		if e := t.energyAfter(from, to, out, t.effectOf(y, from)); e < least {
 			best, least = y, e
 		}
 	}
 	if best == none {
 		return false
 	}
-	return t.try([]relocation{{s, to}, {best, t.cur[s]}})
+	return t.try(least, relocation{s, to}, relocation{best, from})
 }
 
 // proposeTrade swaps the targets of two shards that have already moved, so the number of moves does not grow.
@@ -209,11 +214,11 @@ func (t *tuner) proposeTrade() bool {
 		if t.owner[y] == t.owner[s] || t.cur[y] == t.cur[s] {
 			continue
 		}
-		if e := t.energyAfter([]relocation{{s, t.cur[y]}, {y, t.cur[s]}}); e < least {
+		if e := t.energyAfter(t.cur[s], t.cur[y], t.effectOf(s, t.cur[y]), t.effectOf(y, t.cur[s])); e < least {
 			best, least = y, e
 		}
 	}
-	return best != none && t.try([]relocation{{s, t.cur[best]}, {best, t.cur[s]}})
+	return best != none && t.try(least, relocation{s, t.cur[best]}, relocation{best, t.cur[s]})
 }
 
 // proposeInstead returns a moved shard to its old OSD, and moves a different shard off that OSD instead.
@@ -291,23 +296,23 @@ func (t *tuner) osdOr(o int32) int32 {
 	return o
 }
 
-// energyAfter returns the energy after a proposal that moves shards between two OSDs.
-func (t *tuner) energyAfter(list []relocation) float64 {
-	over, bytes := t.over, t.bytes
-	from, to := t.cur[list[0].shard], list[0].to
-	var gone int64
-	for i, r := range list {
-		x := t.shard(r.shard)
-		size := t.size(x)
-		bytes += size * int64(t.foreign(x, r.to)-t.foreign(x, t.cur[r.shard]))
-		if i == 0 {
-			gone = size
-		} else {
-			gone -= size
-		}
+// effect is the load that a relocation shifts, and its change in the moved bytes.
+type effect struct{ load, bytes int64 }
+
+// effectOf is like extra, but takes from the moved list whether the shard has left its old OSD.
+func (t *tuner) effectOf(s, to int32) effect {
+	x := t.shard(s)
+	size, cost := t.size(x), int64(t.foreign(x, to))
+	if t.atMove[s] >= 0 {
+		cost--
 	}
-	over += t.overWith(from, -gone) + t.overWith(to, gone)
-	return t.energy(over, bytes)
+	return effect{size, size * cost}
+}
+
+// energyAfter returns the energy after one shard has gone from an OSD to another, and a second one, if any, has come back.
+func (t *tuner) energyAfter(from, to int32, out, back effect) float64 {
+	gone := out.load - back.load
+	return t.energy(t.over+t.overWith(from, -gone)+t.overWith(to, gone), t.bytes+out.bytes+back.bytes)
 }
 
 // overWith returns the change in an OSD's excess after adding the given load.
@@ -323,12 +328,17 @@ func (t *tuner) accepts(energy float64) bool {
 
 // acceptsIncrease reports whether an increase in energy is accepted at the current temperature.
 func (t *tuner) acceptsIncrease(worse float64) bool {
-	return worse <= 0 || float64(t.next()>>11)/(1<<53) < math.Exp(-worse/t.heat)
+	if worse <= 0 {
+		return true
+	}
+	// exp(-x) is below 1/(1+x+x²/2), which rejects most proposals without the costly function.
+	chance, x := float64(t.next()>>11)/(1<<53), worse/t.heat
+	return chance*(1+x+x*x/2) < 1 && chance < math.Exp(-x)
 }
 
-// try applies a move or a swap, if it is accepted and the rules allow it.
-func (t *tuner) try(list []relocation) bool {
-	if !t.accepts(t.energyAfter(list)) {
+// try applies a move or a swap, if the resulting energy is accepted and the rules allow it.
+func (t *tuner) try(energy float64, list ...relocation) bool {
+	if !t.accepts(energy) {
 		return false
 	}
 	for _, r := range list {
