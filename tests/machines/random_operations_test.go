@@ -33,7 +33,7 @@ func operations() []operation {
 		{"change-address", 1, changeAddressStep}, {"fill-system-disk", 2, fillSystemDiskStep}, {"unplug-backup-disk", 2, unplugBackupDiskStep},
 		{"recover", 16, recoverStep},
 
-		{"damage", 0, damageStep},
+		{"bench", 0, benchStep}, {"damage", 0, damageStep},
 	}
 }
 
@@ -149,6 +149,12 @@ func writeStep(r *randomRun, c *choices) func() {
 	v := pick(c, r.volumes, r.isMounted)
 	m := r.pickMachine(c, r.has(v))
 	return func() { _, _ = r.attempt(r.load(r.mountOn(m, v.name), r.newName("w"), c.step.Operation, 20)) } // a fault may stop it
+}
+
+// benchStep is not drawn, because it would take the space and the CPU time that the other steps need.
+func benchStep(r *randomRun, c *choices) func() {
+	m, kill := r.pickMachine(c), c.killTime()
+	return func() { r.do(holdfastOn(m, "bench", "--duration", "1s").killedAfter(kill)) }
 }
 
 // damageStep changes a file without the model's knowledge.

@@ -72,6 +72,7 @@ func TestRandomStepsFindADamagedFile(t *testing.T) {
 // rareSteps has the operations that a run of 30 minutes may never draw, because each takes long or needs another one first.
 const rareSteps = `create v1 m2 cephfs
 create v2 m1 ext4
+bench m2 kill=3s
 cut-cable m3 20s
 recover
 maintenance m2 m1 3s kill=500ms
