@@ -125,8 +125,6 @@ osd objectstore = bluestore
 crush location = root=default host={node}
 {osd}bluestore block create = true
 bluestore block size = {osdbytes}
-osd class load list = *
-osd class default list = *
 
 [client]
 # no socket, no log file of each client in the cluster's directory

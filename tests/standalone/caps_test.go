@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -76,4 +77,20 @@ func testCaps(t *testing.T, c *cluster) {
 			t.Errorf("%s: it failed for another reason\n%s", try.what, out)
 		}
 	}
+	out, err := c.command("/usr/bin/python3", "-c", runLua, filepath.Join(c.dir, "ceph.conf"), node).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "PermissionError") {
+		t.Errorf("a Lua script in an OSD: %v\n%s", err, out)
+	}
 }
+
+// runLua calls a function of a Lua script in an OSD, after it has shown that the user may call a default object class.
+const runLua = `
+import json, rados, sys
+with rados.Rados(conffile=sys.argv[1], rados_id=sys.argv[2]) as cluster, cluster.open_ioctx("rbd") as pool:
+    try:
+        pool.execute("rbd_info", "lock", "list_locks", b"")
+    except rados.Error as e:
+        sys.exit("no class can be called: " + str(e))
+    script = {"script": "function f() end objclass.register(f)", "handler": "f"}
+    pool.execute("rbd_info", "lua", "eval_json", json.dumps(script).encode())
+`
