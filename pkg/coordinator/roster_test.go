@@ -2,13 +2,19 @@ package coordinator
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
+	"io"
 	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"google.golang.org/grpc"
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
@@ -16,6 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/raftnode"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
@@ -176,3 +183,52 @@ func TestTheRosterIsSwappedAndRevokesKeys(t *testing.T) {
 		t.Errorf("after a restore: %v, leads %v, %v; index %d, before the read %d", got, leads, err, c1.node.CommitIndex(), index)
 	}
 }
+
+func TestRaftAndMetricsRefuseARevokedCoordinator(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	ca := certstest.CA(t)
+	c1, removed := startMember(t, ca, "c1"), certstest.Store(t, ca, certs.Identity{Role: certs.Coordinator, Name: "c2"})
+	client := clientOf(t, certstest.Store(t, ca, certs.Identity{Role: certs.Admin, Name: "a"}), c1)
+	server := httptest.NewUnstartedServer(c1.server.MetricsHandler())
+	server.Listener = metrics.Guard(server.Listener, certstest.Store(t, ca, certs.Identity{Role: certs.Coordinator, Name: "c1"}))
+	server.Start()
+	defer server.Close()
+	reader := &http.Client{Transport: &http.Transport{TLSClientConfig: removed.Client(certs.HTTP, certs.Coordinator, "")}}
+	defer reader.CloseIdleConnections()
+	dial := func() (net.Conn, error) {
+		return (&tls.Dialer{Config: removed.Client(certs.Raft, certs.Coordinator, "")}).DialContext(ctx, "tcp", c1.Address)
+	}
+	transport := raft.NewNetworkTransport(dialOnly{dial: dial, closed: make(chan struct{})}, 1, time.Minute, io.Discard)
+	defer transport.Close()
+	check := func(isServed bool) {
+		t.Helper()
+		request := raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("c2")}}
+		if err := transport.RequestPreVote("c1", "c1", &request, &raft.RequestPreVoteResponse{}); (err == nil) != isServed {
+			t.Errorf("raft: %v", err)
+		}
+		response, err := reader.Get("https://" + server.Listener.Addr().String() + "/healthz") //nolint:noctx // the server is local
+		requireError(t, err, nil, "")
+		_, _ = io.Copy(io.Discard, response.Body) // keeps the connection
+		if response.Body.Close(); (response.StatusCode == http.StatusOK) != isServed {
+			t.Errorf("metrics: %s", response.Status)
+		}
+	}
+	check(true)
+	r := coordinatorapi.Roster{Revision: 1, Data: []byte(`{}`), Revoked: []string{removed.KeyHash()}}
+	requireError(t, client.SetRoster(ctx, 0, r, ""), nil, "")
+	check(false) // on the open connections
+	reader.CloseIdleConnections()
+	check(false)
+}
+
+// dialOnly is a raft.StreamLayer that accepts no connections.
+type dialOnly struct {
+	dial   func() (net.Conn, error)
+	closed chan struct{}
+}
+
+func (d dialOnly) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) { return d.dial() }
+func (d dialOnly) Accept() (net.Conn, error)                                { <-d.closed; return nil, net.ErrClosed }
+func (d dialOnly) Close() error                                             { close(d.closed); return nil }
+func (dialOnly) Addr() net.Addr                                             { return &net.TCPAddr{} }

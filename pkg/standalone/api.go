@@ -7,9 +7,11 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/revoked"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
@@ -125,5 +127,5 @@ func (s *Supervisor) publicHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", s.handleHealthz)
 	mux.HandleFunc("GET /metrics", s.handleMetrics)
-	return mux
+	return revoked.List(func(key string) bool { return s.isMember() && slices.Contains(s.roster().Revoked, key) }).Handler(mux)
 }

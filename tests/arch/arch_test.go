@@ -46,7 +46,7 @@ var layers = [][]string{
 		"pkg/vdisk/internal/blob", "pkg/vdisk/internal/osfile", "pkg/vdisk/internal/unpack", "pkg/vdisk/internal/vhd",
 		"pkg/vdisk/vdi", "pkg/vdisk/vmdk", "pkg/internal/disks/bay", "pkg/internal/webui/overview",
 		"pkg/internal/certificates/acmedns", "pkg/internal/certificates/tlscert", "pkg/internal/admin/dumpfile", "pkg/internal/machines/peer",
-		"pkg/internal/machines/machineapi",
+		"pkg/internal/certificates/revoked", "pkg/internal/machines/machineapi",
 		"pkg/internal/kube/progress", "pkg/internal/backups/restic", "pkg/internal/disks/osdhold",
 		"pkg/internal/files/filelock", "pkg/internal/files/pathid", "pkg/internal/machines/datadir", "pkg/internal/keys/keyexport",
 		"pkg/internal/supervisor/wait"},
@@ -107,7 +107,10 @@ var neighbours = map[string][]string{
 	"pkg/internal/supervisor/listen":      {"pkg/internal/supervisor/gateway", "pkg/internal/supervisor/page"},
 	"pkg/internal/supervisor/gateway":     {"pkg/internal/supervisor/members"}, // for the name of its daemon
 	"pkg/rescue":                          {"pkg/operator/pods"},
-	"pkg/certs":                           {"pkg/coordinator/raftnode", "pkg/metrics", "pkg/rpc/coordinatorapi"},
+	"pkg/certs": {
+		"pkg/coordinator/raftnode", "pkg/metrics", "pkg/rpc/coordinatorapi", "pkg/internal/certificates/revoked",
+	},
+	"pkg/internal/certificates/revoked": {"pkg/coordinator/raftnode"},
 
 	"pkg/rpc/coordinatorapi/coordinatorv1": {"pkg/rpc/coordinatorapi"},
 	"pkg/preflight": { // to check free space, ports and packages

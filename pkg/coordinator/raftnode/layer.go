@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/revoked"
 )
 
 // layer implements raft's stream layer. It carries raft's connections between coordinators over mutual TLS. It can
@@ -23,6 +24,7 @@ type layer struct {
 	address address
 	moved   map[string]string // see Config.Moved
 	history string            // see Config.History
+	revoked revoked.List
 
 	mu           sync.Mutex
 	disconnected bool
@@ -37,10 +39,10 @@ type address string
 func (address) Network() string  { return "tcp" }
 func (a address) String() string { return string(a) }
 
-func newLayer(cfg Config) *layer {
+func newLayer(cfg Config, isRevoked revoked.List) *layer {
 	return &layer{
 		Listener: cfg.Listener, certs: cfg.Certs, address: address(cfg.Address), moved: cfg.Moved, history: cfg.History,
-		conns: map[net.Conn]struct{}{},
+		revoked: isRevoked, conns: map[net.Conn]struct{}{},
 	}
 }
 
@@ -96,13 +98,14 @@ func (l *layer) probe(ctx context.Context, m Member) error {
 type trackedConn struct {
 	net.Conn
 
+	raw   net.Conn // the key in layer.conns
 	layer *layer
 }
 
 // Close closes the connection.
 func (k *trackedConn) Close() error {
 	k.layer.mu.Lock()
-	delete(k.layer.conns, k.Conn)
+	delete(k.layer.conns, k.raw)
 	k.layer.mu.Unlock()
 	return k.Conn.Close() //nolint:wrapcheck // implements net.Conn, so the error is passed on unchanged
 }
@@ -115,7 +118,7 @@ func (l *layer) track(c net.Conn) (net.Conn, error) {
 		return nil, fault.New(fault.Unavailable, "this coordinator has stopped participating in the quorum")
 	}
 	l.conns[c] = struct{}{}
-	return &trackedConn{c, l}, nil
+	return &trackedConn{l.revoked.Conn(c), c, l}, nil
 }
 
 // disconnectAll closes all connections and refuses new ones.

@@ -3,7 +3,9 @@ package raftnode
 import (
 	"fmt"
 	"io"
+	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -15,6 +17,8 @@ type machine struct {
 	mu      sync.RWMutex
 	state   *fsm.State
 	changed chan struct{} // closed with the next change
+	// roster is that of the state. Heartbeats read it, so it must not wait for mu.
+	roster atomic.Pointer[fsm.Roster]
 }
 
 var _ raft.FSM = (*machine)(nil)
@@ -30,8 +34,14 @@ func (m *machine) next() <-chan struct{} {
 
 // notify wakes the goroutines that wait for a change. The caller holds mu.
 func (m *machine) notify() {
+	m.roster.Store(m.state.Roster)
 	close(m.changed)
 	m.changed = make(chan struct{})
+}
+
+func (m *machine) isRevoked(key string) bool {
+	r := m.roster.Load()
+	return r != nil && slices.Contains(r.Revoked, key)
 }
 
 func (m *machine) view(f func(*fsm.State)) {

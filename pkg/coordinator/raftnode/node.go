@@ -162,7 +162,7 @@ func (n *Node) startRaft() error {
 	if err != nil {
 		return fmt.Errorf("open snapshots: %w", err)
 	}
-	n.layer = newLayer(n.cfg)
+	n.layer = newLayer(n.cfg, n.machine.isRevoked)
 	n.transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: n.layer, MaxPool: 3, Timeout: 20 * n.cfg.Heartbeat, Logger: log,
 		// No pipelining. In raft 1.7.3, a pipeline can block forever after a follower rejects an append: nothing reads the responses any
