@@ -21,19 +21,24 @@ import (
 )
 
 func inviteCommand() *cobra.Command {
-	var address string
-	var yes, dryRun bool
+	var address, cancel string
+	var yes, dryRun, list bool
 	var valid time.Duration
 	cmd := &cobra.Command{
 		Use:   "invite",
 		Short: "Print a token with which another machine joins this cluster",
 		Long: "Enter the token on the other machine, when `holdfast join` asks for it. It admits one machine, which becomes an " +
-			"administrator of the cluster, so keep it secret.\n\n" +
+			"administrator of the cluster, so keep it secret. If it has leaked, cancel it.\n\n" +
 			"If the cluster listens on a loopback address, the command first moves it to this machine's network address. That restarts Ceph's " +
 			"daemons, and mounted volumes pause for some seconds. Volumes that the kernel has attached must be unmounted for the move.",
-		Example: "  holdfast invite\n  holdfast invite --yes --ceph-addr 10.0.0.1 -o json",
+		Example: "  holdfast invite\n  holdfast invite --yes --ceph-addr 10.0.0.1 -o json\n  holdfast invite --cancel all",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if list {
+				return listInvitations(cmd)
+			} else if cmd.Flags().Changed("cancel") {
+				return cancelInvitations(cmd, cancel, dryRun)
+			}
 			sharing, err := callSupervisor(cmd, machineapi.Share, machineapi.ShareRequest{Address: address, DryRun: true})
 			if err != nil {
 				return err
@@ -54,7 +59,7 @@ func inviteCommand() *cobra.Command {
 			}
 			return emit(cmd, invitation, nil, func(w io.Writer) {
 				fmt.Fprintf(cmd.ErrOrStderr(), "Run `holdfast join` on the next machine before %s, and enter this token:\n",
-					invitation.Expires.Local().Format("2006-01-02 15:04")) //nolint:gosmopolitan // for the user's own clock
+					localMinute(invitation.Expires))
 				fmt.Fprintln(w, invitation.Token)
 			})
 		},
@@ -62,7 +67,12 @@ func inviteCommand() *cobra.Command {
 	cmd.Flags().StringVar(&address, "ceph-addr", "", "`IP` address to which a cluster on loopback moves (default: that of the default route)")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "move a cluster away from loopback without asking")
 	cmd.Flags().DurationVar(&valid, "ttl", time.Hour, "how long the token is valid, up to 168h")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the address that the cluster would use")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the address that the cluster would use, or what would be cancelled")
+	cmd.Flags().BoolVar(&list, "list", false, "list the invitations that can still be used")
+	cmd.Flags().StringVar(&cancel, "cancel", "", "cancel the invitation with this `ID` of --list, or \"all\"")
+	for _, other := range []string{"ceph-addr", "ttl"} {
+		cmd.MarkFlagsMutuallyExclusive("list", "cancel", other)
+	}
 	addOutputFlag(cmd)
 	return cmd
 }

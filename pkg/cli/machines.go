@@ -144,6 +144,9 @@ func printMachines(w io.Writer, all *localapi.Machines) {
 	for _, line := range all.Work {
 		fmt.Fprintf(w, "changing: %s\n", line)
 	}
+	if n := len(all.Invitations); n > 0 {
+		fmt.Fprintf(w, "open invitations: %d; see `holdfast invite --list`\n", n)
+	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "\nMACHINE\tADDRESS\tSTATE\tRUNS")
 	for _, m := range all.List {

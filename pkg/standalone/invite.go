@@ -20,7 +20,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/passphrase"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
@@ -33,8 +32,6 @@ const (
 	callCheck peer.Method[joinRequest, joinOffer] = "/v1/check"
 	callJoin  peer.Method[joinRequest, welcome]   = "/v1/join"
 )
-
-const maxInvitation = 7 * 24 * time.Hour
 
 type hello struct {
 	CA   []byte    `json:"ca"`
@@ -79,32 +76,6 @@ var sharedEntities = [...]string{daemon.Admin, daemon.Provisioner, daemon.Node}
 type inviter struct {
 	*installation
 	access *cephAccess
-}
-
-func (iv *inviter) invite(ctx context.Context, request machineapi.InviteRequest) (machineapi.Invitation, error) {
-	if request.Valid <= 0 || request.Valid > maxInvitation {
-		return machineapi.Invitation{}, fault.New(fault.Invalid, "a token can be valid for up to %s, not for %s", maxInvitation, request.Valid)
-	}
-	ca, err := certs.ReadCA(iv.coordinatorDir(caDir))
-	if err != nil {
-		return machineapi.Invitation{}, err
-	}
-	me := iv.self()
-	address, err := netip.ParseAddrPort(me.At(me.Ports.Supervisor))
-	if err != nil {
-		return machineapi.Invitation{}, fmt.Errorf("read this machine's address: %w", err)
-	}
-	token, err := roster.NewToken(address, ca.Cert)
-	if err != nil {
-		return machineapi.Invitation{}, err
-	}
-	var expires time.Time
-	err = iv.member.ChangeRoster(ctx, "invited a machine", func(r *roster.Roster) error {
-		expires = time.Now().Add(request.Valid)
-		r.Invite(token, time.Now(), expires)
-		return nil
-	})
-	return machineapi.Invitation{Token: token.Reveal(), Expires: expires.UTC().Truncate(time.Second), Address: address.String()}, err
 }
 
 func (iv *inviter) joinHandler() http.Handler {

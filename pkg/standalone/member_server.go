@@ -80,6 +80,7 @@ func (s *Supervisor) registerMachines(mux *http.ServeMux) {
 		return
 	}
 	machineapi.Invite.Handle(mux, s.inviter.invite)
+	machineapi.Invitations.Handle(mux, s.inviter.invitations)
 	machineapi.List.Handle(mux, func(ctx context.Context, _ peer.None) (*localapi.Machines, error) {
 		s.observer.refreshObservation(ctx)
 		seen, _, err := s.observer.snapshot()

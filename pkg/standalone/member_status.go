@@ -26,6 +26,7 @@ import (
 func (s *Supervisor) machines(ctx context.Context, seen observation, failed error) *localapi.Machines {
 	r := s.roster()
 	all := &localapi.Machines{This: s.state.Member, Quorum: failed == nil && !seen.Stale()}
+	all.Invitations = describeInvitations(r, r.OpenInvitations(time.Now()))
 	outdated := false // Ceph still counts on a machine that is absent
 	for _, m := range r.Machines {
 		if m.Name == s.state.Member {

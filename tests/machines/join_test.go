@@ -51,6 +51,15 @@ func TestJoin(t *testing.T) {
 	m2.joinRefused("cannot reach the address", token, "--ceph-addr", "127.0.0.1")
 	m2.joinRefused("not from the cluster", altered(token, 0))
 	m2.joinRefused("does not know this token", altered(token, 16))
+	leaked := m1.invite()
+	open := m1.status().Machines.Invitations
+	if len(open) != 2 || open[1].By != "m1" || !strings.Contains(m1.holdfast("invite", "--list"), open[1].ID) {
+		t.Fatalf("open invitations: %+v", open)
+	}
+	m1.holdfast("invite", "--cancel", "all", "--dry-run")
+	m1.holdfast("invite", "--cancel", open[1].ID)
+	m1.refused("no open invitation", "invite", "--cancel", open[1].ID)
+	m2.joinRefused("it was cancelled", leaked)
 	for _, closed := range []struct {
 		on   *machine
 		port int
@@ -83,7 +92,7 @@ func TestJoin(t *testing.T) {
 	m3.join(m2.invite(), "--no-monitor", "--name", "spare")
 	m3.raise()
 	m3.awaitSettled(3, 2, 0)
-	if s := m3.status(); s.OSDs.Total != 2 || len(s.Machines.Find("spare").Roles) > 0 {
+	if s := m3.status(); s.OSDs.Total != 2 || len(s.Machines.Find("spare").Roles)+len(s.Machines.Invitations) > 0 {
 		t.Errorf("after the joins: %d OSDs, %+v", s.OSDs.Total, s.Machines.List)
 	}
 	m3.write(m3.mount("data", "rbd")).stop()

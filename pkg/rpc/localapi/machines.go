@@ -1,6 +1,9 @@
 package localapi
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Machines describes a cluster that spans several machines, or is ready to.
 type Machines struct {
@@ -15,6 +18,17 @@ type Machines struct {
 	Summary string `json:"summary"`
 	// Work describes the change that is in progress, or what it waits for.
 	Work []string `json:"work,omitempty"`
+	// Invitations lists the tokens of `holdfast invite` that can still be used.
+	Invitations []OpenInvitation `json:"invitations,omitempty"`
+}
+
+// OpenInvitation describes a token without revealing it.
+type OpenInvitation struct {
+	ID      string    `json:"id"`
+	By      string    `json:"by,omitempty"` // the machine that issued it; unknown if an older Holdfast has changed the list
+	Expires time.Time `json:"expires"`
+	// UsedBy is the machine that has got the cluster's keys with it, and has not finished its join.
+	UsedBy string `json:"used_by,omitempty"`
 }
 
 // Machine is one machine of the cluster.

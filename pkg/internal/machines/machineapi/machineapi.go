@@ -15,6 +15,8 @@ const (
 	Share peer.Method[ShareRequest, Sharing] = "/v1/machines/share"
 	// Invite creates a token.
 	Invite peer.Method[InviteRequest, Invitation] = "/v1/machines/invite"
+	// Invitations lists or cancels the open invitations.
+	Invitations peer.Method[InvitationsRequest, []localapi.OpenInvitation] = "/v1/machines/invitations"
 	// List returns the machines. It needs no quorum.
 	List peer.Method[peer.None, *localapi.Machines] = "/v1/machines/list"
 	// Maintain requests or ends a maintenance during which a machine's Ceph daemons are stopped.
@@ -65,9 +67,19 @@ type InviteRequest struct {
 
 // Invitation is the output of `holdfast invite`.
 type Invitation struct {
+	ID      string    `json:"id,omitempty"` // "" from an older supervisor
 	Token   string    `json:"token"`
 	Expires time.Time `json:"expires"`
 	Address string    `json:"address"` // IP:PORT at which the new machine reaches the cluster
+}
+
+// AllInvitations stands for the IDs of all open invitations.
+const AllInvitations = "all"
+
+// InvitationsRequest selects open invitations.
+type InvitationsRequest struct {
+	ID     string `json:"id"`
+	Cancel bool   `json:"cancel,omitempty"`
 }
 
 // MaintainRequest is the request of Maintain.

@@ -17,16 +17,49 @@ type Invitation struct {
 	Expires time.Time `json:"expires"`
 	// Key is the hash of the key that has used the token. That key may use it again, because a join can be interrupted.
 	Key string `json:"key,omitempty"`
+	// By is the machine that has issued the token. An older program does not set it, and may drop it.
+	By string `json:"by,omitempty"`
 }
+
+// ID identifies the invitation to users. It does not help to guess the secret.
+func (i Invitation) ID() string { return i.Hash[:min(len(i.Hash), 8)] }
 
 // keepExpired is how long an invitation stays listed after it has expired, so that its holder learns the reason for the refusal.
 const keepExpired = 24 * time.Hour
 
 // Invite stores an invitation. It also forgets old invitations. A machine that used one and never started stays listed, because it may
 // have the cluster's keys.
-func (r *Roster) Invite(t Token, now, expires time.Time) {
+func (r *Roster) Invite(t Token, by string, now, expires time.Time) Invitation {
 	r.Invitations = slices.DeleteFunc(r.Invitations, func(i Invitation) bool { return now.Sub(i.Expires) > keepExpired })
-	r.Invitations = append(r.Invitations, Invitation{Hash: certs.HashOf(t.Secret), Expires: expires.UTC()})
+	r.Invitations = append(r.Invitations, Invitation{Hash: certs.HashOf(t.Secret), Expires: expires.UTC(), By: by})
+	return r.Invitations[len(r.Invitations)-1]
+}
+
+// JoiningWith returns the name of the machine that has used an invitation and has not started yet, or "".
+func (r *Roster) JoiningWith(i Invitation) string {
+	if at := slices.IndexFunc(r.Machines, func(m Machine) bool { return m.Key == i.Key && m.Stage == Joining }); at >= 0 {
+		return r.Machines[at].Name
+	}
+	return ""
+}
+
+// OpenInvitations returns the invitations with which a machine that is not a member can still get the cluster's keys.
+func (r *Roster) OpenInvitations(now time.Time) []Invitation {
+	return slices.DeleteFunc(slices.Clone(r.Invitations), func(i Invitation) bool {
+		return !i.Expires.After(now) || i.Key != "" && r.JoiningWith(i) == ""
+	})
+}
+
+// Cancel drops invitations.
+func (r *Roster) Cancel(list []Invitation) {
+	r.Invitations = slices.DeleteFunc(r.Invitations, func(i Invitation) bool {
+		return slices.ContainsFunc(list, func(cancelled Invitation) bool { return cancelled.Hash == i.Hash })
+	})
+}
+
+// dropInvitationsOf drops the unused invitations that a machine may have issued, because its terminal or its disk may show their tokens.
+func (r *Roster) dropInvitationsOf(name string) {
+	r.Invitations = slices.DeleteFunc(r.Invitations, func(i Invitation) bool { return i.Key == "" && (i.By == name || i.By == "") })
 }
 
 const inviteAgain = "run `holdfast invite` on a machine of the cluster to get a new one"
@@ -37,7 +70,7 @@ func (r *Roster) CheckInvitation(secret storage.Secret, key string, now time.Tim
 	i := slices.IndexFunc(r.Invitations, func(i Invitation) bool { return i.Hash == hash })
 	switch {
 	case i < 0:
-		return nil, fault.New(fault.Denied, "the cluster does not know this token: %s", inviteAgain)
+		return nil, fault.New(fault.Denied, "the cluster does not know this token, or it was cancelled: %s", inviteAgain)
 	case r.Invitations[i].Key != "" && r.Invitations[i].Key != key, slices.Contains(r.Revoked, key):
 		return nil, fault.New(fault.Denied, "the token has already been used: %s", inviteAgain)
 	case !r.Invitations[i].Expires.After(now):
@@ -75,6 +108,7 @@ func (r *Roster) Readmit(secret storage.Secret, m Machine, now time.Time) error 
 	listed.NoMonitor = m.NoMonitor || former.NoMonitor
 	if former.Key != m.Key {
 		r.Revoked = append(r.Revoked, former.Key)
+		r.dropInvitationsOf(m.Name)
 	}
 	for i, monitor := range r.Ceph.Monitors {
 		if monitor.Node == m.Name {

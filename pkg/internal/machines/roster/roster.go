@@ -201,12 +201,13 @@ func (r *Roster) FollowMonitors() {
 	}
 }
 
-// Remove revokes a machine's key and takes its stateless daemons away.
+// Remove revokes a machine's key, drops its invitations, and takes its stateless daemons away.
 func (r *Roster) Remove(m *Machine) {
 	m.Stage, m.Maintenance = Removed, Maintenance{}
 	if !slices.Contains(r.Revoked, m.Key) {
 		r.Revoked = append(r.Revoked, m.Key)
 	}
+	r.dropInvitationsOf(m.Name)
 	its := func(name string) bool { return name == m.Name }
 	r.Managers, r.MetadataServers = slices.DeleteFunc(r.Managers, its), slices.DeleteFunc(r.MetadataServers, its)
 }

@@ -76,8 +76,8 @@ func TestATokenTrustsOnlyItsCA(t *testing.T) {
 
 func TestAdmit(t *testing.T) {
 	r, token, second := three(), newToken(t, "10.0.0.1:1"), newToken(t, "10.0.0.1:1")
-	r.Invite(token, now, now.Add(time.Hour))
-	r.Invite(second, now, now.Add(time.Hour))
+	r.Invite(token, "m1", now, now.Add(time.Hour))
+	r.Invite(second, "m1", now, now.Add(time.Hour))
 	machine := func(name, key string) Machine { return Machine{Name: name, Address: "10.0.0.4", Key: key, First: true} }
 	for _, c := range []struct {
 		what  string
@@ -107,9 +107,40 @@ func TestAdmit(t *testing.T) {
 	if bytes.Contains(r.Encode(), []byte(token.Secret.Reveal())) {
 		t.Error("the roster has a secret")
 	}
-	r.Invite(token, now.Add(48*time.Hour), now.Add(49*time.Hour))
+	r.Invite(token, "m1", now.Add(48*time.Hour), now.Add(49*time.Hour))
 	if len(r.Machines) != 4 || len(r.Invitations) != 1 {
 		t.Errorf("two days later: %s", r.Encode())
+	}
+}
+
+func TestInvitationsAreListedCancelledAndDroppedWithTheirMachine(t *testing.T) {
+	r, tokens := three(), map[string]Token{}
+	invite := func(name, by string, valid time.Duration) Invitation {
+		tokens[name] = newToken(t, "10.0.0.1:1")
+		return r.Invite(tokens[name], by, now, now.Add(valid))
+	}
+	requireOpen := func(want ...Invitation) {
+		t.Helper()
+		if open := r.OpenInvitations(now); !slices.EqualFunc(open, want, func(a, b Invitation) bool { return a.ID() == b.ID() }) {
+			t.Fatalf("open: %+v, want %+v", open, want)
+		}
+	}
+	invite("expired", "m1", 0)
+	kept, cancelled, used := invite("kept", "m1", time.Hour), invite("cancelled", "m1", time.Hour), invite("used", "m3", time.Hour)
+	ofRemoved, ofOlder := invite("of the removed machine", "m3", time.Hour), invite("of an older version", "", time.Hour)
+	if err := r.Admit(tokens["used"].Secret, Machine{Name: "m4", Address: "10.0.0.4", Key: "k"}, now); err != nil {
+		t.Fatal(err)
+	}
+	requireOpen(kept, cancelled, used, ofRemoved, ofOlder)
+	r.Cancel([]Invitation{cancelled})
+	r.Remove(r.Machine("m3"))
+	requireOpen(kept, used)
+	r.Machine("m4").Stage = ""
+	requireOpen(kept)
+	for name, token := range tokens {
+		if _, err := r.CheckInvitation(token.Secret, "thief", now); (err == nil) != (name == "kept") {
+			t.Errorf("the token %q: %v", name, err)
+		}
 	}
 }
 
@@ -178,7 +209,7 @@ func FuzzParse(f *testing.F) {
 func TestAReinstalledMachineReplacesItsKeyAndLosesItsMonitor(t *testing.T) {
 	r, token := three(), newToken(t, "10.0.0.2:1")
 	r.Machines[0].First = true
-	r.Invite(token, now, now.Add(time.Hour))
+	r.Invite(token, "m1", now, now.Add(time.Hour))
 	for range 2 { // the join may be repeated
 		if err := r.Readmit(token.Secret, Machine{Name: "m1", Address: "10.0.0.1", Key: "new"}, now); err != nil {
 			t.Fatal(err)
@@ -195,7 +226,7 @@ func TestAReinstalledMachineReplacesItsKeyAndLosesItsMonitor(t *testing.T) {
 
 func TestReservedNamesAreRefusedWithTheirReason(t *testing.T) {
 	r, token := three(), newToken(t, "10.0.0.2:1")
-	r.Invite(token, now, now.Add(time.Hour))
+	r.Invite(token, "m1", now, now.Add(time.Hour))
 	for name, reason := range map[string]string{"localhost": "--name", "default": "CRUSH", "coordinator": "certificates", "A_": "lower-case"} {
 		err := r.Admit(token.Secret, Machine{Name: name, Address: "10.0.0.4", Key: "new"}, now)
 		if !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), reason) {

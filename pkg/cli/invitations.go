@@ -1,0 +1,61 @@
+//go:build linux
+
+package cli
+
+import (
+	"fmt"
+	"io"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+)
+
+func localMinute(t time.Time) string {
+	return t.Local().Format("2006-01-02 15:04") //nolint:gosmopolitan // for the user's own clock
+}
+
+func listInvitations(cmd *cobra.Command) error {
+	list, err := callSupervisor(cmd, machineapi.Invitations, machineapi.InvitationsRequest{ID: machineapi.AllInvitations})
+	if err != nil {
+		return err
+	}
+	return emit(cmd, list, nil, func(w io.Writer) {
+		if len(list) == 0 {
+			fmt.Fprintln(w, "no invitation is open")
+			return
+		}
+		t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+		fmt.Fprintln(t, "ID\tISSUED ON\tEXPIRES\tUSED BY")
+		for _, i := range list {
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", i.ID, orDash(i.By), localMinute(i.Expires), orDash(i.UsedBy))
+		}
+		_ = t.Flush() // there is nowhere to report a terminal write error
+	})
+}
+
+func cancelInvitations(cmd *cobra.Command, id string, dryRun bool) error {
+	list, err := callSupervisor(cmd, machineapi.Invitations, machineapi.InvitationsRequest{ID: id, Cancel: !dryRun})
+	if err != nil {
+		return err
+	}
+	return emit(cmd, list, nil, func(w io.Writer) {
+		if len(list) == 0 {
+			fmt.Fprintf(w, "no invitation is open; `%s nodes list` shows the machines that have used one\n", self(cmd))
+		}
+		for _, i := range list {
+			if dryRun {
+				fmt.Fprintf(w, "~ invitation %s would be cancelled (dry run: nothing was done)\n", i.ID)
+			} else {
+				fmt.Fprintf(w, "cancelled invitation %s\n", i.ID)
+			}
+			if i.UsedBy != "" {
+				fmt.Fprintf(w, "%s has already got the cluster's keys with it. To revoke its certificates, run `%s nodes remove %s`\n",
+					i.UsedBy, self(cmd), shell.Quote(i.UsedBy))
+			}
+		}
+	})
+}

@@ -1,0 +1,76 @@
+package standalone
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+const maxInvitation = 7 * 24 * time.Hour
+
+func (iv *inviter) invite(ctx context.Context, request machineapi.InviteRequest) (machineapi.Invitation, error) {
+	if request.Valid <= 0 || request.Valid > maxInvitation {
+		return machineapi.Invitation{}, fault.New(fault.Invalid, "a token can be valid for up to %s, not for %s", maxInvitation, request.Valid)
+	}
+	ca, err := certs.ReadCA(iv.coordinatorDir(caDir))
+	if err != nil {
+		return machineapi.Invitation{}, err
+	}
+	me := iv.self()
+	address, err := netip.ParseAddrPort(me.At(me.Ports.Supervisor))
+	if err != nil {
+		return machineapi.Invitation{}, fmt.Errorf("read this machine's address: %w", err)
+	}
+	token, err := roster.NewToken(address, ca.Cert)
+	if err != nil {
+		return machineapi.Invitation{}, err
+	}
+	var stored roster.Invitation
+	err = iv.member.ChangeRoster(ctx, "invited a machine", func(r *roster.Roster) error {
+		stored = r.Invite(token, me.Name, time.Now(), time.Now().Add(request.Valid))
+		return nil
+	})
+	return machineapi.Invitation{
+		ID: stored.ID(), Token: token.Reveal(), Expires: stored.Expires.Truncate(time.Second), Address: address.String(),
+	}, err
+}
+
+// invitations reads the coordinators' log even if it cancels nothing, because this machine's roster may lack a new invitation.
+func (iv *inviter) invitations(ctx context.Context, request machineapi.InvitationsRequest) (list []localapi.OpenInvitation, err error) {
+	action := ""
+	if request.Cancel {
+		action = "cancelled an invitation"
+	}
+	err = iv.member.ChangeRoster(ctx, action, func(r *roster.Roster) error {
+		chosen := r.OpenInvitations(time.Now())
+		if request.ID != machineapi.AllInvitations {
+			if chosen = slices.DeleteFunc(chosen, func(i roster.Invitation) bool { return i.ID() != request.ID }); len(chosen) == 0 {
+				// The ID is not repeated, because it may be a token.
+				return fault.New(fault.NotFound, "no open invitation has this ID: see `%s`. If a machine has already used it, `%s` shows it",
+					datadir.Command(iv.dir, "invite", "--list"), datadir.Command(iv.dir, "nodes", "list"))
+			}
+		}
+		if list = describeInvitations(r, chosen); request.Cancel {
+			r.Cancel(chosen)
+		}
+		return nil
+	})
+	return list, err
+}
+
+func describeInvitations(r *roster.Roster, open []roster.Invitation) []localapi.OpenInvitation {
+	list := []localapi.OpenInvitation{}
+	for _, i := range open {
+		list = append(list, localapi.OpenInvitation{ID: i.ID(), By: i.By, Expires: i.Expires.Truncate(time.Second), UsedBy: r.JoiningWith(i)})
+	}
+	return list
+}
