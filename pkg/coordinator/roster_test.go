@@ -35,6 +35,7 @@ type liveMember struct {
 	node   *raftnode.Node
 	server *Server
 	api    *grpc.Server
+	key    string
 }
 
 // startMember starts a coordinator with an empty directory. c1 bootstraps a cluster, and the others wait to be added. A member whose name
@@ -48,7 +49,7 @@ func startMember(t *testing.T, ca certs.Pair, name string) liveMember {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := liveMember{Member: raftnode.Member{Name: name, Address: port.For(certs.GRPC).Addr().String()}}
+	m := liveMember{Member: raftnode.Member{Name: name, Address: port.For(certs.GRPC).Addr().String()}, key: store.KeyHash()}
 	config := raftnode.Config{Name: name, Dir: t.TempDir(), Address: m.Address, Listener: port.For(certs.Raft), Certs: store, Stall: time.Hour}
 	if name == "c1" {
 		config.Members = []raftnode.Member{m.Member}
@@ -220,6 +221,24 @@ func TestRaftAndMetricsRefuseARevokedCoordinator(t *testing.T) {
 	check(false) // on the open connections
 	reader.CloseIdleConnections()
 	check(false)
+}
+
+func TestARevokedCoordinatorStillVotesForItsOwnRemoval(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	ca := certstest.CA(t)
+	c1, c2 := startMember(t, ca, "c1"), startMember(t, ca, "c2")
+	client := clientOf(t, certstest.Store(t, ca, certs.Identity{Role: certs.Admin, Name: "a"}), c1)
+	requireError(t, addThrough(ctx, client, c2), nil, "")
+	r := coordinatorapi.Roster{Revision: 1, Data: []byte(`{}`), Revoked: []string{c2.key}}
+	requireError(t, client.SetRoster(ctx, 0, r, ""), nil, "")
+	r.Revision++
+	requireError(t, client.SetRoster(ctx, 1, r, ""), nil, "")
+	_, err := coordinatorapi.Call(ctx, client,
+		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
+			return api.RemoveMember(ctx, &coordinatorv1.RemoveMemberRequest{Name: c2.Name}, o...)
+		})
+	requireError(t, err, nil, "")
 }
 
 // dialOnly is a raft.StreamLayer that accepts no connections.

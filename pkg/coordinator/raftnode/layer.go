@@ -24,7 +24,8 @@ type layer struct {
 	address address
 	moved   map[string]string // see Config.Moved
 	history string            // see Config.History
-	revoked revoked.List
+	// refuses reports whether the peer with a name and a key must be cut off now.
+	refuses func(name, key string) bool
 
 	mu           sync.Mutex
 	disconnected bool
@@ -39,10 +40,10 @@ type address string
 func (address) Network() string  { return "tcp" }
 func (a address) String() string { return string(a) }
 
-func newLayer(cfg Config, isRevoked revoked.List) *layer {
+func newLayer(cfg Config, refuses func(name, key string) bool) *layer {
 	return &layer{
 		Listener: cfg.Listener, certs: cfg.Certs, address: address(cfg.Address), moved: cfg.Moved, history: cfg.History,
-		revoked: isRevoked, conns: map[net.Conn]struct{}{},
+		refuses: refuses, conns: map[net.Conn]struct{}{},
 	}
 }
 
@@ -118,7 +119,18 @@ func (l *layer) track(c net.Conn) (net.Conn, error) {
 		return nil, fault.New(fault.Unavailable, "this coordinator has stopped participating in the quorum")
 	}
 	l.conns[c] = struct{}{}
-	return &trackedConn{l.revoked.Conn(c), c, l}, nil
+	name := peerName(c)
+	return &trackedConn{revoked.List(func(key string) bool { return l.refuses(name, key) }).Conn(c), c, l}, nil
+}
+
+// peerName returns "" if the peer has no identity.
+func peerName(c net.Conn) string {
+	t, ok := c.(*tls.Conn)
+	if !ok || len(t.ConnectionState().PeerCertificates) == 0 {
+		return ""
+	}
+	id, _ := certs.IdentityOf(t.ConnectionState().PeerCertificates[0]) // the handshake has checked it
+	return id.Name
 }
 
 // disconnectAll closes all connections and refuses new ones.

@@ -16,6 +16,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -162,7 +163,9 @@ func (n *Node) startRaft() error {
 	if err != nil {
 		return fmt.Errorf("open snapshots: %w", err)
 	}
-	n.layer = newLayer(n.cfg, n.machine.isRevoked)
+	var started atomic.Pointer[raft.Raft]
+	// A revoked coordinator is served until it has left the configuration, because its removal may need its own vote.
+	n.layer = newLayer(n.cfg, func(name, key string) bool { return n.machine.isRevoked(key) && !mayBeMember(started.Load(), name) })
 	n.transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: n.layer, MaxPool: 3, Timeout: 20 * n.cfg.Heartbeat, Logger: log,
 		// No pipelining. In raft 1.7.3, a pipeline can block forever after a follower rejects an append: nothing reads the responses any
@@ -177,7 +180,14 @@ func (n *Node) startRaft() error {
 	if n.raft, err = raft.NewRaft(rc, n.machine, n.store, n.store, snapshots, n.transport); err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), n.transport.Close())
 	}
+	started.Store(n.raft)
 	return nil
+}
+
+// mayBeMember reports whether the latest configuration has a member, or is not known yet. It does not wait for raft.
+func mayBeMember(r *raft.Raft, name string) bool {
+	return r == nil ||
+		slices.ContainsFunc(r.GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return string(s.ID) == name })
 }
 
 // raft returns the library's configuration.
