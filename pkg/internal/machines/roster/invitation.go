@@ -46,7 +46,8 @@ func (r *Roster) JoiningWith(i Invitation) string {
 // OpenInvitations returns the invitations with which a machine that is not a member can still get the cluster's keys.
 func (r *Roster) OpenInvitations(now time.Time) []Invitation {
 	return slices.DeleteFunc(slices.Clone(r.Invitations), func(i Invitation) bool {
-		return !i.Expires.After(now) || i.Key != "" && r.JoiningWith(i) == ""
+		hasJoined := slices.ContainsFunc(r.Members(), func(m Machine) bool { return m.Key == i.Key })
+		return !i.Expires.After(now) || hasJoined || slices.Contains(r.Revoked, i.Key)
 	})
 }
 

@@ -135,8 +135,12 @@ func TestInvitationsAreListedCancelledAndDroppedWithTheirMachine(t *testing.T) {
 	r.Cancel([]Invitation{cancelled})
 	r.Remove(r.Machine("m3"))
 	requireOpen(kept, used)
+	invite("replaces the attempt", "m1", time.Hour)
+	if err := r.Admit(tokens["replaces the attempt"].Secret, Machine{Name: "m4", Address: "10.0.0.4", Key: "other"}, now); err != nil {
+		t.Fatal(err)
+	}
 	r.Machine("m4").Stage = ""
-	requireOpen(kept)
+	requireOpen(kept, used) // the first machine could still use it under another name
 	for name, token := range tokens {
 		if _, err := r.CheckInvitation(token.Secret, "thief", now); (err == nil) != (name == "kept") {
 			t.Errorf("the token %q: %v", name, err)
