@@ -79,18 +79,19 @@ func recoverFilesystem(ctx context.Context, c ceph.Cluster) error {
 // startMDS starts the MDS after the manager. The order matters because a new manager blocklists the CephFS client of its dead predecessor.
 // An MDS that starts afterwards does not wait for that client to reconnect (MDSRank::reconnect_start).
 func (s *startup) startMDS(ctx context.Context) error {
+	var before cephadmin.Filesystem
 	err := wait.Within(ctx, mgrTimeout, "no manager became active", s.paths.Log(), func(ctx context.Context) (bool, error) {
 		c, err := s.access.connect(ctx)
 		if err != nil {
 			return false, err
 		}
 		mgr, err := cephadmin.MgrDump(ctx, c)
-		return mgr.Available && mgr.ActiveGID != s.oldMgr, err
+		if err != nil || !mgr.Available || mgr.ActiveGID == s.oldMgr {
+			return false, err
+		}
+		before, err = s.mdsMap(ctx)
+		return err == nil, err
 	})
-	if err != nil {
-		return err
-	}
-	before, err := s.mdsMap(ctx)
 	if err != nil {
 		return err
 	}
