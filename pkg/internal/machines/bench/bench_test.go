@@ -58,7 +58,7 @@ func TestOnlyAnOSDThatIsMuchSlowerThanItsClassIsNamed(t *testing.T) {
 	if why := whyUnknown(compareOSDs(tree, samples)); why != "" {
 		t.Errorf("the result is unknown: %s", why)
 	}
-	for _, silent := range []map[int][]time.Duration{{0: {0}, 1: {0}}, {0: {ms}, 4: {ms}}} {
+	for _, silent := range []map[int][]time.Duration{{0: {0}, 1: {0}, 4: {ms}}, {0: {ms}, 4: {ms}}} {
 		if whyUnknown(compareOSDs(tree, silent)) == "" {
 			t.Errorf("the latencies %v count as evidence", silent)
 		}

@@ -64,8 +64,8 @@ func whyUnknown(list []OSDLatency) string {
 	if !slices.ContainsFunc(list, func(o OSDLatency) bool { return o.Others != nil }) {
 		return "no two OSDs of one device class have reported their latency"
 	}
-	if !slices.ContainsFunc(list, func(o OSDLatency) bool { return o.Latency > 0 }) {
-		return "every OSD has reported 0 ms: its writes take less than a millisecond, or it has not measured them yet"
+	if !slices.ContainsFunc(list, func(o OSDLatency) bool { return o.Others != nil && o.Latency > 0 }) {
+		return "the comparable OSDs have all reported 0 ms: their writes take less than a millisecond, or they have not measured them yet"
 	}
 	return ""
 }
