@@ -11,10 +11,10 @@ func TestAMachineThatMissedWritesNeedsNoBackfill(t *testing.T) {
 	l := longLab(t, 3)
 	l.grow(3)
 	m1, m3 := l.m(1), l.m(3)
-	m1.holdfast("rbd", "create", "--size", "256M", "rbd/missed")
+	m1.holdfast("rbd", "--", "create", "--size", "256M", "rbd/missed")
 	m1.ceph("osd", "set", "nobackfill")
 	m3.off()
-	m1.holdfast("rbd", "bench", "rbd/missed", "--io-type", "write", "--io-pattern", "rand", "--io-size", "4K", "--io-total", "16000K",
+	m1.holdfast("rbd", "--", "bench", "rbd/missed", "--io-type", "write", "--io-pattern", "rand", "--io-size", "4K", "--io-total", "16000K",
 		"--rbd-cache=false", "--rbd-io-scheduler=none")
 	m1.awaitPGs("all PGs lack a copy", func(state string) bool { return strings.Contains(state, "undersized") })
 	m3.on()

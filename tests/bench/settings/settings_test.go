@@ -66,7 +66,7 @@ func start(b *testing.B, hasCephsDefaults bool) cluster {
 	b.Cleanup(func() { c.run("down", "--force", "--wipe", "--yes"); _ = os.Remove(c.files()) })
 	c.holdfast([]string{"PATH=" + programs + ":" + os.Getenv("PATH")}, "up", "--disk", disk)
 	for daemon, option := range map[string]string{"osd.0": "osd_mon_report_interval", "mds.a": "mds_tick_interval"} {
-		value := c.run("ceph", "--admin-daemon", filepath.Join(c.dir, "run", daemon+".asok"), "config", "get", option)
+		value := c.run("ceph", "--", "--admin-daemon", filepath.Join(c.dir, "run", daemon+".asok"), "config", "get", option)
 		if strings.Contains(value, `"5`) != hasCephsDefaults {
 			b.Fatalf("%s has the settings of the other side: %s", daemon, value)
 		}
@@ -98,13 +98,13 @@ var rbdResult = regexp.MustCompile(`elapsed:.* ops/sec: +([\d.]+)`)
 func BenchmarkBlocks(b *testing.B) {
 	sides := [2]cluster{start(b, false), start(b, true)}
 	for _, c := range sides {
-		c.run("rbd", "create", "--size", "1G", "rbd/bench")
+		c.run("rbd", "--", "create", "--size", "1G", "rbd/bench")
 	}
 	for _, w := range []struct{ pattern, kind, size, total string }{
 		{"seq", "write", "4M", "1G"}, {"seq", "read", "4M", "1G"}, {"rand", "write", "4K", "32M"}, {"rand", "read", "4K", "96M"},
 	} {
 		compare(b, sides, w.pattern+"-"+w.kind, blockRounds, func(c cluster, _ int) float64 {
-			out := c.run("rbd", "bench", "rbd/bench", "--rbd-cache=false",
+			out := c.run("rbd", "--", "bench", "rbd/bench", "--rbd-cache=false",
 				"--io-pattern", w.pattern, "--io-type", w.kind, "--io-size", w.size, "--io-total", w.total)
 			found := rbdResult.FindStringSubmatch(out)
 			if found == nil {
