@@ -14,6 +14,7 @@ func TestAReleasedClusterOnDisksStartsWithItsDataAndLargerCaches(t *testing.T) {
 	long.Only(t)
 	first, _ := loop.Disk(t, 32<<30)
 	second, _ := loop.Disk(t, 32<<30)
+	first, second = loop.Link(t, first, "first"), loop.Link(t, second, "second") // the released version needs such names
 	c := newCluster(t, released.Fourth)
 	requireOptions := func(v version, options ...string) {
 		t.Helper()

@@ -47,6 +47,18 @@ func Disk(t testing.TB, size int64, flags ...string) (device, file string) {
 	return device, file
 }
 
+// Link gives a device a name in /dev/disk/by-id until the test finishes, as udev does for a real disk.
+func Link(t testing.TB, device, name string) string {
+	t.Helper()
+	link := fmt.Sprintf("/dev/disk/by-id/holdfast-test-%d-%s", os.Getpid(), filepath.Base(t.TempDir())+name)
+	_ = os.Remove(link) // of a killed test
+	if err := errors.Join(os.MkdirAll(filepath.Dir(link), 0o755), os.Symlink(device, link)); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.Remove(link) })
+	return link
+}
+
 // Attach attaches a file to a new device. The flags are those of losetup.
 func Attach(file string, flags ...string) (device string, err error) {
 	for range 10 {

@@ -3,7 +3,6 @@ package standalone
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,16 +17,7 @@ import (
 func loopDisk(t *testing.T, name string) (link, dev string) {
 	t.Helper()
 	dev, _ = loop.Disk(t, 2<<30)
-	if err := os.MkdirAll("/dev/disk/by-id", 0o755); err != nil {
-		t.Fatal(err)
-	}
-	link = filepath.Join("/dev/disk/by-id", fmt.Sprintf("holdfast-test-%d-%s", os.Getpid(), filepath.Base(t.TempDir())+name))
-	_ = os.Remove(link)
-	if err := os.Symlink(dev, link); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.Remove(link) })
-	return link, dev
+	return loop.Link(t, dev, name), dev
 }
 
 func TestRawDisks(t *testing.T) {
