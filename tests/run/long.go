@@ -192,9 +192,6 @@ func longParts() []part {
 		onMachines("outages", 36, "-run "+outageTests, "several machines: each one fails, cold boots, second failures, new addresses"),
 		onMachines("departures", 27, "-run "+departureTests, "several machines: they leave, are replaced or reinstalled, or are rescued"),
 		onMachines("upgrades", 19, "-run "+upgradeTests, "several machines: upgrades of Ceph under writes; a released cluster grows"),
-		onMachines("machines", 20,
-			"-skip "+strings.Join([]string{outageTests, departureTests, upgradeTests, keptMemberTests, backupTests, randomTests}, "|"),
-			"several machines: joining, the tutorial, commands, mounts and the status on each machine"),
 		{
 			name: "kept-operator", shows: "a cluster of the released operator, taken over by today's while pods write", minutes: 25, cores: 1,
 			needs: []command{buildReleased}, holds: "kubernetes",
@@ -224,6 +221,9 @@ func longParts() []part {
 					"./tests/kube/operator"),
 			},
 		},
+		onMachines("machines", 20,
+			"-skip "+strings.Join([]string{outageTests, departureTests, upgradeTests, keptMemberTests, backupTests, randomTests}, "|"),
+			"several machines: joining, the tutorial, commands, mounts and the status on each machine"),
 		{
 			name: "operator-disk", minutes: 14, cores: 1, holds: "kubernetes",
 			shows: "Ceph on three nodes of Kubernetes with one disk each: one disk is replaced, and then two at once",
