@@ -208,7 +208,7 @@ func TestRaftAndMetricsRefuseARevokedCoordinator(t *testing.T) {
 		if err := transport.RequestPreVote("c1", "c1", &request, &raft.RequestPreVoteResponse{}); (err == nil) != isServed {
 			t.Errorf("raft: %v", err)
 		}
-		response, err := reader.Get("https://" + server.Listener.Addr().String() + "/healthz") //nolint:noctx // the server is local
+		response, err := reader.Get("https://" + server.Listener.Addr().String() + "/healthz")
 		requireError(t, err, nil, "")
 		_, _ = io.Copy(io.Discard, response.Body) // keeps the connection
 		if response.Body.Close(); (response.StatusCode == http.StatusOK) != isServed {
