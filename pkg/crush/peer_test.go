@@ -4,12 +4,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"syscall"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
+	"github.com/holdfast-storage/holdfast/tests/bench/median"
 )
 
 // benchRounds is the number of times that this code and crushtool alternate.
@@ -43,10 +43,10 @@ func BenchmarkCrushtool(b *testing.B) {
 					own = append(own, float64(c.inputs)/measured(b, "this code", func() float64 { return mapTime(b, mapper, c.inputs) }))
 				}
 			}
-			ratio := median(own) / median(its)
+			ratio := median.Of(own) / median.Of(its)
 			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(median(own), "mappings/CPU-s")
-			b.ReportMetric(median(its), "crushtool-mappings/CPU-s")
+			b.ReportMetric(median.Of(own), "mappings/CPU-s")
+			b.ReportMetric(median.Of(its), "crushtool-mappings/CPU-s")
 			b.ReportMetric(ratio, "times-crushtool's")
 			if ratio < 1 {
 				b.Errorf("%s: %.2f times C's rate", c.name, ratio)
@@ -67,11 +67,6 @@ func measured(b *testing.B, what string, measure func() float64) float64 {
 	}
 	b.Skipf("SKIPPED: %s takes less than %.2f s of CPU, so that no rate comes of it", what, least)
 	return 0
-}
-
-func median(of []float64) float64 {
-	slices.Sort(of)
-	return of[len(of)/2]
 }
 
 func seconds(u syscall.Rusage) float64 {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/holdfast-storage/holdfast/tests/bench/median"
 )
 
 // call is one step in a volume's lifecycle. All steps receive the volume's name, and use it to find the results of earlier steps.
@@ -60,7 +62,7 @@ func (b *bench) compare(ctx context.Context, driver string, inFlight int, a, z s
 		fmt.Printf("%-8s %-16s %9d %10.1f/s %10.1f/s %7.2f %9.1f ms %9.1f ms %7.2f\n", driver, c.name, inFlight,
 			middle(x, rate), middle(y, rate), ratio(x, y, rate), middle(x, cpu), middle(y, cpu), ratio(x, y, cpu))
 	}
-	fmt.Printf("%-8s %-16s %9d %10.1f s  (background work after the calls)\n", driver, "settled", inFlight, median(settling))
+	fmt.Printf("%-8s %-16s %9d %10.1f s  (background work after the calls)\n", driver, "settled", inFlight, median.Of(settling))
 	return nil
 }
 
@@ -73,7 +75,7 @@ func middle(all []figures, of func(figures) float64) float64 {
 	for i, f := range all {
 		values[i] = of(f)
 	}
-	return median(values)
+	return median.Of(values)
 }
 
 // ratio returns the median of the per-round ratios.
@@ -82,12 +84,7 @@ func ratio(x, y []figures, of func(figures) float64) float64 {
 	for i := range x {
 		values[i] = of(x[i]) / of(y[i])
 	}
-	return median(values)
-}
-
-func median(values []float64) float64 {
-	slices.Sort(values)
-	return values[len(values)/2]
+	return median.Of(values)
 }
 
 // life runs each call for all volumes before it starts the next call. It waits for a call's background work in between, which would

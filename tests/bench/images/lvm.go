@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/holdfast-storage/holdfast/tests/bench/median"
 )
 
 // rootDisks is a script that creates two disks of 128 MiB in the folder $0: one with ext4 in a partition, one with ext4 in LVM.
@@ -46,7 +48,7 @@ func (b *bench) growRoots(ctx context.Context) error {
 				return err
 			}
 		}
-		fmt.Printf("grow a %s root from 128 MiB to 64 GiB: %.2f s\n", name, median(times))
+		fmt.Printf("grow a %s root from 128 MiB to 64 GiB: %.2f s\n", name, median.Of(times).Seconds())
 	}
 	return nil
 }

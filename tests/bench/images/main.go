@@ -12,7 +12,6 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime/debug"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/vdisktest"
+	"github.com/holdfast-storage/holdfast/tests/bench/median"
 )
 
 const mib = 1 << 20
@@ -226,7 +226,7 @@ func (b *bench) race(ctx context.Context, r race, raw string) error {
 			}
 		}
 	}
-	cp, qemu, ours := median(times["cp"]), median(times["qemu"]), median(times["holdfast"])
+	cp, qemu, ours := median.Of(times["cp"]).Seconds(), median.Of(times["qemu"]).Seconds(), median.Of(times["holdfast"]).Seconds()
 	fmt.Printf("%-36s %7.2f s %7.2f s %7.2f s %12.2f %12.2f %18.2f %4d MiB\n",
 		r.name, cp, qemu, ours, ours/cp, qemu/cp, ours/qemu, resident>>10)
 	return b.remove("source*")
@@ -278,9 +278,4 @@ func syncFile(path string) error {
 		return err
 	}
 	return file.Close()
-}
-
-func median(list []time.Duration) float64 {
-	slices.Sort(list)
-	return list[len(list)/2].Seconds()
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/tests/bench/median"
 	"github.com/holdfast-storage/holdfast/tests/loop"
 	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
@@ -85,12 +86,10 @@ func compare(b *testing.B, sides [2]cluster, name string, rounds int, rate func(
 		}
 		ratios = append(ratios, rates[0][round]/rates[1][round])
 	}
-	b.ReportMetric(median(ratios), name+"-ratio")
+	b.ReportMetric(median.Of(ratios), name+"-ratio")
 	b.Logf("%s: %.0f a second, %.0f with Ceph's defaults; ratio %.2f (%.2f to %.2f)",
-		name, median(rates[0]), median(rates[1]), median(ratios), slices.Min(ratios), slices.Max(ratios))
+		name, median.Of(rates[0]), median.Of(rates[1]), median.Of(ratios), slices.Min(ratios), slices.Max(ratios))
 }
-
-func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
 var rbdResult = regexp.MustCompile(`elapsed:.* ops/sec: +([\d.]+)`)
 

@@ -5,13 +5,13 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/tests/bench/median"
 	"github.com/holdfast-storage/holdfast/tests/kept/released"
 	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
@@ -30,13 +30,11 @@ func BenchmarkUp(b *testing.B) {
 		}
 	}
 	for unit, values := range map[string][2][]float64{"s": seconds, "MiB": mib} {
-		b.ReportMetric(median(values[0]), unit)
-		b.ReportMetric(median(values[1]), unit+"-released")
-		b.ReportMetric(median(values[0])/median(values[1]), unit+"-ratio")
+		b.ReportMetric(median.Of(values[0]), unit)
+		b.ReportMetric(median.Of(values[1]), unit+"-released")
+		b.ReportMetric(median.Of(values[0])/median.Of(values[1]), unit+"-ratio")
 	}
 }
-
-func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
 // measure creates a cluster and removes it. It returns the duration of `up` and the anonymous memory of the cluster's processes.
 func measure(b *testing.B, program string) (took time.Duration, mib float64) {
