@@ -106,9 +106,10 @@ func (s *State) rosterRevision() uint64 {
 }
 
 // IsRevoked reports whether the roster revokes the public key with this hash.
-func (s *State) IsRevoked(key string) bool {
-	return s.Roster != nil && slices.Contains(s.Roster.Revoked, key)
-}
+func (s *State) IsRevoked(key string) bool { return s.Roster.Revokes(key) }
+
+// Revokes reports whether the public key with this hash is revoked. A nil Roster revokes none.
+func (r *Roster) Revokes(key string) bool { return r != nil && slices.Contains(r.Revoked, key) }
 
 // KeepNewerRoster gives a state from a backup the current state's roster, unless the backup's roster is newer. An older roster would admit
 // removed machines and revoked keys again.

@@ -24,7 +24,7 @@ type layer struct {
 	address address
 	moved   map[string]string // see Config.Moved
 	history string            // see Config.History
-	// refuses reports whether the peer with a name and a key must be cut off now.
+	// refuses reports whether the peer with a name and a key must be disconnected now.
 	refuses func(name, key string) bool
 
 	mu           sync.Mutex

@@ -3,7 +3,6 @@ package raftnode
 import (
 	"fmt"
 	"io"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -39,10 +38,7 @@ func (m *machine) notify() {
 	m.changed = make(chan struct{})
 }
 
-func (m *machine) isRevoked(key string) bool {
-	r := m.roster.Load()
-	return r != nil && slices.Contains(r.Revoked, key)
-}
+func (m *machine) isRevoked(key string) bool { return m.roster.Load().Revokes(key) }
 
 func (m *machine) view(f func(*fsm.State)) {
 	m.mu.RLock()
