@@ -12,10 +12,18 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func localMinute(t time.Time) string {
 	return t.Local().Format("2006-01-02 15:04") //nolint:gosmopolitan // for the user's own clock
+}
+
+func invitationUser(i localapi.OpenInvitation) string {
+	if i.Used && i.UsedBy == "" {
+		return "an unlisted machine"
+	}
+	return orDash(i.UsedBy)
 }
 
 func listInvitations(cmd *cobra.Command) error {
@@ -31,7 +39,7 @@ func listInvitations(cmd *cobra.Command) error {
 		t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(t, "ID\tISSUED ON\tEXPIRES\tUSED BY")
 		for _, i := range list {
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", i.ID, orDash(i.By), localMinute(i.Expires), orDash(i.UsedBy))
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", i.ID, orDash(i.By), localMinute(i.Expires), invitationUser(i))
 		}
 		_ = t.Flush() // there is nowhere to report a terminal write error
 	})
@@ -55,6 +63,8 @@ func cancelInvitations(cmd *cobra.Command, id string, dryRun bool) error {
 			if i.UsedBy != "" {
 				fmt.Fprintf(w, "%s has already got the cluster's keys with it. To revoke its certificates, run `%s nodes remove %s`\n",
 					i.UsedBy, self(cmd), shell.Quote(i.UsedBy))
+			} else if i.Used {
+				fmt.Fprintln(w, "A machine that is no longer listed has already got the cluster's keys with it: see docs/security.md")
 			}
 		}
 	})

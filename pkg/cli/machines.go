@@ -18,6 +18,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
@@ -139,13 +140,13 @@ func followMachines(cmd *cobra.Command, done func(*localapi.Machines) bool) erro
 	return err
 }
 
-func printMachines(w io.Writer, all *localapi.Machines) {
+func printMachines(w io.Writer, dir string, all *localapi.Machines) {
 	fmt.Fprintf(w, "\nmachines: %s\n", all.Summary)
 	for _, line := range all.Work {
 		fmt.Fprintf(w, "changing: %s\n", line)
 	}
 	if n := len(all.Invitations); n > 0 {
-		fmt.Fprintf(w, "open invitations: %d; see `holdfast invite --list`\n", n)
+		fmt.Fprintf(w, "open invitations: %d; see `%s`\n", n, datadir.Command(dir, "invite", "--list"))
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "\nMACHINE\tADDRESS\tSTATE\tRUNS")

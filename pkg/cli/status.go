@@ -145,7 +145,7 @@ func printStatus(w io.Writer, s *localapi.Status, wide bool) {
 		return
 	}
 	if s.Machines != nil {
-		printMachines(w, s.Machines)
+		printMachines(w, s.DataDir, s.Machines)
 	}
 	if s.Client != "" {
 		printClient(w, s)

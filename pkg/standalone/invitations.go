@@ -67,10 +67,20 @@ func (iv *inviter) invitations(ctx context.Context, request machineapi.Invitatio
 	return list, err
 }
 
+// invitationsOfOneMachine answers for a cluster that has never invited a machine.
+func invitationsOfOneMachine(_ context.Context, request machineapi.InvitationsRequest) ([]localapi.OpenInvitation, error) {
+	if request.ID != machineapi.AllInvitations {
+		return nil, fault.New(fault.NotFound, "no open invitation has this ID: this cluster has never invited a machine")
+	}
+	return []localapi.OpenInvitation{}, nil
+}
+
 func describeInvitations(r *roster.Roster, open []roster.Invitation) []localapi.OpenInvitation {
 	list := []localapi.OpenInvitation{}
 	for _, i := range open {
-		list = append(list, localapi.OpenInvitation{ID: i.ID(), By: i.By, Expires: i.Expires.Truncate(time.Second), UsedBy: r.JoiningWith(i)})
+		list = append(list, localapi.OpenInvitation{
+			ID: i.ID(), By: i.By, Expires: i.Expires.Truncate(time.Second), Used: i.Key != "", UsedBy: r.JoiningWith(i),
+		})
 	}
 	return list
 }

@@ -73,6 +73,7 @@ func (s *Supervisor) registerMachines(mux *http.ServeMux) {
 		mux.HandleFunc("/v1/machines/", func(w http.ResponseWriter, _ *http.Request) {
 			peer.Fail(w, fault.New(fault.Precondition, "this cluster has only one machine: `holdfast invite` adds more"))
 		})
+		machineapi.Invitations.Handle(mux, invitationsOfOneMachine)
 		machineapi.Upgrade.Handle(mux, func(context.Context, machineapi.UpgradeRequest) (step machineapi.UpgradeStep, _ error) {
 			return step, fault.New(fault.Precondition, "this cluster has only one machine, whose daemons restart together: unmount the volumes, "+
 				"then run `%s` and `%s`", datadir.Command(s.dir, "down"), datadir.Command(s.dir, "up"))

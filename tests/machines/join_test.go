@@ -38,6 +38,9 @@ func TestJoin(t *testing.T) {
 	const base = 12000
 	m1.up("--osds", "1", "--osd-size", "1GiB", "--ceph-addr", m1.address, "--port-base", strconv.Itoa(base))
 	m1.refused("only one machine", "nodes", "remove", "m2")
+	if list := m1.holdfast("invite", "--list", "-o", "json"); strings.TrimSpace(list) != "[]" {
+		t.Errorf("open invitations of one machine: %s", list)
+	}
 	expired, token := m1.invite("--ttl", "1ms"), m1.invite()
 	if len(token) > 70 {
 		t.Errorf("the token has %d characters", len(token))

@@ -27,7 +27,9 @@ type OpenInvitation struct {
 	ID      string    `json:"id"`
 	By      string    `json:"by,omitempty"` // the machine that issued it; unknown if an older Holdfast has changed the list
 	Expires time.Time `json:"expires"`
-	// UsedBy is the machine that has got the cluster's keys with it, and has not finished its join.
+	// Used means that a machine has got the cluster's keys with it, and has not finished its join.
+	Used bool `json:"used,omitempty"`
+	// UsedBy is that machine. It is empty if another machine has joined under its name since.
 	UsedBy string `json:"used_by,omitempty"`
 }
 
