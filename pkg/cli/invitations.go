@@ -64,7 +64,8 @@ func cancelInvitations(cmd *cobra.Command, id string, dryRun bool) error {
 				fmt.Fprintf(w, "%s has already got the cluster's keys with it. To revoke its certificates, run `%s nodes remove %s`\n",
 					i.UsedBy, self(cmd), shell.Quote(i.UsedBy))
 			} else if i.Used {
-				fmt.Fprintln(w, "A machine that is no longer listed has already got the cluster's keys with it: see docs/security.md")
+				fmt.Fprintln(w, "A machine that is no longer listed has already got the cluster's keys with it. Cancelling revokes its "+
+					"certificates, but not those keys: wipe its system disk")
 			}
 		}
 	})

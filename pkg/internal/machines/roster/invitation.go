@@ -51,8 +51,14 @@ func (r *Roster) OpenInvitations(now time.Time) []Invitation {
 	})
 }
 
-// Cancel drops invitations.
+// Cancel drops invitations. It revokes a key that has used one and is no longer listed, because no removal can name that machine.
 func (r *Roster) Cancel(list []Invitation) {
+	for _, i := range list {
+		isListed := slices.ContainsFunc(r.Machines, func(m Machine) bool { return m.Key == i.Key })
+		if i.Key != "" && !isListed && !slices.Contains(r.Revoked, i.Key) {
+			r.Revoked = append(r.Revoked, i.Key)
+		}
+	}
 	r.Invitations = slices.DeleteFunc(r.Invitations, func(i Invitation) bool {
 		return slices.ContainsFunc(list, func(cancelled Invitation) bool { return cancelled.Hash == i.Hash })
 	})

@@ -146,6 +146,11 @@ func TestInvitationsAreListedCancelledAndDroppedWithTheirMachine(t *testing.T) {
 			t.Errorf("the token %q: %v", name, err)
 		}
 	}
+	before := len(r.Revoked)
+	r.Cancel(r.Invitations)
+	if revoked := r.Revoked[before:]; !slices.Equal(revoked, []string{"k"}) {
+		t.Errorf("cancelling all invitations revoked %q, want only the key of the replaced attempt", revoked)
+	}
 }
 
 func TestARescueWinsOverLaterRevisions(t *testing.T) {
