@@ -33,7 +33,7 @@ func sendMail(ctx context.Context, t Target, m Message) error {
 	if err != nil {
 		return err
 	}
-	// The library neither limits the wait for the greeting nor closes the connection after an error, so this function owns the connection.
+	// The library does not close the connection after most errors, so this function owns the connection.
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", t.Server)
 	if err != nil {
 		return fmt.Errorf("connect to the mail server: %w", err)
