@@ -241,6 +241,25 @@ func TestARevokedCoordinatorStillVotesForItsOwnRemoval(t *testing.T) {
 	requireError(t, err, nil, "")
 }
 
+func TestARevokedLeaderCanRemoveItself(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	ca := certstest.CA(t)
+	c1, c2 := startMember(t, ca, "c1"), startMember(t, ca, "c2")
+	client := clientOf(t, certstest.Store(t, ca, certs.Identity{Role: certs.Admin, Name: "a"}), c1)
+	requireError(t, addThrough(ctx, client, c2), nil, "")
+	r := coordinatorapi.Roster{Revision: 1, Data: []byte(`{}`), Revoked: []string{c1.key}}
+	requireError(t, client.SetRoster(ctx, 0, r, ""), nil, "")
+	r.Revision++
+	requireError(t, client.SetRoster(ctx, 1, r, ""), nil, "")
+	// The result may be unknown to c1, because c2 disconnects it as soon as it has stored the new configuration.
+	t.Log("the removal returned:", c1.node.Remove(ctx, c1.Name))
+	requireError(t, poll.Until(ctx, 20*time.Millisecond, func() (bool, error) {
+		members, err := c2.node.Members()
+		return len(members) == 1 && c2.node.Leader().Name == c2.Name, err
+	}), nil, "")
+}
+
 // dialOnly is a raft.StreamLayer that accepts no connections.
 type dialOnly struct {
 	dial   func() (net.Conn, error)
