@@ -23,7 +23,6 @@ import (
 )
 
 const (
-	blockRounds             = 5
 	directories, filesInOne = 20, 5000
 	writers                 = 4
 )
@@ -99,10 +98,14 @@ func BenchmarkBlocks(b *testing.B) {
 	for _, c := range sides {
 		c.run("rbd", "--", "create", "--size", "1G", "rbd/bench")
 	}
-	for _, w := range []struct{ pattern, kind, size, total string }{
-		{"seq", "write", "4M", "1G"}, {"seq", "read", "4M", "1G"}, {"rand", "write", "4K", "32M"}, {"rand", "read", "4K", "96M"},
+	for _, w := range []struct {
+		pattern, kind, size, total string
+		rounds                     int
+	}{
+		{"seq", "write", "4M", "1G", 5}, {"seq", "read", "4M", "1G", 5}, {"rand", "write", "4K", "32M", 5},
+		{"rand", "read", "4K", "48M", 21}, // single rounds differ by a third
 	} {
-		compare(b, sides, w.pattern+"-"+w.kind, blockRounds, func(c cluster, _ int) float64 {
+		compare(b, sides, w.pattern+"-"+w.kind, w.rounds, func(c cluster, _ int) float64 {
 			out := c.run("rbd", "--", "bench", "rbd/bench", "--rbd-cache=false",
 				"--io-pattern", w.pattern, "--io-type", w.kind, "--io-size", w.size, "--io-total", w.total)
 			found := rbdResult.FindStringSubmatch(out)
