@@ -52,6 +52,7 @@ func TestFindingsSayWhatIsAndWhatToDo(t *testing.T) {
 		{"memory for all OSDs", judgeMemory(memory{total: 16 * storage.GiB}, 4), OK, "OSDs on 4 disks need 16 GiB"},
 		{"memory for some OSDs", judgeMemory(memory{total: 16 * storage.GiB}, 5), Warning, "use at most 4 disks"},
 		{"shared memory for all OSDs", judgeSharedMemory(sizing.Memory{Total: 16 * storage.GiB, OSDs: 5}), OK, "get 1.3 GiB each"},
+		{"a limit", judgeSharedMemory(sizing.Memory{Total: 16 * storage.GiB, Limit: 4 * storage.GiB, OSDs: 1}), OK, "limited to 4 GiB"},
 		{"shared memory for small caches", judgeSharedMemory(sizing.Memory{Total: 4 * storage.GiB, OSDs: 6}), Warning, "341 MiB"},
 		{"AIO for all OSDs", judgeAIO(6144, 65536, 29), OK, "enough for 29 more OSDs"},
 		{"AIO for some OSDs", judgeAIO(6144, 65536, 30), Warning, "fs.aio-max-nr=1048576"},

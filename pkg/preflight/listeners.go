@@ -60,7 +60,7 @@ func tcpSockets(root string) (sockets procfs.NetTCP, err error) {
 	} else if err != nil {
 		return nil, err
 	}
-	for _, read := range []func() (procfs.NetTCP, error){system.NetTCP, system.NetTCP6} {
+	for _, read := range []func() (procfs.NetTCP, error){system.NetTCP, system.NetTCP6} { //nolint:staticcheck // netlink knows no root
 		table, err := read()
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // IPv6 may be disabled
 			return nil, err

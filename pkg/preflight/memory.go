@@ -29,7 +29,11 @@ func judgeSharedMemory(m sizing.Memory) Finding {
 		advice := "OSDs then work with small caches, which is slower. Add memory, or give Ceph more of it with `holdfast up --memory SIZE`"
 		return Finding{"memory", Warning, fmt.Sprintf("with OSDs on %d disks, %s", m.OSDs, m.Shortage()), advice}
 	}
-	return Finding{"memory", OK, fmt.Sprintf("%s; OSDs on %d disks get %s each", m.Total, m.OSDs, m.Cache(daemon.OSD)), ""}
+	available := m.Total.String()
+	if m.Limit > 0 {
+		available += fmt.Sprintf(", limited to %s", m.Limit)
+	}
+	return Finding{"memory", OK, fmt.Sprintf("%s; OSDs on %d disks get %s each", available, m.OSDs, m.Cache(daemon.OSD)), ""}
 }
 
 // judgeMemory evaluates the memory of a Kubernetes node. The disks parameter is the number of disks that have an OSD or could get one.

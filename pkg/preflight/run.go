@@ -92,7 +92,9 @@ func (cfg Config) hardware(ctx context.Context, kubernetes bool) []Finding {
 			enough = unreadableFinding("memory", "the limit", err)
 		} else if !kubernetes {
 			total, _ := sizing.TotalMemory(cfg.Root) // 0 gives an unknown result
-			enough = judgeSharedMemory(sizing.Memory{Total: total, Limit: limit, OSDs: all})
+			// The scan omits loop devices and disks that are missing.
+			existing := sizing.Read(daemon.Paths{Dir: filepath.Join(cfg.Root, cfg.DataDir)}).Disks
+			enough = judgeSharedMemory(sizing.Memory{Total: total, Limit: limit, OSDs: max(all, len(existing))})
 		}
 		findings = append(findings, enough, judgeSwap(m, kubernetes))
 	}
