@@ -64,7 +64,13 @@ func runCephToolHere(cmd *cobra.Command, args []string) error {
 		warnOfOverride(cmd.ErrOrStderr(), args, string(conf))
 	}
 	args = forceSkippedModule(args, cluster.ModulesDir, func() ([]cephadmin.Module, error) { return loadedModules(cmd.Context(), paths) })
-	return passThrough(cmd, command.Cmd{Name: cmd.Name(), Args: args, Env: paths.AdminEnvironment()})
+	if err := passThrough(cmd, command.Cmd{Name: cmd.Name(), Args: args, Env: paths.AdminEnvironment()}); err != nil || cmd.Name() != "ceph" {
+		return err
+	}
+	if err := checkStillConnects(cmd, paths, args); err != nil {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", err) // the exit status stays that of the program
+	}
+	return nil
 }
 
 func runCephToolInPod(cmd *cobra.Command, client kubectl.Client, args []string) error {

@@ -3,14 +3,23 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephconf"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 )
+
+const connectCheckTimeout = 30 * time.Second
 
 // attacherOptions are the options in the configuration of the programs that attach volumes in user space, apart from names and paths.
 const attacherOptions = `[client]
@@ -28,14 +37,22 @@ mon client ping timeout =
 client mount timeout =
 `
 
-// warnOfOverride warns if the arguments of `ceph` set an option that Holdfast overrides. Ceph accepts such a command without a word.
-func warnOfOverride(w io.Writer, args []string, conf string) {
+// parseConfigSet returns the target and the option if the arguments of `ceph` store a setting in the monitors.
+func parseConfigSet(args []string) (who, name string, ok bool) {
 	words := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "--force" })
 	i := slices.Index(words, "config")
 	if i < 0 || len(words) < i+5 || words[i+1] != "set" || slices.Contains(words[:i], "tell") || slices.Contains(words[:i], "daemon") {
+		return "", "", false
+	}
+	return words[i+2], words[i+3], true
+}
+
+// warnOfOverride warns if the arguments of `ceph` set an option that Holdfast overrides. Ceph accepts such a command without a word.
+func warnOfOverride(w io.Writer, args []string, conf string) {
+	who, name, ok := parseConfigSet(args)
+	if !ok {
 		return
 	}
-	who, name := words[i+2], words[i+3]
 	gateway := "[client.rgw]\n" + strings.ReplaceAll(strings.Join(daemon.GatewayOptions(), "\n"), "--", "")
 	var scopes []string
 	for _, source := range []struct{ text, scope string }{{conf, ""}, {gateway, "the S3 gateway"}, {attacherOptions, "volumes"}} {
@@ -53,4 +70,31 @@ func warnOfOverride(w io.Writer, args []string, conf string) {
 	if len(scopes) > 0 {
 		fmt.Fprintf(w, "warning: Holdfast needs its own value of %s, and overrides yours for %s\n", name, strings.Join(scopes, " and for "))
 	}
+}
+
+// checkStillConnects returns an error if a stored setting keeps the administrator from connecting. A plain `ceph config rm` then fails too,
+// so the error has the command that works: an option among the arguments comes before the stored one.
+func checkStillConnects(cmd *cobra.Command, paths daemon.Paths, args []string) error {
+	who, name, ok := parseConfigSet(args)
+	name = cephconf.Normalize(name)
+	if !ok || !(cephconf.Option{Section: "client.admin", Name: name}).Overrides(who, name) {
+		return nil
+	}
+	run := func(program string, args ...string) (command.Result, error) {
+		ctx, cancel := context.WithTimeout(cmd.Context(), connectCheckTimeout)
+		defer cancel()
+		return command.System{}.Run(ctx, command.Cmd{Name: program, Args: args, Env: paths.AdminEnvironment()})
+	}
+	_, failure := run("ceph", "fsid")
+	if failure == nil {
+		return nil
+	}
+	if usual, err := run("ceph-conf", "--show-config-value", name); err == nil { // it does not ask the monitors
+		override := "--" + name + "=" + strings.TrimSpace(string(usual.Stdout))
+		if _, err := run("ceph", override, "fsid"); err == nil {
+			return fault.New(fault.Invalid, "the value is stored, but no program can connect with it, and the cluster may not start again. "+
+				"Remove it with `%s ceph -- %s`", self(cmd), shell.Join(override, "config", "rm", who, name))
+		}
+	}
+	return fmt.Errorf(`the value is stored, but the next connection failed: see "Undo a change" in docs/settings.md: %w`, failure)
 }

@@ -98,7 +98,7 @@ func runUp(cmd *cobra.Command, _ []string) error {
 			applied, err = applied+2, errors.Join(err, limitMemory(cmd, dir))
 		}
 		if len(upArgs(cmd, dir)) > applied {
-			fmt.Fprintln(cmd.ErrOrStderr(), "note: these flags have no effect on a running cluster: run `holdfast down` first")
+			fmt.Fprintln(cmd.ErrOrStderr(), "note:", whyFlagsAreIgnored(cmd))
 		}
 	case err == nil && status.State == localapi.StateStopping:
 		if err = localapi.AwaitEnd(cmd.Context(), dir); err == nil {
@@ -113,6 +113,16 @@ func runUp(cmd *cobra.Command, _ []string) error {
 	}
 	show.close()
 	return endUp(cmd, dir, unit, err)
+}
+
+// whyFlagsAreIgnored explains the flags that `up` cannot apply to a running cluster. It proposes no restart that would not help.
+func whyFlagsAreIgnored(cmd *cobra.Command) string {
+	for _, name := range []string{"disk", "osds", "osd-size", "mons"} {
+		if cmd.Flags().Changed(name) {
+			return fmt.Sprintf("--%s only applies when a cluster is created. To add a disk, run `%s osd prepare DISK`", name, self(cmd))
+		}
+	}
+	return fmt.Sprintf("these flags have no effect on a running cluster: run `%s down` first", self(cmd))
 }
 
 // limitMemory applies --memory, if it is set, to a machine whose supervisor runs. The supervisor notices the change.
@@ -137,10 +147,11 @@ func limitMemory(cmd *cobra.Command, dir string) error {
 	case now.WhySmallCaches() != "":
 		fmt.Fprintf(w, "note: %s. An OSD gets small caches at its next start, and may use %s until then\n",
 			now.WhySmallCaches(), sizing.MinOSDMemory)
-	case wasLow:
-		fmt.Fprintf(w, "note: an OSD keeps its small caches until its next start, and may then use %s\n", now.Memory.Cache(daemon.OSD))
 	default:
 		fmt.Fprintf(w, "each OSD on a disk may use %s, unless you have set osd_memory_target\n", now.Memory.Cache(daemon.OSD))
+		if wasLow {
+			fmt.Fprintf(w, "note: an OSD that has started with small caches keeps them until it restarts; `%s status` lists those\n", self(cmd))
+		}
 	}
 	return nil
 }

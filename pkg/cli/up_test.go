@@ -19,3 +19,15 @@ func TestUpNamesTheChecksThatAffectTheHealth(t *testing.T) {
 		t.Errorf("got\n%s", text)
 	}
 }
+
+func TestUpProposesARestartOnlyForFlagsThatItApplies(t *testing.T) {
+	for flag, want := range map[string]string{"disk": "osd prepare DISK", "listen": "down` first"} {
+		cmd := upCommand()
+		if err := cmd.Flags().Set(flag, "x"); err != nil {
+			t.Fatal(err)
+		}
+		if got := whyFlagsAreIgnored(cmd); !strings.Contains(got, want) {
+			t.Errorf("--%s: %s", flag, got)
+		}
+	}
+}
