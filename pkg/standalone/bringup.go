@@ -278,8 +278,8 @@ func (oi *osdInspector) whyOSDsCannotStart(ctx context.Context, down []osdEntry)
 		} else if hold, held := osdhold.Read(oi.paths.Data(daemon.OSDRef(osd.ID))); held && hold.State != osdhold.Unverified {
 			reasons = append(reasons, fmt.Sprintf("%s %s", name, hold))
 		} else if d, looping := oi.children.Status(name); looping {
-			reasons = append(reasons,
-				fmt.Sprintf("%s cannot start: it has exited %d times; see %s. %s", name, d.Restarts, oi.children.Output(name), restoredHint))
+			reasons = append(reasons, fmt.Sprintf("%s cannot start: it has exited %d times; see %s. %s. %s",
+				name, d.Restarts, oi.children.Output(name), changedOptionHint(oi.dir), restoredHint))
 		}
 	}
 	return reasons

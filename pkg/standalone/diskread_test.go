@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -41,7 +42,10 @@ func TestTheAdviceForAnOSDThatCannotStart(t *testing.T) {
 		"`holdfast osd adopt DISK --yes`": func(f *facts) { f.absentOSDs = []string{"osd.2"} },
 		"`holdfast plan approve p1`":      func(f *facts) { f.observed.dead = []deadDisk{{osd: 2, plan: "p1"}} },
 		"`holdfast osd restore-file 2`":   func(f *facts) { f.observed.dead = []deadDisk{{osd: 2, stray: true}} },
-		"move it back":                    func(f *facts) { f.observed.dead = []deadDisk{{osd: 2, label: diskLabel{file: "/c/osd.2/block"}}} },
+		"`holdfast ceph config log`": func(f *facts) {
+			f.daemons, f.looping = []localapi.Daemon{{Name: "osd.2", PID: 7, Restarts: 5, Uptime: 1}}, []string{"osd.2"}
+		},
+		"move it back": func(f *facts) { f.observed.dead = []deadDisk{{osd: 2, label: diskLabel{file: "/c/osd.2/block"}}} },
 	} {
 		f := facts{observed: look(t, 2, osdDown, map[string]int{"active+undersized+degraded": 9})}
 		change(&f)

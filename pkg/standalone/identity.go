@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -141,7 +142,8 @@ func (s *State) adjust(o Options) error {
 		return fault.New(fault.Invalid, "invalid --coordinators %d: there must be 1, 3 or 5 coordinators, because a quorum needs a majority",
 			o.Coordinators)
 	case len(o.Disks) > 0 && !slices.Equal(o.Disks, disks):
-		return mismatch("--disk", strings.Join(o.Disks, " "), "disks: "+strings.Join(disks, " "))
+		return fmt.Errorf("%w, and add a disk with `%s`", mismatch("--disk", strings.Join(o.Disks, " "), "disks: "+strings.Join(disks, " ")),
+			datadir.Command(o.DataDir, "osd", "prepare", "DISK"))
 	}
 	if err := s.changeListen(o.Listen); err != nil {
 		return err

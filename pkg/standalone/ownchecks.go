@@ -160,15 +160,24 @@ func (f facts) mdsAction() string {
 		f.command("ceph", "fs", "set", daemon.Filesystem, "max_mds", "1"))
 }
 
+// stableSeconds is the uptime from which a daemon that has exited several times counts as running again.
+const stableSeconds = 30
+
+// changedOptionHint is for a daemon that keeps exiting. Ceph stores many values that a daemon rejects only at its next start.
+func changedOptionHint(dir string) string {
+	return fmt.Sprintf("If you have changed an option of Ceph, `%s` shows it", datadir.Command(dir, "ceph", "config", "log"))
+}
+
 // crashLoopCheck reports a daemon that has exited several times.
 func (f facts) crashLoopCheck(d localapi.Daemon) localapi.Check {
-	const stable = 30 // seconds
 	c := localapi.Check{
 		Code: string(codes.DaemonCrashloop), Severity: localapi.HealthWarn, Action: f.logHint(d.Name + ".out"),
-		Message: fmt.Sprintf("%s exited %d times (%s)", d.Name, d.Restarts, d.LastExit), SelfClearing: d.Uptime >= stable,
+		Message: fmt.Sprintf("%s exited %d times (%s)", d.Name, d.Restarts, d.LastExit), SelfClearing: d.Uptime >= stableSeconds,
 	}
 	if c.SelfClearing {
 		c.Action = d.Name + " is running again. If it keeps running, this warning clears within ten minutes; for the cause, " + c.Action
+	} else if kind, _, _ := strings.Cut(d.Name, "."); slices.Contains([]daemon.Kind{daemon.OSD, daemon.MDS, daemon.Mgr}, daemon.Kind(kind)) {
+		c.Action += ". " + changedOptionHint(f.dir)
 	}
 	return c
 }
@@ -207,6 +216,10 @@ func (f facts) osdDownAction() string {
 		return fmt.Sprintf("%s is not on this machine. If you have its disk, connect it and run `%s`. Otherwise replace it: run `%s`, and "+
 			"when the data is safe, `%s`", name, f.command("osd", "adopt", "DISK", "--yes"), f.command("osd", "prepare", "NEWDISK", "--yes"),
 			f.command("osd", "remove", strings.TrimPrefix(name, "osd."), "--yes"))
+	}
+	if slices.Contains(f.looping, name) &&
+		slices.ContainsFunc(f.daemons, func(d localapi.Daemon) bool { return d.Name == name && d.Uptime < stableSeconds }) {
+		return fmt.Sprintf("%s has exited several times: %s", name, f.logHint(name+".log"))
 	}
 	if i := slices.IndexFunc(f.daemons, func(d localapi.Daemon) bool { return d.Name == name && d.PID > 0 }); i >= 0 {
 		return fmt.Sprintf("%s is running, but is still starting or is hung: %s. If it is hung, run `kill -9 %d`, and it will be restarted",

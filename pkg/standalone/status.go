@@ -88,7 +88,7 @@ func (s *Supervisor) readMachine(ctx context.Context, f *facts) {
 	} else if !s.isClient() {
 		f.outdated = s.processes.outdated()
 	}
-	f.whySmallCaches = sizing.Read(s.paths).WhySmallCaches()
+	f.whySmallCaches, f.smallCaches = sizing.Read(s.paths).WhySmallCaches(), s.caches.smallCaches()
 	f.state, f.startupErr = s.life.current()
 	f.daemons, f.looping = s.children.List()
 	if s.state.CSI && f.state == localapi.StateUp {

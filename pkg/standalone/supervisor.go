@@ -61,6 +61,7 @@ type Supervisor struct {
 	exports   exportWatch
 	locked    lockedWatch
 	hangs     hangWatch
+	caches    *cacheWatch
 	clientsMu sync.Mutex // serialises the requests about the cluster's clients
 }
 
@@ -183,7 +184,7 @@ func (s *Supervisor) loops() []func(context.Context) {
 	} else { // among members, the leader does the repairs
 		list = append(list, s.observer.repair)
 	}
-	list = append(list, (&cacheWatch{installation: s.installation}).run, s.removeBenchVolumes)
+	list = append(list, s.caches.run, s.removeBenchVolumes)
 	return append(list, s.renew, s.s3.Run, s.ui.Run, s.watchHangs, s.watchCertificates, s.protection.Run, s.watchLockedVolumes)
 }
 

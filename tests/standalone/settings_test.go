@@ -71,6 +71,11 @@ func TestOSDsOnDisksGetCephsDefaultsAndUsersChangeThem(t *testing.T) {
 	if out := c.must("ceph", "config", "set", "osd", "osd_heartbeat_grace", "30"); !strings.Contains(out, "overrides yours") {
 		t.Errorf("no warning: %q", out)
 	}
+	undo := []string{"--ms_type=async+posix", "config", "rm", "global", "ms_type"}
+	if out := c.must("ceph", "config", "set", "global", "ms_type", "simple"); !strings.Contains(out, strings.Join(undo, " ")) {
+		t.Errorf("no way back from a value that locks the administrator out: %q", out)
+	}
+	c.tool(t, "", "ceph", undo...)
 	c.awaitOptions(t, "osd.1", "osd_memory_target=1000000000")
 	c.tool(t, "", "ceph", "config", "rm", "global", "osd_op_queue")
 	c.tool(t, "", "ceph", "config", "set", "global", "mon_max_pg_per_osd", "400")
@@ -84,6 +89,23 @@ func TestOSDsOnDisksGetCephsDefaultsAndUsersChangeThem(t *testing.T) {
 		t.Error("the status reports too little memory")
 	}
 	c.must("down", "--wipe", "--yes")
+}
+
+func TestTheStatusNotesSmallCachesUntilTheOSDRestarts(t *testing.T) {
+	system.Only(t)
+	c := newCluster(t)
+	c.must(append([]string{"up", "--no-csi", "--memory", "1GiB"}, c.withDisks(t, 1)...)...)
+	c.must("up", "--memory", "4GiB")
+	c.awaitOptions(t, "osd.0", "osd_memory_target=2405181680", "bluestore_cache_autotune=false")
+	if st := requireHealthy(t, c); !check(st, string(codes.MemoryLow)) {
+		t.Errorf("the status does not report the small caches: %+v", st.Checks)
+	}
+	c.must("down")
+	c.must("up")
+	c.awaitOptions(t, "osd.0", "osd_memory_target=2405181680", "bluestore_cache_autotune=true")
+	if check(requireHealthy(t, c), string(codes.MemoryLow)) {
+		t.Error("the status still reports small caches")
+	}
 }
 
 func TestSixOSDsInFourGiBKeepSmallCaches(t *testing.T) {

@@ -172,12 +172,12 @@ func storageTexts() map[Code]Text {
 		},
 		MemoryLow: {
 			Meaning: "The machine's memory, or the limit of `holdfast up --memory`, does not give each of its OSDs 896 MiB. The OSDs " +
-				"therefore start with small fixed caches, so that the machine does not run out of memory.",
+				"therefore start with small fixed caches, so that the machine does not run out of memory. They keep them until they restart.",
 			Impact: "The data is as safe as usual, but reads and small writes are slower. On a single machine, an OSD that was down also " +
 				"needs longer to recover.",
-			Diagnose: "`holdfast preflight` shows the memory and the number of disks.",
-			Fix: "Add memory, or give Ceph more of it with `holdfast up --memory SIZE`. An OSD gets larger caches at its next start " +
-				"(docs/settings.md).",
+			Diagnose: "`holdfast status` shows each OSD's share of the memory, or the OSDs that only need a restart.",
+			Fix: "Add memory, or give Ceph more of it with `holdfast up --memory SIZE`. Then run `holdfast down` and " +
+				"`holdfast up` (docs/settings.md).",
 			Verify: "`holdfast status` shows no HF-MEMORY-LOW.",
 		},
 		VolumeLost: {
