@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -165,6 +166,26 @@ func TestAnotherClientOfTheImageIsNamed(t *testing.T) {
 			t.Error("attached in spite of it")
 		}
 	})
+}
+
+func TestANodeWithANewAddressWaitsForTheWatchOfItsDeadClient(t *testing.T) {
+	for _, boot := range []string{"", "another boot"} {
+		bubble.Test(t, func(t *testing.T) {
+			const dead = "192.0.2.7:0/123"
+			r := newRig(t)
+			r.must(r.stageAs(mounted("", rwo)))
+			clear(r.machine.table)
+			clear(r.machine.attached)
+			r.boot = cmp.Or(boot, r.boot)
+			r.ceph.Watch("rbd", "", r.image, ceph.Watcher{Address: dead, Client: 9})
+			expiry := time.AfterFunc(30*time.Second, func() { _ = r.ceph.Connect().Fence(t.Context(), dead, time.Minute) })
+			defer expiry.Stop()
+			r.must(r.stageAs(mounted("", rwo)))
+			if expiry.Stop() {
+				t.Error("staged while the image had a watcher")
+			}
+		})
+	}
 }
 
 func TestABrokenAttachmentIsMadeAnewAndAnUnknownOneLeftAlone(t *testing.T) {

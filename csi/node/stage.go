@@ -30,6 +30,8 @@ type staging struct {
 	secrets map[string]string
 	// publication is the ID from the ControllerPublishVolume call that authorizes this call. It may be empty.
 	publication string
+	// wasAttached is set if this node has attached the volume before, perhaps before a reboot, and has not unstaged it.
+	wasAttached bool
 
 	// The connect method sets these fields.
 	site  clustermap.Cluster
@@ -110,9 +112,13 @@ func (s *Server) stage(ctx context.Context, st *staging) (*staged, error) {
 	if err := s.checkKubeletDir(st.target); err != nil {
 		return nil, err
 	}
-	old, err := s.current(st.volume)
+	old, err := s.state.load(st.volume)
 	if err != nil {
 		return nil, err
+	}
+	st.wasAttached = old != nil
+	if !s.ofThisBoot(old) {
+		old = nil
 	}
 	if old != nil {
 		ready, err := s.restage(ctx, st, old, s.fencedSince(ctx, st.volume))

@@ -88,6 +88,9 @@ func (s *Server) attachImage(ctx context.Context, st *staging, v *staged) error 
 func (s *Server) watchersBefore(ctx context.Context, st *staging, found bool) ([]ceph.Watcher, error) {
 	images := st.conn.Images(st.context.Pool, st.context.RadosNamespace)
 	if !found && capability.SingleNode(st.cap.mode) {
+		if st.wasAttached { // the machine may have had another address then
+			return awaitFree(ctx, images, st.context.Image, ownWatcherGrace, ownWatcherGrace)
+		}
 		return s.AwaitFree(ctx, images, st.context.Image, ownWatcherGrace)
 	}
 	return images.Watchers(ctx, st.context.Image)
@@ -174,6 +177,13 @@ func (s *Server) mountImage(v *staged, flags []string) error {
 func (s *Server) AwaitFree(
 	ctx context.Context, images ceph.Images, image string, timeout time.Duration,
 ) (watchers []ceph.Watcher, err error) {
+	return awaitFree(ctx, images, image, timeout, min(timeout, otherWatcherGrace))
+}
+
+// awaitFree is AwaitFree with separate timeouts for clients at this machine's addresses and for the others.
+func awaitFree(
+	ctx context.Context, images ceph.Images, image string, timeout, otherTimeout time.Duration,
+) (watchers []ceph.Watcher, err error) {
 	own := ownAddresses()
 	start := time.Now()
 	err = poll.Until(ctx, 500*time.Millisecond, func() (bool, error) {
@@ -186,7 +196,7 @@ func (s *Server) AwaitFree(
 		for _, w := range users {
 			addresses = append(addresses, w.Address)
 			if !own[hostOf(w.Address)] {
-				grace = min(timeout, otherWatcherGrace)
+				grace = otherTimeout
 			}
 		}
 		if deadline, ok := ctx.Deadline(); ok {
