@@ -228,6 +228,8 @@ func (f Facts) writes() Finding {
 		return Finding{Key: WritesStalled, Text: "stalled: a test write does not complete"}
 	case f.whyUnreliable() != "":
 		return Finding{Key: WritesUnknown, Text: "unknown: " + f.whyUnreliable()}
+	case f.hasCheck(codes.AddressLost): // the test write makes new connections, but the volumes keep those from the lost address
+		return Finding{Key: WritesUnknown, Text: "unknown: this machine has lost its address, so its volumes may hang"}
 	case f.hasCheck(codes.MDSDown):
 		return Finding{Key: WritesRBDOnly, Text: "RBD volumes are writable, but CephFS is blocked until its metadata server is active"}
 	default:

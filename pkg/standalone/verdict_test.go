@@ -94,6 +94,12 @@ func TestVerdict(t *testing.T) {
 			"HEALTH_WARN", "safe", "work", "2 more", "HF-DAEMON-CRASHLOOP",
 		},
 		{
+			"the address is lost, but a test write gets through", facts{
+				observed: look(t, 3, ok, map[string]int{"active+clean": 1}), lostAddress: "192.0.2.1",
+			},
+			"HEALTH_ERR", "safe", "unknown", "2 more", "HF-ADDRESS-LOST",
+		},
+		{
 			"there is one copy of everything", facts{observed: single(look(t, 3, ok, map[string]int{"active+clean": 1}))},
 			"HEALTH_OK", "not safe: there is one copy", "work", "none", "HF-NO-REDUNDANCY",
 		},
