@@ -240,7 +240,13 @@ func (c *Client) Restore(ctx context.Context, v Volume) error {
 			break
 		}
 	}
-	return errors.Join(errs...)
+	if err = errors.Join(errs...); err != nil {
+		// A mount can wait for half a minute, during which another machine may take the volume.
+		if taken := c.CheckPublished(ctx, v); errors.Is(taken, ErrTaken) {
+			return taken
+		}
+	}
+	return err
 }
 
 // requirePublishedHere returns an error if the volume is no longer published to this node, according to the controller. That
