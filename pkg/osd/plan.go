@@ -215,19 +215,20 @@ func (d *draft) addSuccessor(ctx context.Context, old Removal, successor *Reques
 // forecastTimeout is the timeout for asking the manager how much data an OSD has.
 const forecastTimeout = 10 * time.Second
 
-// forecast adds the amount of data that moves off an OSD and the estimated time, if the manager responds.
+// forecast adds the amount of data that moves off an OSD and the estimated time, if the manager knows it.
 func (d *draft) forecast(ctx context.Context, id int) error {
 	limited, cancel := context.WithTimeout(ctx, forecastTimeout)
 	defer cancel()
 	stats, err := cephadmin.OSDStats(limited, d.node.Cluster)
-	if isTemporary(err) || limited.Err() != nil && ctx.Err() == nil {
+	// Every OSD stores at least its maps. So 0 means that it is down, or has not reported yet.
+	data := storage.Bytes(statOf(stats, id).DataKB) * storage.KiB
+	if err == nil && data == 0 || isTemporary(err) || limited.Err() != nil && ctx.Err() == nil {
 		d.Notes = append(d.Notes, "data moves off it first; it takes as long as its data takes to be copied")
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	data := storage.Bytes(statOf(stats, id).DataKB) * storage.KiB
 	took := int64((data + placement.CopyRate - 1) / placement.CopyRate)
 	for i := range d.Steps {
 		if d.Steps[i].Kind == kindDrain {

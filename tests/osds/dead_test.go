@@ -1,14 +1,18 @@
 package osds
 
 import (
+	"context"
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
+	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/executable"
@@ -37,6 +41,7 @@ func TestTheEndOfAnOSDIsProposedWhenItsDiskDies(t *testing.T) {
 	b.agent(t, "--health-every", "1s")
 	b.holdfast(t, "osd", "prepare", string(disk), "--yes")
 	b.healthy(t)
+	b.awaitStatistics(t, 3)
 
 	if err := os.WriteFile(filepath.Join(tools, "failing"), []byte(b.loops[file]+"\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -77,6 +82,25 @@ func TestTheEndOfAnOSDIsProposedWhenItsDiskDies(t *testing.T) {
 		t.Error("the OSD is still in the tree")
 	}
 	b.healthy(t)
+}
+
+// awaitStatistics waits until the manager knows how much data an OSD has. A cluster can be healthy before a new OSD's first report.
+func (b *bench) awaitStatistics(t *testing.T, id int) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	err := poll.Until(ctx, time.Second, func() (bool, error) {
+		var usage struct {
+			Summary struct {
+				DataKB int64 `json:"total_kb_used_data"`
+			} `json:"summary"`
+		}
+		err := json.Unmarshal([]byte(b.ceph.Tool(t, "ceph", "osd", "df", daemon.OSDRef(id).Name(), "-f", "json")), &usage)
+		return usage.Summary.DataKB > 0, err
+	})
+	if err != nil {
+		t.Fatalf("the manager has no statistics of osd.%d: %v", id, err)
+	}
 }
 
 // proposed waits for a proposed plan that contains the text, and fails the test if any other plan is proposed.
