@@ -24,7 +24,9 @@ var (
 	advicePattern = regexp.MustCompile("(?s)^(?:on (m\\d): )?(?:(holdfast [^`]+)$|.*?`(holdfast [^`]+)`)")
 	placeholder   = regexp.MustCompile(`\b[A-Z]{2,}( |$)`)
 	// destructive matches the commands that the faults of this test never need.
-	destructive  = regexp.MustCompile(` (rescue|remove|delete|wipe|--wipe|down|leave)( |$)`)
+	destructive = regexp.MustCompile(` (rescue|remove|delete|wipe|--wipe|down|leave)( |$)`)
+	// endless matches the command that runs until the user interrupts it.
+	endless      = regexp.MustCompile(` status (-w|--watch)( |$)`)
 	needsConsent = regexp.MustCompile(` (pool raise|plan approve \S+)$`)
 	mountAdvice  = regexp.MustCompile(` volume (u?mount) (\S+)`)
 )
@@ -105,7 +107,7 @@ func commandOf(advice string) string {
 // only if the advice no longer applies, or a fault is in the way.
 func (r *randomRun) follow(m *machine, advice string, stillApplies func() bool) bool {
 	line, start := commandOf(advice), r.now()
-	if line == "" || placeholder.MatchString(line) || destructive.MatchString(line) {
+	if line == "" || placeholder.MatchString(line) || destructive.MatchString(line) || endless.MatchString(line) {
 		return false
 	}
 	if name := advicePattern.FindStringSubmatch(advice)[1]; name != "" {
