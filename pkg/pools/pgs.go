@@ -67,7 +67,7 @@ func (k *Keeper) Suggest(ctx context.Context, policies func(name string) []byte)
 		}
 	}
 	parent, err := plan.Hash(w.states())
-	return plan.Plan{Subject: subjectCopies, Parent: parent}, nil, err
+	return plan.Plan{Subject: SubjectCopies, Parent: parent}, nil, err
 }
 
 // hasFixedCopies reports whether a policy specifies a pool's number of copies. In that case, `holdfast pool set` also decides the pool's PG

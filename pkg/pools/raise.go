@@ -30,8 +30,8 @@ type Raise struct {
 	Application string          `json:"application,omitempty"` // the Ceph pool application in whose metadata the replica count is stored
 }
 
-// subjectCopies is the subject of plans for the copies of all pools.
-const subjectCopies = "copies of pools"
+// SubjectCopies is the subject of plans for the copies of all pools.
+const SubjectCopies = "copies of pools"
 
 // Named reports whether a policy specifies a pool's number of copies or tolerated failures. If so, the pool's replication is not adjusted
 // to the hardware automatically. The policies function returns the spec of a policy by name, or nil.
@@ -70,7 +70,7 @@ func (k *Keeper) planRaise(ctx context.Context, name string, policies func(strin
 		}
 		w.pgs = now.PGs
 	}
-	p = plan.Plan{Subject: subjectCopies, Disks: []plan.Disk{}, Excludes: []string{"placement"}}
+	p = plan.Plan{Subject: SubjectCopies, Disks: []plan.Disk{}, Excludes: []string{"placement"}}
 	after := w.states()
 	for i := range w.osds.Pools {
 		pool := &w.osds.Pools[i]

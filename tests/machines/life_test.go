@@ -28,7 +28,11 @@ func TestThreeMachines(t *testing.T) {
 	m3.await("one copy is not enough", func(s localapi.Status) bool {
 		return s.Machines.MayFail == 0 && strings.Contains(s.Machines.Summary, "one copy")
 	})
-	m3.raise()
+	m3.await("the pools can have more copies", func(s localapi.Status) bool { return strings.Contains(s.Verdict.Next, "pool raise") })
+	interrupted := m3.start("", "holdfast", "pool", "raise", "--yes")
+	l.eventually(settleLimit, "the plan runs", func() (bool, string) { return strings.Contains(interrupted.stderr.String(), "running"), "" })
+	interrupted.kill()
+	m2.holdfast("pool", "raise", "--yes")
 	m3.awaitSettled(3, 3, 1)
 	// Each machine observes the cluster at its own interval, so m1 can be a few seconds behind m3.
 	m1.await("one raise gave three copies on three machines", func(s localapi.Status) bool { return s.Machines.DataSurvives == 2 })
