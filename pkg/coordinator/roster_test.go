@@ -223,17 +223,25 @@ func TestRaftAndMetricsRefuseARevokedCoordinator(t *testing.T) {
 	check(false)
 }
 
-func TestARevokedCoordinatorStillVotesForItsOwnRemoval(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+// revokeOneOfTwo starts a leader and a follower, revokes the one with this index, and checks that they still commit.
+func revokeOneOfTwo(ctx context.Context, t *testing.T, revoked int) (client *coordinatorapi.Client, both [2]liveMember) {
+	t.Helper()
 	ca := certstest.CA(t)
-	c1, c2 := startMember(t, ca, "c1"), startMember(t, ca, "c2")
-	client := clientOf(t, certstest.Store(t, ca, certs.Identity{Role: certs.Admin, Name: "a"}), c1)
-	requireError(t, addThrough(ctx, client, c2), nil, "")
-	r := coordinatorapi.Roster{Revision: 1, Data: []byte(`{}`), Revoked: []string{c2.key}}
+	both[0], both[1] = startMember(t, ca, "c1"), startMember(t, ca, "c2")
+	client = clientOf(t, certstest.Store(t, ca, certs.Identity{Role: certs.Admin, Name: "a"}), both[0])
+	requireError(t, addThrough(ctx, client, both[1]), nil, "")
+	r := coordinatorapi.Roster{Revision: 1, Data: []byte(`{}`), Revoked: []string{both[revoked].key}}
 	requireError(t, client.SetRoster(ctx, 0, r, ""), nil, "")
 	r.Revision++
 	requireError(t, client.SetRoster(ctx, 1, r, ""), nil, "")
+	return client, both
+}
+
+func TestARevokedCoordinatorStillVotesForItsOwnRemoval(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	client, both := revokeOneOfTwo(ctx, t, 1)
+	c2 := both[1]
 	_, err := coordinatorapi.Call(ctx, client,
 		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
 			return api.RemoveMember(ctx, &coordinatorv1.RemoveMemberRequest{Name: c2.Name}, o...)
@@ -244,14 +252,8 @@ func TestARevokedCoordinatorStillVotesForItsOwnRemoval(t *testing.T) {
 func TestARevokedLeaderCanRemoveItself(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	ca := certstest.CA(t)
-	c1, c2 := startMember(t, ca, "c1"), startMember(t, ca, "c2")
-	client := clientOf(t, certstest.Store(t, ca, certs.Identity{Role: certs.Admin, Name: "a"}), c1)
-	requireError(t, addThrough(ctx, client, c2), nil, "")
-	r := coordinatorapi.Roster{Revision: 1, Data: []byte(`{}`), Revoked: []string{c1.key}}
-	requireError(t, client.SetRoster(ctx, 0, r, ""), nil, "")
-	r.Revision++
-	requireError(t, client.SetRoster(ctx, 1, r, ""), nil, "")
+	_, both := revokeOneOfTwo(ctx, t, 0)
+	c1, c2 := both[0], both[1]
 	// The result may be unknown to c1, because c2 disconnects it as soon as it has stored the new configuration.
 	t.Log("the removal returned:", c1.node.Remove(ctx, c1.Name))
 	requireError(t, poll.Until(ctx, 20*time.Millisecond, func() (bool, error) {
