@@ -28,7 +28,8 @@ func cephToolCommands() (list []*cobra.Command) {
 		cmd := &cobra.Command{
 			Use: name + " -- ARGUMENT...", Short: "Run Ceph's program " + name + " as the cluster's administrator",
 			Long: "The arguments after `--`, the standard input and output, and the exit status pass through unchanged. Holdfast does not check " +
-				"what the command does, but warns if `ceph config set` changes an option that Holdfast overrides.\n\n" +
+				"what the command does, but warns if `ceph config set` changes an option that Holdfast overrides, and fails with the " +
+				"remedy if the new value keeps clients from connecting.\n\n" +
 				"On Kubernetes the program runs in a monitor's pod, and you need permission to `exec` there. File names then refer to files in that " +
 				"pod: use `-` for the standard input or output.",
 			Example: fmt.Sprintf("  %[1]s %[2]s -- %[3]s\n  %[4]s %[1]s %[2]s -- %[3]s", "holdfast", name, example, "kubectl"),

@@ -89,7 +89,7 @@ func checkStillConnects(cmd *cobra.Command, paths daemon.Paths, args []string) e
 	if failure == nil {
 		return nil
 	}
-	if usual, err := run("ceph-conf", "--show-config-value", name); err == nil { // it does not ask the monitors
+	if usual, err := run("ceph-conf", "--show-config-value", name); err == nil { // it does not query the monitors
 		override := "--" + name + "=" + strings.TrimSpace(string(usual.Stdout))
 		if _, err := run("ceph", override, "fsid"); err == nil {
 			return fault.New(fault.Invalid, "the value is stored, but no program can connect with it, and the cluster may not start again. "+

@@ -122,6 +122,9 @@ func whyFlagsAreIgnored(cmd *cobra.Command) string {
 			return fmt.Sprintf("--%s only applies when a cluster is created. To add a disk, run `%s osd prepare DISK`", name, self(cmd))
 		}
 	}
+	if cmd.Flags().Changed("coordinators") {
+		return "--coordinators only applies when a cluster is created. Machines that join get coordinators automatically"
+	}
 	return fmt.Sprintf("these flags have no effect on a running cluster: run `%s down` first", self(cmd))
 }
 
