@@ -153,6 +153,12 @@ func Trust(dir string, ca []byte) ([]byte, error) {
 	return append(known, ca...), nil
 }
 
+// TrustOnly replaces the CAs that a directory trusts.
+func TrustOnly(dir string, cas []byte) error { return WriteSecret(filepath.Join(dir, caFile), cas) }
+
+// Discard deletes a directory's certificate, and keeps its private key.
+func Discard(dir string) error { return durable.Remove(filepath.Join(dir, certFile)) }
+
 // Store holds this process's certificate and watches its directory. The next handshake uses a new certificate or CA, without a restart.
 type Store struct {
 	dir string

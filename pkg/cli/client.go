@@ -39,7 +39,7 @@ func clientCommand() *cobra.Command {
 func clientExportCommand() *cobra.Command {
 	var replace overwriteConsent
 	var overwrite bool
-	var path string
+	var path, keyType string
 	cmd := &cobra.Command{
 		Use:   "export NAME",
 		Short: "Create a client, and write the file that it needs",
@@ -58,10 +58,12 @@ func clientExportCommand() *cobra.Command {
 					return err
 				}
 			}
-			return exportClient(cmd, dir, args[0], path)
+			return exportClient(cmd, dir, args[0], path, keyType)
 		},
 	}
 	cmd.Flags().StringVarP(&path, "file", "f", "", "file to write, or - for standard output (default: NAME.client.json)")
+	cmd.Flags().StringVar(&keyType, "key-type", "", "aes, which works everywhere and is the default for a new client, or aes256k, which "+
+		"needs Ceph 20.2.4 and Linux 7.0 on the client; existing keys of the other type are replaced")
 	replace.addFlags(cmd, &overwrite)
 	return cmd
 }
@@ -88,8 +90,11 @@ func withUpHint(cmd *cobra.Command, err error) error {
 	return err
 }
 
-func exportClient(cmd *cobra.Command, dir, name, path string) error {
-	content, err := localapi.NewClient(dir).ExportClient(cmd.Context(), name)
+func exportClient(cmd *cobra.Command, dir, name, path, keyType string) error {
+	if _, err := daemon.ParseKeyType(keyType); err != nil && keyType != "" {
+		return fmt.Errorf("--key-type: %w", err)
+	}
+	content, err := localapi.NewClient(dir).ExportClientWithKeyType(cmd.Context(), name, keyType)
 	if err != nil {
 		return withUpHint(cmd, err)
 	}
@@ -98,6 +103,13 @@ func exportClient(cmd *cobra.Command, dir, name, path string) error {
 		return err
 	}
 	w := cmd.ErrOrStderr()
+	switch has, _ := daemon.TypeOfKey(file.NodeKey.Reveal()); { // Parse has checked the key
+	case keyType != "" && has.String() != keyType:
+		return fault.New(fault.Unsupported, "the supervisor is older than this program, and ignores --key-type: run `holdfastd restart`")
+	case keyType == "" && has != daemon.AES:
+		fmt.Fprintf(w, "warning: the keys have the type %s, which Debian 12 and 13 cannot use. To replace them, unmount the "+
+			"client's volumes, and add --key-type aes\n", has)
+	}
 	if file.IsLocal() {
 		fmt.Fprintf(w, "warning: the cluster listens on %s, so the file works only on this machine. For other machines, run `%s down`, then "+
 			"`%[2]s up --ceph-addr IP`, and export the client again\n", file.Addresses()[0].Addr(), self(cmd))

@@ -35,6 +35,7 @@ func leaveCommand() *cobra.Command       { return linuxOnly("leave") }
 func upgradeCommand() *cobra.Command     { return linuxOnly("upgrade") }
 func rescueCommand() *cobra.Command      { return linuxOnly("rescue") }
 func keysCommand() *cobra.Command        { return linuxOnly("keys") }
+func networkCommand() *cobra.Command     { return linuxOnly("network") }
 func statusCommand() *cobra.Command      { return linuxOnly("status") }
 func uiCommand() *cobra.Command          { return linuxOnly("ui") }
 func explainCommand() *cobra.Command     { return linuxOnly("explain") }

@@ -61,6 +61,10 @@ func inviteCommand() *cobra.Command {
 				fmt.Fprintf(cmd.ErrOrStderr(), "Run `holdfast join` on the next machine before %s, and enter this token:\n",
 					localMinute(invitation.Expires))
 				fmt.Fprintln(w, invitation.Token)
+				if invitation.Unencrypted {
+					fmt.Fprintf(cmd.ErrOrStderr(), "note: Ceph's traffic between the machines is not encrypted. If you do not trust the network, "+
+						"see `%s network encrypt`\n", self(cmd))
+				}
 			})
 		},
 	}

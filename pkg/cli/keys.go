@@ -27,11 +27,11 @@ import (
 func keysCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "keys",
-		Short: "Save the keys of encrypted data",
+		Short: "Save the keys of encrypted data, or replace the cluster's keys",
 		Long: "The keys of encrypted volumes and encrypted OSDs are in --data-dir only. `holdfast rescue` needs a copy of them " +
 			"after that directory is lost.",
 	}
-	cmd.AddCommand(keysExportCommand())
+	cmd.AddCommand(keysExportCommand(), clusterOnly(keysRotateCommand()))
 	return cmd
 }
 

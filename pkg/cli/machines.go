@@ -145,6 +145,9 @@ func printMachines(w io.Writer, dir string, all *localapi.Machines) {
 	for _, line := range all.Work {
 		fmt.Fprintf(w, "changing: %s\n", line)
 	}
+	if all.Encrypted {
+		fmt.Fprintln(w, "network encryption: on")
+	}
 	if n := len(all.Invitations); n > 0 {
 		fmt.Fprintf(w, "open invitations: %d; see `%s`\n", n, datadir.Command(dir, "invite", "--list"))
 	}

@@ -88,7 +88,8 @@ func New(streams Streams, version string) *cobra.Command {
 	}
 	root.AddGroup(groups...)
 	addGroup(root, groupCluster, preflightCommand(), upCommand(), downCommand(), clusterOnly(inviteCommand()), joinCommand(),
-		clusterOnly(leaveCommand()), clusterOnly(upgradeCommand()), rescueCommand(), keysCommand(), statusCommand(),
+		clusterOnly(leaveCommand()), clusterOnly(upgradeCommand()), rescueCommand(), keysCommand(), clusterOnly(networkCommand()),
+		statusCommand(),
 		clusterOnly(uiCommand()), explainCommand(), clusterOnly(nodesCommand()), clientCommand(), clusterOnly(poolCommand()),
 		watchdogCommand(), clusterOnly(benchCommand()),
 		clusterOnly(coordinatorCommand()))

@@ -32,12 +32,7 @@ func upgradeCommand() *cobra.Command {
 				if step, err = callSupervisor(cmd, machineapi.Upgrade, request); err != nil {
 					return false, err
 				}
-				if len(step.Restarted) > 0 {
-					fmt.Fprintln(cmd.ErrOrStderr(), "  restarted", strings.Join(step.Restarted, ", "))
-				} else if step.Waits != "" && step.Waits != waited {
-					fmt.Fprintln(cmd.ErrOrStderr(), "  waiting:", step.Waits)
-				}
-				waited = step.Waits
+				waited = printRestarts(cmd, step.Restarted, step.Waits, waited)
 				return step.Done || request.DryRun && step.Waits == "", nil
 			})
 			if err != nil {
@@ -47,10 +42,21 @@ func upgradeCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&request.DryRun, "dry-run", false, "only list the steps")
-	cmd.Flags().BoolVar(&request.Pause, "allow-pause", false,
-		"also restart daemons that the cluster cannot spare, as with two machines or one copy; volumes wait meanwhile")
+	cmd.Flags().BoolVar(&request.Pause, "allow-pause", false, allowPauseUsage)
 	addOutputFlag(cmd)
 	return cmd
+}
+
+const allowPauseUsage = "also restart daemons that the cluster cannot spare, as with two machines or one copy; volumes wait meanwhile"
+
+// printRestarts prints the progress of one step, unless it waits for the same as the last one. It returns waits.
+func printRestarts(cmd *cobra.Command, restarted []string, waits, last string) string {
+	if len(restarted) > 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "  restarted", strings.Join(restarted, ", "))
+	} else if waits != "" && waits != last {
+		fmt.Fprintln(cmd.ErrOrStderr(), "  waiting:", waits)
+	}
+	return waits
 }
 
 func printUpgrade(w io.Writer, step machineapi.UpgradeStep) {

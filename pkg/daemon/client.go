@@ -35,6 +35,13 @@ func ClientOfNamespace(namespace string) (Client, bool) {
 	return Client(name), ok && Client(name).Check() == nil
 }
 
+// ClientOfUser is the inverse of Provisioner and Node.
+func ClientOfUser(user string) (Client, bool) {
+	name, _, _ := strings.Cut(strings.TrimPrefix(user, "client.hf-client."), ".")
+	c := Client(name)
+	return c, user == c.Provisioner() || user == c.Node()
+}
+
 // ProbeNamespace returns the namespace in PoolRecords for the client's test writes.
 func (c Client) ProbeNamespace() string { return "probe." + c.Namespace() }
 

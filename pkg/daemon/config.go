@@ -23,7 +23,7 @@ type Config struct {
 	OSDs     int
 	OSDSize  storage.Bytes // size of a file-backed OSD
 	NodeName string        // the name of the host bucket in CRUSH
-	// Encrypted makes daemons in containers accept only encrypted connections.
+	// Encrypted makes daemons accept only encrypted connections.
 	Encrypted bool
 	// Msgr2Only turns off the v1 protocol of daemons in containers. Encrypted implies it.
 	Msgr2Only bool
@@ -44,7 +44,7 @@ type Monitor struct {
 // Addresses returns the monitor's addresses as ceph.conf and monmaptool write them.
 func (c Config) Addresses(m Monitor) string {
 	address := cmp.Or(m.Address, c.Address)
-	if c.Msgr2Only || c.Encrypted { // v1 does not support encryption
+	if c.Msgr2Only || c.Encrypted && !c.Machines { // v1 has no encryption; the monitors of members keep their ports when the setting changes
 		return fmt.Sprintf("[v2:%s]", hostPort(address, m.V2))
 	}
 	if m.Former != "" { // last, because clients use the first address; only v2, because kernels refuse two addresses of their protocol
@@ -83,6 +83,9 @@ func (c Config) CephConf() string {
 	scale := oneMachine
 	if c.Machines {
 		scale = severalMachines
+	}
+	if c.Encrypted {
+		scale.global += "# holdfast network encrypt\nms bind msgr1 = false\n" + secureModeConf
 	}
 	return strings.NewReplacer(
 		"{fsid}", c.FSID,

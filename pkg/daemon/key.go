@@ -33,6 +33,16 @@ func (t KeyType) String() string {
 	}
 }
 
+// ParseKeyType is the inverse of String.
+func ParseKeyType(name string) (KeyType, error) {
+	for _, t := range []KeyType{AES, AES256K} {
+		if t.String() == name {
+			return t, nil
+		}
+	}
+	return 0, fault.New(fault.Invalid, "%q is not a type of keys: use %s or %s", name, AES, AES256K)
+}
+
 // size returns the length in bytes of the type's secrets, or 0 for an unknown type.
 func (t KeyType) size() int { return map[KeyType]int{AES: 16, AES256K: 32}[t] }
 

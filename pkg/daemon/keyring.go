@@ -71,3 +71,17 @@ func ParseKeyring(data []byte, entity string) (storage.Secret, error) {
 	}
 	return storage.Secret{}, fault.New(fault.NotFound, "the keyring has no entry %s", entity)
 }
+
+// ReplaceKeys returns a keyring in which the given entities have new keys. All other lines stay as they are.
+func ReplaceKeys(keyring []byte, keys map[string]string) []byte {
+	lines, entity := strings.Split(string(keyring), "\n"), ""
+	for i, line := range lines {
+		line = strings.TrimSpace(line)
+		if strings.HasPrefix(line, "[") {
+			entity = strings.Trim(line, "[]")
+		} else if name, _, _ := strings.Cut(line, "="); strings.TrimSpace(name) == "key" && keys[entity] != "" {
+			lines[i] = "\tkey = " + keys[entity]
+		}
+	}
+	return []byte(strings.Join(lines, "\n"))
+}

@@ -88,3 +88,14 @@ func IsLeftover(path, name string) bool {
 }
 
 func prefix(path string) string { return "." + filepath.Base(path) + "." }
+
+// Remove deletes a file, so that it stays deleted after a crash. A missing file is not an error.
+func Remove(path string) error {
+	switch err := os.Remove(path); {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err //nolint:wrapcheck // it names the action and the file
+	}
+	return SyncDir(filepath.Dir(path))
+}

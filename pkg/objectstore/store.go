@@ -79,6 +79,9 @@ func (a Access) Save(dir string) error {
 	return durable.WriteFile(accessFile(dir), append(text, '\n'), 0o600)
 }
 
+// Forget deletes the file that Save wrote, if it exists.
+func Forget(dir string) error { return durable.Remove(accessFile(dir)) }
+
 // Load reads the file that Save wrote. It returns fault.NotFound if the cluster has no gateway.
 func Load(dir string) (Access, error) {
 	text, err := os.ReadFile(accessFile(dir))

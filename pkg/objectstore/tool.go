@@ -41,24 +41,47 @@ func (t Tool) Run(ctx context.Context, args ...string) ([]byte, error) {
 
 // EndKeys revokes all keys of a user. The user and its buckets stay. A missing user is not an error.
 func (t Tool) EndKeys(ctx context.Context, user string) error {
+	keys, _, err := t.keysOf(ctx, user)
+	if err != nil {
+		return err
+	}
+	return t.removeKeys(ctx, user, keys)
+}
+
+// RenewAdministrator gives the admin user a new key, and revokes the old ones. A missing user is not an error.
+func (t Tool) RenewAdministrator(ctx context.Context) error {
+	old, exists, err := t.keysOf(ctx, Administrator)
+	if err != nil || !exists {
+		return err
+	}
+	if _, err := t.Run(ctx, "key", "create", "--uid", Administrator, "--key-type", "s3", "--gen-access-key", "--gen-secret"); err != nil {
+		return fmt.Errorf("create a key for user %s: %w", Administrator, err)
+	}
+	return t.removeKeys(ctx, Administrator, old)
+}
+
+func (t Tool) keysOf(ctx context.Context, user string) (keys []storedKey, exists bool, err error) {
 	var users []string // the exit status of `user info` does not distinguish a missing user from other errors
 	out, err := t.Run(ctx, "user", "list")
 	if err == nil {
 		err = json.Unmarshal(out, &users)
 	}
 	if err != nil {
-		return fmt.Errorf("list the users: %w", err)
+		return nil, false, fmt.Errorf("list the users: %w", err)
 	}
 	if !slices.Contains(users, user) {
-		return nil
+		return nil, false, nil
 	}
-	if out, err = t.Run(ctx, "user", "info", "--uid", user); err != nil {
-		return fmt.Errorf("look up user %s: %w", user, err)
+	if out, err = t.Run(ctx, "user", "info", "--uid", user); err == nil {
+		keys, err = keysIn(out)
 	}
-	keys, err := keysIn(out)
 	if err != nil {
-		return fmt.Errorf("look up user %s: %w", user, err)
+		return nil, true, fmt.Errorf("look up user %s: %w", user, err)
 	}
+	return keys, true, nil
+}
+
+func (t Tool) removeKeys(ctx context.Context, user string, keys []storedKey) error {
 	for _, k := range keys {
 		if _, err := t.Run(ctx, "key", "rm", "--uid", user, "--key-type", "s3", "--access-key="+k.ID); err != nil {
 			return fmt.Errorf("remove a key of user %s: %w", user, err)

@@ -124,6 +124,10 @@ func (a *cephAccess) connect(ctx context.Context) (ceph.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	return a.dialAsAdmin(ctx, key)
+}
+
+func (a *cephAccess) dialAsAdmin(ctx context.Context, key storage.Secret) (ceph.Cluster, error) {
 	return a.tools.Dialer.Dial(ctx,
 		ceph.Endpoint{ID: storage.ClusterID(a.state.FSID), Monitors: a.monitorAddresses()},
 		ceph.Credentials{User: "admin", Key: key})

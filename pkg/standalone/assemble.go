@@ -49,6 +49,7 @@ func newSupervisor(dir string, tools Tools) *Supervisor {
 	in.member = members.New(members.Config{Dir: dir, Runner: tools.Runner, Log: tools.Log},
 		&ownMachine{installation: in, own: s.own, processes: s.processes, inspector: inspector, follower: s.follower, life: s.life},
 		&ownCluster{installation: in, access: s.access, observer: s.observer})
+	s.network = &members.Encryption{Member: in.member, Host: encryptionHost{in, s.attachments}}
 	s.inviter = &inviter{installation: in, access: s.access}
 	s.rescue = &quorumRescue{installation: in, access: s.access, follower: s.follower, children: s.children}
 	return s
@@ -77,7 +78,7 @@ func (s *Supervisor) assemble() {
 	s.s3 = gateway.New(gateway.Config{
 		Ceph: s.config, CADir: s.coordinatorDir(caDir), Children: s.children, Runner: s.tools.Runner, Log: log,
 	}, s.s3Host, s.s3Host)
-	s.s3Host.s3 = s.s3
+	s.s3Host.s3, s.rotator = s.s3, s.newRotator()
 
 	config := s.pageConfig()
 	config.Children, config.Events = s.children, s.gap.events()

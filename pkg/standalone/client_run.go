@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/clientfile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
@@ -65,7 +68,11 @@ func (cc *csiConfig) updateMonitors(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	file, monitors := *cc.client.Load(), quorum.Addresses()
+	osds, err := cephadmin.OSDDump(ctx, c)
+	if err != nil {
+		return err
+	}
+	file, monitors := *cc.client.Load(), usableMonitors(quorum.Addresses(), osds)
 	if len(monitors) == 0 || slices.Equal(monitors, slices.Sorted(slices.Values(file.Monitors))) {
 		return nil
 	}
@@ -78,6 +85,47 @@ func (cc *csiConfig) updateMonitors(ctx context.Context) error {
 	cc.csiRequests.Lock() // as in handleCSIFiles
 	defer cc.csiRequests.Unlock()
 	return cc.writeCSIFiles(ctx)
+}
+
+var v1Address = regexp.MustCompile(`,v1:[^,]*\d`)
+
+// usableMonitors drops the monitors' v1 addresses if an OSD does not offer that protocol, as after `holdfast network encrypt`. A kernel
+// that gets such an address uses v1 for the OSDs too.
+func usableMonitors(monitors []string, osds osdMap) (list []string) {
+	lacksV1 := func(osd osdEntry) bool { return isUp(osd) && !strings.Contains(osd.Addresses.String(), "v1:") }
+	if !slices.ContainsFunc(osds.OSDs, lacksV1) {
+		return monitors
+	}
+	for _, m := range monitors {
+		list = append(list, v1Address.ReplaceAllString(m, ""))
+	}
+	return list
+}
+
+// followAddress lets a client's programs continue after the machine's address has changed, until ctx is done. The kernel's clients notice
+// that through their own keepalives.
+func (s *Supervisor) followAddress(ctx context.Context) {
+	owners := func() ([]int, error) {
+		u, err := s.attachments.mountHost().Usage()
+		pids := []int{os.Getpid()}
+		daemons, _ := s.children.List()
+		for _, d := range daemons {
+			pids = append(pids, d.PID)
+		}
+		for _, p := range u.Helpers {
+			pids = append(pids, p.PID)
+		}
+		return pids, err
+	}
+	wait.Repeat(ctx, members.PeerInterval, func() error {
+		reset, err := members.ResetConnectionsOfLostAddresses(isAddressLost, owners)
+		if reset > 0 && err == nil {
+			s.tools.Log.Info("reset the connections from a former address", "count", reset)
+		}
+		return err
+	}, func(err error) {
+		s.tools.Log.Warn("volumes may wait for 15 minutes after this machine's address changes", obs.KeyError, err)
+	})
 }
 
 // connectAction returns the next step for a client that cannot connect to its cluster.

@@ -25,7 +25,11 @@ func (s *Supervisor) registerClients(mux *http.ServeMux) {
 	mux.Handle("GET "+localapi.PathClients, s.handleClients(func(ctx context.Context, c cluster.ClientCluster, _ daemon.Client) (any, error) {
 		return cluster.Clients(ctx, c)
 	}))
-	mux.Handle("POST "+localapi.PathClients+"/{name}", s.handleClients(s.exportClient))
+	mux.HandleFunc("POST "+localapi.PathClients+"/{name}", func(w http.ResponseWriter, r *http.Request) {
+		s.handleClients(func(ctx context.Context, c cluster.ClientCluster, name daemon.Client) (any, error) {
+			return s.exportClient(ctx, c, name, r.URL.Query().Get("key_type"))
+		})(w, r)
+	})
 	mux.Handle("DELETE "+localapi.PathClients+"/{name}", s.handleClients(s.revokeClient))
 }
 
@@ -41,7 +45,7 @@ func (s *Supervisor) handleClients(request clientRequest) http.HandlerFunc {
 		ctx, cancel := context.WithTimeout(ctx, clientRequestTimeout)
 		defer cancel()
 		var response any
-		c, err := s.clientCluster(ctx)
+		c, err := s.access.clientCluster(ctx)
 		if err == nil {
 			response, err = request(ctx, c, daemon.Client(r.PathValue("name")))
 		}
@@ -55,8 +59,8 @@ func (s *Supervisor) handleClients(request clientRequest) http.HandlerFunc {
 	}
 }
 
-func (s *Supervisor) clientCluster(ctx context.Context) (cluster.ClientCluster, error) {
-	c, err := s.access.connect(ctx)
+func (a *cephAccess) clientCluster(ctx context.Context) (cluster.ClientCluster, error) {
+	c, err := a.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -67,8 +71,12 @@ func (s *Supervisor) clientCluster(ctx context.Context) (cluster.ClientCluster, 
 	return admin, nil
 }
 
-func (s *Supervisor) exportClient(ctx context.Context, c cluster.ClientCluster, name daemon.Client) (any, error) {
-	users, err := cluster.EnsureClient(ctx, c, name)
+func (s *Supervisor) exportClient(ctx context.Context, c cluster.ClientCluster, name daemon.Client, keyType string) (any, error) {
+	wanted, err := daemon.ParseKeyType(keyType)
+	if err != nil && keyType != "" {
+		return nil, err
+	}
+	users, err := cluster.EnsureClient(ctx, c, name, wanted)
 	if err != nil {
 		return nil, err
 	}

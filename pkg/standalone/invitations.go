@@ -41,6 +41,7 @@ func (iv *inviter) invite(ctx context.Context, request machineapi.InviteRequest)
 	})
 	return machineapi.Invitation{
 		ID: stored.ID(), Token: token.Reveal(), Expires: stored.Expires.Truncate(time.Second), Address: address.String(),
+		Unencrypted: !iv.roster().Ceph.Encrypted,
 	}, err
 }
 
@@ -67,7 +68,7 @@ func (iv *inviter) invitations(ctx context.Context, request machineapi.Invitatio
 	return list, err
 }
 
-// invitationsOfOneMachine answers for a cluster that has never invited a machine.
+// invitationsOfOneMachine serves the call in a cluster that has never invited a machine.
 func invitationsOfOneMachine(_ context.Context, request machineapi.InvitationsRequest) ([]localapi.OpenInvitation, error) {
 	if request.ID != machineapi.AllInvitations {
 		return nil, fault.New(fault.NotFound, "no open invitation has this ID: this cluster has never invited a machine")

@@ -180,6 +180,9 @@ func (iv *inviter) admit(ctx context.Context, request joinRequest) (w welcome, e
 }
 
 func (iv *inviter) secrets() (w welcome, err error) {
+	if err := iv.secretFiles().CheckSettled(); err != nil {
+		return w, err
+	}
 	if w.CA, err = certs.ReadCA(iv.coordinatorDir(caDir)); err != nil {
 		return w, err
 	}

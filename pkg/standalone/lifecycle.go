@@ -2,9 +2,13 @@ package standalone
 
 import (
 	"log/slog"
+	"os"
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -96,9 +100,12 @@ func (l *lifecycle) restartEvents() {
 	l.events = newHub()
 }
 
-// expectRestart records that a new supervisor is about to replace this one.
-func (l *lifecycle) expectRestart() {
+// restartSupervisor makes this process replace itself, after the response to the current request.
+func (l *lifecycle) restartSupervisor(signal unix.Signal) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.phase = localapi.StateStarting
+	time.AfterFunc(wait.Interval, func() {
+		_ = unix.Kill(os.Getpid(), signal) // a process may always signal itself
+	})
 }

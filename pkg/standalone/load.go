@@ -78,6 +78,9 @@ func (l *loader) firstPort() int {
 
 // prepareStart checks that the cluster can start, and moves it to the requested IP address if that has changed.
 func (l *loader) prepareStart(ctx context.Context, address string) error {
+	if err := l.switchKeys(ctx); err != nil {
+		return err
+	}
 	if err := l.checkUpgrade(); err != nil {
 		return err
 	}

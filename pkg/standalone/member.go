@@ -59,6 +59,9 @@ func (l *loader) loadMember(ctx context.Context, o Options) error {
 	if l.state.Removed {
 		return members.RemovedError(l.dir)
 	}
+	if err := l.switchKeys(ctx); err != nil {
+		return err
+	}
 	if err := errors.Join(l.checkStartable(), l.checkUpgrade()); err != nil {
 		return err
 	}
@@ -99,7 +102,7 @@ func (l *loader) configureOwnMonitors() {
 func (in *installation) clusterConfig() daemon.Config {
 	config := in.config
 	if in.isMember() {
-		config.Monitors = nil
+		config.Monitors, config.Encrypted = nil, in.roster().Ceph.Encrypted
 		for _, m := range in.roster().Ceph.Monitors {
 			config.Monitors = append(config.Monitors, m.Daemon())
 		}

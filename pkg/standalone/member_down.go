@@ -10,7 +10,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
-	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -145,11 +144,7 @@ func (s *Supervisor) stopOnRequest(ctx context.Context, request stopRequest) (re
 		if u, err := s.attachments.mountHost().Usage(); err != nil || !u.InUse() {
 			return response, err
 		}
-		ctx = context.WithoutCancel(ctx)
-		if err := s.processes.stopGroups(ctx, func(name string) bool { return name == child.CSI || name == child.Attach }); err != nil {
-			return response, err
-		}
-		return response, s.attachments.release(ctx, request.DownRequest)
+		return response, s.attachments.stopAndRelease(context.WithoutCancel(ctx), s.processes, request.DownRequest)
 	case stageAbort:
 		if s.state.CSI {
 			err = s.processes.startCSI(ctx)

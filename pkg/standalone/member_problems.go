@@ -26,6 +26,9 @@ func (s *Supervisor) findProblems(ctx context.Context) members.Problems {
 	if free, err := preflight.FreeSpace(s.dir); err == nil { // the observation of an idle cluster is a minute old
 		seen.hostFree = free
 	}
+	if s.roster().Ceph.Encrypted {
+		_, _ = s.network.Inspect(ctx) // another check reports a daemon that hangs
+	}
 	f := facts{observed: seen, dir: s.dir}
 	s.readMachine(ctx, &f)
 	return members.Problems{

@@ -109,6 +109,29 @@ func (m *ownMachine) CheckInstalled(ctx context.Context) (daemon.Version, error)
 	return installed, errors.Join(err, checkReleaseGap(installed, last, m.dir))
 }
 
+// encryptionHost is the members.EncryptionHost of this supervisor.
+type encryptionHost struct {
+	*installation
+	attachments *attachments
+}
+
+func (h encryptionHost) Daemons() []daemon.Ref { return append(h.daemons(), h.agentOSDs()...) }
+func (h encryptionHost) WriteConf() error      { return h.writeConf() }
+
+func (h encryptionHost) MountsOnLoopback() ([]string, error) {
+	h.mu.Lock()
+	kept := h.state.Kept
+	h.mu.Unlock()
+	if kept.Address == "" {
+		return nil, nil
+	}
+	u, err := h.attachments.mountHost().Usage()
+	if err != nil || !kept.isNeededBy(u.Helpers) {
+		return nil, err
+	}
+	return u.Visible(), nil
+}
+
 // ownCluster is the members.Cluster of this supervisor.
 type ownCluster struct {
 	*installation

@@ -62,6 +62,8 @@ func (s *Supervisor) peerHandler() http.Handler {
 	callStop.Handle(mux, s.stopOnRequest)
 	callStores.Handle(mux, s.rescue.examineStores)
 	machineapi.WipeDisk.Handle(mux, s.wipeOwnDisk)
+	s.rotator.ServePeers(mux)
+	s.network.ServePeers(mux)
 	mux.Handle(peerAgentPath+"/", http.StripPrefix(peerAgentPath, s.agentProxy()))
 	return s.member.Serve(mux)
 }
@@ -69,11 +71,18 @@ func (s *Supervisor) peerHandler() http.Handler {
 // registerMachines adds the calls of the CLI to the local API.
 func (s *Supervisor) registerMachines(mux *http.ServeMux) {
 	machineapi.Share.Handle(mux, s.share)
+	machineapi.RotateKeys.Handle(mux, s.rotator.Rotate)
+	machineapi.FollowRotation.Handle(mux, s.rotator.Progress)
+	machineapi.DismissRotation.Handle(mux, s.rotator.Dismiss)
 	if !s.isMember() {
 		mux.HandleFunc("/v1/machines/", func(w http.ResponseWriter, _ *http.Request) {
 			peer.Fail(w, fault.New(fault.Precondition, "this cluster has only one machine: `holdfast invite` adds more"))
 		})
 		machineapi.Invitations.Handle(mux, invitationsOfOneMachine)
+		machineapi.Encrypt.Handle(mux, func(context.Context, machineapi.EncryptionRequest) (step machineapi.EncryptionStep, _ error) {
+			return step, fault.New(fault.Precondition, "this cluster has never invited a machine, and its traffic is not encrypted: run `%s` "+
+				"once, even if only clients will use the network, and repeat this command", datadir.Command(s.dir, "invite", "--ttl", "1s"))
+		})
 		machineapi.Upgrade.Handle(mux, func(context.Context, machineapi.UpgradeRequest) (step machineapi.UpgradeStep, _ error) {
 			return step, fault.New(fault.Precondition, "this cluster has only one machine, whose daemons restart together: unmount the volumes, "+
 				"then run `%s` and `%s`", datadir.Command(s.dir, "down"), datadir.Command(s.dir, "up"))
@@ -94,6 +103,7 @@ func (s *Supervisor) registerMachines(mux *http.ServeMux) {
 	machineapi.Remove.Handle(mux, s.member.Remove)
 	machineapi.Rescue.Handle(mux, s.rescue.rescueQuorum)
 	machineapi.Upgrade.Handle(mux, s.member.Upgrade)
+	machineapi.Encrypt.Handle(mux, s.network.Step)
 	machineapi.WipeDisk.Handle(mux, s.wipeDiskOn)
 	machineapi.Mounted.Handle(mux, s.sharing.Mounted)
 	mux.HandleFunc(machineapi.AgentPath("{machine}")+"/", s.passToAgent)

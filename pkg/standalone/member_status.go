@@ -25,7 +25,7 @@ import (
 // machines describes all machines. Without a quorum, it still has what their supervisors report.
 func (s *Supervisor) machines(ctx context.Context, seen observation, failed error) *localapi.Machines {
 	r := s.roster()
-	all := &localapi.Machines{This: s.state.Member, Quorum: failed == nil && !seen.Stale()}
+	all := &localapi.Machines{This: s.state.Member, Quorum: failed == nil && !seen.Stale(), Encrypted: r.Ceph.Encrypted}
 	all.Invitations = describeInvitations(r, r.OpenInvitations(time.Now()))
 	outdated := false // Ceph still counts on a machine that is absent
 	for _, m := range r.Machines {

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/bench"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
@@ -70,6 +71,14 @@ func (a *attachments) release(ctx context.Context, request localapi.DownRequest)
 		return cmp.Or(a.checkMounts(request), err)
 	}
 	return err
+}
+
+// stopAndRelease is release while the supervisor keeps running. It stops the CSI services first.
+func (a *attachments) stopAndRelease(ctx context.Context, ps *processes, request localapi.DownRequest) error {
+	if err := ps.stopGroups(ctx, func(name string) bool { return name == child.CSI || name == child.Attach }); err != nil {
+		return err
+	}
+	return a.release(ctx, request)
 }
 
 // readiness is the mounts.Cluster of the supervisor.

@@ -13,8 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -23,7 +21,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
-	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
@@ -124,10 +121,7 @@ func (s *Supervisor) becomeMember(next *State) error {
 		return err
 	}
 	s.state.replaced = true
-	s.life.expectRestart()
-	time.AfterFunc(wait.Interval, func() { // after the response
-		_ = unix.Kill(os.Getpid(), s.tools.RestartSignal) // a process may always signal itself
-	})
+	s.life.restartSupervisor(s.tools.RestartSignal)
 	return nil
 }
 
@@ -186,6 +180,10 @@ func networkAddress(v6 bool) (address, name string, err error) {
 		strings.Join(found, ", "))
 }
 
+func (k KeptAddress) isNeededBy(attachers []process.Process) bool {
+	return slices.ContainsFunc(attachers, func(p process.Process) bool { return p.Age() > time.Since(k.Since)-time.Second })
+}
+
 // releaseKeptAddress stops the monitors from listening on loopback, once the last attacher that knew only that address has exited.
 func (ob *observer) releaseKeptAddress(ctx context.Context) error {
 	ob.mu.Lock()
@@ -195,7 +193,7 @@ func (ob *observer) releaseKeptAddress(ctx context.Context) error {
 		return nil
 	}
 	u, err := ob.attachments.mountHost().Usage()
-	if err != nil || slices.ContainsFunc(u.Helpers, func(p process.Process) bool { return p.Age() > time.Since(kept.Since)-time.Second }) {
+	if err != nil || kept.isNeededBy(u.Helpers) {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, monTimeout)

@@ -85,8 +85,12 @@ func (s *Supervisor) readMachine(ctx context.Context, f *facts) {
 	}
 	if s.isMember() {
 		f.holds, f.cached = s.history().Holds(), s.sharing.PageCache.Notes()
+		f.network = s.network.Checks()
 	} else if !s.isClient() {
 		f.outdated = s.processes.outdated()
+	}
+	if !s.isClient() {
+		f.rotation = s.rotator.Checks(ctx)
 	}
 	f.whySmallCaches, f.smallCaches = sizing.Read(s.paths).WhySmallCaches(), s.caches.smallCaches()
 	f.state, f.startupErr = s.life.current()

@@ -16,8 +16,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/page"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/rotation"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/keylock"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
@@ -49,12 +51,14 @@ type Supervisor struct {
 	ui          *page.Page
 	notifier    *notify.Notifier
 	protection  protection
+	rotator     *rotation.Rotator
 
 	// Only a member uses these parts.
 	own      *ownReport
 	follower *rosterFollower
 	inviter  *inviter
 	rescue   *quorumRescue
+	network  *members.Encryption
 
 	probe     cluster.WriteProbe
 	probing   *keylock.Locks // one probe at a time
@@ -177,14 +181,14 @@ func (s *Supervisor) loops() []func(context.Context) {
 	rotateLogs := func(ctx context.Context) { s.children.RotateLogs(ctx, filepath.Join(s.attachDir(), "*", "log")) }
 	list := []func(context.Context){s.bringUp, s.observer.run, s.probeWrites, s.watchMounts, rotateLogs, s.notifier.Run, s.renewDuty}
 	if s.isClient() {
-		return append(list, s.csi.followMonitors)
+		return append(list, s.csi.followMonitors, s.followAddress)
 	}
 	if s.isMember() {
 		list = append(list, s.memberLoops()...)
 	} else { // among members, the leader does the repairs
 		list = append(list, s.observer.repair)
 	}
-	list = append(list, s.caches.run, s.removeBenchVolumes)
+	list = append(list, s.caches.run, s.removeBenchVolumes, s.rotator.Run)
 	return append(list, s.renew, s.s3.Run, s.ui.Run, s.watchHangs, s.watchCertificates, s.protection.Run, s.watchLockedVolumes)
 }
 

@@ -47,6 +47,8 @@ type facts struct {
 
 	certificates []localapi.Check
 	hung         []localapi.Check
+	rotation     []localapi.Check
+	network      []localapi.Check
 	backups      []localapi.Check
 	unexported   unexported
 	locked       []volumeapi.Record // encrypted volumes and snapshots that the stored keys do not open
@@ -100,7 +102,7 @@ func (f facts) machineChecks() (list []localapi.Check) {
 	for _, socket := range f.unresponsiveSockets {
 		add(codes.CSIDown, localapi.HealthWarn, f.logHint("csi.out"), "no CSI service responds on %s", socket)
 	}
-	list = slices.Concat(list, f.orphanChecks(), f.lockedChecks(), f.exportChecks(), f.memoryChecks(), f.certificates)
+	list = slices.Concat(list, f.orphanChecks(), f.lockedChecks(), f.exportChecks(), f.rotation, f.network, f.memoryChecks(), f.certificates)
 	switch free := f.observed.hostFree; {
 	case f.observed.At.IsZero() || f.client != nil: // a client stores no data in its directory
 	case free < hostFull:

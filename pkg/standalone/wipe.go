@@ -135,18 +135,18 @@ func noMountsBelow(dir string) error {
 }
 
 // checkStartable refuses to start a cluster that lacks an essential part. Recreating the part would hide the loss.
-func (l *loader) checkStartable() error {
-	if l.state.Wiping {
-		return fault.New(fault.Precondition, "the cluster in %s is being removed: run `holdfast down --wipe` to finish the removal", l.dir)
+func (in *installation) checkStartable() error {
+	if in.state.Wiping {
+		return fault.New(fault.Precondition, "the cluster in %s is being removed: run `holdfast down --wipe` to finish the removal", in.dir)
 	}
-	if !l.state.Formed || l.isClient() || l.isMember() { // the other machines make up for what a member lacks
+	if !in.state.Formed || in.isClient() || in.isMember() { // the other machines make up for what a member lacks
 		return nil
 	}
-	rescue := datadir.Command(l.dir, "rescue")
-	if l.state.Rescue.interrupted() {
-		return fault.New(fault.Precondition, "the rescue of the cluster in %s was interrupted: repeat `%s`, with the same flags", l.dir, rescue)
+	rescue := datadir.Command(in.dir, "rescue")
+	if in.state.Rescue.interrupted() {
+		return fault.New(fault.Precondition, "the rescue of the cluster in %s was interrupted: repeat `%s`, with the same flags", in.dir, rescue)
 	}
-	if missing := l.state.missingParts(l.dir); len(missing) > 0 {
+	if missing := in.state.missingParts(in.dir); len(missing) > 0 {
 		return fault.New(fault.Precondition, "parts of the cluster are missing: %s; nothing was changed. If they were moved or their file "+
 			"system is not mounted, put them back and run `holdfast up` again. If they are lost, run `%s`", strings.Join(missing, ", "), rescue)
 	}

@@ -33,7 +33,8 @@ var layers = [][]string{
 		"pkg/internal/backups/protect",
 		"pkg/internal/backups/backupjob", "pkg/internal/backups/claimbackup", "pkg/internal/disks/osdfile",
 		"pkg/internal/supervisor/child", "pkg/internal/supervisor/gateway", "pkg/internal/supervisor/listen", "pkg/internal/supervisor/members",
-		"pkg/internal/supervisor/mounts", "pkg/internal/supervisor/page", "pkg/internal/machines/sizing", "pkg/internal/machines/bench"},
+		"pkg/internal/supervisor/mounts", "pkg/internal/supervisor/page", "pkg/internal/machines/sizing", "pkg/internal/machines/bench",
+		"pkg/internal/supervisor/rotation"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
@@ -98,7 +99,7 @@ var neighbours = map[string][]string{
 	"pkg/cephd": { // for the list of monitors, and the daemons' stores and sockets
 		"pkg/operator/pods", "pkg/rescue", "pkg/internal/admin/reconcile", "pkg/internal/machines/roster", "pkg/internal/supervisor/members",
 	},
-	"pkg/internal/machines/roster":        {"pkg/internal/supervisor/members"},
+	"pkg/internal/machines/roster":        {"pkg/internal/supervisor/members", "pkg/internal/supervisor/rotation"},
 	"pkg/internal/admin/reconcile":        {"pkg/internal/supervisor/members"},
 	"pkg/internal/certificates/certstore": {"pkg/internal/supervisor/gateway", "pkg/internal/supervisor/page"},
 	"pkg/internal/webui/uibackend":        {"pkg/internal/supervisor/page"},
@@ -124,7 +125,8 @@ var neighbours = map[string][]string{
 	"pkg/rpc/localapi":           {"pkg/internal/webui/overview", "pkg/internal/machines/machineapi"},
 	"pkg/internal/machines/peer": {"pkg/internal/machines/machineapi"},
 	"pkg/smart":                  {"pkg/internal/webui/overview"},
-	"pkg/internal/admin/cluster": {"pkg/internal/webui/uibackend", "pkg/internal/admin/reconcile", "pkg/internal/supervisor/members"},
+	"pkg/internal/admin/cluster": {"pkg/internal/webui/uibackend", "pkg/internal/admin/reconcile", "pkg/internal/supervisor/members",
+		"pkg/internal/supervisor/rotation"},
 
 	"pkg/internal/machines/sizing": {"pkg/cephd", "pkg/osd", "pkg/preflight", "pkg/internal/supervisor/child"},
 

@@ -17,13 +17,13 @@ import (
 // checkSources matches the files whose checks reach the status, the notifications or the metrics of each kind of cluster.
 var checkSources = map[codes.Kind]*regexp.Regexp{
 	codes.OneMachine: regexp.MustCompile(sharedChecks + machineChecks),
-	codes.Members:    regexp.MustCompile(sharedChecks + machineChecks + `|/standalone/member|/members/|/pagecache\.go`),
+	codes.Members:    regexp.MustCompile(sharedChecks + machineChecks + `|/standalone/member|/members/|/exposure|/pagecache\.go`),
 	codes.Kubernetes: regexp.MustCompile(sharedChecks + `|/operator/|/claimbackup/`),
 }
 
 const (
 	sharedChecks  = `/agent/|/coordinator/|/survey/|/cluster/|/notify/([^n]|n[^o])`
-	machineChecks = `|/standalone/([^m]|m[^e]|me[^m])|/protect/|/localapi/|/notify/notifier`
+	machineChecks = `|/standalone/([^m]|m[^e]|me[^m])|/protect/|/localapi/|/notify/notifier|/rotation/report`
 )
 
 func TestEachKindOfClusterReportsEachHealthCodeOrStatesWhyNot(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // awaitOption waits until the machine's daemons of a kind, such as "mon", use a value.
@@ -138,5 +139,28 @@ func TestEveryMachineReportsTheSame(t *testing.T) {
 		if s := m1.status(); hasCheck(s, codes.MachineDown) || !hasCheckOf(s, "m4", codes.HostFull) || hasCheck(m4.status(), codes.MachineDown) {
 			t.Fatalf("a full disk makes machines look down: %+v", s.Checks)
 		}
+	}
+}
+
+func TestAClientWithANewAddressKeepsWriting(t *testing.T) {
+	long.Only(t)
+	t.Parallel()
+	l := newLab(t, 2)
+	server, laptop := l.m(1), l.m(2)
+	server.up("--disk", server.disk("2GiB"), "--ceph-addr", server.address)
+	file := filepath.Join(l.dir, "laptop.json")
+	server.holdfast("client", "export", "laptop", "--file", file)
+	laptop.holdfast("client", "import", file)
+	writers := map[string]*writer{}
+	for _, kind := range []string{"rbd", "cephfs"} {
+		writers[kind] = laptop.write(laptop.mount(kind, kind))
+	}
+	laptop.setAddress("10.77.0.20")
+	for kind, w := range writers {
+		l.continues(kind+", a client's new address", w, rbdPause)
+		w.stop()
+		laptop.verify("/mnt/"+kind, w)
+		laptop.holdfast("volume", "umount", kind)
+		laptop.verify(laptop.mount(kind, ""), w)
 	}
 }

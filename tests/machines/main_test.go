@@ -33,6 +33,8 @@ func TestMain(m *testing.M) {
 		err = printContent(os.Args[1], os.Args[2] == "true")
 	case "listener":
 		err = acceptConnections(os.Args[1])
+	case "capture":
+		err = capturePackets(os.Args[1])
 	case "webhook":
 		err = receiveWebhooks(os.Args[1])
 	default:

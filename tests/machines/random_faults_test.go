@@ -216,6 +216,29 @@ func leaveStep(r *randomRun, c *choices) func() {
 	})
 }
 
+// rotateKeysStep leaves the writers running. It counts as a fault of all machines, so no other step starts before it has finished.
+func rotateKeysStep(r *randomRun, c *choices) func() {
+	r.requireCalm(c)
+	c.require(long.Wanted())
+	m, kill := r.pickMachine(c), c.lateKillTime()
+	return func() {
+		r.fault = &fault{until: r.now(), done: r.spawn(func() {
+			r.do(holdfastOn(m, "keys", "rotate", "--remount", "--yes").killedAfter(kill))
+		})}
+		r.recover()
+	}
+}
+
+// encryptStep turns the encryption of the network on or off.
+func encryptStep(r *randomRun, c *choices) func() {
+	r.requireCalm(c)
+	c.require(long.Wanted() && len(r.machines) > 1)
+	m, state, kill := r.pickMachine(c), pick(c, []string{"on", "off"}), c.lateKillTime()
+	return r.changeOSDs(func() {
+		r.do(holdfastOn(m, "network", "encrypt", "--yes", fmt.Sprint("--off=", state == "off")).killedAfter(kill))
+	})
+}
+
 // requireCalm must come before a pick that depends on the background work of a fault, which would make the seed depend on timing.
 func (r *randomRun) requireCalm(c *choices) {
 	c.alone()

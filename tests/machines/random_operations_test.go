@@ -28,7 +28,7 @@ func operations() []operation {
 		{"backup", 5, backupStep}, {"restore", 6, restoreStep}, {"delete-backup", 1, deleteBackupStep},
 
 		{"down", 2, downStep}, {"maintenance", 2, maintenanceStep}, {"leave", 1, leaveStep},
-		{"add-osd", 1, addOSDStep}, {"remove-osd", 3, removeOSDStep},
+		{"add-osd", 1, addOSDStep}, {"remove-osd", 3, removeOSDStep}, {"rotate-keys", 1, rotateKeysStep}, {"encrypt", 1, encryptStep},
 		{"kill", 4, killStep}, {"freeze", 4, freezeStep}, {"power-cut", 4, powerCutStep}, {"cut-cable", 4, cutCableStep},
 		{"change-address", 1, changeAddressStep}, {"fill-system-disk", 2, fillSystemDiskStep}, {"unplug-backup-disk", 2, unplugBackupDiskStep},
 		{"recover", 16, recoverStep},

@@ -75,6 +75,9 @@ create v2 m1 ext4
 bench m2 kill=3s
 cut-cable m3 20s
 recover
+encrypt m2 on kill=5s
+recover
+rotate-keys m3 kill=2s
 maintenance m2 m1 3s kill=500ms
 recover
 change-address m3 3s

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/realceph/release"
 )
@@ -29,6 +30,7 @@ func TestANewClusterWorks(t *testing.T) {
 			}
 			c.make(m, volumes)
 			c.deleteMember(m)
+			c.rotateKeys(m, volumes)
 			if number < 20 {
 				return
 			}
@@ -46,6 +48,22 @@ func TestANewClusterWorks(t *testing.T) {
 				c.check(m, v)
 			}
 		})
+	}
+}
+
+// rotateKeys checks that the old keys of the administrator and the monitors are refused after a rotation, and that the volumes work.
+func (c *cluster) rotateKeys(m release.Machine, volumes []volume) {
+	c.t.Helper()
+	m.Must(c.t, "cp", daemon.Paths{Dir: c.dir}.BootKeyring(), c.dir+"/keys/old")
+	c.holdfast(m, "keys", "rotate", "--yes")
+	for _, user := range []string{daemon.Admin, daemon.Monitors, daemon.Node} {
+		out, err := m.Run(c.t.Context(), "ceph", "--conf", c.dir+"/ceph.conf", "--keyring", c.dir+"/keys/old", "--name", user, "fsid")
+		if err == nil || !strings.Contains(out, "[errno 13]") {
+			c.t.Errorf("the old key of %s: %v\n%s", user, err, out)
+		}
+	}
+	for _, v := range volumes {
+		c.check(m, v)
 	}
 }
 

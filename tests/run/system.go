@@ -1,6 +1,6 @@
 package main
 
-const incidentTests, randomTests = "^TestIncident", "^TestRandom"
+const incidentTests, randomTests, keyTests = "^TestIncident", "^TestRandom", "^Test(Keys|NetworkEncryption)"
 
 // systemParts returns the parts of `make test-system`, which tests every feature of Holdfast once against real systems. Tests that involve
 // repetition, sampling or waiting are in long.go. When CPUs are free, parts start in list order, which is chosen to leave few CPUs idle.
@@ -72,7 +72,11 @@ func systemParts() []part {
 		},
 		{
 			name: "machines", shows: "several machines in namespaces, with power cuts and network faults; backups", minutes: 5, cores: 0.6,
-			run: []command{test("-timeout 30m -skip "+randomTests, "./tests/machines")},
+			run: []command{test("-timeout 30m -skip "+randomTests+"|"+keyTests, "./tests/machines")},
+		},
+		{
+			name: "keys", shows: "new keys after a machine was stolen; the encryption of the network, with a packet capture", minutes: 7, cores: 1,
+			run: []command{test("-timeout 30m -run "+keyTests, "./tests/machines")},
 		},
 		{
 			name: "random", shows: "random operations and faults on three machines, with a fixed seed, against a model", minutes: 5, cores: 0.6,

@@ -1,8 +1,12 @@
 package cephadmin
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -70,6 +74,23 @@ func AuthRemove(ctx context.Context, c Conn, name string) error {
 func AuthRotate(ctx context.Context, c Conn, name, keyType string) (storage.Secret, error) {
 	user, err := oneUser(ctx, c, "auth rotate", args{"entity": name, "key_type": keyType})
 	return user.Key, err
+}
+
+// AuthImport creates or replaces users with their keys and caps, all or none. The old keys stop working for new connections.
+func AuthImport(ctx context.Context, c Conn, users ...User) error {
+	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "#", `\#`, ";", `\;`, "\n", " ") // the grammar in common/ConfUtils.cc
+	var keyring bytes.Buffer
+	for _, u := range users {
+		fmt.Fprintf(&keyring, "[%s]\nkey = %s\n", escape.Replace(u.Name), u.Key.Reveal())
+		if len(u.Caps) == 0 { // Ceph refuses a user without caps, and reports empty ones as an error; every client knows the FSID anyway
+			keyring.WriteString("caps mon = \"allow command fsid\"\n")
+		}
+		for _, service := range slices.Sorted(maps.Keys(u.Caps)) {
+			fmt.Fprintf(&keyring, "caps %s = \"%s\"\n", service, escape.Replace(u.Caps[service]))
+		}
+	}
+	_, err := c.Mon(ctx, command("auth import", nil), keyring.Bytes())
+	return err
 }
 
 // Ciphers are the key types in the response to "mon dump". Monitors that support only one key type omit these fields.

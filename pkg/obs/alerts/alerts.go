@@ -91,7 +91,8 @@ func Quiet() []codes.Code {
 		codes.UpIncomplete, codes.DaemonDown, codes.DaemonCrashed, codes.DataUnknown, // these clear automatically or lead to another code
 		codes.OpsSlow, codes.CephOther, codes.DiskWorn, codes.ArrayMismatch, codes.KeysOld, codes.UpgradePending,
 		codes.NoRedundancy, codes.CopiesFew, codes.VolumeOrphans, codes.KeysNotExported, codes.KeysMissing,
-		codes.NotifyFailing, codes.BackupLocal, codes.VolumeCached, codes.VolumeWaits, codes.MemoryLow,
+		codes.NotifyFailing, codes.BackupLocal, codes.VolumeCached, codes.VolumeWaits, codes.MemoryLow, codes.KeysExposed, codes.KeysRotating,
+		codes.NetworkUnencrypted,
 	}
 }
 

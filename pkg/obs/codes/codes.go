@@ -40,6 +40,8 @@ const (
 	KeysNotExported Code = "HF-KEYS-NOT-EXPORTED"
 	KeysMissing     Code = "HF-KEYS-MISSING"
 	KeysOld         Code = "HF-KEYS-OLD"
+	KeysExposed     Code = "HF-KEYS-EXPOSED"
+	KeysRotating    Code = "HF-KEYS-ROTATING"
 	CephOther       Code = "HF-CEPH-OTHER"
 	DiskFailing     Code = "HF-DISK-FAILING"
 	DiskWorn        Code = "HF-DISK-WORN"
@@ -62,6 +64,8 @@ const (
 	VolumeNearFull  Code = "HF-VOLUME-NEARFULL"
 	VolumeFull      Code = "HF-VOLUME-FULL"
 	NotifyFailing   Code = "HF-NOTIFY-FAILING"
+
+	NetworkUnencrypted Code = "HF-NETWORK-UNENCRYPTED"
 
 	CoordinatorNoLeader Code = "HF-COORDINATOR-NO-LEADER"
 	CoordinatorDown     Code = "HF-COORDINATOR-DOWN"

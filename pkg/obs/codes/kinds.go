@@ -22,7 +22,10 @@ func WhyNotReported(c Code, kind Kind) string {
 		alone   = "it needs a second machine"
 	)
 	return map[Kind]map[Code]string{
-		OneMachine: {MachineDown: alone, OSDDiverged: alone, VolumeCached: alone, VolumeWaits: alone},
+		OneMachine: {
+			MachineDown: alone, OSDDiverged: alone, VolumeCached: alone, VolumeWaits: alone, KeysExposed: alone,
+			NetworkUnencrypted: alone,
+		},
 		Kubernetes: {
 			ClusterDown: "there is no `holdfast down`", SupervisorDown: "there is no supervisor, and Kubernetes restarts the operator",
 			UpIncomplete: "the condition Ready has the reason", UpgradePending: "the task in the CephCluster's status shows the progress",
@@ -34,11 +37,14 @@ func WhyNotReported(c Code, kind Kind) string {
 			OSDDiskDead: "the operator does not read the disks; HF-OSD-DOWN names the OSD and its node",
 			OSDDiverged: "a restore of the monitors does not compare the histories of OSDs",
 			VolumeDown:  kubelet, VolumeEvicted: kubelet, VolumeNearFull: kubelet, VolumeFull: kubelet,
-			VolumeWaits:     "the operator does not know which pods share a file; HF-OPS-SLOW reports the waiting requests",
-			VolumeCached:    "the node plugin does not know which other nodes have mounted a volume",
-			VolumeOrphans:   "it is only a note; the metric holdfast_csi_orphans has the number",
-			KeysNotExported: "the keys are in Secrets or in a KMS, which `holdfast keys export` does not cover",
-			KeysMissing:     "the keys are in Secrets or in a KMS, and a missing one fails the mount",
+			VolumeWaits:        "the operator does not know which pods share a file; HF-OPS-SLOW reports the waiting requests",
+			VolumeCached:       "the node plugin does not know which other nodes have mounted a volume",
+			VolumeOrphans:      "it is only a note; the metric holdfast_csi_orphans has the number",
+			KeysNotExported:    "the keys are in Secrets or in a KMS, which `holdfast keys export` does not cover",
+			KeysExposed:        "the operator does not know why a node is gone",
+			KeysRotating:       "there is no `holdfast keys rotate`",
+			NetworkUnencrypted: "the encryption is chosen when the cluster is created",
+			KeysMissing:        "the keys are in Secrets or in a KMS, and a missing one fails the mount",
 		},
 	}[kind][c]
 }

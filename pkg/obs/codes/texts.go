@@ -360,6 +360,29 @@ func storageTexts() map[Code]Text {
 			Fix:    "Run `holdfast keys export FILE`, and store the file on another machine. `holdfast rescue --keys FILE` reads it.",
 			Verify: "`holdfast status` shows no HF-KEYS-NOT-EXPORTED.",
 		},
+		KeysExposed: {
+			Meaning: "A machine was removed with `holdfast nodes remove`, so its system disk may still have the cluster's keys. This is a " +
+				"reminder, not a fault.",
+			Impact:   "Anybody who has that disk and reaches the cluster's network can read, change and delete all data.",
+			Diagnose: "The status message names the machines. Find out where their system disks are.",
+			Fix: "If a disk was stolen, sold or returned, run `holdfast keys rotate`. If you have wiped or destroyed it, or keep it in a safe " +
+				"place, run `holdfast keys rotate --dismiss`.",
+			Verify: "`holdfast status` shows no HF-KEYS-EXPOSED.",
+		},
+		KeysRotating: {
+			Meaning:  "`holdfast keys rotate` has started and has not finished.",
+			Impact:   "The old keys may still work. A machine that has missed the rotation cannot use the cluster until it has restarted.",
+			Diagnose: "The status message names the reason, such as a machine that is down.",
+			Fix:      "Start all machines, or remove those that are lost. If the warning stays, repeat `holdfast keys rotate`.",
+			Verify:   "`holdfast status` shows no HF-KEYS-ROTATING.",
+		},
+		NetworkUnencrypted: {
+			Meaning:  "`holdfast network encrypt` has started, but some daemons have not restarted in Ceph's secure mode yet.",
+			Impact:   "Anybody on the network can read and change the traffic of these daemons.",
+			Diagnose: "The status message names the daemons.",
+			Fix:      "Repeat `holdfast network encrypt --yes`.",
+			Verify:   "`holdfast status` shows no HF-NETWORK-UNENCRYPTED.",
+		},
 		KeysMissing: {
 			Meaning: "The cluster's keys do not open some encrypted volumes or snapshots. They were encrypted before a `holdfast rescue` that got " +
 				"no key export or an outdated one, or before the passphrase file was lost.",

@@ -20,6 +20,8 @@ type Machines struct {
 	Work []string `json:"work,omitempty"`
 	// Invitations lists the tokens of `holdfast invite` that can still be used.
 	Invitations []OpenInvitation `json:"invitations,omitempty"`
+	// Encrypted is the setting of `holdfast network encrypt`. A check reports the daemons that do not follow it yet.
+	Encrypted bool `json:"encrypted,omitempty"`
 }
 
 // OpenInvitation describes a token without revealing it.

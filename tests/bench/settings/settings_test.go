@@ -94,7 +94,32 @@ var rbdResult = regexp.MustCompile(`elapsed:.* ops/sec: +([\d.]+)`)
 
 // BenchmarkBlocks runs `rbd bench` with 16 requests in flight on an image of 1 GiB, which the first workload fills.
 func BenchmarkBlocks(b *testing.B) {
-	sides := [2]cluster{start(b, false), start(b, true)}
+	compareBlocks(b, [2]cluster{start(b, false), start(b, true)}, 21)
+}
+
+// BenchmarkEncryption is BenchmarkBlocks with and without Ceph's secure mode, on three OSDs in files that store three copies.
+func BenchmarkEncryption(b *testing.B) {
+	var sides [2]cluster
+	for i, mode := range []string{"secure", "crc"} {
+		base := scratch.Dir(b, "secure")
+		c := cluster{b, filepath.Join(base, "c")}
+		b.Cleanup(func() { c.run("down", "--force", "--wipe", "--yes"); _ = os.Remove(base) })
+		c.run("up", "--osds", "3")
+		for _, option := range []string{"ms_cluster_mode", "ms_service_mode"} { // the options of `holdfast network encrypt` for the OSDs
+			c.run("ceph", "--", "config", "set", "osd", option, mode)
+		}
+		c.run("down")
+		c.run("up")
+		if has := c.run("ceph", "--", "daemon", "osd.0", "config", "get", "ms_cluster_mode"); !strings.Contains(has, `"`+mode+`"`) {
+			b.Fatalf("osd.0 has %s", has)
+		}
+		sides[i] = c
+	}
+	compareBlocks(b, sides, 5)
+}
+
+func compareBlocks(b *testing.B, sides [2]cluster, randomReadRounds int) {
+	b.Helper()
 	for _, c := range sides {
 		c.run("rbd", "--", "create", "--size", "1G", "rbd/bench")
 	}
@@ -103,7 +128,7 @@ func BenchmarkBlocks(b *testing.B) {
 		rounds                     int
 	}{
 		{"seq", "write", "4M", "1G", 5}, {"seq", "read", "4M", "1G", 5}, {"rand", "write", "4K", "32M", 5},
-		{"rand", "read", "4K", "48M", 21}, // single rounds differ by a third
+		{"rand", "read", "4K", "48M", randomReadRounds}, // single rounds differ by a third
 	} {
 		compare(b, sides, w.pattern+"-"+w.kind, w.rounds, func(c cluster, _ int) float64 {
 			out := c.run("rbd", "--", "bench", "rbd/bench", "--rbd-cache=false",

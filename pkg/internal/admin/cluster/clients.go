@@ -27,9 +27,14 @@ type ClientCluster interface {
 }
 
 // EnsureClient creates a client's namespaces, subvolume group and users, and returns the provisioner and the node with their keys. A
-// repeated call keeps the keys, and adds the pools that were created meanwhile.
-func EnsureClient(ctx context.Context, c ClientCluster, name daemon.Client) ([]daemon.Entity, error) {
+// repeated call adds the pools that were created meanwhile, and keeps the keys unless they lack the wanted type. If that type is 0, new
+// users get the type that all kernels and releases of Ceph support.
+func EnsureClient(ctx context.Context, c ClientCluster, name daemon.Client, wanted daemon.KeyType) ([]daemon.Entity, error) {
 	if err := name.Check(); err != nil {
+		return nil, err
+	}
+	wanted, err := clientKeyType(ctx, c, name, wanted)
+	if err != nil {
 		return nil, err
 	}
 	created, err := imagePools(ctx, c)
@@ -55,8 +60,32 @@ func EnsureClient(ctx context.Context, c ClientCluster, name daemon.Client) ([]d
 		if users[i], err = EnsureUser(ctx, c, user); err != nil {
 			return nil, err
 		}
+		if has, _ := daemon.TypeOfKey(users[i].Key.Reveal()); wanted != 0 && has != wanted {
+			if users[i].Key, err = RotateKey(ctx, c, user.Name, wanted); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return users, nil
+}
+
+// clientKeyType returns the type that a client's keys must have, or 0 for any.
+func clientKeyType(ctx context.Context, c cephadmin.Conn, name daemon.Client, wanted daemon.KeyType) (daemon.KeyType, error) {
+	types, err := ReadKeyTypes(ctx, c)
+	switch {
+	case err != nil:
+		return 0, err
+	case len(types.Allowed) == 0 && wanted <= daemon.AES: // this release has one type
+		return 0, nil
+	case wanted != 0 && !types.Allows(wanted):
+		return 0, fault.New(fault.Precondition, "the cluster does not allow keys of the type %s: omit --key-type", wanted)
+	case wanted != 0 || !types.Allows(daemon.AES):
+		return wanted, nil
+	}
+	if _, err = cephadmin.AuthGet(ctx, c, name.Node()); errors.Is(err, fault.NotFound) { // it is created last
+		return daemon.AES, nil
+	}
+	return 0, err
 }
 
 // revocationCheckTimeout keeps OSDs that do not respond from holding up the list of clients.

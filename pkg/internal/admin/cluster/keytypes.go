@@ -27,6 +27,9 @@ func (k KeyTypes) Allows(t daemon.KeyType) bool {
 	return slices.Contains(k.Allowed, cephadmin.Cipher{Type: uint16(t)})
 }
 
+// OfDaemons returns the newest type that all daemons support, which is that of the tickets.
+func (k KeyTypes) OfDaemons() daemon.KeyType { return max(daemon.AES, daemon.KeyType(k.Service.Type)) }
+
 func (k KeyTypes) canRaiseTo(t daemon.KeyType) bool {
 	return k.Allows(t) && daemon.KeyType(k.Service.Type) < t
 }

@@ -71,6 +71,8 @@ type Invitation struct {
 	Token   string    `json:"token"`
 	Expires time.Time `json:"expires"`
 	Address string    `json:"address"` // IP:PORT at which the new machine reaches the cluster
+	// Unencrypted reports that `holdfast network encrypt` is off.
+	Unencrypted bool `json:"unencrypted,omitempty"`
 }
 
 // AllInvitations stands for the IDs of all open invitations.

@@ -23,6 +23,16 @@ import (
 // know when it changes the roster.
 const Format = 1
 
+// encryptedFormat replaces Format while the network is encrypted. It keeps older programs out, whose daemons would not encrypt.
+const encryptedFormat = 2
+
+// SetEncrypted changes whether Ceph's daemons accept only encrypted connections.
+func (r *Roster) SetEncrypted(on bool) {
+	if r.Ceph.Encrypted, r.Format = on, Format; on {
+		r.Format = encryptedFormat
+	}
+}
+
 // Version orders the copies of a roster.
 type Version struct {
 	// Rescues counts the changes that were made without a quorum. A later rescue wins over any revision.
@@ -55,6 +65,22 @@ type Roster struct {
 	SingleCopyWrites bool `json:"single_copy_writes,omitempty"`
 	// Release is the major version of Ceph that the cluster requires of its OSDs, or 0. An older program may drop it.
 	Release int `json:"release,omitempty"`
+	// Exposed lists the machines that were removed without their help, and still know the cluster's keys. An older program may drop it.
+	Exposed []Exposure `json:"exposed,omitempty"`
+}
+
+// Exposure is a removed machine, with the key that it had.
+type Exposure struct {
+	Name string `json:"name"`
+	Key  string `json:"key"`
+}
+
+// ExposedTo returns the names in Exposed.
+func (r *Roster) ExposedTo() (names []string) {
+	for _, e := range r.Exposed {
+		names = append(names, e.Name)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
 // Stage is the stage of a machine's membership.
@@ -224,7 +250,7 @@ func (r *Roster) Clone() *Roster {
 	c.Ceph.Monitors, c.Ceph.Blank = slices.Clone(r.Ceph.Monitors), slices.Clone(r.Ceph.Blank)
 	c.Machines, c.Coordinators = slices.Clone(r.Machines), slices.Clone(r.Coordinators)
 	c.Managers, c.MetadataServers = slices.Clone(r.Managers), slices.Clone(r.MetadataServers)
-	c.Invitations, c.Revoked = slices.Clone(r.Invitations), slices.Clone(r.Revoked)
+	c.Invitations, c.Revoked, c.Exposed = slices.Clone(r.Invitations), slices.Clone(r.Revoked), slices.Clone(r.Exposed)
 	return &c
 }
 
@@ -253,7 +279,7 @@ func Parse(data []byte) (*Roster, error) {
 	if err := json.Unmarshal(data, &r); err != nil {
 		return nil, fault.New(fault.Invalid, "read the list of machines: %w", err)
 	}
-	if r.Format > Format {
+	if r.Format > encryptedFormat {
 		return nil, fault.New(fault.Unsupported, "a newer Holdfast has written the list of machines (format %d): upgrade this machine", r.Format)
 	}
 	if r.Format < 1 || r.Ceph.FSID == "" || len(r.Machines) == 0 || len(r.Ceph.Monitors) == 0 {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/certstore"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
@@ -48,6 +49,9 @@ func (g *Gateway) certify(settings Settings, names []string, addresses []net.IP)
 	}
 	return true, datadir.WriteIfChanged(certificateFile(g.dir()), append(pair.Cert, pair.Key...), 0o600)
 }
+
+// DiscardCertificate deletes the certificate that the cluster's CA has issued, so that the next start issues a new one.
+func DiscardCertificate(dataDir string) error { return durable.Remove(certificateFile(dataDir)) }
 
 // hostNames returns the names and addresses that clients may use for a listener.
 func hostNames(address string) ([]string, []net.IP, error) {

@@ -59,3 +59,8 @@ func (g *Gateway) administrator(ctx context.Context) (objectstore.Key, error) {
 	}
 	return g.storeTool().MakeAdministrator(ctx)
 }
+
+// RenewAdministrator replaces the key of the administrator. All machines must call objectstore.Forget, and restart their gateways.
+func (g *Gateway) RenewAdministrator(ctx context.Context) error {
+	return g.storeTool().RenewAdministrator(ctx)
+}

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -36,8 +37,8 @@ func (s *Member) Confirm(change *machineapi.Change, request machineapi.ChangeReq
 	return request.Token != "", nil
 }
 
-const keysRemain = "%s keeps copies of the cluster's keys, with which root on it can still reach all data: wipe its system disk, or run " +
-	"`holdfast down --wipe` there"
+const keysRemain = "%s keeps copies of the cluster's keys, with which root on it can still reach all data: run `holdfast down --wipe` " +
+	"there, wipe its system disk, or run `holdfast keys rotate` afterwards"
 
 // checkReplaceable returns an error unless another machine can run the monitors.
 func checkReplaceable(r *roster.Roster, name string) error {
@@ -165,7 +166,10 @@ func (s *Member) Remove(ctx context.Context, request machineapi.ChangeRequest) (
 	if err := checkReplaceable(s.Roster(), m.Name); err != nil {
 		return change, err
 	}
-	if err := s.cluster.CheckQuorum(ctx); err != nil {
+	err = wait.Within(ctx, RosterTimeout, "", "", func(ctx context.Context) (bool, error) { // the others elect for a while after a failure
+		return s.cluster.CheckQuorum(ctx) == nil, nil
+	})
+	if err != nil {
 		return change, fault.New(fault.Unavailable, "the monitors have no quorum. If the missing machines are lost, run `%s` first",
 			datadir.Command(s.Dir, "rescue"))
 	}
@@ -193,6 +197,9 @@ func (s *Member) Remove(ctx context.Context, request machineapi.ChangeRequest) (
 	}
 	change.Started = true
 	return change, s.ChangeMachine(ctx, m.Name, "removed machine "+m.Name, func(r *roster.Roster, m *roster.Machine) error {
+		if m.Stage != roster.Removed {
+			r.Exposed = append(r.Exposed, roster.Exposure{Name: m.Name, Key: m.Key})
+		}
 		r.Remove(m)
 		return nil
 	})

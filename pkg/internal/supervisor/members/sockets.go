@@ -28,11 +28,13 @@ type socketRequest struct {
 	ID                     socketID
 }
 
-// socket is the beginning of struct inet_diag_msg. With the probe timer, Retransmissions counts the probes without a
+// socket is struct inet_diag_msg. With the probe timer, Retransmissions counts the probes without a
 // response.
 type socket struct {
 	Family, State, Timer, Retransmissions uint8
 	ID                                    socketID
+	_                                     [4]uint32 // the timer's expiry, both queues and the owner's user
+	Inode                                 uint32
 }
 
 func (s socket) local() netip.AddrPort  { return s.endpoint(s.ID.Local, s.ID.LocalPort) }

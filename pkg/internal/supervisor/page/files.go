@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/certstore"
 	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/tlscert"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
@@ -95,10 +96,15 @@ func hostNames(settings overview.PageSettings) (names []string, addresses []net.
 	return names, addresses
 }
 
+const ownCertificateFile = "own.pem"
+
+// DiscardCertificate deletes the certificate that the cluster's CA has issued, so that the next start issues a new one.
+func (p Config) DiscardCertificate() error { return durable.Remove(p.file(ownCertificateFile)) }
+
 // ownCertificate returns a certificate from the cluster's CA, which it issues or renews if necessary.
 func (p *Page) ownCertificate(settings overview.PageSettings) ([]byte, error) {
 	names, addresses := hostNames(settings)
-	pem, _ := os.ReadFile(p.file("own.pem")) // an unreadable certificate is replaced
+	pem, _ := os.ReadFile(p.file(ownCertificateFile)) // an unreadable certificate is replaced
 	if current, err := certs.ParseServer(pem); err == nil && time.Until(current.Lasts(names, addresses)) > certs.ServerLife/3 {
 		return pem, nil
 	}
@@ -111,7 +117,7 @@ func (p *Page) ownCertificate(settings overview.PageSettings) ([]byte, error) {
 		return nil, err
 	}
 	pem = slices.Concat(pair.Cert, pair.Key)
-	return pem, datadir.WriteIfChanged(p.file("own.pem"), pem, 0o600)
+	return pem, datadir.WriteIfChanged(p.file(ownCertificateFile), pem, 0o600)
 }
 
 // certificateName returns the page's HOST:PORT, using the host name in its certificate. If the cluster's own CA issued the certificate,
@@ -123,7 +129,7 @@ func (p *Page) certificateName(settings overview.PageSettings) (host, fingerprin
 		return "", "", err
 	}
 	leaf, bound := served.Leaf(), netip.MustParseAddrPort(settings.Listen)
-	own, _ := os.ReadFile(p.file("own.pem"))
+	own, _ := os.ReadFile(p.file(ownCertificateFile))
 	current, _ := os.ReadFile(file)
 	if bytes.Equal(own, current) {
 		fingerprint = overview.Fingerprint(leaf.Raw)

@@ -1,0 +1,219 @@
+//go:build linux
+
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/poll"
+)
+
+func keysRotateCommand() *cobra.Command {
+	var request machineapi.RotationRequest
+	var yes, dismiss bool
+	cmd := &cobra.Command{
+		Use:   "rotate",
+		Short: "Replace the CA and all of Ceph's keys, for example after a machine was stolen",
+		Long: "First remove a stolen machine with `holdfast nodes remove`, and block the thief's network. All other machines must be up. " +
+			"Ceph's daemons and clients cannot change their keys while they run, so the volumes are unmounted, and the daemons of all " +
+			"machines restart together. That takes about a minute. Clients need a new file afterwards.\n\n" +
+			"If the command is interrupted, repeat it. At the end, it lists the secrets that it cannot replace.",
+		Example: "  holdfast keys rotate --dry-run\n  holdfast keys rotate --remount --yes\n  holdfast keys rotate --dismiss",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if dismiss {
+				return dismissRotation(cmd)
+			}
+			return rotateKeys(cmd, request, yes)
+		},
+	}
+	cmd.Flags().BoolVar(&request.DryRun, "dry-run", false, "only list the pauses, the mounted volumes, and the clients that need a new file")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, yesUsage)
+	cmd.Flags().BoolVar(&request.Remount, "remount", false,
+		"unmount the volumes of all machines, and mount them again afterwards; programs that still use them get I/O errors")
+	cmd.Flags().BoolVar(&dismiss, "dismiss", false, "keep the keys, and stop the status from proposing new ones for the removed machines")
+	cmd.MarkFlagsMutuallyExclusive("dismiss", "dry-run")
+	cmd.MarkFlagsMutuallyExclusive("dismiss", "remount")
+	addOutputFlag(cmd)
+	return cmd
+}
+
+func dismissRotation(cmd *cobra.Command) error {
+	names, err := callSupervisor(cmd, machineapi.DismissRotation, peer.None{})
+	if err != nil {
+		return err
+	}
+	return emit(cmd, map[string][]string{"dismissed": append([]string{}, names...)}, nil, func(w io.Writer) {
+		if len(names) == 0 {
+			fmt.Fprintln(w, "the status proposes no new keys")
+		} else {
+			fmt.Fprintf(w, "the keys stay the same, and those on the system disk of %s still work\n", strings.Join(names, ", "))
+		}
+	})
+}
+
+// rotationResult is the output of `keys rotate`.
+type rotationResult struct {
+	machineapi.RotationPlan
+	machineapi.RotationProgress
+
+	NotReplaced []keptSecret `json:"not_replaced"`
+}
+
+// keptSecret is a secret that a rotation cannot replace, with the remedy.
+type keptSecret struct {
+	What   string `json:"what"`
+	Remedy string `json:"remedy"`
+}
+
+func keptSecrets(holdfast string) (list []keptSecret) {
+	for _, s := range [][2]string{
+		{"the passphrase of encrypted volumes", "run `{} volume change-passphrase`. A volume's own key stays, so copy the files of those " +
+			"that matter to new encrypted volumes"},
+		{"the LUKS keys of encrypted OSDs", "replace one OSD after another: `{} osd remove ID`, then `{} osd prepare DISK --encrypt`"},
+		{"the keys of S3 users", "run `{} bucket user rotate NAME` for each user of `{} bucket user list`"},
+		{"the passwords and logins of backup targets", "change the logins at the provider, and run `{} backup target add` for a new repository"},
+		{"the secrets of notification targets", "revoke them at the provider, and run `{} notify add` again"},
+		{"the logins of the web page", "run `{} ui logout --all`"},
+		{"unused tokens of `coordinator token create`", "they expire within seven days"},
+		{"the private TLS keys of the remaining members", "if a copy of a member's data directory has leaked, take that machine out with " +
+			"`{} leave`, rotate again, and join it again"},
+	} {
+		list = append(list, keptSecret{s[0], strings.ReplaceAll(s[1], "{}", holdfast)})
+	}
+	return list
+}
+
+func rotateKeys(cmd *cobra.Command, request machineapi.RotationRequest, yes bool) (err error) {
+	result := rotationResult{NotReplaced: keptSecrets(self(cmd))}
+	if result.RotationPlan, err = callSupervisor(cmd, machineapi.RotateKeys, machineapi.RotationRequest{DryRun: true}); err != nil {
+		return err
+	}
+	if request.DryRun || !yes && result.ID == "" {
+		return previewRotation(cmd, result, request.DryRun)
+	}
+	if result.ID == "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), "  giving the new keys to", strings.Join(result.Machines, ", "))
+		result.RotationPlan, err = callSupervisor(cmd, machineapi.RotateKeys, request)
+		if errors.Is(err, peer.ErrNoResponse) {
+			err = fmt.Errorf("%w; then repeat this command", err)
+		}
+	} else {
+		fmt.Fprintln(cmd.ErrOrStderr(), "  following the rotation that has already started")
+	}
+	if err == nil {
+		result.RotationProgress, err = followRotation(cmd, result.ID)
+	}
+	if err != nil {
+		return err
+	}
+	return emit(cmd, result, nil, func(w io.Writer) { printRotated(w, self(cmd), result) })
+}
+
+func previewRotation(cmd *cobra.Command, result rotationResult, dryRun bool) error {
+	err := emit(cmd, result, nil, func(w io.Writer) {
+		printRotationPlan(w, result.RotationPlan)
+		printKeptSecrets(w, result.NotReplaced)
+	})
+	next := self(cmd) + " keys rotate --yes"
+	if len(result.Mounted) > 0 {
+		next += " --remount"
+	}
+	switch {
+	case err != nil:
+		return err
+	case !dryRun:
+		return fault.New(fault.Precondition, "nothing was done: to replace the keys, run `%s`", next)
+	}
+	fmt.Fprintln(cmd.ErrOrStderr(), "next:", next)
+	return nil
+}
+
+// rotationTimeout allows for a manager that starts slowly.
+const rotationTimeout = 10 * time.Minute
+
+func followRotation(cmd *cobra.Command, id string) (progress machineapi.RotationProgress, err error) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), rotationTimeout)
+	defer cancel()
+	var shown []string
+	responded := time.Now()
+	err = poll.Until(ctx, followMachinesInterval, func() (bool, error) {
+		now, err := callSupervisor(cmd, machineapi.FollowRotation, id)
+		if errors.Is(err, peer.ErrNoResponse) && time.Since(responded) < 2*restartTimeout { // the new supervisor stops the daemons first
+			return false, nil
+		}
+		progress, responded = now, time.Now()
+		for _, line := range progress.Waits {
+			if !slices.Contains(shown, line) {
+				fmt.Fprintln(cmd.ErrOrStderr(), " ", line)
+				shown = append(shown, line)
+			}
+		}
+		return progress.Done, err
+	})
+	if err != nil && !errors.Is(err, fault.Aborted) {
+		err = fmt.Errorf("the rotation has not finished, and continues on the machines that are up: see `%s status`, and repeat this command "+
+			"to follow it: %w", self(cmd), err)
+	}
+	return progress, err
+}
+
+func printRotationPlan(w io.Writer, plan machineapi.RotationPlan) {
+	if plan.ID != "" {
+		fmt.Fprintln(w, "~ follow the rotation that has already started")
+		return
+	}
+	fmt.Fprintln(w, "~ replace the CA, its certificates, and the keys of all of Ceph's daemons and users; cancel open invitations")
+	fmt.Fprintf(w, "~ restart the daemons of %s together: volumes, S3 and the web page are unavailable for about a minute, and running "+
+		"backups are interrupted\n", strings.Join(plan.Machines, ", "))
+	for _, mount := range plan.Mounted {
+		fmt.Fprintf(w, "! %s must be unmounted; --remount does that, and mounts it again\n", mount)
+	}
+	for _, name := range plan.Clients {
+		fmt.Fprintf(w, "! client %s will need a new file: unmount its volumes first\n", name)
+	}
+	for _, name := range plan.Users {
+		fmt.Fprintf(w, "! Ceph user %s, which Holdfast has not created, gets a new key too\n", name)
+	}
+	for _, connection := range plan.Connected {
+		fmt.Fprintf(w, "! %s is connected, and will lose access. If that is the thief, block the address first, because an administrator's "+
+			"connection can read the new keys\n", connection)
+	}
+}
+
+func printKeptSecrets(w io.Writer, list []keptSecret) {
+	fmt.Fprintln(w, "\nnot replaced; if you use them, and a thief may have them:")
+	for _, s := range list {
+		fmt.Fprintf(w, "  %s: %s\n", s.What, s.Remedy)
+	}
+}
+
+func printRotated(w io.Writer, holdfast string, r rotationResult) {
+	fmt.Fprintf(w, "the CA and all of Ceph's keys were replaced, and the old ones are refused\n"+
+		"! tickets that a thief already has, or creates from a monitor's store, may work until %s: keep the thief's network blocked until "+
+		"then\n\nnext:\n", localMinute(r.TicketsExpire))
+	if len(r.Machines) == 0 { // the earlier command had the lists
+		fmt.Fprintf(w, "  each client of `%s client list` needs a new file\n", holdfast)
+	}
+	for _, name := range r.Clients {
+		fmt.Fprintf(w, "  run `%s client export %s --overwrite`; on the client, `holdfast down --force` and `holdfast client import FILE`\n",
+			holdfast, shell.Quote(name))
+	}
+	for _, name := range r.Users {
+		fmt.Fprintf(w, "  get the new key with `%s ceph auth get %s`, or remove the user if you do not know it\n", holdfast, shell.Quote(name))
+	}
+	fmt.Fprintln(w, "  give S3 clients, browsers, Prometheus and Kubernetes the new CA and keys: see docs/replacing-keys.md")
+	printKeptSecrets(w, r.NotReplaced)
+}

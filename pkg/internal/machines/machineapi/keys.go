@@ -1,0 +1,42 @@
+package machineapi
+
+import (
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+)
+
+// The calls of `holdfast keys rotate`, which a cluster of one machine serves too.
+const (
+	// RotateKeys gives Ceph new keys. The supervisors of all machines restart afterwards.
+	RotateKeys peer.Method[RotationRequest, RotationPlan] = "/v1/rotation/start"
+	// FollowRotation returns the progress of the rotation with an ID.
+	FollowRotation peer.Method[string, RotationProgress] = "/v1/rotation/progress"
+	// DismissRotation removes the proposal to replace the keys, and returns the machines that it named.
+	DismissRotation peer.Method[peer.None, []string] = "/v1/rotation/dismiss"
+)
+
+// RotationRequest requests new keys.
+type RotationRequest struct {
+	DryRun  bool `json:"dry_run,omitempty"`
+	Remount bool `json:"remount,omitempty"` // unmount the volumes that are in use, and mount them again afterwards
+}
+
+// RotationPlan lists who is affected by a rotation.
+type RotationPlan struct {
+	// ID is set once Ceph has the new keys. The lists are empty if an earlier request has got that far.
+	ID        string   `json:"id,omitempty"`
+	Machines  []string `json:"machines,omitempty"`
+	Mounted   []string `json:"mounted,omitempty"`   // as MACHINE: PATH
+	Clients   []string `json:"clients,omitempty"`   // they need a new file
+	Users     []string `json:"users,omitempty"`     // the Ceph users that Holdfast has not created
+	Connected []string `json:"connected,omitempty"` // the connections from machines that are not members, as USER from IP
+}
+
+// RotationProgress is the state of a rotation on all machines.
+type RotationProgress struct {
+	Done  bool     `json:"done"`
+	Waits []string `json:"waits,omitempty"`
+	// TicketsExpire is when Ceph refuses the tickets that were issued for an old key, or created from a stolen monitor's store.
+	TicketsExpire time.Time `json:"tickets_expire,omitzero"`
+}

@@ -1,0 +1,126 @@
+package rotation
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+)
+
+// Files names the places in which a machine stores its secrets.
+type Files struct {
+	Dir            string // the data directory
+	CA             string // the CA's directory. Its siblings are the directories of the services' certificates
+	Member         string // the directory of the supervisor's certificate; "" unless the machine is a member
+	CoordinatorKey string
+}
+
+// Switch gives the machine's files the new secrets if a rotation was committed, and reports whether it did. The caller must have started
+// no daemon, and must issue the missing certificates afterwards. stopAll stops the daemons of earlier supervisors. An interrupted call can
+// be repeated.
+func Switch(f Files, stopAll func() error) (bool, error) {
+	j, err := f.journal()
+	if err != nil || j.Stage != Committed {
+		return false, err
+	}
+	// The files come first, because an agent that the user has started may restart an OSD at any time.
+	if err := errors.Join(f.replaceKeys(j), f.replaceCA(j)); err != nil {
+		return false, fmt.Errorf("store the new keys: %w", err)
+	}
+	if err := stopAll(); err != nil {
+		return false, fmt.Errorf("stop the daemons that have the old keys: %w", err)
+	}
+	j.Stage = Switched
+	return true, j.write(f.Dir)
+}
+
+// journal reads the machine's journal. One that was copied from another machine may be ahead of this machine's files.
+func (f Files) journal() (Journal, error) {
+	j, err := readJournal(f.Dir)
+	if j.Stage == Switched {
+		if ca, _ := certs.ReadCA(f.CA); !bytes.Equal(ca.Cert, j.CA.Cert) { // Switch also repairs an unreadable CA
+			j.Stage = Committed
+		}
+	}
+	return j, err
+}
+
+// CheckSettled refuses while the secrets in the machine's files are about to be replaced, so that no new machine gets them.
+func (f Files) CheckSettled() error {
+	j, err := f.journal()
+	if j.Stage == Prepared || j.Stage == Committed {
+		return fault.New(fault.Busy, "a key rotation is in progress or was interrupted: finish it with `holdfast keys rotate`")
+	}
+	return err
+}
+
+func (f Files) replaceKeys(j Journal) error {
+	paths := daemon.Paths{Dir: f.Dir}
+	keyrings := []string{paths.BootKeyring()}
+	entries, err := os.ReadDir(paths.Keys())
+	for _, entry := range entries {
+		if filepath.Ext(entry.Name()) == ".keyring" {
+			keyrings = append(keyrings, filepath.Join(paths.Keys(), entry.Name()))
+		}
+	}
+	stores, unread := os.ReadDir(f.Dir)
+	for _, store := range stores {
+		if isMonitor, _ := filepath.Match("mon.*", store.Name()); isMonitor { // a monitor reads its key only from its store's directory
+			keyrings = append(keyrings, filepath.Join(f.Dir, store.Name(), "keyring"))
+		}
+	}
+	errs := []error{err, unread}
+	for _, path := range keyrings {
+		old, err := os.ReadFile(path)
+		if err == nil {
+			err = datadir.WriteIfChanged(path, daemon.ReplaceKeys(old, j.Keys), 0o600)
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			errs = append(errs, err)
+		}
+	}
+	if key, exists := j.Keys[daemon.Coordinator]; exists {
+		errs = append(errs, datadir.WriteIfChanged(f.CoordinatorKey, []byte(key+"\n"), 0o600))
+	}
+	return errors.Join(errs...)
+}
+
+// replaceCA deletes the certificates of the old CA. Only the supervisor's port keeps trusting that CA, for the machines that have not
+// switched. That port also requires a key of the roster, so the old CA alone does not open it.
+func (f Files) replaceCA(j Journal) error {
+	if err := certs.WriteCA(f.CA, j.CA); err != nil {
+		return err
+	}
+	entries, err := os.ReadDir(filepath.Dir(f.CA))
+	errs := []error{err}
+	for _, entry := range entries {
+		dir := filepath.Join(filepath.Dir(f.CA), entry.Name())
+		if !entry.IsDir() || dir == f.CA {
+			continue
+		}
+		if errs = append(errs, certs.Discard(dir)); dir != f.Member {
+			errs = append(errs, certs.TrustOnly(dir, j.CA.Cert))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// trust makes the supervisor's port trust exactly the current CA and the further one, which may be nil.
+func (f Files) trust(further []byte) error {
+	if f.Member == "" {
+		return nil
+	}
+	ca, err := certs.ReadCA(f.CA)
+	if err != nil {
+		return err
+	}
+	return certs.TrustOnly(f.Member, slices.Concat(ca.Cert, further))
+}

@@ -1,0 +1,146 @@
+package standalone
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/rotation"
+	"github.com/holdfast-storage/holdfast/pkg/objectstore"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// This file connects package rotation to the machine.
+
+func (in *installation) secretFiles() rotation.Files {
+	f := rotation.Files{Dir: in.dir, CA: in.coordinatorDir(caDir), CoordinatorKey: in.coordinatorKey()}
+	if in.isMember() {
+		f.Member = in.coordinatorDir(memberDir)
+	}
+	return f
+}
+
+func (s *Supervisor) newRotator() *rotation.Rotator {
+	host := &rotationHost{
+		installation: s.installation, life: s.life, processes: s.processes, attachments: s.attachments, access: s.access, s3: s.s3,
+		protection: s.protection,
+	}
+	r := &rotation.Rotator{
+		Files: s.secretFiles(), Name: s.state.NodeName, Address: s.state.Address, FSID: s.state.FSID, Machine: host, Ceph: host, Log: s.tools.Log,
+	}
+	if s.isMember() {
+		r.Name, r.Members = s.state.Member, s.member
+	}
+	return r
+}
+
+// switchKeys applies a key rotation that Ceph has committed. The startup then starts all daemons again.
+func (l *loader) switchKeys(ctx context.Context) error {
+	switched, err := rotation.Switch(l.secretFiles(), func() error {
+		ctx := context.WithoutCancel(ctx)
+		// A volume is attached only if the machine has restarted its supervisor just before the commit.
+		err := l.attachments.stopAndRelease(ctx, l.processes, localapi.DownRequest{Force: true})
+		if err == nil {
+			err = l.processes.stopGroups(ctx, func(string) bool { return true })
+		}
+		if err == nil && l.isMember() {
+			err = l.processes.stopUnlisted(ctx, &roster.Roster{}, l.self())
+		}
+		return errors.Join(err, gateway.DiscardCertificate(l.dir), objectstore.Forget(l.dir), l.pageConfig().DiscardCertificate())
+	})
+	if err != nil || !switched {
+		return err
+	}
+	return l.issuer.certify(time.Now())
+}
+
+// rotationHost is the rotation.Machine and the rotation.Ceph of this supervisor.
+type rotationHost struct {
+	*installation
+	life        *lifecycle
+	processes   *processes
+	attachments *attachments
+	access      *cephAccess
+	s3          *gateway.Gateway
+	protection  protection
+}
+
+func (h *rotationHost) IsUp() bool { return h.life.isUp() }
+
+func (h *rotationHost) Restart() {
+	if !h.life.isStopping() { // the next `up` continues
+		h.life.restartSupervisor(h.tools.RestartSignal)
+	}
+}
+
+func (h *rotationHost) ReloadTrust() error {
+	if h.member.Cert == nil {
+		return nil
+	}
+	return h.member.Cert.Reload()
+}
+
+func (h *rotationHost) CheckRestart(ctx context.Context) ([]string, error) {
+	if err := cmp.Or(h.checkStartable(), h.checkNoUpgrade(ctx)); err != nil {
+		return nil, err
+	}
+	if err := h.processes.findStrayFiles(func(string) bool { return true }).refusal(); err != nil {
+		return nil, err
+	}
+	u, err := h.attachments.mountHost().Usage()
+	return u.Visible(), err
+}
+
+// checkNoUpgrade refuses if a restart would change the daemons' release of Ceph, which cannot be undone and needs an order.
+func (h *rotationHost) checkNoUpgrade(ctx context.Context) error {
+	installed, err := runnableCeph(ctx, h.tools.Runner)
+	last, unknown := h.lastRelease()
+	if last = cmp.Or(last, h.requiredRelease(), installed.Major); err != nil || unknown != nil || last == installed.Major {
+		return errors.Join(err, unknown)
+	}
+	return fault.New(fault.Precondition, "Ceph %s is installed, and the cluster runs Ceph %d: finish that upgrade as `holdfast status` "+
+		"proposes, or install Ceph %[2]d again", installed, last)
+}
+
+func (h *rotationHost) Pause(ctx context.Context, remount bool) error {
+	h.protection.Interrupt(ctx, backupPause)
+	if err := h.attachments.stopAndRelease(ctx, h.processes, localapi.DownRequest{Force: remount}); err != nil {
+		return err
+	}
+	return objectstore.Forget(h.dir) // the key is about to change
+}
+
+func (h *rotationHost) Connect(ctx context.Context) (cluster.ClientCluster, error) {
+	return h.access.clientCluster(ctx)
+}
+
+func (h *rotationHost) AcceptsAdminKey(ctx context.Context, key storage.Secret) bool {
+	_, err := h.access.dialAsAdmin(ctx, key)
+	return err == nil
+}
+
+func (h *rotationHost) ReplaceS3Administrator(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, monTimeout)
+	defer cancel()
+	c, err := h.access.connect(ctx)
+	if err != nil {
+		return err
+	}
+	pools, err := c.Pools(ceph.Fresh(ctx))
+	if err == nil && slices.ContainsFunc(pools, func(p ceph.PoolInfo) bool { return p.Name == objectstore.RootPool }) {
+		err = h.s3.RenewAdministrator(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("replace the key of the S3 administrator: %w", err)
+	}
+	return nil
+}
