@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 )
@@ -28,6 +29,9 @@ type Files struct {
 // be repeated.
 func Switch(f Files, stopAll func() error) (bool, error) {
 	j, err := f.journal()
+	if err == nil && j.isOpen() {
+		f.removeLeftovers()
+	}
 	if err != nil || j.Stage != Committed {
 		return false, err
 	}
@@ -40,6 +44,22 @@ func Switch(f Files, stopAll func() error) (bool, error) {
 	}
 	j.Stage = Switched
 	return true, j.write(f.Dir)
+}
+
+// removeLeftovers deletes the temporary files of writes that a crash has interrupted, because they may have secrets. Nothing reads them, so
+// a failure must not keep the machine from starting.
+func (f Files) removeLeftovers() {
+	for dir, patterns := range map[string][]string{f.Dir: {"keys/*", "mon.*/keyring"}, filepath.Dir(f.CA): {"*", "*/*"}} {
+		for _, pattern := range patterns {
+			names, _ := fs.Glob(os.DirFS(dir), pattern)
+			for _, name := range names {
+				leftovers, _ := durable.Leftovers(filepath.Join(dir, name))
+				for _, path := range leftovers {
+					_ = os.Remove(path)
+				}
+			}
+		}
+	}
 }
 
 // journal reads the machine's journal. One that was copied from another machine may be ahead of this machine's files.

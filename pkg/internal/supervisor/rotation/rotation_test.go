@@ -369,6 +369,7 @@ func TestAJournalThatIsCopiedFromAnotherMachineIsApplied(t *testing.T) {
 		w.pass(4)
 		journal, err := os.ReadFile(journalPath(m1.files.Dir))
 		w.must(errors.Join(err, os.WriteFile(journalPath(m3.files.Dir), journal, 0o600)))
+		w.must(os.WriteFile(filepath.Join(m3.files.Member, ".ca.crt.2870537390"), w.first.CA.Cert, 0o600)) // the power cut has left it
 		m3.boot()
 		w.pass(2)
 		w.checkRotated()
