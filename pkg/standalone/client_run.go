@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/clientfile"
@@ -131,9 +132,12 @@ func (s *Supervisor) followAddress(ctx context.Context) {
 // connectAction returns the next step for a client that cannot connect to its cluster.
 func connectAction(file clientfile.File, err error) string {
 	again := "run `holdfast client export " + shell.Quote(string(file.Name)) + "` on the cluster's machine, and import the new file"
+	keyType, _ := daemon.TypeOfKey(file.ProvisionerKey.Reveal()) // Parse has checked the key
 	switch {
+	case keyType != daemon.AES && (errors.Is(err, fault.Denied) || errors.Is(err, fault.Invalid)):
+		return "if this machine's Ceph is older than 20.2.4, export the client with --key-type aes; otherwise its keys are gone: " + again
 	case errors.Is(err, fault.Denied):
-		return "the client was revoked, or the cluster was rescued or recreated: " + again
+		return "the client was revoked, or the cluster's keys were replaced, or it was rescued or recreated: " + again
 	case file.IsLocal():
 		return "the cluster's address is a loopback address, which other machines cannot reach: change it with `holdfast up --ceph-addr IP` " +
 			"on the cluster's machine, then " + again

@@ -31,7 +31,7 @@ func capturePackets(path string) error {
 	for packet := make([]byte, 1<<17); err == nil; {
 		n, failed := unix.Read(socket, packet)
 		switch {
-		case failed != nil && failed != unix.EINTR: //nolint:errorlint // it is an errno
+		case failed != nil && failed != unix.EINTR:
 			err = failed
 		case n > 1000 && bytes.Contains(packet[:n], []byte(secretPattern)):
 			_, err = out.WriteString("P")

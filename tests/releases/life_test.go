@@ -2,6 +2,7 @@ package releases
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -34,6 +35,7 @@ func TestANewClusterWorks(t *testing.T) {
 			if number < 20 {
 				return
 			}
+			c.serveOlderClient(m, release.With(t, 16))
 			// The administrator rotates keys, including client.admin's.
 			conf := c.dir + "/ceph.conf"
 			for _, entity := range []string{"osd.1", "mgr.x", "mds.a", "client.hf-csi-provisioner", "client.hf-coordinator", "client.admin"} {
@@ -49,6 +51,29 @@ func TestANewClusterWorks(t *testing.T) {
 			}
 		})
 	}
+}
+
+// serveOlderClient checks that a client's file works with an older release unless the user has chosen the newer type of keys.
+func (c *cluster) serveOlderClient(server, older release.Machine) {
+	c.t.Helper()
+	client, file := newCluster(c.t), c.dir+".client.json"
+	defer os.Remove(file)
+	export := func(flags ...string) {
+		c.holdfast(server, append([]string{"client", "export", "laptop", "--overwrite", "--file", file}, flags...)...)
+	}
+	export()
+	client.holdfast(older, "client", "import", file)
+	client.last = &older
+	client.make(older, []volume{{name: "own", make: []string{"create", "own", "--size", "64MiB"}}})
+	client.holdfast(older, "down")
+	export("--key-type", "aes256k")
+	if out, err := older.Run(c.t.Context(), client.argv("client", "import", file)...); err == nil || !strings.Contains(out, "--key-type aes") {
+		c.t.Errorf("the import of keys of the newer type: %v\n%s", err, out)
+	}
+	export("--key-type", "aes")
+	client.holdfast(older, "client", "import", file)
+	client.check(older, volume{name: "own"})
+	client.holdfast(older, "down")
 }
 
 // rotateKeys checks that the old keys of the administrator and the monitors are refused after a rotation, and that the volumes work.

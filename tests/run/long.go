@@ -31,7 +31,7 @@ func withCeph(release int, shows string) part {
 	for _, name := range []string{"./tests/placement", "./pkg/cephd", "./pkg/rescue"} { // these create their own clusters
 		within("root.sh enter", name)
 	}
-	within("root.sh enter", "./tests/standalone", "-run TestClient$")
+	within("root.sh enter", "./tests/standalone", "-run TestClient$|TestOSDsOnDisksGetCephsDefaults")
 	p.run = append(p.run, test("-timeout 1h", "./pkg/crush"))
 	return p
 }

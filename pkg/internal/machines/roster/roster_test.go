@@ -243,3 +243,17 @@ func TestReservedNamesAreRefusedWithTheirReason(t *testing.T) {
 		}
 	}
 }
+
+func TestARosterWithEncryptionHasAFormatThatOlderProgramsRefuse(t *testing.T) {
+	r := &Roster{
+		Format: Format, Machines: []Machine{{Name: "m1", Address: "10.0.0.1"}},
+		Ceph: cephd.Cluster{FSID: "id", Monitors: []cephd.Monitor{{ID: "a", Address: "10.0.0.1"}}},
+	}
+	for _, on := range []bool{true, false} {
+		r.SetEncrypted(on)
+		read, err := Parse(r.Encode())
+		if err != nil || read.Format > 1 != on || strings.Contains(read.Ceph.Endpoints()[0], "v1:") == on {
+			t.Errorf("with encryption %t, the roster is %+v (error: %v)", on, read, err)
+		}
+	}
+}
