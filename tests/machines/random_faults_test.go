@@ -221,12 +221,8 @@ func rotateKeysStep(r *randomRun, c *choices) func() {
 	r.requireCalm(c)
 	c.require(long.Wanted())
 	m, kill := r.pickMachine(c), c.lateKillTime()
-	return func() {
-		r.fault = &fault{until: r.now(), done: r.spawn(func() {
-			r.do(holdfastOn(m, "keys", "rotate", "--remount", "--yes").killedAfter(kill))
-		})}
-		r.recover()
-	}
+	rotate := r.changeCluster(func() { r.do(holdfastOn(m, "keys", "rotate", "--remount", "--yes").killedAfter(kill)) })
+	return func() { rotate(); r.recover() }
 }
 
 // encryptStep turns the encryption of the network on or off.
@@ -234,7 +230,7 @@ func encryptStep(r *randomRun, c *choices) func() {
 	r.requireCalm(c)
 	c.require(long.Wanted() && len(r.machines) > 1)
 	m, state, kill := r.pickMachine(c), pick(c, []string{"on", "off"}), c.lateKillTime()
-	return r.changeOSDs(func() {
+	return r.changeCluster(func() {
 		r.do(holdfastOn(m, "network", "encrypt", "--yes", fmt.Sprint("--off=", state == "off")).killedAfter(kill))
 	})
 }
@@ -255,15 +251,15 @@ func (r *randomRun) hasAddedOSD(m *machine) bool {
 	return r.spareDisks[m] != nil && r.spareDisks[m].hasOSD
 }
 
-// changeOSDs returns the work of a step that counts as a fault until "recover", which approves the plan that moves the data.
-func (r *randomRun) changeOSDs(change func()) func() {
+// changeCluster returns the work of a step that counts as a fault until "recover", which approves any plan that moves data.
+func (r *randomRun) changeCluster(change func()) func() {
 	return func() { r.fault = &fault{until: r.now(), done: r.spawn(change)} }
 }
 
 func addOSDStep(r *randomRun, c *choices) func() {
 	r.requireCalm(c)
 	m, kill := r.pickMachine(c, func(m *machine) bool { return !r.hasAddedOSD(m) }), c.lateKillTime()
-	return r.changeOSDs(func() {
+	return r.changeCluster(func() {
 		if r.spareDisks[m] == nil {
 			r.spareDisks[m] = &spareDisk{path: m.disk(randomDiskSize)}
 			m.startAgent(r.spareDisks[m].path)
@@ -277,7 +273,7 @@ func addOSDStep(r *randomRun, c *choices) func() {
 func removeOSDStep(r *randomRun, c *choices) func() {
 	r.requireCalm(c)
 	m, kill := r.pickMachine(c, r.hasAddedOSD), c.lateKillTime()
-	return r.changeOSDs(func() {
+	return r.changeCluster(func() {
 		id := r.addedOSD(m)
 		if id == "" {
 			r.t.Fatalf("%s does not list the OSD that was added", m)

@@ -14,6 +14,7 @@ import (
 )
 
 const (
+	// recoveryLimit is how long a recovery may make no progress. Its whole time depends on how much data the run has written.
 	recoveryLimit = 8 * time.Minute
 	// advicePatience is how long the status must print a next step before the test follows it. Most faults clear without help.
 	advicePatience = 10 * time.Second
@@ -39,12 +40,16 @@ func (r *randomRun) recover() {
 	}
 	r.fault = nil
 	start, since := r.now(), map[string]time.Duration{}
+	progressed, mostClean := start, 0
 	for {
 		var problems []string
 		for _, m := range r.all() {
 			s, ok := r.status(m)
 			if ok && r.isHealthy(m, s) {
 				continue
+			}
+			if clean := cleanPGsOfDegradedCluster(s); clean > mostClean {
+				progressed, mostClean = r.now(), clean
 			}
 			problems = append(problems, fmt.Sprintf("%s: %s; do now: %s", m.name, describeChecks(s), s.Verdict.Next))
 			next := m.name + s.Verdict.Next
@@ -58,7 +63,7 @@ func (r *randomRun) recover() {
 		if len(problems) == 0 {
 			problems = r.tryWrites()
 		}
-		if len(problems) == 0 || r.now() > start+recoveryLimit {
+		if len(problems) == 0 || r.now() > progressed+recoveryLimit {
 			r.record(model.Event{Kind: model.Recovery, Start: start, OK: len(problems) == 0, Text: strings.Join(problems, "\n")})
 			r.check()
 			break
@@ -68,6 +73,15 @@ func (r *randomRun) recover() {
 	for _, p := range slices.Clone(r.mounts) {
 		r.read(p)
 	}
+}
+
+func cleanPGsOfDegradedCluster(s localapi.Status) int {
+	for _, f := range s.Verdict.Findings {
+		if f.Key == health.DataDegraded {
+			return f.Args.PGs
+		}
+	}
+	return 0
 }
 
 // tryWrites writes to each mount, and returns the failures.
