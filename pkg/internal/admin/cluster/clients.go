@@ -260,7 +260,8 @@ func monitorSessions(ctx context.Context, c ClientCluster) (all []cephadmin.Sess
 }
 
 func isUserOf(client daemon.Client, user string) bool {
-	return user == client.Provisioner() || user == client.Node()
+	owner, ok := daemon.ClientOfUser(user)
+	return ok && owner == client
 }
 
 func connectionsOf(client daemon.Client, sessions []cephadmin.Session) (list []ceph.ClientAddress) {

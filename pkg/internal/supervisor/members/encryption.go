@@ -198,7 +198,7 @@ func (e *Encryption) Step(ctx context.Context, request machineapi.EncryptionRequ
 	case result.Done:
 		return result, nil
 	case request.DryRun || result.Encrypted != wanted:
-		return e.begin(ctx, request, r, all, result)
+		return e.applyRequest(ctx, request, r, all, result)
 	}
 	step, err := awaitConsent(ctx, r, consentTimeout)
 	if err == nil && step.Kind == reconcile.Restart {
@@ -219,8 +219,8 @@ func isUpInCeph(seen cluster.Snapshot, d fleet.Daemon) bool {
 	}
 }
 
-// begin lists the consequences, and changes the roster unless the request is a dry run or does not accept them.
-func (e *Encryption) begin(
+// applyRequest lists the consequences, and changes the roster unless the request is a dry run or does not accept them.
+func (e *Encryption) applyRequest(
 	ctx context.Context, request machineapi.EncryptionRequest, r reconcile.Rollout, all modes, result machineapi.EncryptionStep,
 ) (_ machineapi.EncryptionStep, err error) {
 	if !request.Off {

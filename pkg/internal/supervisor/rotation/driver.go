@@ -95,7 +95,7 @@ func (r *Rotator) Rotate(ctx context.Context, request machineapi.RotationRequest
 	return r.drive(ctx, request)
 }
 
-// committedRotation returns the ID of a rotation that the machines will finish by themselves, or "".
+// committedRotation returns the ID of a rotation that the machines will finish automatically, or "".
 func committedRotation(all responses) string {
 	for _, m := range all {
 		isBehind := func(s state) bool { return s.ID == m.ID && s.Stage != Finished }

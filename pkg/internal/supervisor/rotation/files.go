@@ -114,7 +114,7 @@ func (f Files) replaceKeys(j Journal) error {
 }
 
 // replaceCA deletes the certificates of the old CA. Only the supervisor's port keeps trusting that CA, for the machines that have not
-// switched. That port also requires a key of the roster, so the old CA alone does not open it.
+// switched. That port also requires a key of the roster, so a certificate of the old CA is not enough.
 func (f Files) replaceCA(j Journal) error {
 	if err := certs.WriteCA(f.CA, j.CA); err != nil {
 		return err

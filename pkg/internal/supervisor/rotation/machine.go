@@ -84,7 +84,7 @@ type trouble struct {
 // errOldKeys means that only a new rotation helps.
 var errOldKeys = errors.New("the monitors have old keys again, as after a rescue")
 
-// state is what a machine reports about itself.
+// state is a machine's report of its progress.
 type state struct {
 	ID        string `json:"id,omitempty"`
 	Stage     Stage  `json:"stage,omitempty"`
