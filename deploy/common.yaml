@@ -2677,12 +2677,98 @@ spec:
                 - message: 'spec.resources: want mon, mgr, mds, osd or rgw'
                   rule: self.all(kind, kind in ['mon', 'mgr', 'mds', 'osd', 'rgw'])
               security:
-                description: Refused is a Rook field that is only in the schema so that the API server can reject it with a reason.
+                description: SecuritySpec has Rook's fields for renewing keys.
+                properties:
+                  cephx:
+                    description: CephXSpec requests new cephx keys.
+                    properties:
+                      allowedCiphers:
+                        items:
+                          type: string
+                        type: array
+                        x-kubernetes-validations:
+                        - message: 'spec.security.cephx.allowedCiphers: the monitors allow all key types, because the keys of monitors, agents and the administrator are not renewed: leave it out'
+                          rule: self.size() == 0
+                      csi:
+                        description: CSI renews the keys of the CSI services. A mounted volume keeps its key until it is mounted again.
+                        properties:
+                          keepPriorKeyCountMax:
+                            description: |-
+                              KeepPriorKeyCountMax is how many earlier generations stay valid. An older one is removed once no client has been connected with it
+                              for two minutes.
+                            maximum: 10
+                            minimum: 0
+                            type: integer
+                          keyGeneration:
+                            description: KeyGeneration renews the keys once if it is higher than the generation in status.cephx, which starts at 0.
+                            format: int64
+                            maximum: 4294967295
+                            minimum: 0
+                            type: integer
+                          keyRotationPolicy:
+                            description: KeyRotationPolicy must be KeyGeneration for keys to be renewed. The default is Disabled.
+                            enum:
+                            - ""
+                            - Disabled
+                            - KeyGeneration
+                            type: string
+                          keyType:
+                            description: KeyType is the type of the next generation's keys. Kernels before Linux 7.0 support only aes. By default the type stays the same.
+                            enum:
+                            - ""
+                            - aes
+                            - aes256k
+                            type: string
+                        type: object
+                      daemon:
+                        description: Daemon renews the keys of managers, OSDs, metadata servers and S3 gateways, which restart one after another.
+                        properties:
+                          keyGeneration:
+                            description: KeyGeneration renews the keys once if it is higher than the generation in status.cephx, which starts at 0.
+                            format: int64
+                            maximum: 4294967295
+                            minimum: 0
+                            type: integer
+                          keyRotationPolicy:
+                            description: KeyRotationPolicy must be KeyGeneration for keys to be renewed. The default is Disabled.
+                            enum:
+                            - ""
+                            - Disabled
+                            - KeyGeneration
+                            type: string
+                          keyType:
+                            maxLength: 20
+                            type: string
+                            x-kubernetes-validations:
+                            - message: 'spec.security.cephx.daemon.keyType: daemons get the newest type that all of them support: leave it out'
+                              rule: self == ''
+                        type: object
+                      rbdMirrorPeer:
+                        description: Refused is a Rook field that is only in the schema so that the API server can reject it with a reason.
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-validations:
+                        - message: 'spec.security.cephx.rbdMirrorPeer: mirroring is not supported: leave it out'
+                          rule: "false"
+                    type: object
+                  keyRotation:
+                    description: Off is a Rook field for a feature that Holdfast does not have. It is accepted if it turns the feature off.
+                    properties:
+                      enabled:
+                        type: boolean
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: 'spec.security.keyRotation.enabled: the keys of encrypted OSDs are not rotated: leave it out'
+                      rule: '!has(self.enabled) || !self.enabled'
+                  kms:
+                    description: Refused is a Rook field that is only in the schema so that the API server can reject it with a reason.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: 'spec.security.kms: the monitors store the keys of encrypted OSDs: leave it out'
+                      rule: "false"
                 type: object
-                x-kubernetes-preserve-unknown-fields: true
-                x-kubernetes-validations:
-                - message: 'spec.security: the monitors store the keys of encrypted OSDs, and keys are not rotated: leave it out'
-                  rule: "false"
               skipUpgradeChecks:
                 type: boolean
                 x-kubernetes-validations:
@@ -3022,6 +3108,40 @@ spec:
               ceph:
                 description: Ceph is the version that the daemons run. During an upgrade it lists both versions, with the number of daemons.
                 type: string
+              cephx:
+                description: CephX has the generations of the keys. It is set if the spec has the field security, or a key was renewed.
+                properties:
+                  csi:
+                    description: CSIKeysStatus describes the keys of the CSI services.
+                    properties:
+                      keyGeneration:
+                        description: KeyGeneration is the generation that new mounts use.
+                        format: int64
+                        type: integer
+                      keyType:
+                        description: KeyType is the type of the nodes' key.
+                        type: string
+                      priorKeyCount:
+                        description: PriorKeyCount is the number of earlier generations that are still valid.
+                        type: integer
+                    required:
+                    - keyGeneration
+                    - priorKeyCount
+                    type: object
+                  daemon:
+                    description: DaemonKeysStatus describes the daemons' keys.
+                    properties:
+                      keyGeneration:
+                        description: KeyGeneration is the last renewal that has finished.
+                        format: int64
+                        type: integer
+                    required:
+                    - keyGeneration
+                    type: object
+                required:
+                - csi
+                - daemon
+                type: object
               checks:
                 description: Checks are the health checks that determine Health, the most severe first.
                 items:

@@ -105,18 +105,18 @@ func (c *clusterReconciler) apply(ctx context.Context, object client.Object) err
 	if same {
 		return nil
 	}
-	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
-	if err != nil {
-		return fmt.Errorf("encode %s: %w", what, err)
-	}
-	delete(fields, "status")
-	created := &unstructured.Unstructured{Object: fields}
-	err = c.Apply(ctx, client.ApplyConfigurationFromUnstructured(created), fieldOwner, client.ForceOwnership)
 	if d, ok := object.(*appsv1.Deployment); ok {
-		c.applied.recordRejection(d, err)
+		tryApply := func() error {
+			_, err := c.send(ctx, what, d, client.DryRunAll)
+			return err
+		}
+		if err := c.keys.renewBeforeRestart(ctx, c.Client, d, tryApply); err != nil {
+			return err
+		}
 	}
+	created, err := c.send(ctx, what, object)
 	if err != nil {
-		return fmt.Errorf("apply %s: %w", what, err)
+		return err
 	}
 	now.is = versionOf(created)
 	c.applied.mu.Lock()
@@ -126,6 +126,24 @@ func (c *clusterReconciler) apply(ctx context.Context, object client.Object) err
 	}
 	c.applied.last[what] = now
 	return nil
+}
+
+// send makes the request of apply, and returns the resulting object.
+func (c *clusterReconciler) send(ctx context.Context, what string, object client.Object, options ...client.ApplyOption) (client.Object, error) {
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
+	if err != nil {
+		return nil, fmt.Errorf("encode %s: %w", what, err)
+	}
+	delete(fields, "status")
+	created := &unstructured.Unstructured{Object: fields}
+	err = c.Apply(ctx, client.ApplyConfigurationFromUnstructured(created), append(options, fieldOwner, client.ForceOwnership)...)
+	if d, ok := object.(*appsv1.Deployment); ok {
+		c.applied.recordRejection(d, err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("apply %s: %w", what, err)
+	}
+	return created, nil
 }
 
 // currentVersion returns the cached version of an object. It is "" if the object does not exist, or if the operator does not watch its

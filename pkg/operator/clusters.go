@@ -55,6 +55,7 @@ type clusterReconciler struct {
 	absences       reconcile.Absences
 	topology       topologyState
 	moduleWarnings latestWarnings
+	keys           keyState
 	notifiers      notifiers
 	ui             uiServer
 	backups        *claimbackup.Controller
@@ -146,7 +147,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 	status.Warnings = withPodSearchFailure(status.Warnings, err)
 	showPodProblems(&status.Conditions, problems)
 	status.ObservedGeneration = progress.Set(&status.Conditions, cluster.Status.Conditions, func() string {
-		return c.unappliedOfCluster(ctx, &cluster)
+		return cmp.Or(c.unappliedOfCluster(ctx, &cluster), unappliedKeys(cephxOf(&cluster), status.CephX))
 	})
 	keepTransitionTimes(cluster.Status.Conditions, status.Conditions)
 	again := ctrl.Result{RequeueAfter: resyncInterval}
@@ -223,6 +224,9 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	if err := c.removeRescuePods(ctx, name); err != nil {
 		return status, err
 	}
+	if id, err = (keyRenewal{c, name, id}).startAt(ctx, cluster, known); err != nil {
+		return status, err
+	}
 	described, err := c.ensureMonitorList(ctx, cluster, objects, id, known)
 	if err != nil {
 		return status, withReason(v1alpha1.ReasonMonitorsNotPlaced, err)
@@ -234,6 +238,7 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 		})
 		return status, nil
 	}
+	keys, keyWarnings, unrenewed := keyRenewal{c, name, id}.reconcile(ctx, cluster, status, objects.Image, last)
 	started := c.applyMonitorsAndManagers(ctx, cluster, objects, id, described) // an error here must not block the repairs below
 	to, as, err := id.admin(described.Endpoints())
 	if err != nil {
@@ -264,11 +269,11 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	if err != nil {
 		return status, err
 	}
-	status.Plans, status.Warnings = c.waiting.of(name), c.warnings(cluster, monitors, seen)
+	status.Plans, status.Warnings = c.waiting.of(name), append(c.warnings(cluster, monitors, seen), keyWarnings...)
 	// In the task text, repairs come before other changes.
-	status.Task = joinTasks(refused, nodes, cmp.Or(approval, approvalRequest(cluster, status.Plans)), under, image.holdReason,
+	status.Task = joinTasks(refused, nodes, cmp.Or(approval, approvalRequest(cluster, status.Plans)), under, image.holdReason, keys,
 		id.deletionWarning())
-	return status, cmp.Or(started, storage, withReason(v1alpha1.ReasonConfigNotApplied, wrong),
+	return status, cmp.Or(started, storage, unrenewed, withReason(v1alpha1.ReasonConfigNotApplied, wrong),
 		withReason(v1alpha1.ReasonImageRefused, image.refusalErr),
 		c.maintain(name, objects.Image, seen), c.reconcileCSI(ctx, cluster, id, described, seen),
 		c.reconcileToolbox(ctx, cluster, objects, id, described))

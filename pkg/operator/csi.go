@@ -3,6 +3,7 @@ package operator
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -196,6 +198,13 @@ func (c *clusterReconciler) addToSecret(ctx context.Context, name client.ObjectK
 func (c *clusterReconciler) ensureCSIUsers(ctx context.Context, s *cephConnection) error {
 	c.capsMu.Lock()
 	defer c.capsMu.Unlock()
-	_, err := cephcluster.EnsureCSIUsers(ctx, s, cephcluster.CSIUsers{AllFilesystems: true, Create: true})
+	current, prior := s.id.csiGenerations()
+	_, err := cephcluster.EnsureCSIUsers(ctx, s, cephcluster.CSIUsers{AllFilesystems: true, Create: true, Generation: current})
+	for _, generation := range prior { // copies of the Secrets may still be in use elsewhere
+		_, failed := cephcluster.EnsureCSIUsers(ctx, s, cephcluster.CSIUsers{AllFilesystems: true, Generation: generation})
+		if !errors.Is(failed, fault.NotFound) {
+			err = errors.Join(err, failed)
+		}
+	}
 	return err
 }

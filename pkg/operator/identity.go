@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/keys/csiuser"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -30,6 +31,7 @@ type identity struct {
 	passphrase storage.Secret // the passphrase that wraps the keys of encrypted volumes
 	ca         certs.Pair     // the CA of the coordinators and their clients
 	secret     *corev1.Secret
+	renewed    renewedKeys
 }
 
 // Keys of the Secret for the CA.
@@ -99,7 +101,8 @@ func ensureIdentity(
 		return id, fault.New(fault.Invalid, "the Secret %s lacks one of the entries fsid, keyring, "+kms.Passphrase+", "+caKey+": "+
 			"restore it, because the cluster's data is inaccessible without it", name)
 	}
-	return id, nil
+	id.renewed, err = id.loadRenewedKeys(ctx, api)
+	return id, err
 }
 
 func newIdentity(name types.NamespacedName, cluster string, version daemon.Version, fsid string) (*corev1.Secret, error) {
@@ -135,19 +138,21 @@ func identitySecret(name types.NamespacedName, cluster string, data map[string][
 
 // keyringOf returns the keyring of one daemon.
 func (id identity) keyringOf(r daemon.Ref) ([]byte, error) {
-	key, err := daemon.ParseKeyring(id.keyring, r.Name())
+	key, err := id.key(r.Name())
 	return daemon.EncodeKeyring(daemon.Entity{Name: r.Name(), Key: key}), err
 }
 
 // csi returns the users of the CSI services.
 func (id identity) csi() (kubejoin.Users, error) {
 	users := kubejoin.Users{Entities: map[string]daemon.Entity{}, Passphrase: id.passphrase}
-	for _, name := range []string{daemon.Provisioner, daemon.Node} {
-		key, err := daemon.ParseKeyring(id.keyring, name)
+	generation, _ := id.csiGenerations()
+	for _, role := range csiuser.Roles() {
+		name := csiuser.Name(role, generation)
+		key, err := id.key(name)
 		if err != nil {
 			return users, fmt.Errorf("read the key of %s: %w", name, err)
 		}
-		users.Entities[name] = daemon.Entity{Name: name, Key: key}
+		users.Entities[role] = daemon.Entity{Name: name, Key: key}
 	}
 	return users, nil
 }

@@ -85,8 +85,12 @@ func (r *rescuer) rebuild(ctx context.Context, found foundStores) error {
 	if err != nil {
 		return err
 	}
+	keyring, err := id.currentKeyring()
+	if err != nil {
+		return err
+	}
 	if _, err := found.nodes[order[len(order)-1]].Rebuild(ctx,
-		rescue.Rebuild{Name: token, Monitor: monitor, Keyring: append(slices.Clone(id.keyring), more...)}); err != nil {
+		rescue.Rebuild{Name: token, Monitor: monitor, Keyring: append(keyring, more...)}); err != nil {
 		return fmt.Errorf("create the store of mon.%s: %w", monitor, err)
 	}
 	return nil
@@ -105,8 +109,7 @@ func (r *rescuer) users(ctx context.Context) ([]byte, error) {
 	}
 	entities := map[string]daemon.Entity{} // keyed by Secret name
 	for _, d := range servers.Items {
-		kind, id, _ := strings.Cut(d.Labels[pods.LabelDaemon], ".")
-		if ref := (daemon.Ref{Kind: daemon.Kind(kind), ID: id}); ref.Kind == daemon.MDS || ref.Kind == daemon.RGW {
+		if ref, _ := keyOwner(&d); ref.Kind == daemon.MDS || ref.Kind == daemon.RGW {
 			entities[d.Name] = daemon.Entity{Name: ref.Entity(), Caps: daemon.CapsOf(ref)}
 		}
 	}

@@ -97,22 +97,20 @@ func (a *applyCache) whyWaiting(name string) string {
 	return a.waitReasons[name]
 }
 
-// restartedBy returns the existing Deployment if applying d would restart a working daemon, and otherwise nil. It adds the template hash to
-// d.
+// restartedBy returns the existing Deployment if applying d would restart a working daemon, and otherwise nil. It adds the key generation
+// and the template hash to d.
 func (c *clusterReconciler) restartedBy(ctx context.Context, seen observation, d *appsv1.Deployment) (*appsv1.Deployment, error) {
+	var now appsv1.Deployment
+	if err := c.Get(ctx, client.ObjectKeyFromObject(d), &now); client.IgnoreNotFound(err) != nil {
+		return nil, fmt.Errorf("read %s: %w", d.Name, err)
+	}
+	c.keys.markPod(d, &now)
 	hash, err := templateHash(&d.Spec.Template)
 	if err != nil {
 		return nil, err
 	}
 	metav1.SetMetaDataAnnotation(&d.ObjectMeta, annotationTemplate, hash)
-	var now appsv1.Deployment
-	err = c.Get(ctx, client.ObjectKeyFromObject(d), &now)
-	switch {
-	case apierrors.IsNotFound(err):
-		return nil, nil
-	case err != nil:
-		return nil, fmt.Errorf("read %s: %w", d.Name, err)
-	case now.Annotations[annotationTemplate] == hash, isDown(seen, &now):
+	if now.Name == "" || now.Annotations[annotationTemplate] == hash || isDown(seen, &now) {
 		return nil, nil
 	}
 	for _, of := range []string{pods.AnnotationID, pods.AnnotationRebuilt} {

@@ -40,7 +40,7 @@ var layers = [][]string{
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
 		"pkg/command", "pkg/coordinator/raftnode", "pkg/csiclient", "pkg/daemon", "pkg/disk", "pkg/durable", "pkg/executor/journal",
 		"pkg/filesystem", "pkg/gpt", "pkg/headroom", "pkg/internal/cephadmin", "pkg/internal/kube/kubectl",
-		"pkg/internal/keys/passphrase", "pkg/lvm",
+		"pkg/internal/keys/passphrase", "pkg/internal/keys/csiuser", "pkg/lvm",
 		"pkg/manual", "pkg/md", "pkg/metrics", "pkg/objectstore", "pkg/obs", "pkg/partition/edit", "pkg/process", "pkg/replaced",
 		"pkg/rpc/agentapi", "pkg/rpc/coordinatorapi", "pkg/rpc/coordinatorapi/coordinatorv1", "pkg/rpc/localapi", "pkg/rpc/unixhttp",
 		"pkg/rpc/volumeapi", "pkg/smart", "pkg/vdisk", "pkg/vdisk/inside", "pkg/vdisk/qcow2", "pkg/vdisk/raw", "pkg/vdisk/transfer",

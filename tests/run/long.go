@@ -236,9 +236,9 @@ func longParts() []part {
 			run:   []command{test("-timeout 2h -run "+variantTests, "./tests/kube/operator")},
 		},
 		{
-			name: "operator-upgrade", minutes: 25, cores: 1, holds: "kubernetes",
-			shows: "Ceph on three nodes of Kubernetes is upgraded from 18 to 20",
-			run:   []command{test("-timeout 1h -run TestUpgrade$", "./tests/kube/operator")},
+			name: "operator-upgrade", minutes: 35, cores: 1, holds: "kubernetes",
+			shows: "Ceph on three nodes of Kubernetes is upgraded from 18 to 20, and gets new keys",
+			run:   []command{test("-timeout 90m -run TestUpgrade$", "./tests/kube/operator")},
 		},
 		{
 			name: "helm", minutes: 20, cores: 1, holds: "kubernetes",

@@ -134,6 +134,8 @@ type CephClusterSpec struct {
 	// +optional
 	Toolbox Toolbox `json:"toolbox,omitzero"`
 	// +optional
+	SecuritySettings *SecuritySpec `json:"security,omitempty"`
+	// +optional
 	UI UISpec `json:"ui,omitzero"`
 
 	RefusedOfCluster  `json:",inline"`
@@ -343,6 +345,10 @@ type CephClusterStatus struct {
 	// +optional
 	// +listType=atomic
 	Notifications []NotificationStatus `json:"notifications,omitempty"`
+	// CephX has the generations of the keys. It is set if the spec has the field security, or a key was renewed.
+	//
+	// +optional
+	CephX *CephXStatus `json:"cephx,omitempty"`
 	// +optional
 	// +listType=map
 	// +listMapKey=type

@@ -22,9 +22,8 @@ type RookClusterFields struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="spec.monitoring.enabled: the operator creates no ServiceMonitors: leave it out, and apply deploy/monitoring (docs/monitoring.md)"
 	Monitoring *Off `json:"monitoring,omitempty"`
-	// +optional
-	// +kubebuilder:validation:XValidation:rule="false",message="spec.security: the monitors store the keys of encrypted OSDs, and keys are not rotated: leave it out"
-	Security *Refused `json:"security,omitempty"`
+	// Security is not used. CephClusterSpec.SecuritySettings has the field spec.security.
+	Security *Refused `json:"-"`
 	// +optional
 	CSI *RookCSI `json:"csi,omitempty"`
 	// +optional

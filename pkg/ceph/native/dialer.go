@@ -20,6 +20,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/keys/csiuser"
 )
 
 // Timeouts limit the calls that cannot be interrupted. A zero field means the default.
@@ -115,7 +116,8 @@ func (d *Dialer) slotFor(to ceph.Endpoint, as ceph.Credentials) (*slot, error) {
 		s.dialed = time.Now()
 		return s, nil
 	}
-	s := &slot{ready: make(chan struct{}), client: string(to.ID) + "\x00" + as.User, dialed: time.Now()}
+	role, _, _ := csiuser.Parse("client." + as.User) // a CSI user with renewed keys has another name
+	s := &slot{ready: make(chan struct{}), client: string(to.ID) + "\x00" + role, dialed: time.Now()}
 	d.slots[key] = s
 	d.calls.Add(1)
 	go func() {

@@ -525,7 +525,7 @@ func storageTexts() map[Code]Text {
 				"or `holdfast join`, run `holdfast upgrade` instead. To renew the key of a user, " +
 				"run `ceph auth rotate --key-type aes256k client.NAME`, then `holdfast down` and `holdfast up`, and put the new key into the " +
 				"Secrets that contain the old one. Renew the key of client.hf-csi-node only when all nodes run Linux 7.0 or newer. " +
-				"The operator does not renew existing keys.",
+				"On Kubernetes, raise spec.security.cephx.daemon.keyGeneration (docs/operator-keys.md).",
 			Verify: "`ceph health detail` shows no AUTH_INSECURE_SERVICE_KEY_TYPE.",
 		},
 		CephOther: {

@@ -8,11 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// TestUpgrade takes a cluster from Ceph 18 to 20 while pods write. One node has two disks.
+// TestUpgrade takes a cluster from Ceph 18 to 20 and renews its keys, while pods write. One node has two disks.
 func TestUpgrade(t *testing.T) {
 	long.Only(t)
 	b := newBedOf(t, 18)
@@ -28,18 +29,20 @@ func TestUpgrade(t *testing.T) {
 	b.awaitGarbage(t, "0")
 	image, err := b.AddImage(t.Context(), 20)
 	must(t, err)
-	before := b.synced(t)
-	b.kubectl(t, "patch", "cephcluster", "ceph", "--type=merge", "--patch", `{"spec": {"cephVersion": {"image": "`+image+`"}}}`)
+	before, oldKeys := b.synced(t), b.cephxKeys(t)
+	b.kubectl(t, "patch", "cephcluster", "ceph", "--type=merge", "--patch", `{"spec": {"cephVersion": {"image": "`+image+`"}, `+newKeys+`}}`)
 	both, counted := false, false
 	eventually(t, "the newer release on all daemons", func() (bool, string) {
 		runs, task := b.status(t, "ceph"), b.status(t, "task")
 		both = both || strings.Contains(runs, "18.") && strings.Contains(runs, "20.")
 		counted = counted || strings.Contains(task, " daemons have been updated: ")
-		return strings.HasPrefix(runs, "20.") && task == "", runs + ": " + task
+		return strings.HasPrefix(runs, "20.") && strings.Contains(task, " with new keys"), runs + ": " + task
 	})
 	if !both || !counted {
 		t.Errorf("the status told of both releases: %v, of how far the upgrade was: %v", both, counted)
 	}
+	b.awaitNewDaemonKeys(t, oldKeys, daemon.AES256K)
+	eventually(t, "the end of all restarts", func() (bool, string) { task := b.status(t, "task"); return task == "", task })
 	must(t, b.AwaitOSDs(t.Context(), len(disks)))
 	b.beganTogether(t, cluster.NodeA)
 	b.writesGoOn(t, b.NodeNames()...)
@@ -62,6 +65,8 @@ func TestUpgrade(t *testing.T) {
 		release, _, _ := strings.Cut(rest, "\n")
 		return release == "tentacle", release
 	})
+	b.remountWithNewCSIKeys(t)
+	b.pull(t, "before")
 }
 
 // beganTogether checks that a node's OSDs were all down at the same time.

@@ -30,7 +30,8 @@ func (k KeyTypes) Allows(t daemon.KeyType) bool {
 // OfDaemons returns the newest type that all daemons support, which is that of the tickets.
 func (k KeyTypes) OfDaemons() daemon.KeyType { return max(daemon.AES, daemon.KeyType(k.Service.Type)) }
 
-func (k KeyTypes) canRaiseTo(t daemon.KeyType) bool {
+// CanRaiseTo reports whether the monitors accept the type t, but do not use it for tickets yet.
+func (k KeyTypes) CanRaiseTo(t daemon.KeyType) bool {
 	return k.Allows(t) && daemon.KeyType(k.Service.Type) < t
 }
 
@@ -58,7 +59,7 @@ func (v Versions) KeyType() daemon.KeyType {
 // The ticket type is changed last. After that, RaiseKeyType no longer overrides an administrator's choice of type for new keys.
 func RaiseKeyType(ctx context.Context, c cephadmin.Conn, t daemon.KeyType) error {
 	k, err := ReadKeyTypes(ctx, c)
-	if err != nil || !k.canRaiseTo(t) {
+	if err != nil || !k.CanRaiseTo(t) {
 		return err
 	}
 	if err := k.Prefer(ctx, c, t); err != nil {

@@ -129,7 +129,7 @@ func FinishUpgrade(
 	}
 	keyType := min(running.KeyType(), limit)
 	current, err := ReadKeyTypes(ctx, c)
-	if err != nil || !current.canRaiseTo(keyType) {
+	if err != nil || !current.CanRaiseTo(keyType) {
 		return previous, err
 	}
 	// An OSD that is down may come back with the old version.
@@ -157,7 +157,7 @@ func PreviewUpgrade(ctx context.Context, c cephadmin.Conn, target daemon.Version
 		return p, err
 	}
 	// Monitors that know only one type list none, and allow both after their upgrade.
-	if t := target.KeyType(); types.canRaiseTo(t) || len(types.Allowed) == 0 && t > daemon.AES {
+	if t := target.KeyType(); types.CanRaiseTo(t) || len(types.Allowed) == 0 && t > daemon.AES {
 		p.Finalizes = true
 		p.OldKeys, err = keysOlderThan(ctx, c, t)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/keys/csiuser"
 	"github.com/holdfast-storage/holdfast/pkg/pools"
 )
 
@@ -72,6 +73,8 @@ type CSIUsers struct {
 	AllFilesystems bool
 	// Create allows a missing user to be created.
 	Create bool
+	// Generation selects the users; see package csiuser.
+	Generation int64
 }
 
 // plainName matches the names that Ceph's caps accept without quotes.
@@ -103,7 +106,10 @@ func EnsureCSIUsers(ctx context.Context, c ceph.Cluster, spec CSIUsers) (changed
 	for _, user := range []struct {
 		name string
 		caps func(daemon.Volumes) daemon.Caps
-	}{{daemon.Provisioner, daemon.ProvisionerCaps}, {daemon.Node, daemon.NodeCaps}} {
+	}{
+		{csiuser.Name(daemon.Provisioner, spec.Generation), daemon.ProvisionerCaps},
+		{csiuser.Name(daemon.Node, spec.Generation), daemon.NodeCaps},
+	} {
 		if spec.Create {
 			if _, err := cephadmin.AuthGetOrCreateKey(ctx, c, user.name); err != nil {
 				return changed, fmt.Errorf("create user %s: %w", user.name, err)

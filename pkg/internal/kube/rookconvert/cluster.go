@@ -73,7 +73,7 @@ func (c *conversion) dropRookMachinery(spec *node) {
 	c.drop(spec, "waitTimeoutForHealthyOSDInMinutes upgradeOSDRequiresHealthyPGs",
 		"Holdfast restarts an OSD only when the state of the data allows it")
 	c.drop(spec.get("mgr"), "allowMultiplePerNode", "two managers run on the same node only if the scheduler finds no other node")
-	c.drop(spec.get("security"), "cephx keyRotation", "Holdfast does not rotate keys automatically (docs/ceph-upgrades.md)")
+	c.convertSecurity(spec.get("security"))
 	if health := spec.get("healthCheck"); health != nil {
 		timeout := health.get("daemonHealth", "mon").take("timeout")
 		if timeout == nil || strings.Trim(timeout.str(), "0smh") == "" {
@@ -93,6 +93,23 @@ func (c *conversion) dropRookMachinery(spec *node) {
 		if spec.get(key).isZero() {
 			c.dropKey(spec, key, "it is not set")
 		}
+	}
+}
+
+// convertSecurity keeps the counters that renew the keys of daemons and CSI users.
+func (c *conversion) convertSecurity(security *node) {
+	c.drop(security, "keyRotation", "Holdfast does not rotate the keys of encrypted OSDs")
+	if security.get("kms").isZero() {
+		c.drop(security, "kms", "it is not set")
+	}
+	cephx := security.get("cephx")
+	c.drop(cephx, "rbdMirrorPeer", "Holdfast does not mirror pools")
+	if ciphers := cephx.take("allowedCiphers"); !ciphers.isZero() {
+		c.warn(ciphers, "this field is dropped: the monitors allow all key types (docs/ceph-upgrades.md)")
+	}
+	c.drop(cephx.get("daemon"), "keyType", "daemons get the newest key type that all of them support")
+	if keyType := cephx.get("csi", "keyType"); keyType.str() == "aes256k" {
+		c.warn(keyType, "a new cluster's nodes get this type only when keyGeneration renews their key (docs/operator-keys.md)")
 	}
 }
 

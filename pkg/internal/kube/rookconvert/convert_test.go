@@ -120,7 +120,7 @@ func TestWhatCannotBeKeptIsRefusedByItsField(t *testing.T) {
 		clusterWith("mon: {count: 2}"):                                                      "spec.mon.count: want 1, 3 or 5",
 		clusterWith("external: {enable: true}"):                                             "spec.external.enable: ",
 		clusterWith("network: {provider: multus}"):                                          "spec.network.provider: ",
-		clusterWith("security: {kms: {tokenSecretName: a}}"):                                "spec.security: ",
+		clusterWith("security: {kms: {tokenSecretName: a}}"):                                "spec.security.kms: ",
 		clusterWith("cephConfig: {global: {public_network: 10.0.0/8}}"):                     "spec.cephConfig.global.public_network: ",
 		clusterWith("") + clusterWith(""):                                                   "the input has more than one CephCluster",
 		disksWith("deviceFilter: '('"):                                                      "spec.storage.deviceFilter: want a regular",

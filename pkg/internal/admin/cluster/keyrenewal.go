@@ -1,0 +1,108 @@
+package cluster
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/keys/csiuser"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// ReplaceKey gives a daemon a new key, on any Ceph release. A running daemon keeps working until it reconnects to a monitor.
+func ReplaceKey(ctx context.Context, c cephadmin.Conn, entity string, t daemon.KeyType) (storage.Secret, error) {
+	user, err := cephadmin.AuthGet(ctx, c, entity)
+	if err == nil {
+		user.Key, err = daemon.NewKey(rand.Reader, time.Now(), t)
+	}
+	if err == nil {
+		err = cephadmin.AuthImport(ctx, c, user)
+	}
+	if err != nil {
+		return storage.Secret{}, fmt.Errorf("renew the key of %s: %w", entity, err)
+	}
+	return user.Key, nil
+}
+
+// ReplaceKeysOfStoppedDaemons renews the keys of the daemons that have no connection to a monitor, except for the given entities.
+func ReplaceKeysOfStoppedDaemons(ctx context.Context, c ClientCluster, t daemon.KeyType, except []string) error {
+	users, err := cephadmin.AuthList(ctx, c)
+	if err != nil {
+		return fmt.Errorf("read the keys: %w", err)
+	}
+	connected, err := ConnectedHosts(ctx, c)
+	if err != nil {
+		return err
+	}
+	for _, u := range users {
+		isDaemon := slices.ContainsFunc([]daemon.Kind{daemon.Mgr, daemon.OSD, daemon.MDS, daemon.RGW}, func(kind daemon.Kind) bool {
+			return strings.HasPrefix(u.Name, daemon.Ref{Kind: kind}.Entity())
+		})
+		if !isDaemon || connected[u.Name] != nil || slices.Contains(except, u.Name) {
+			continue
+		}
+		if _, err := ReplaceKey(ctx, c, u.Name, t); err != nil && !errors.Is(err, fault.NotFound) {
+			return err
+		}
+	}
+	return nil
+}
+
+// ConnectedHosts returns the addresses of the hosts from which each entity is connected to a monitor.
+func ConnectedHosts(ctx context.Context, c ClientCluster) (map[string][]string, error) {
+	sessions, err := monitorSessions(ctx, c)
+	hosts := map[string][]string{}
+	for _, s := range sessions {
+		host := s.Peer.Address
+		if address, err := ceph.ParseClient(s.Address()); err == nil {
+			host = address.Host()
+		}
+		hosts[s.User] = sortedSet(hosts[s.User], []string{host})
+	}
+	return hosts, err
+}
+
+// AddCSIUsers creates both CSI users of a generation at once, with the caps of an existing generation. If t is 0, each key gets the type
+// of the key that it replaces, because the nodes' kernels may support no other.
+func AddCSIUsers(ctx context.Context, c cephadmin.Conn, existing, generation int64, t daemon.KeyType) error {
+	var users []cephadmin.User
+	for _, role := range csiuser.Roles() {
+		user, err := cephadmin.AuthGet(ctx, c, csiuser.Name(role, existing))
+		if err != nil {
+			return fmt.Errorf("look up user %s: %w", csiuser.Name(role, existing), err)
+		}
+		keyType := t
+		if keyType == 0 {
+			if keyType, err = daemon.TypeOfKey(user.Key.Reveal()); err != nil {
+				return fmt.Errorf("user %s: %w", user.Name, err)
+			}
+		}
+		if user.Key, err = daemon.NewKey(rand.Reader, time.Now(), keyType); err != nil {
+			return err
+		}
+		user.Name = csiuser.Name(role, generation)
+		users = append(users, user)
+	}
+	if err := cephadmin.AuthImport(ctx, c, users...); err != nil {
+		return fmt.Errorf("create the CSI users of generation %d: %w", generation, err)
+	}
+	return nil
+}
+
+// RemoveCSIUsers removes the CSI users of a generation.
+func RemoveCSIUsers(ctx context.Context, c cephadmin.Conn, generation int64) error {
+	for _, role := range csiuser.Roles() {
+		if err := cephadmin.AuthRemove(ctx, c, csiuser.Name(role, generation)); err != nil && !errors.Is(err, fault.NotFound) {
+			return fmt.Errorf("remove the Ceph user %s: %w", csiuser.Name(role, generation), err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,237 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+// annotationKeyGeneration is set on the pods of daemons whose key was renewed. Raising it restarts the daemon like any other change of its
+// pod, so only when Ceph can spare it. A running daemon cannot change its key, so the key is replaced just before that restart.
+const annotationKeyGeneration = "holdfast.io/key-generation"
+
+// daemonKeyRequest is a renewal of the daemons' keys. The zero value means none.
+type daemonKeyRequest struct {
+	generation int64
+	keyType    daemon.KeyType
+	renewal    keyRenewal
+}
+
+// daemonKeyProgress is the state of a renewal of the daemons' keys.
+type daemonKeyProgress struct {
+	generation int64    // 0 if no renewal is pending
+	upgrade    bool     // daemons are waiting for another image
+	entities   []string // the daemons that have a Deployment
+	waiting    []string // the Deployments that have not started with a new key
+}
+
+func (p daemonKeyProgress) isComplete() bool { return len(p.entities) > 0 && len(p.waiting) == 0 }
+
+// keyOwner returns the daemon of a Deployment, and whether it has a key of its own.
+func keyOwner(d *appsv1.Deployment) (daemon.Ref, bool) {
+	kind, id, _ := strings.Cut(d.Labels[pods.LabelDaemon], ".")
+	r := daemon.Ref{Kind: daemon.Kind(kind), ID: id}
+	return r, daemon.CapsOf(r) != nil
+}
+
+func keyGenerationOf(podAnnotations map[string]string) int64 {
+	generation, _ := strconv.ParseInt(podAnnotations[annotationKeyGeneration], 10, 64) // 0 without the annotation
+	return generation
+}
+
+func (k keyRenewal) daemonProgress(
+	ctx context.Context, cluster *v1alpha1.CephCluster, image string, seen observation,
+) (p daemonKeyProgress, err error) {
+	wanted := wantedGeneration(cephxOf(cluster).Daemon.KeyRenewal)
+	if wanted <= k.id.renewed.daemonGeneration {
+		return p, nil
+	}
+	var list appsv1.DeploymentList
+	if err := k.List(ctx, &list, client.InNamespace(k.cluster.Namespace), client.MatchingLabels{pods.LabelCluster: k.cluster.Name}); err != nil {
+		return p, fmt.Errorf("list the daemons: %w", err)
+	}
+	p.generation = wanted
+	for i := range list.Items {
+		d := &list.Items[i]
+		r, hasKey := keyOwner(d)
+		if !hasKey {
+			continue
+		}
+		p.entities = append(p.entities, r.Entity())
+		p.upgrade = p.upgrade || imageOf(d) != cmp.Or(cluster.Spec.CephVersion.Image, image)
+		isDead := r.Kind == daemon.OSD && slices.ContainsFunc(seen.OSDMap.OSDs, func(o cephadmin.OSD) bool {
+			return strconv.Itoa(o.ID) == r.ID && o.Up == 0 && o.In == 0
+		})
+		if keyGenerationOf(d.Spec.Template.Annotations) < wanted || isRollingOut(d) && !isDead {
+			p.waiting = append(p.waiting, d.Name)
+		}
+	}
+	slices.Sort(p.waiting)
+	return p, nil
+}
+
+// admit decides whether daemons get new keys now, and returns the task for the status. An upgrade comes first, because it may bring a newer
+// key type. Without a quorum no key can change, and that must not block other changes of the daemons.
+func (k keyRenewal) admit(p daemonKeyProgress, seen observation) (task string) {
+	k.keys.mu.Lock()
+	defer k.keys.mu.Unlock()
+	k.keys.admitted = daemonKeyRequest{}
+	checked := k.keys.checked
+	switch {
+	case p.generation == 0:
+		return ""
+	case !seen.hasQuorum():
+		return "the daemons get new keys when the monitors have a quorum"
+	case p.upgrade || checked.generation != p.generation || checked.renewal.id.fsid != k.id.fsid:
+		return "the daemons get new keys when no upgrade is in progress"
+	}
+	k.keys.admitted = checked
+	task = fmt.Sprintf("%d of %d daemons have started with new keys", len(p.entities)-len(p.waiting), len(p.entities))
+	if len(p.waiting) > 0 {
+		task += ": waiting for " + listSome(p.waiting)
+	}
+	return task
+}
+
+// advanceDaemonKeys checks whether the monitors are ready for a renewal. Once all daemons run with new keys, it renews the keys of those
+// that no longer exist, such as a second manager or the metadata servers of a deleted file system, and records the end.
+func (k keyRenewal) advanceDaemonKeys(ctx context.Context, c cephcluster.ClientCluster, p daemonKeyProgress, seen observation) error {
+	if p.generation == 0 {
+		return nil
+	}
+	types, err := cephcluster.ReadKeyTypes(ctx, c)
+	if err != nil {
+		return err
+	}
+	var request daemonKeyRequest
+	if !p.upgrade && seen.Versions != "" && !types.CanRaiseTo(newestIn(seen.Versions).KeyType()) {
+		request = daemonKeyRequest{generation: p.generation, keyType: types.OfDaemons(), renewal: k}
+	}
+	k.keys.mu.Lock()
+	k.keys.checked = request
+	k.keys.mu.Unlock()
+	if request.generation == 0 || !p.isComplete() {
+		return nil
+	}
+	if err := cephcluster.ReplaceKeysOfStoppedDaemons(ctx, c, request.keyType, p.entities); err != nil {
+		return err
+	}
+	_, err = k.copyKeys(ctx, c, p.generation)
+	return err
+}
+
+func (s *keyState) request() daemonKeyRequest {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.admitted
+}
+
+// markPod gives a daemon's pod the generation of its existing Deployment, or that of a pending renewal. It is idempotent.
+func (s *keyState) markPod(d, existing *appsv1.Deployment) {
+	r, hasKey := keyOwner(d)
+	pod := &d.Spec.Template
+	generation := max(keyGenerationOf(existing.Spec.Template.Annotations), keyGenerationOf(pod.Annotations), s.request().generation)
+	if !hasKey || generation == 0 || existing.Spec.Template.Annotations[pods.AnnotationID] != pod.Annotations[pods.AnnotationID] {
+		return
+	}
+	pod.Annotations = withEntry(pod.Annotations, annotationKeyGeneration, strconv.FormatInt(generation, 10))
+	if r.Kind == daemon.OSD {
+		pod.Spec.InitContainers = []corev1.Container{keyFetcher(r, pod.Spec.Containers[0])}
+	}
+}
+
+// fetchKeyScript waits for the monitors, as the OSD itself would.
+const fetchKeyScript = `umask 077
+until key=$(timeout 30 ceph --conf "$1" --name "$2" --keyring "$3" auth get-key "$4"); do sleep 2; done
+printf '[%s]\n\tkey = %s\n' "$4" "$key" > "$5.new"
+sync "$5.new"
+mv "$5.new" "$5"`
+
+// keyFetcher returns the init container that writes an OSD's current key to the node's directory, as the agent does after a boot. It is a
+// script because spec.cephVersion.image may have an older Holdfast.
+func keyFetcher(r daemon.Ref, osd corev1.Container) corev1.Container {
+	var node daemon.Paths
+	for _, argument := range osd.Args {
+		if dir, ok := strings.CutPrefix(argument, "--dir="); ok {
+			node.Dir = dir
+		}
+	}
+	return corev1.Container{
+		Name: "key", Image: osd.Image, ImagePullPolicy: osd.ImagePullPolicy,
+		Command: []string{
+			"sh", "-ec", fetchKeyScript, "sh", node.Conf(), daemon.Agent, node.Keyring(daemon.Agent), r.Name(), node.Keyring(r.Name()),
+		},
+		Resources: osd.Resources, SecurityContext: osd.SecurityContext, VolumeMounts: osd.VolumeMounts,
+	}
+}
+
+// renewBeforeRestart replaces the key of a daemon if its Deployment is about to get a higher generation. tryApply must fail if the API
+// server would refuse the Deployment, because the daemon would then keep running with a key that no longer works.
+func (s *keyState) renewBeforeRestart(ctx context.Context, api client.Client, d *appsv1.Deployment, tryApply func() error) error {
+	wanted := keyGenerationOf(d.Spec.Template.Annotations)
+	if wanted == 0 {
+		return nil
+	}
+	existing := &unstructured.Unstructured{} // not from the cache, which may lack the last renewal
+	existing.SetGroupVersionKind(appsv1.SchemeGroupVersion.WithKind("Deployment"))
+	if err := api.Get(ctx, client.ObjectKeyFromObject(d), existing); err != nil {
+		return fmt.Errorf("read %s: %w", d.Name, err)
+	}
+	annotations, _, _ := unstructured.NestedStringMap(existing.Object, "spec", "template", "metadata", "annotations")
+	if keyGenerationOf(annotations) >= wanted {
+		return nil
+	}
+	request := s.request()
+	if request.generation != wanted {
+		return fault.New(fault.Busy, "the renewal of the key of %s was interrupted, and will be repeated", d.Name)
+	}
+	if err := tryApply(); err != nil {
+		return err
+	}
+	return request.renewal.replaceKey(ctx, d, request.keyType)
+}
+
+// replaceKey gives a daemon a new key, and puts it where the next pod reads it.
+func (k keyRenewal) replaceKey(ctx context.Context, d *appsv1.Deployment, keyType daemon.KeyType) error {
+	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+	defer cancel()
+	c, err := k.dial(ctx)
+	if err != nil {
+		return err
+	}
+	r, _ := keyOwner(d)
+	key, err := cephcluster.ReplaceKey(ctx, c, r.Entity(), keyType)
+	switch {
+	case errors.Is(err, fault.NotFound): // a destroyed OSD has no key
+		return nil
+	case err != nil:
+		return err
+	}
+	k.Log.Info("renewed a daemon's key", "daemon", r.Name(), "type", keyType.String())
+	if r.Kind == daemon.OSD {
+		return nil
+	}
+	if r.Kind == daemon.Mgr {
+		if _, err := k.copyKeys(ctx, c, 0); err != nil {
+			return err
+		}
+	}
+	keyring := daemon.EncodeKeyring(daemon.Entity{Name: r.Entity(), Key: key})
+	return k.addToSecret(ctx, client.ObjectKeyFromObject(d), map[string]string{"keyring": string(keyring)})
+}

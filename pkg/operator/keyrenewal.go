@@ -1,0 +1,172 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/keys/csiuser"
+)
+
+// keyRenewal carries out spec.security.cephx. It needs no journal: the monitors have the keys, and each Deployment has its generation.
+type keyRenewal struct {
+	*clusterReconciler
+
+	cluster client.ObjectKey
+	id      identity
+}
+
+// keyState is shared by the reconciles and the background job of the keyRenewal.
+type keyState struct {
+	// changing is held from reading the monitors' keys until they are in the Secret, so that an older reading never overwrites a newer one.
+	changing sync.Mutex
+	unused   unusedGenerations
+
+	mu sync.Mutex
+	// checked is the request that the monitors are ready for, and admitted the one that restarting daemons follow now.
+	checked, admitted daemonKeyRequest
+	warnings          latestWarnings
+}
+
+func cephxOf(cluster *v1alpha1.CephCluster) v1alpha1.CephXSpec {
+	if cluster.Spec.SecuritySettings == nil {
+		return v1alpha1.CephXSpec{}
+	}
+	return cluster.Spec.SecuritySettings.CephX
+}
+
+func wantedGeneration(r v1alpha1.KeyRenewal) int64 {
+	if r.KeyRotationPolicy != v1alpha1.KeyGenerationPolicy {
+		return 0
+	}
+	return r.KeyGeneration
+}
+
+// startAt spares the daemons of a new cluster a restart, because their keys are new.
+func (k keyRenewal) startAt(ctx context.Context, cluster *v1alpha1.CephCluster, known cephd.Cluster) (identity, error) {
+	wanted := wantedGeneration(cephxOf(cluster).Daemon.KeyRenewal)
+	if k.id.formed() || known.FSID != "" || wanted <= k.id.renewed.daemonGeneration {
+		return k.id, nil
+	}
+	k.id.renewed.daemonGeneration = wanted
+	return k.id, k.apply(ctx, k.id.renewedKeysSecret())
+}
+
+// reconcile starts the work that needs Ceph in the background, and sets status.cephx. It returns the status's task and warnings.
+func (k keyRenewal) reconcile(
+	ctx context.Context, cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterStatus, image string, seen observation,
+) (task string, warnings []string, err error) {
+	spec, has := cephxOf(cluster), k.status()
+	if cluster.Spec.SecuritySettings != nil || has.Daemon.KeyGeneration+has.CSI.KeyGeneration > 0 {
+		status.CephX = &has
+	}
+	daemons, err := k.daemonProgress(ctx, cluster, image, seen)
+	if err != nil {
+		return "", nil, err
+	}
+	task = k.admit(daemons, seen)
+	if !seen.hasQuorum() {
+		return task, nil, nil
+	}
+	version := fmt.Sprint(cluster.UID, spec.Daemon, spec.CSI, daemons.generation, daemons.upgrade, daemons.isComplete(), seen.Versions)
+	err = k.jobs.do(k.lifetime, "keys of "+k.cluster.Name, version, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+		defer cancel()
+		reached, err := k.dial(ctx)
+		if err != nil {
+			return err
+		}
+		return errors.Join(k.renewCSIKeys(ctx, reached, spec.CSI), k.advanceDaemonKeys(ctx, reached, daemons, seen))
+	}, func() { k.observer.notify(k.lifetime, k.cluster) })
+	if cluster.Spec.SecuritySettings == nil { // the job only copies keys that have changed
+		return task, nil, nil
+	}
+	warnings = append(ignoredKeySettings(spec, has), k.keys.warnings.get()...)
+	if err != nil {
+		warnings = append(warnings, "spec.security.cephx: "+err.Error())
+	}
+	return task, warnings, nil
+}
+
+func (k keyRenewal) dial(ctx context.Context) (cephcluster.ClientCluster, error) {
+	reached, err := k.observer.dial(ctx, k.cluster)
+	if err != nil {
+		return nil, err
+	}
+	c, ok := reached.(cephcluster.ClientCluster)
+	if !ok {
+		return nil, errors.New("the connection to Ceph cannot list the monitors' sessions")
+	}
+	return c, nil
+}
+
+// copyKeys stores the monitors' keys in the Secret, and records a finished renewal of the daemons' keys unless finished is 0.
+func (k keyRenewal) copyKeys(ctx context.Context, c cephadmin.Conn, finished int64) (id identity, err error) {
+	k.keys.changing.Lock()
+	defer k.keys.changing.Unlock()
+	if k.id.renewed, err = k.id.loadRenewedKeys(ctx, k.Client); err != nil {
+		return id, err
+	}
+	users, err := cephadmin.AuthList(ctx, c)
+	if err != nil {
+		return id, fmt.Errorf("read the keys: %w", err)
+	}
+	id, changed := k.id.withKeysOf(users)
+	if !changed && finished <= id.renewed.daemonGeneration {
+		return id, nil
+	}
+	id.renewed.daemonGeneration = max(id.renewed.daemonGeneration, finished)
+	return id, k.apply(ctx, id.renewedKeysSecret())
+}
+
+func (k keyRenewal) status() v1alpha1.CephXStatus {
+	current, prior := k.id.csiGenerations()
+	status := v1alpha1.CephXStatus{
+		Daemon: v1alpha1.DaemonKeysStatus{KeyGeneration: k.id.renewed.daemonGeneration},
+		CSI:    v1alpha1.CSIKeysStatus{KeyGeneration: current, PriorKeyCount: len(prior)},
+	}
+	key, _ := k.id.key(csiuser.Name(daemon.Node, current)) // identity.csi reports a damaged key
+	if t, err := daemon.TypeOfKey(key.Reveal()); err == nil {
+		status.CSI.KeyType = t.String()
+	}
+	return status
+}
+
+// ignoredKeySettings lists the fields that look like a request, but renew no key.
+func ignoredKeySettings(spec v1alpha1.CephXSpec, status v1alpha1.CephXStatus) (list []string) {
+	check := func(field string, r v1alpha1.KeyRenewal, current int64) {
+		if r.KeyRotationPolicy == "" && r.KeyGeneration > current {
+			list = append(list, fmt.Sprintf("spec.security.cephx.%s.keyGeneration: no key is renewed: set keyRotationPolicy: KeyGeneration", field))
+		} else if wanted := wantedGeneration(r); wanted > 0 && wanted < current {
+			list = append(list, fmt.Sprintf("spec.security.cephx.%s.keyGeneration: the keys already have generation %d: "+
+				"set that number, or a higher one to renew them", field, current))
+		}
+	}
+	check("daemon", spec.Daemon.KeyRenewal, status.Daemon.KeyGeneration)
+	check("csi", spec.CSI.KeyRenewal, status.CSI.KeyGeneration)
+	if cmp.Or(spec.CSI.KeyType, status.CSI.KeyType) != status.CSI.KeyType && wantedGeneration(spec.CSI.KeyRenewal) <= status.CSI.KeyGeneration {
+		list = append(list, "spec.security.cephx.csi.keyType: the nodes' key has the type "+status.CSI.KeyType+": raise keyGeneration to change it")
+	}
+	return list
+}
+
+// unappliedKeys describes a requested renewal that has not finished, or returns "".
+func unappliedKeys(spec v1alpha1.CephXSpec, status *v1alpha1.CephXStatus) string {
+	has := cmp.Or(status, &v1alpha1.CephXStatus{})
+	switch {
+	case wantedGeneration(spec.Daemon.KeyRenewal) > has.Daemon.KeyGeneration:
+		return "the keys of the daemons are being renewed"
+	case wantedGeneration(spec.CSI.KeyRenewal) > has.CSI.KeyGeneration:
+		return "the keys of the CSI services are being renewed"
+	}
+	return ""
+}

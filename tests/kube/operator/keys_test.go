@@ -1,0 +1,79 @@
+package operator
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+)
+
+// newKeys is the part of a spec that renews all keys.
+const newKeys = `"security": {"cephx": {"daemon": {"keyRotationPolicy": "KeyGeneration", "keyGeneration": 2},
+	"csi": {"keyRotationPolicy": "KeyGeneration", "keyGeneration": 2}}}`
+
+// cephxKeys returns the monitors' keys, by entity.
+func (b bed) cephxKeys(t *testing.T) map[string]string {
+	t.Helper()
+	var list struct {
+		Users []struct {
+			Entity string `json:"entity"`
+			Key    string `json:"key"`
+		} `json:"auth_dump"`
+	}
+	must(t, json.Unmarshal([]byte(b.ceph(t, "a", "auth", "ls", "--format=json")), &list))
+	keys := map[string]string{}
+	for _, u := range list.Users {
+		keys[u.Entity] = u.Key
+	}
+	return keys
+}
+
+// awaitNewDaemonKeys replaces the operator during the renewal, and checks that each daemon ends up with a new key of the given type.
+func (b bed) awaitNewDaemonKeys(t *testing.T, before map[string]string, want daemon.KeyType) {
+	t.Helper()
+	eventually(t, "the first new key", func() (bool, string) {
+		task := b.status(t, "task")
+		return strings.Contains(task, " daemons have started with new keys") && !strings.Contains(" "+task, " 0 of "), task
+	})
+	b.kubectl(t, "rollout", "restart", "deployment/holdfast-operator")
+	eventually(t, "new keys for all daemons", func() (bool, string) {
+		return b.status(t, "cephx.daemon.keyGeneration") == "2", b.status(t, "task") + b.status(t, "warnings")
+	})
+	for entity, key := range b.cephxKeys(t) {
+		kind, _, _ := strings.Cut(strings.TrimPrefix(entity, "client."), ".")
+		if daemon.CapsOf(daemon.Ref{Kind: daemon.Kind(kind)}) == nil {
+			continue
+		}
+		if got, err := daemon.TypeOfKey(key); key == before[entity] || got != want || err != nil {
+			t.Errorf("the key of %s has the type %s (%v); it is new: %v", entity, got, err, key != before[entity])
+		}
+	}
+	eventually(t, "a healthy cluster", func() (bool, string) {
+		detail := b.ceph(t, "a", "health", "detail")
+		return !strings.Contains(detail, "HEALTH_ERR") && !strings.Contains(detail, "AUTH_INSECURE_SERVICE_KEY_TYPE"), detail
+	})
+}
+
+// remountWithNewCSIKeys checks that the first CSI keys stay while mounts use them, and are removed after all volumes were mounted again.
+func (b bed) remountWithNewCSIKeys(t *testing.T) {
+	t.Helper()
+	if csi, warnings := b.status(t, "cephx.csi"), b.status(t, "warnings"); csi != `{"keyGeneration":2,"keyType":"aes","priorKeyCount":1}` ||
+		!strings.Contains(warnings, "generation 0 are still valid, because clients at") {
+		t.Errorf("the CSI keys are %s, and the warnings %s", csi, warnings)
+	}
+	b.kubectl(t, "delete", "--namespace=default", "daemonset/writer", "--cascade=foreground")
+	b.kubectl(t, "delete", "--namespace=kube-registry", "deployment/kube-registry", "--cascade=foreground")
+	eventually(t, "unmounted volumes", func() (bool, string) {
+		inUse := b.kubectl(t, "get", "nodes", "--output=jsonpath={.items[*].status.volumesInUse[*]}")
+		return inUse == "", inUse
+	})
+	b.startWriters(t)
+	eventually(t, "the removal of the first CSI keys", func() (bool, string) {
+		return b.status(t, "cephx.csi.priorKeyCount") == "0", b.status(t, "warnings")
+	})
+	if keys := b.cephxKeys(t); keys[daemon.Node] != "" || keys[daemon.Provisioner] != "" {
+		t.Error("the first CSI users still exist")
+	}
+	b.writesGoOn(t, b.NodeNames()...)
+}
