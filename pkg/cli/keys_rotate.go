@@ -205,7 +205,8 @@ func printRotated(w io.Writer, holdfast string, r rotationResult) {
 		"! tickets that a thief already has, or creates from a monitor's store, may work until %s: keep the thief's network blocked until "+
 		"then\n\nnext:\n", localMinute(r.TicketsExpire))
 	if len(r.Machines) == 0 { // the earlier command had the lists
-		fmt.Fprintf(w, "  each client of `%s client list` needs a new file\n", holdfast)
+		fmt.Fprintf(w, "  each client of `%s client list` needs a new file\n"+
+			"  each Ceph user that you have created has a new key: see `%[1]s ceph auth ls`\n", holdfast)
 	}
 	for _, name := range r.Clients {
 		fmt.Fprintf(w, "  run `%s client export %s --overwrite`; on the client, `holdfast down --force` and `holdfast client import FILE`\n",

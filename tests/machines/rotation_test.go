@@ -151,6 +151,7 @@ func TestKeysOfAStolenMachineAreReplaced(t *testing.T) {
 		laptop.holdfast("client", "import", file)
 	}
 	importClient()
+	m1.holdfast("ui", "--listen", m1.address+":8470")
 	writers := map[*machine]*writer{}
 	for m, kind := range map[*machine]string{m1: "rbd", m2: "cephfs", laptop: "rbd"} {
 		writers[m] = m.write(m.mount("data-"+m.name, kind))
@@ -198,6 +199,11 @@ func TestKeysOfAStolenMachineAreReplaced(t *testing.T) {
 		strings.Contains(m2.must("radosgw-admin", "user", "info", "--uid", objectstore.Administrator), oldS3.Key.ID) {
 		t.Errorf("the S3 gateway has its old administrator's key or CA (error: %v)", err)
 	}
+	l.eventually(settleLimit, "the web page has a certificate of the new CA", func() (bool, string) {
+		_, stderr, err := m1.run("curl", "-sS", "--noproxy", "*", "--cacert", filepath.Join(localapi.CoordinatorDir(m1.dir), "ca", "ca.crt"),
+			"https://"+m1.address+":8470/")
+		return err == nil, stderr
+	})
 	m2.holdfast("bucket", "user", "create", "family")
 	importClient()
 	for m, w := range writers {
@@ -219,6 +225,28 @@ func TestKeysOfAStolenMachineAreReplaced(t *testing.T) {
 	m1.await("the new monitor has the new key", func(s localapi.Status) bool {
 		return roles(s, "mon") == 3 && len(s.Machines.Work) == 0 && !hasCheck(s, codes.MonDown)
 	})
+}
+
+func TestKeysAndEncryptionWaitForAnOlderMember(t *testing.T) {
+	l := longLab(t, 2)
+	m1, m2 := l.m(1), l.m(2)
+	m1.useReleased()
+	m2.useReleased()
+	l.grow(2)
+	upgrade := func(m *machine) {
+		m.holdfast("down", "--force")
+		m.must("sh", "-c", `rm "$0"/holdfast*`, m.bin)
+		m.up()
+		m.awaitSettled(2, 2, 0)
+	}
+	upgrade(m1)
+	m1.refused("m2 runs another version", "keys", "rotate", "--yes")
+	m1.refused("runs an older Holdfast", "network", "encrypt", "--yes", "--allow-pause")
+	upgrade(m2)
+	m1.holdfast("network", "encrypt", "--yes", "--allow-pause")
+	m2.holdfast("down", "--force")
+	m2.useReleased()
+	m2.refused("a newer Holdfast", "up")
 }
 
 // rotationStage returns the stage in a machine's journal, or "".
