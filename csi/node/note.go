@@ -276,7 +276,13 @@ func (s *Server) Run(ctx context.Context) error {
 	ticker := time.NewTicker(sweepInterval)
 	defer ticker.Stop()
 	s.unsettled.Store(true) // an earlier process may have left notes that need cleanup
+	users := s.ownUsers()
 	for {
+		// The sweep connects with a renewed key. That closes the old key's connection, which the operator waits for before it removes the key.
+		if now := s.ownUsers(); !slices.Equal(now, users) {
+			users = now
+			s.unsettled.Store(true)
+		}
 		if s.unsettled.Swap(false) {
 			if err := s.Sweep(ctx); err != nil && ctx.Err() == nil {
 				s.cfg.Log.Debug("cannot check in Ceph which volumes are recorded as attached to this node; will retry", obs.KeyError, err)
@@ -289,6 +295,16 @@ func (s *Server) Run(ctx context.Context) error {
 		case <-ticker.C:
 		}
 	}
+}
+
+// ownUsers lists the service's Ceph user for each cluster.
+func (s *Server) ownUsers() (users []string) {
+	clusters, _ := s.cfg.Clusters.Clusters() // Sweep reports the errors
+	for _, c := range clusters {
+		creds, _ := s.cfg.Clusters.Credentials(c.ID)
+		users = append(users, creds.User)
+	}
+	return users
 }
 
 // Sweep checks all notes of this node once.

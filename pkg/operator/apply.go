@@ -129,7 +129,9 @@ func (c *clusterReconciler) apply(ctx context.Context, object client.Object) err
 }
 
 // send makes the request of apply, and returns the resulting object.
-func (c *clusterReconciler) send(ctx context.Context, what string, object client.Object, options ...client.ApplyOption) (client.Object, error) {
+func (c *clusterReconciler) send(
+	ctx context.Context, what string, object client.Object, options ...client.ApplyOption,
+) (client.Object, error) {
 	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
 	if err != nil {
 		return nil, fmt.Errorf("encode %s: %w", what, err)

@@ -40,10 +40,15 @@ func (c *clusterReconciler) reconcileCSI(
 		return err
 	}
 	for _, object := range kubejoin.Secrets(id.fsid, users) {
+		if err := (keyRenewal{c, client.ObjectKeyFromObject(cluster), id}).renewCSISecret(ctx, object.Metadata.Name, users); err != nil {
+			return err
+		}
 		if err := c.applySecret(ctx, cluster, id.fsid, object); err != nil {
 			return err
 		}
 	}
+	generation, _ := id.csiGenerations()
+	c.keys.published.Store(generation)
 	return c.jobs.do(c.lifetime, "csi services", c.Image, func(ctx context.Context) error { return c.runCSI(ctx, true) }, func() {})
 }
 

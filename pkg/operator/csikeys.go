@@ -7,12 +7,18 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/csiuser"
+	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // unusedKeyTime is how long no client must have been connected with a key before it is removed. It outlasts a client's search for another
@@ -20,12 +26,18 @@ import (
 const unusedKeyTime = 2 * time.Minute
 
 // unusedGenerations has the time since which each earlier generation of the CSI users has had no connection.
-type unusedGenerations map[int64]time.Time
+type unusedGenerations struct {
+	since     map[int64]time.Time
+	checkedAt time.Time
+}
+
+// maxCheckGap is the longest time between two checks that counts as observed. After a loss of the quorum, clients are still reconnecting.
+const maxCheckGap = resyncInterval + cephTimeout + 15*time.Second
 
 // renewCSIKeys creates the CSI users of the wanted generation, and removes those that are no longer needed.
 func (k keyRenewal) renewCSIKeys(ctx context.Context, c cephcluster.ClientCluster, spec v1alpha1.CSIKeysSpec) (err error) {
 	before := k.keys.unused
-	k.keys.unused = nil // a failure restarts the wait
+	k.keys.unused = unusedGenerations{} // a failure restarts the wait
 	var warnings []string
 	defer func() { k.keys.warnings.set("spec.security.cephx.csi: ", warnings) }()
 	if k.id, err = k.copyKeys(ctx, c, 0); err != nil || spec.KeyRotationPolicy != v1alpha1.KeyGenerationPolicy {
@@ -39,7 +51,7 @@ func (k keyRenewal) renewCSIKeys(ctx context.Context, c cephcluster.ClientCluste
 		_, err = k.copyKeys(ctx, c, 0)
 		return err
 	}
-	if len(prior) <= spec.KeepPriorKeyCountMax {
+	if len(prior) <= spec.KeepPriorKeyCountMax || k.keys.published.Load() != current {
 		return nil
 	}
 	if warnings, err = k.removeCSIUsers(ctx, c, prior[spec.KeepPriorKeyCountMax:], before); err != nil {
@@ -71,15 +83,15 @@ func (k keyRenewal) removeCSIUsers(
 	if err != nil {
 		return nil, err
 	}
-	unknown, err := k.whyMountsAreUnknown(ctx)
-	if err != nil {
-		return nil, err
-	}
-	unused := unusedGenerations{}
+	unused := unusedGenerations{since: map[int64]time.Time{}, checkedAt: time.Now()}
 	for _, generation := range generations {
+		reason, err := k.whyMountsMayRemain(ctx, generation)
+		if err != nil {
+			return kept, err
+		}
 		hosts := slices.Concat(connected[csiuser.Name(daemon.Node, generation)], connected[csiuser.Name(daemon.Provisioner, generation)])
-		since, reason := before[generation], unknown
-		if since.IsZero() {
+		since := before.since[generation]
+		if since.IsZero() || time.Since(before.checkedAt) > maxCheckGap {
 			since = time.Now()
 		}
 		switch {
@@ -87,7 +99,7 @@ func (k keyRenewal) removeCSIUsers(
 			reason = "clients at " + listSome(slices.Compact(slices.Sorted(slices.Values(hosts)))) + " use them: drain these nodes one after another"
 		case reason != "":
 		case time.Since(since) < unusedKeyTime:
-			unused[generation], reason = since, "clients may still reconnect: wait a few minutes"
+			unused.since[generation], reason = since, "clients may still reconnect: wait a few minutes"
 		default:
 			if err := cephcluster.RemoveCSIUsers(ctx, c, generation); err != nil {
 				return kept, err
@@ -101,8 +113,33 @@ func (k keyRenewal) removeCSIUsers(
 	return kept, nil
 }
 
-// whyMountsAreUnknown names a node that may be cut off from the monitors, or returns "". Its mounts need their key when it returns.
-func (k keyRenewal) whyMountsAreUnknown(ctx context.Context) (string, error) {
+// whyMountsMayRemain names nodes that may use a generation although they are cut off from the monitors, or returns "". A volume that was
+// attached before the next generation was created cannot have a newer key. One that was attached just after that may still have got the
+// old key, so a node that is not ready counts too.
+func (k keyRenewal) whyMountsMayRemain(ctx context.Context, generation int64) (string, error) {
+	next, prior := k.id.csiGenerations()
+	for _, other := range prior {
+		if other > generation && k.id.renewed.keys[csiuser.Name(daemon.Node, other)] != "" {
+			next = other
+		}
+	}
+	replaced, err := csiuser.Created(k.id.renewed.keys[csiuser.Name(daemon.Node, next)])
+	if err != nil {
+		return "", err
+	}
+	var attachments storagev1.VolumeAttachmentList
+	if err := k.List(ctx, &attachments); err != nil {
+		return "", fmt.Errorf("list the attached volumes: %w", err)
+	}
+	var names []string
+	for _, a := range attachments.Items {
+		if isOwnDriver(a.Spec.Attacher) && !a.CreationTimestamp.After(replaced) {
+			names = append(names, a.Spec.NodeName)
+		}
+	}
+	if slices.Sort(names); len(names) > 0 {
+		return "volumes on " + listSome(slices.Compact(names)) + " were attached before their renewal: drain these nodes one after another", nil
+	}
 	nodes, err := k.nodes(ctx)
 	for _, n := range nodes {
 		if !n.Ready {
@@ -110,6 +147,45 @@ func (k keyRenewal) whyMountsAreUnknown(ctx context.Context) (string, error) {
 		}
 	}
 	return "", err
+}
+
+func isOwnDriver(name string) bool {
+	return name == string(storage.RBD) || name == string(storage.CephFS)
+}
+
+// renewedEntries returns new values for the entries of a CSI Secret that have one of the cluster's earlier keys. That includes the entries
+// of subvolume groups, whose volumes outlive their resource.
+func (id identity) renewedEntries(data map[string][]byte, users kubejoin.Users) map[string]string {
+	renewed := map[string]string{}
+	for entry, user := range data {
+		prefix, isUser := strings.CutSuffix(entry, "userID")
+		name := "client." + string(user)
+		role, _, isCSI := csiuser.Parse(name)
+		if key, err := id.key(name); !isUser || !isCSI || err != nil || key.Reveal() != string(data[prefix+"userKey"]) ||
+			name == users.Entities[role].Name {
+			continue
+		}
+		for field, value := range kubejoin.Credentials(users.Entities[role]) {
+			renewed[prefix+field] = value
+		}
+	}
+	return renewed
+}
+
+// renewCSISecret updates the entries of a Secret that have one of the cluster's earlier keys.
+func (k keyRenewal) renewCSISecret(ctx context.Context, name string, users kubejoin.Users) error {
+	if current, _ := k.id.csiGenerations(); current == 0 {
+		return nil
+	}
+	var secret corev1.Secret
+	key := client.ObjectKey{Namespace: k.cluster.Namespace, Name: name}
+	if err := k.Get(ctx, key, &secret); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("read the Secret %s: %w", name, err)
+	}
+	if renewed := k.id.renewedEntries(secret.Data, users); len(renewed) > 0 {
+		return k.addToSecret(ctx, key, renewed)
+	}
+	return nil
 }
 
 func listSome(names []string) string {

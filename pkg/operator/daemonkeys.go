@@ -12,6 +12,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
@@ -25,6 +26,11 @@ import (
 // annotationKeyGeneration is set on the pods of daemons whose key was renewed. Raising it restarts the daemon like any other change of its
 // pod, so only when Ceph can spare it. A running daemon cannot change its key, so the key is replaced just before that restart.
 const annotationKeyGeneration = "holdfast.io/key-generation"
+
+// annotationKeyChange is set on a Deployment before its daemon's key is replaced. If the pod has no such generation, the renewal was
+// interrupted, and it is unknown whether the daemon's key still works. Its pod then gets this annotation, which restarts it with the
+// monitors' key even if the renewal is paused.
+const annotationKeyChange = "holdfast.io/key-change"
 
 // daemonKeyRequest is a renewal of the daemons' keys. The zero value means none.
 type daemonKeyRequest struct {
@@ -63,8 +69,12 @@ func (k keyRenewal) daemonProgress(
 		return p, nil
 	}
 	var list appsv1.DeploymentList
-	if err := k.List(ctx, &list, client.InNamespace(k.cluster.Namespace), client.MatchingLabels{pods.LabelCluster: k.cluster.Name}); err != nil {
+	ours := client.MatchingLabels{pods.LabelCluster: k.cluster.Name}
+	if err := k.List(ctx, &list, client.InNamespace(k.cluster.Namespace), ours); err != nil {
 		return p, fmt.Errorf("list the daemons: %w", err)
+	}
+	for i := range list.Items { // the user may have lowered the number during a renewal, and a later one would then skip daemons
+		wanted = max(wanted, keyGenerationOf(list.Items[i].Spec.Template.Annotations))
 	}
 	p.generation = wanted
 	for i := range list.Items {
@@ -115,13 +125,13 @@ func (k keyRenewal) advanceDaemonKeys(ctx context.Context, c cephcluster.ClientC
 	if p.generation == 0 {
 		return nil
 	}
-	types, err := cephcluster.ReadKeyTypes(ctx, c)
+	keyTypes, err := cephcluster.ReadKeyTypes(ctx, c)
 	if err != nil {
 		return err
 	}
 	var request daemonKeyRequest
-	if !p.upgrade && seen.Versions != "" && !types.CanRaiseTo(newestIn(seen.Versions).KeyType()) {
-		request = daemonKeyRequest{generation: p.generation, keyType: types.OfDaemons(), renewal: k}
+	if !p.upgrade && seen.Versions != "" && !keyTypes.CanRaiseTo(newestIn(seen.Versions).KeyType()) {
+		request = daemonKeyRequest{generation: p.generation, keyType: keyTypes.OfDaemons(), renewal: k}
 	}
 	k.keys.mu.Lock()
 	k.keys.checked = request
@@ -147,10 +157,15 @@ func (s *keyState) markPod(d, existing *appsv1.Deployment) {
 	r, hasKey := keyOwner(d)
 	pod := &d.Spec.Template
 	generation := max(keyGenerationOf(existing.Spec.Template.Annotations), keyGenerationOf(pod.Annotations), s.request().generation)
-	if !hasKey || generation == 0 || existing.Spec.Template.Annotations[pods.AnnotationID] != pod.Annotations[pods.AnnotationID] {
+	started, _ := strconv.ParseInt(existing.Annotations[annotationKeyChange], 10, 64) // 0 without the annotation
+	isSameCluster := existing.Spec.Template.Annotations[pods.AnnotationID] == pod.Annotations[pods.AnnotationID]
+	if !hasKey || max(generation, started) == 0 || !isSameCluster {
 		return
 	}
 	pod.Annotations = withEntry(pod.Annotations, annotationKeyGeneration, strconv.FormatInt(generation, 10))
+	if started > generation {
+		pod.Annotations[annotationKeyChange] = existing.Annotations[annotationKeyChange]
+	}
 	if r.Kind == daemon.OSD {
 		pod.Spec.InitContainers = []corev1.Container{keyFetcher(r, pod.Spec.Containers[0])}
 	}
@@ -204,7 +219,17 @@ func (s *keyState) renewBeforeRestart(ctx context.Context, api client.Client, d 
 	if err := tryApply(); err != nil {
 		return err
 	}
-	return request.renewal.replaceKey(ctx, d, request.keyType)
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"%d"}}}`, annotationKeyChange, wanted)
+	if err := api.Patch(ctx, existing, client.RawPatch(types.MergePatchType, patch), fieldOwner); err != nil {
+		return fmt.Errorf("record the renewal of the key of %s: %w", d.Name, err)
+	}
+	err := request.renewal.replaceKey(ctx, d, request.keyType)
+	if err != nil { // the other OSDs of the batch must not wait for Ceph too, and then restart with an outdated consent
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.admitted = daemonKeyRequest{}
+	}
+	return err
 }
 
 // replaceKey gives a daemon a new key, and puts it where the next pod reads it.

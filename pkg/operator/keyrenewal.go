@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -30,6 +31,8 @@ type keyState struct {
 	// changing is held from reading the monitors' keys until they are in the Secret, so that an older reading never overwrites a newer one.
 	changing sync.Mutex
 	unused   unusedGenerations
+	// published is the generation of the CSI users that the CSI services' Secrets have.
+	published atomic.Int64
 
 	mu sync.Mutex
 	// checked is the request that the monitors are ready for, and admitted the one that restarting daemons follow now.
@@ -66,6 +69,9 @@ func (k keyRenewal) reconcile(
 	ctx context.Context, cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterStatus, image string, seen observation,
 ) (task string, warnings []string, err error) {
 	spec, has := cephxOf(cluster), k.status()
+	if k.keys.published.Load() != has.CSI.KeyGeneration {
+		has.CSI = cmp.Or(status.CephX, &v1alpha1.CephXStatus{}).CSI
+	}
 	if cluster.Spec.SecuritySettings != nil || has.Daemon.KeyGeneration+has.CSI.KeyGeneration > 0 {
 		status.CephX = &has
 	}
@@ -153,8 +159,8 @@ func ignoredKeySettings(spec v1alpha1.CephXSpec, status v1alpha1.CephXStatus) (l
 	}
 	check("daemon", spec.Daemon.KeyRenewal, status.Daemon.KeyGeneration)
 	check("csi", spec.CSI.KeyRenewal, status.CSI.KeyGeneration)
-	if cmp.Or(spec.CSI.KeyType, status.CSI.KeyType) != status.CSI.KeyType && wantedGeneration(spec.CSI.KeyRenewal) <= status.CSI.KeyGeneration {
-		list = append(list, "spec.security.cephx.csi.keyType: the nodes' key has the type "+status.CSI.KeyType+": raise keyGeneration to change it")
+	if has := status.CSI; cmp.Or(spec.CSI.KeyType, has.KeyType) != has.KeyType && wantedGeneration(spec.CSI.KeyRenewal) <= has.KeyGeneration {
+		list = append(list, "spec.security.cephx.csi.keyType: the nodes' key has the type "+has.KeyType+": raise keyGeneration to change it")
 	}
 	return list
 }

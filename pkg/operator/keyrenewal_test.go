@@ -18,6 +18,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -28,6 +29,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // keyStore simulates the monitors' keys and sessions.
@@ -120,7 +122,7 @@ func newRenewalBed(t *testing.T) *renewalBed {
 	b := &renewalBed{clusterReconciler: bed(t, node("n1")), t: t, seen: observed("a").withOSDs("", ""), image: "one"}
 	b.Ceph, b.seen.Versions = daemon.Version{Major: 18}, "18.2.7"
 	b.first = keysIn(b.identity().keyring)
-	for _, entity := range []string{"osd.0", "osd.1", "mds.files-a", "mds.deleted-a", "mds.foreign", "client.mine"} {
+	for _, entity := range []string{"osd.0", "osd.1", "mds.files-a", "mds.deleted-a", "mds.foreign", "client.mine", "client.rgw.mine"} {
 		b.first[entity] = b.first[daemon.Admin]
 	}
 	b.ceph = &keyStore{keys: maps.Clone(b.first), imports: map[string]int{}, connected: []string{"mds.foreign"}}
@@ -152,6 +154,8 @@ func (b *renewalBed) rounds(n int) (err error) {
 		b.task, warnings, err = keyRenewal{b.clusterReconciler, name, id}.reconcile(ctx, b.cluster, &b.cluster.Status, b.image, b.seen)
 		b.warnings = strings.Join(warnings, "\n")
 		b.jobs.running.Wait()
+		generation, _ := id.csiGenerations()
+		b.keys.published.Store(generation)
 		objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: id.fsid, HostDir: "/d", Image: b.image}
 		manager, server := managers(1)[0], daemon.Ref{Kind: daemon.MDS, ID: "files-a"}
 		keyring, failed := id.keyringOf(manager)
@@ -257,6 +261,44 @@ func TestADaemonThatCannotRestartKeepsItsKey(t *testing.T) {
 	}
 }
 
+func TestANumberThatIsLoweredDuringARenewalSkipsNoDaemonLater(t *testing.T) {
+	b := newRenewalBed(t)
+	b.spec.Daemon.KeyRenewal = renewal(20)
+	noError(t, b.rounds(2))
+	b.spec.Daemon.KeyRenewal = renewal(2)
+	noError(t, b.rounds(12))
+	b.wantRenewed(allDaemonKeys()...)
+	if !strings.Contains(b.warnings, "already have generation 20") {
+		t.Errorf("the warnings are %q", b.warnings)
+	}
+}
+
+func TestAnInterruptedRenewalRestartsTheDaemonEvenIfItIsPaused(t *testing.T) {
+	b := newRenewalBed(t)
+	objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: b.identity().fsid, HostDir: "/d"}
+	wanted, existing := objects.OSD(0, "n1"), objects.OSD(0, "n1")
+	existing.Annotations = map[string]string{annotationKeyChange: "2"}
+	b.keys.markPod(wanted, existing)
+	if pod := wanted.Spec.Template; len(pod.Spec.InitContainers) != 1 || keyGenerationOf(pod.Annotations) != 0 {
+		t.Errorf("the pod has %d init containers and the annotations %v", len(pod.Spec.InitContainers), pod.Annotations)
+	}
+}
+
+func TestOnlyTheClustersOwnEntriesOfASecretAreRenewed(t *testing.T) {
+	b := newRenewalBed(t)
+	b.spec.CSI.KeyRenewal = renewal(2)
+	noError(t, b.rounds(1))
+	users, err := b.identity().csi()
+	noError(t, err)
+	got := b.identity().renewedEntries(map[string][]byte{
+		"group.userID": []byte("hf-csi-node"), "group.userKey": []byte(b.first[daemon.Node]),
+		"other.userID": []byte("hf-csi-node"), "other.userKey": []byte(b.first[daemon.Admin]),
+	}, users)
+	if !maps.Equal(got, map[string]string{"group.userID": "hf-csi-node.2", "group.userKey": b.ceph.keys[daemon.Node+".2"]}) {
+		t.Errorf("the renewed entries are %v", slices.Collect(maps.Keys(got)))
+	}
+}
+
 func TestOSDsKeepTheirKeysWhileCopiesAreMissing(t *testing.T) {
 	b := newRenewalBed(t)
 	b.spec.Daemon.KeyRenewal, b.seen = renewal(1), b.seen.withPGs("active+undersized")
@@ -272,8 +314,8 @@ func TestEarlierCSIKeysStayUntilNoMountCanNeedThem(t *testing.T) {
 	later := func(warning string, prior int) {
 		t.Helper()
 		noError(t, b.rounds(1))
-		for generation, since := range b.keys.unused {
-			b.keys.unused[generation] = since.Add(-unusedKeyTime)
+		for generation, since := range b.keys.unused.since {
+			b.keys.unused.since[generation] = since.Add(-unusedKeyTime)
 		}
 		noError(t, b.rounds(2))
 		if got := b.cluster.Status.CephX.CSI; got.PriorKeyCount != prior || !strings.Contains(b.warnings, warning) {
@@ -281,6 +323,7 @@ func TestEarlierCSIKeysStayUntilNoMountCanNeedThem(t *testing.T) {
 		}
 	}
 	b.spec.CSI.KeyRenewal, b.ceph.connected = renewal(2), []string{daemon.Node}
+	noError(t, b.rounds(1))
 	later("generation 0 are still valid, because clients at 10.0.0.7", 1)
 	users, err := b.identity().csi()
 	noError(t, err)
@@ -289,18 +332,25 @@ func TestEarlierCSIKeysStayUntilNoMountCanNeedThem(t *testing.T) {
 	}
 
 	b.ceph.connected = nil
+	old := &storagev1.VolumeAttachment{Spec: storagev1.VolumeAttachmentSpec{Attacher: string(storage.RBD), NodeName: "n1"}}
+	old.Name, old.CreationTimestamp.Time = "old", time.Now().Add(-time.Hour)
+	noError(t, b.Create(t.Context(), old))
+	later("volumes on n1 were attached before", 1)
+	noError(t, b.Delete(t.Context(), old))
 	cutOff := &corev1.Node{}
 	cutOff.Name = "n2"
 	noError(t, b.Create(t.Context(), cutOff))
 	later("n2 is not ready", 1)
 	noError(t, b.Delete(t.Context(), cutOff))
+	noError(t, b.rounds(1))
+	b.keys.unused.since[0], b.keys.unused.checkedAt = time.Now().Add(-time.Hour), time.Now().Add(-time.Hour) // the quorum was lost
 	noError(t, b.rounds(3))
 	if !strings.Contains(b.warnings, "may still reconnect") {
 		t.Errorf("the warnings are %q", b.warnings)
 	}
 
 	b.spec.CSI.KeyRenewal, b.spec.CSI.KeepPriorKeyCountMax = renewal(3), 1
-	noError(t, b.rounds(1))
+	noError(t, b.rounds(2))
 	later("", 1)
 	b.wantRenewed(daemon.Node+".2", daemon.Provisioner+".2", daemon.Node+".3", daemon.Provisioner+".3")
 	if b.ceph.keys[daemon.Node]+b.ceph.keys[daemon.Provisioner] != "" || b.ceph.keys[daemon.Node+".2"] == "" || b.warnings != "" {
@@ -319,7 +369,9 @@ func TestRenewedKeysSurviveTheLossOfTheirSecretOrOfTheMonitors(t *testing.T) {
 	keyring, err := b.identity().currentKeyring()
 	noError(t, err)
 	rebuilt := keysIn(keyring)
-	for _, entity := range []string{daemon.Admin, daemon.Monitors, "mgr.a", "mgr.b", daemon.Provisioner, daemon.Provisioner + ".1", daemon.Node + ".1"} {
+	for _, entity := range []string{
+		daemon.Admin, daemon.Monitors, "mgr.a", "mgr.b", daemon.Provisioner, daemon.Provisioner + ".1", daemon.Node + ".1",
+	} {
 		if rebuilt[entity] != b.ceph.keys[entity] {
 			t.Errorf("rebuilt monitors would lack the key of %s", entity)
 		}

@@ -162,14 +162,18 @@ func (c *clusterReconciler) startGateways(
 		return 0, err
 	}
 	g.Keyring = daemon.EncodeKeyring(daemon.Entity{Name: user.Name, Key: user.Key})
-	for _, object := range []client.Object{objects.GatewaySecret(g), objects.GatewayService(g), objects.Gateways(g)} {
-		if err := c.apply(ctx, object); err != nil {
-			return 0, err
-		}
-	}
 	var now appsv1.Deployment
 	if err := c.Get(ctx, client.ObjectKey{Namespace: store.Namespace, Name: objects.ObjectName(r)}, &now); client.IgnoreNotFound(err) != nil {
 		return 0, fmt.Errorf("read the gateway's Deployment: %w", err)
+	}
+	secret := objects.GatewaySecret(g)
+	if keyGenerationOf(now.Spec.Template.Annotations)+c.keys.request().generation > 0 {
+		g.Keyring = nil // the generation restarts the gateways, and the new key's hash would restart them a second time
+	}
+	for _, object := range []client.Object{secret, objects.GatewayService(g), objects.Gateways(g)} {
+		if err := c.apply(ctx, object); err != nil {
+			return 0, err
+		}
 	}
 	store.Status.Gateways = fmt.Sprintf("%d/%d", now.Status.AvailableReplicas, spec.Instances)
 	if now.Status.AvailableReplicas == 0 {

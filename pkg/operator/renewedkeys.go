@@ -103,7 +103,8 @@ func (id identity) csiGenerations() (current int64, prior []int64) {
 	return csiuser.Generations(slices.Collect(maps.Keys(id.renewed.keys)))
 }
 
-// currentKeyring returns the identity's keyring for monitors that are rebuilt. No replaced or removed key becomes valid again.
+// currentKeyring returns the identity's keyring for monitors that are rebuilt. No replaced or removed key that the Secret knows of
+// becomes valid again.
 func (id identity) currentKeyring() ([]byte, error) {
 	keys := maps.Clone(id.renewed.keys)
 	current, prior := id.csiGenerations()

@@ -66,10 +66,8 @@ func (c *clusterReconciler) ensureVolumeGroup(ctx context.Context, s *cephConnec
 		if err := c.Get(ctx, name, &now); err != nil {
 			return fmt.Errorf("read the Secret %s: %w", name.Name, err)
 		}
-		own := object
-		own.StringData = kubejoin.Beside(id, object.StringData)
-		if hasOtherKeys(&now, object) || hasOtherKeys(&now, own) { // the group's own entries may have keys that were renewed since
-			if err := c.addToSecret(ctx, name, own.StringData); err != nil {
+		if hasOtherKeys(&now, object) {
+			if err := c.addToSecret(ctx, name, kubejoin.Beside(id, object.StringData)); err != nil {
 				return err
 			}
 		}

@@ -8,9 +8,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 )
 
-// newKeys is the part of a spec that renews all keys.
-const newKeys = `"security": {"cephx": {"daemon": {"keyRotationPolicy": "KeyGeneration", "keyGeneration": 2},
-	"csi": {"keyRotationPolicy": "KeyGeneration", "keyGeneration": 2}}}`
+// newKeys returns the field of a spec that renews the keys of "daemon" or "csi".
+func newKeys(of string) string {
+	return `"security": {"cephx": {"` + of + `": {"keyRotationPolicy": "KeyGeneration", "keyGeneration": 2}}}`
+}
 
 // cephxKeys returns the monitors' keys, by entity.
 func (b bed) cephxKeys(t *testing.T) map[string]string {
@@ -29,14 +30,20 @@ func (b bed) cephxKeys(t *testing.T) map[string]string {
 	return keys
 }
 
-// awaitNewDaemonKeys replaces the operator during the renewal, and checks that each daemon ends up with a new key of the given type.
+// awaitNewDaemonKeys kills the operator during the renewal, and checks that each daemon ends up with a new key of the given type.
 func (b bed) awaitNewDaemonKeys(t *testing.T, before map[string]string, want daemon.KeyType) {
 	t.Helper()
+	const oldKeys = "AUTH_INSECURE_SERVICE_KEY_TYPE"
+	hadError := false
 	eventually(t, "the first new key", func() (bool, string) {
 		task := b.status(t, "task")
+		hadError = hadError || strings.Contains(b.ceph(t, "a", "health", "detail"), oldKeys)
 		return strings.Contains(task, " daemons have started with new keys") && !strings.Contains(" "+task, " 0 of "), task
 	})
-	b.kubectl(t, "rollout", "restart", "deployment/holdfast-operator")
+	if !hadError {
+		t.Error("Ceph has not reported the old keys, so the test proves nothing")
+	}
+	b.kubectl(t, "delete", "pod", "--selector=app.kubernetes.io/name=holdfast-operator", "--grace-period=0", "--force")
 	eventually(t, "new keys for all daemons", func() (bool, string) {
 		return b.status(t, "cephx.daemon.keyGeneration") == "2", b.status(t, "task") + b.status(t, "warnings")
 	})
@@ -51,29 +58,28 @@ func (b bed) awaitNewDaemonKeys(t *testing.T, before map[string]string, want dae
 	}
 	eventually(t, "a healthy cluster", func() (bool, string) {
 		detail := b.ceph(t, "a", "health", "detail")
-		return !strings.Contains(detail, "HEALTH_ERR") && !strings.Contains(detail, "AUTH_INSECURE_SERVICE_KEY_TYPE"), detail
+		return !strings.Contains(detail, "HEALTH_ERR") && !strings.Contains(detail, oldKeys), detail
 	})
 }
 
-// remountWithNewCSIKeys checks that the first CSI keys stay while mounts use them, and are removed after all volumes were mounted again.
+// remountWithNewCSIKeys checks that the first CSI keys stay while mounts use them, and are removed when the nodes are idle. It then creates
+// and mounts a volume with the new keys.
 func (b bed) remountWithNewCSIKeys(t *testing.T) {
 	t.Helper()
-	if csi, warnings := b.status(t, "cephx.csi"), b.status(t, "warnings"); csi != `{"keyGeneration":2,"keyType":"aes","priorKeyCount":1}` ||
-		!strings.Contains(warnings, "generation 0 are still valid, because clients at") {
-		t.Errorf("the CSI keys are %s, and the warnings %s", csi, warnings)
-	}
+	eventually(t, "new CSI keys, and a warning about the old ones", func() (bool, string) {
+		csi, warnings := b.status(t, "cephx.csi"), b.status(t, "warnings")
+		return csi == `{"keyGeneration":2,"keyType":"aes","priorKeyCount":1}` &&
+			strings.Contains(warnings, "generation 0 are still valid, because clients at"), csi + warnings
+	})
+	b.writesGoOn(t, b.NodeNames()...)
 	b.kubectl(t, "delete", "--namespace=default", "daemonset/writer", "--cascade=foreground")
 	b.kubectl(t, "delete", "--namespace=kube-registry", "deployment/kube-registry", "--cascade=foreground")
-	eventually(t, "unmounted volumes", func() (bool, string) {
-		inUse := b.kubectl(t, "get", "nodes", "--output=jsonpath={.items[*].status.volumesInUse[*]}")
-		return inUse == "", inUse
-	})
-	b.startWriters(t)
+	b.kubectl(t, "delete", "--namespace=default", "pvc/numbers")
 	eventually(t, "the removal of the first CSI keys", func() (bool, string) {
 		return b.status(t, "cephx.csi.priorKeyCount") == "0", b.status(t, "warnings")
 	})
 	if keys := b.cephxKeys(t); keys[daemon.Node] != "" || keys[daemon.Provisioner] != "" {
 		t.Error("the first CSI users still exist")
 	}
-	b.writesGoOn(t, b.NodeNames()...)
+	b.startWriters(t)
 }

@@ -30,21 +30,33 @@ func TestUpgrade(t *testing.T) {
 	image, err := b.AddImage(t.Context(), 20)
 	must(t, err)
 	before, oldKeys := b.synced(t), b.cephxKeys(t)
-	b.kubectl(t, "patch", "cephcluster", "ceph", "--type=merge", "--patch", `{"spec": {"cephVersion": {"image": "`+image+`"}, `+newKeys+`}}`)
+	b.kubectl(t, "patch", "cephcluster", "ceph", "--type=merge", "--patch", `{"spec": {"cephVersion": {"image": "`+image+`"}, `+
+		newKeys("daemon")+`}}`)
 	both, counted := false, false
-	eventually(t, "the newer release on all daemons", func() (bool, string) {
+	eventually(t, "the newer image for all OSDs", func() (bool, string) {
 		runs, task := b.status(t, "ceph"), b.status(t, "task")
 		both = both || strings.Contains(runs, "18.") && strings.Contains(runs, "20.")
 		counted = counted || strings.Contains(task, " daemons have been updated: ")
+		images := b.kubectl(t, "get", "deployments", "--selector=holdfast.io/kind=osd", "--output", "jsonpath={.items[*]..image}")
+		return !slices.ContainsFunc(strings.Fields(images), func(one string) bool { return one != image }), runs + ": " + task
+	})
+	eventually(t, "the newer release on the OSDs", func() (bool, string) {
+		versions := b.ceph(t, "a", "osd", "versions")
+		return strings.Contains(versions, "tentacle") && strings.Contains(versions, fmt.Sprint(`": `, len(disks))), versions
+	})
+	must(t, b.AwaitOSDs(t.Context(), len(disks)))
+	b.beganTogether(t, cluster.NodeA)
+	eventually(t, "the newer release on all daemons", func() (bool, string) {
+		runs, task := b.status(t, "ceph"), b.status(t, "task")
 		return strings.HasPrefix(runs, "20.") && strings.Contains(task, " with new keys"), runs + ": " + task
 	})
+	b.kubectl(t, "patch", "cephcluster", "ceph", "--type=merge", "--patch", `{"spec": {`+newKeys("csi")+`}}`)
 	if !both || !counted {
 		t.Errorf("the status told of both releases: %v, of how far the upgrade was: %v", both, counted)
 	}
 	b.awaitNewDaemonKeys(t, oldKeys, daemon.AES256K)
 	eventually(t, "the end of all restarts", func() (bool, string) { task := b.status(t, "task"); return task == "", task })
 	must(t, b.AwaitOSDs(t.Context(), len(disks)))
-	b.beganTogether(t, cluster.NodeA)
 	b.writesGoOn(t, b.NodeNames()...)
 	b.nothingIsLost(t, before)
 	b.pull(t, "before")

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"maps"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -17,7 +18,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// ReplaceKey gives a daemon a new key, on any Ceph release. A running daemon keeps working until it reconnects to a monitor.
+// ReplaceKey gives a daemon a new key, on any Ceph release. The daemon must restart at once: with its old key, it fails when it
+// reconnects to a monitor, and within hours when it needs new secrets for checking tickets.
 func ReplaceKey(ctx context.Context, c cephadmin.Conn, entity string, t daemon.KeyType) (storage.Secret, error) {
 	user, err := cephadmin.AuthGet(ctx, c, entity)
 	if err == nil {
@@ -46,7 +48,8 @@ func ReplaceKeysOfStoppedDaemons(ctx context.Context, c ClientCluster, t daemon.
 		isDaemon := slices.ContainsFunc([]daemon.Kind{daemon.Mgr, daemon.OSD, daemon.MDS, daemon.RGW}, func(kind daemon.Kind) bool {
 			return strings.HasPrefix(u.Name, daemon.Ref{Kind: kind}.Entity())
 		})
-		if !isDaemon || connected[u.Name] != nil || slices.Contains(except, u.Name) {
+		isUsersOwn := strings.HasPrefix(u.Name, "client.") && !maps.Equal(u.Caps, daemon.CapsOf(daemon.Ref{Kind: daemon.RGW}))
+		if !isDaemon || isUsersOwn || connected[u.Name] != nil || slices.Contains(except, u.Name) {
 			continue
 		}
 		if _, err := ReplaceKey(ctx, c, u.Name, t); err != nil && !errors.Is(err, fault.NotFound) {
