@@ -106,7 +106,7 @@ func rotateKeys(cmd *cobra.Command, request machineapi.RotationRequest, yes bool
 	}
 	if result.ID == "" {
 		fmt.Fprintln(cmd.ErrOrStderr(), "  giving the new keys to", strings.Join(result.Machines, ", "))
-		result.RotationPlan, err = callSupervisor(cmd, machineapi.RotateKeys, request)
+		result.RotationPlan, err = startRotation(cmd, request)
 		if errors.Is(err, peer.ErrNoResponse) {
 			err = fmt.Errorf("%w; then repeat this command", err)
 		}
@@ -141,6 +141,31 @@ func previewRotation(cmd *cobra.Command, result rotationResult, dryRun bool) err
 	return nil
 }
 
+// startRotation waits for a rotation that an interrupted command has started, and then returns that one.
+func startRotation(cmd *cobra.Command, request machineapi.RotationRequest) (plan machineapi.RotationPlan, err error) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), rotationTimeout)
+	defer cancel()
+	var waited time.Time
+	err = poll.Until(ctx, followMachinesInterval, func() (done bool, err error) {
+		plan, err = callSupervisor(cmd, machineapi.RotateKeys, request)
+		if errors.Is(err, fault.Busy) && strings.Contains(err.Error(), machineapi.RotationIsStarting) {
+			if waited.IsZero() {
+				fmt.Fprintln(cmd.ErrOrStderr(), "  waiting, because", machineapi.RotationIsStarting)
+			}
+			waited = time.Now()
+			return false, nil
+		}
+		if errors.Is(err, peer.ErrNoResponse) && time.Since(waited) < 2*restartTimeout { // that rotation restarts the supervisor
+			return false, nil
+		}
+		return true, err
+	})
+	return plan, err
+}
+
+// remountTimeout is how long to wait for volumes after the rotation. A CephFS volume needs the manager, which starts last.
+const remountTimeout = 2 * time.Minute
+
 // rotationTimeout allows for a manager that starts slowly.
 const rotationTimeout = 10 * time.Minute
 
@@ -148,20 +173,30 @@ func followRotation(cmd *cobra.Command, id string) (progress machineapi.Rotation
 	ctx, cancel := context.WithTimeout(cmd.Context(), rotationTimeout)
 	defer cancel()
 	var shown []string
-	responded := time.Now()
+	responded, busy, reported := time.Now(), time.Now(), time.Now()
 	err = poll.Until(ctx, followMachinesInterval, func() (bool, error) {
 		now, err := callSupervisor(cmd, machineapi.FollowRotation, id)
 		if errors.Is(err, peer.ErrNoResponse) && time.Since(responded) < 2*restartTimeout { // the new supervisor stops the daemons first
 			return false, nil
 		}
 		progress, responded = now, time.Now()
-		for _, line := range progress.Waits {
+		lines := progress.Waits
+		if !progress.Done {
+			busy = time.Now()
+		} else if len(progress.MissingMounts) > 0 {
+			lines = []string{"mounting the volumes again"}
+		}
+		for _, line := range lines {
 			if !slices.Contains(shown, line) {
 				fmt.Fprintln(cmd.ErrOrStderr(), " ", line)
-				shown = append(shown, line)
+				shown, reported = append(shown, line), time.Now()
 			}
 		}
-		return progress.Done, err
+		if !progress.Done && time.Since(reported) > time.Minute {
+			fmt.Fprintf(cmd.ErrOrStderr(), "  still waiting: %s; start any machine that is off\n", strings.Join(lines, "; "))
+			reported = time.Now()
+		}
+		return progress.Done && (len(progress.MissingMounts) == 0 || time.Since(busy) > remountTimeout), err
 	})
 	if err != nil && !errors.Is(err, fault.Aborted) {
 		err = fmt.Errorf("the rotation has not finished, and continues on the machines that are up: see `%s status`, and repeat this command "+
@@ -204,6 +239,9 @@ func printRotated(w io.Writer, holdfast string, r rotationResult) {
 	fmt.Fprintf(w, "the CA and all of Ceph's keys were replaced, and the old ones are refused\n"+
 		"! tickets that a thief already has, or creates from a monitor's store, may work until %s: keep the thief's network blocked until "+
 		"then\n\nnext:\n", localMinute(r.TicketsExpire))
+	for _, text := range r.MissingMounts {
+		fmt.Fprintf(w, "  before you start its programs, see `%s status` on %s\n", holdfast, text)
+	}
 	if len(r.Machines) == 0 { // the earlier command had the lists
 		fmt.Fprintf(w, "  each client of `%s client list` needs a new file\n"+
 			"  each Ceph user that you have created has a new key: see `%[1]s ceph auth ls`\n", holdfast)

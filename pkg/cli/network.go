@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
@@ -55,6 +57,9 @@ func encryptNetwork(cmd *cobra.Command, request machineapi.EncryptionRequest, is
 		waited = printRestarts(cmd, step.Restarted, step.Waits, waited)
 		return step.Done || isPreview && step.Waits == "", nil
 	})
+	if errors.Is(err, peer.ErrNoResponse) && !isPreview {
+		return fmt.Errorf("%w; repeat this command, because daemons may still need a restart", err)
+	}
 	if err == nil {
 		err = emit(cmd, step, nil, func(w io.Writer) { printEncryption(w, step, request.Off) })
 	}

@@ -320,8 +320,9 @@ func (j *joiner) findCluster(ctx context.Context, o *Options, token roster.Token
 		return err
 	}
 	if !token.IsFor(ca.Cert) {
-		return fault.New(fault.Precondition, "this machine is a member of another cluster (%s): run `%s` first, or choose another --data-dir",
-			j.state.FSID, datadir.Command(j.dir, "leave"))
+		return fault.New(fault.Precondition, "this machine is a member of another cluster (%s), or has missed a key rotation: run `%s` first, "+
+			"or choose another --data-dir. If its cluster has already removed it, run `%s` instead",
+			j.state.FSID, datadir.Command(j.dir, "leave"), datadir.Command(j.dir, "down", "--wipe", "--force"))
 	}
 	if !j.state.Formed { // the join continues where it was interrupted
 		return nil

@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/rotation"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -32,7 +34,7 @@ func (in *installation) secretFiles() rotation.Files {
 func (s *Supervisor) newRotator() *rotation.Rotator {
 	host := &rotationHost{
 		installation: s.installation, life: s.life, processes: s.processes, attachments: s.attachments, access: s.access, s3: s.s3,
-		protection: s.protection,
+		protection: s.protection, mounts: s.mounts,
 	}
 	r := &rotation.Rotator{
 		Files: s.secretFiles(), Name: s.state.NodeName, Address: s.state.Address, FSID: s.state.FSID, Machine: host, Ceph: host, Log: s.tools.Log,
@@ -72,9 +74,19 @@ type rotationHost struct {
 	access      *cephAccess
 	s3          *gateway.Gateway
 	protection  protection
+	mounts      *mounts.Watch
 }
 
 func (h *rotationHost) IsUp() bool { return h.life.isUp() }
+
+func (h *rotationHost) MissingMounts() (list []string) {
+	for _, m := range h.mounts.Current(true) {
+		if m.State != csiclient.MountWorks && !mounts.ChangedElsewhere(m.Failure) {
+			list = append(list, m.Message())
+		}
+	}
+	return list
+}
 
 func (h *rotationHost) Restart() {
 	if !h.life.isStopping() { // the next `up` continues

@@ -186,6 +186,7 @@ func TestKeysOfAStolenMachineAreReplaced(t *testing.T) {
 	laptop.holdfast("down", "--force")
 	started := time.Now()
 	t.Log(m2.holdfast("keys", "rotate", "--remount", "--yes"), time.Since(started))
+	m2.must("mountpoint", "/mnt/data-m2")
 
 	for _, u := range before {
 		if stolen.isAccepted(u, m1) {

@@ -16,6 +16,9 @@ const (
 	DismissRotation peer.Method[peer.None, []string] = "/v1/rotation/dismiss"
 )
 
+// RotationIsStarting is part of the error of RotateKeys while an earlier call has not returned yet.
+const RotationIsStarting = "another key rotation is starting"
+
 // RotationRequest requests new keys.
 type RotationRequest struct {
 	DryRun  bool `json:"dry_run,omitempty"`
@@ -37,6 +40,8 @@ type RotationPlan struct {
 type RotationProgress struct {
 	Done  bool     `json:"done"`
 	Waits []string `json:"waits,omitempty"`
+	// MissingMounts describes the volumes that are not mounted again yet. The machines keep trying.
+	MissingMounts []string `json:"missing_mounts,omitempty"`
 	// TicketsExpire is when Ceph refuses the tickets that were issued for an old key, or created from a stolen monitor's store.
 	TicketsExpire time.Time `json:"tickets_expire,omitzero"`
 }

@@ -141,7 +141,7 @@ func (r *Rotator) checkMachines(all responses) error {
 func (r *Rotator) drive(ctx context.Context, request machineapi.RotationRequest) (plan machineapi.RotationPlan, err error) {
 	if !request.DryRun {
 		if !r.isDriving.CompareAndSwap(false, true) {
-			return plan, fault.New(fault.Busy, "another key rotation is starting: repeat the command to follow it")
+			return plan, fault.New(fault.Busy, "%s: repeat the command to follow it", machineapi.RotationIsStarting)
 		}
 		defer r.isDriving.Store(false)
 		ctx = context.WithoutCancel(ctx) // the volumes must not stay unmounted because the command was interrupted

@@ -33,6 +33,8 @@ type Machine interface {
 	IsUp() bool
 	// CheckRestart lists the volumes that are in use. It returns an error if the daemons would not survive a restart as they are.
 	CheckRestart(ctx context.Context) (mounted []string, err error)
+	// MissingMounts describes the volumes that should be mounted and are not.
+	MissingMounts() []string
 	// Pause stops the CSI services until the next Restart. It unmounts volumes that are in use only if remount is set.
 	Pause(ctx context.Context, remount bool) error
 	// Restart replaces the supervisor by a new one, which mounts the volumes again.
@@ -93,6 +95,8 @@ type state struct {
 	IsPaused  bool   `json:"is_paused,omitempty"`
 	HasFailed bool   `json:"has_failed,omitempty"` // see errOldKeys
 	Trouble   string `json:"trouble,omitempty"`
+	// MissingMounts is set only if IsUp is.
+	MissingMounts []string `json:"missing_mounts,omitempty"`
 	// Mounted is set only in the response to stepCheck.
 	Mounted []string `json:"mounted,omitempty"`
 }
@@ -152,6 +156,9 @@ func (r *Rotator) takeStep(ctx context.Context, request stepRequest) (now state,
 	}
 	j, err := r.journal()
 	now.ID, now.Stage, now.IsUp, now.IsDriving, now.IsPaused = j.ID, j.Stage, r.Machine.IsUp(), r.isDriving.Load(), r.isPaused.Load()
+	if now.IsUp {
+		now.MissingMounts = r.Machine.MissingMounts()
+	}
 	if t := r.trouble.Load(); t != nil && t.id == j.ID && j.isOpen() {
 		now.Trouble, now.HasFailed = t.err.Error(), errors.Is(t.err, errOldKeys)
 	}

@@ -55,6 +55,9 @@ func (r *Rotator) describe(
 // Progress describes the rotation with this ID on all machines.
 func (r *Rotator) Progress(ctx context.Context, id string) (progress machineapi.RotationProgress, err error) {
 	for _, m := range r.askAll(ctx, stepRequest{Step: stepReport}) {
+		for _, text := range m.MissingMounts {
+			progress.MissingMounts = append(progress.MissingMounts, m.Name+": "+text)
+		}
 		switch {
 		case m.err != nil && !errors.Is(m.err, peer.ErrNoResponse):
 			progress.Waits = append(progress.Waits, fmt.Sprintf("%s: %v", m.Name, m.err))

@@ -146,6 +146,7 @@ func (w *world) pass(seconds int) {
 	}
 }
 
+func (*host) MissingMounts() []string                        { return nil }
 func (*host) IsUp() bool                                     { return true }
 func (*host) ReloadTrust() error                             { return nil }
 func (h *host) Restart()                                     { _ = h.event(func() { h.wantsRestart = true }) }
