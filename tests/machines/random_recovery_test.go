@@ -1,6 +1,7 @@
 package machines
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -40,7 +41,7 @@ func (r *randomRun) recover() {
 	}
 	r.fault = nil
 	start, since := r.now(), map[string]time.Duration{}
-	progressed, mostClean := start, 0
+	progressed, lastClean := start, 0
 	for {
 		var problems []string
 		for _, m := range r.all() {
@@ -48,8 +49,11 @@ func (r *randomRun) recover() {
 			if ok && r.isHealthy(m, s) {
 				continue
 			}
-			if clean := cleanPGsOfDegradedCluster(s); clean > mostClean {
-				progressed, mostClean = r.now(), clean
+			if clean := cleanPGsOfDegradedCluster(s); clean > 0 {
+				if clean > lastClean { // a plan makes one pool after another degraded, so the number also falls
+					progressed = r.now()
+				}
+				lastClean = clean
 			}
 			problems = append(problems, fmt.Sprintf("%s: %s; do now: %s", m.name, describeChecks(s), s.Verdict.Next))
 			next := m.name + s.Verdict.Next
@@ -144,7 +148,9 @@ func (r *randomRun) follow(m *machine, advice string, stillApplies func() bool) 
 	if err != nil && removed != nil {
 		r.mounts = append(r.mounts, removed)
 	}
-	accepted := err == nil || !stillApplies()
+	// A plan takes as long as its data needs, and continues without the command. recover checks its progress.
+	isRunning := errors.Is(err, errKilled) && needsConsent.MatchString(commandOf(advice)) && strings.Contains(err.Error(), "running: step")
+	accepted := err == nil || isRunning || !stillApplies()
 	r.record(model.Event{Kind: model.Advice, Start: start, OK: accepted, Text: fmt.Sprintf("%q: %s# %s: %v", advice, m.name, line, err)})
 	r.check()
 	return true
