@@ -103,6 +103,8 @@ type imageReport struct {
 	Parents   []string `json:"parents"`
 	Snapshots []string `json:"newer_snapshots,omitempty"` // oldest first
 	Notes     []string `json:"notes,omitempty"`
+	// NotConverted lists what the image holds besides the disk's content.
+	NotConverted []string `json:"not_converted,omitempty"`
 
 	Inside  *inside.Layout `json:"inside,omitempty"`         // only for `image info`
 	Trouble string         `json:"inside_trouble,omitempty"` // why the contents could not be read
@@ -112,7 +114,7 @@ func reportImage(i *vdisk.Image) (imageReport, error) {
 	allocated, err := i.Allocated()
 	r := imageReport{
 		Path: i.Path, Member: i.Member, Packed: i.Packed, Format: string(i.Format), Subformat: i.Subformat, Size: i.Size(),
-		Allocated: allocated, FileBytes: i.FileBytes, Files: i.Files, Parents: i.Parents,
+		Allocated: allocated, FileBytes: i.FileBytes, Files: i.Files, Parents: i.Parents, NotConverted: i.NotConverted(),
 	}
 	if r.Parents == nil {
 		r.Parents = []string{}
@@ -135,6 +137,10 @@ func imageNotes(i *vdisk.Image) (snapshots, notes []string) {
 	if text := partitionPastTheEnd(i); text != "" {
 		notes = append(notes, i.Path+": "+text)
 	}
+	if size := sectorSizeOf(i); size > 512 {
+		notes = append(notes, fmt.Sprintf("%s has sectors of %d bytes, which no converted file records. Attach it with that logical sector "+
+			"size (QEMU: logical_block_size=%[2]d), or the guest finds no partitions", i.Path, size))
+	}
 	if i.Padding > 0 {
 		notes = append(notes, fmt.Sprintf("the size of %s is not a multiple of the sector size, so the last sector is padded with "+
 			"%d bytes of zeros; if the file is shorter than you expect, its copy or download may be incomplete", i.Path, i.Padding))
@@ -143,6 +149,20 @@ func imageNotes(i *vdisk.Image) (snapshots, notes []string) {
 		notes = append(notes, fmt.Sprintf("QEMU has marked %s as corrupt, so its content may be wrong", i.Path))
 	}
 	return snapshots, notes
+}
+
+// sectorSizeOf returns the sector size that a disk's partition table was written for, or else the one that the image states.
+func sectorSizeOf(i *vdisk.Image) int64 {
+	if table, err := edit.Read(i, i.Size()); err == nil && table.SectorSize > 512 {
+		return table.SectorSize
+	}
+	return i.DeclaredSectorSize()
+}
+
+func printNotConverted(out io.Writer, r imageReport) {
+	for _, what := range r.NotConverted {
+		fmt.Fprintf(out, "note: a conversion leaves out %s\n", what)
+	}
 }
 
 // partitionPastTheEnd returns a warning if the partition table describes a larger disk, and otherwise "".
@@ -184,6 +204,7 @@ func (r imageReport) print(out io.Writer) {
 		fmt.Fprintf(out, "inside       %s\n", r.Trouble)
 	}
 	printNotes(out, r.Notes)
+	printNotConverted(out, r)
 }
 
 func imageInfo() *cobra.Command {

@@ -145,6 +145,7 @@ func (r conversionReport) print(out io.Writer) {
 	}
 	printNotes(out, r.Notes)
 	printNotes(out, r.Source.Notes)
+	printNotConverted(out, r.Source)
 }
 
 // redrawInterval is how often progress is redrawn on a terminal.

@@ -151,6 +151,7 @@ func (r importReport) print(out io.Writer) {
 	}
 	fmt.Fprintln(out)
 	printNotes(out, r.Source.Notes)
+	printNotConverted(out, r.Source)
 	if r.Trashed != "" {
 		fmt.Fprintf(out, "the old image is in the trash: `rbd trash ls` shows it\n")
 	}

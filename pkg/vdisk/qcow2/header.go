@@ -19,6 +19,7 @@ const (
 	atL1               = 40
 	atRefcounts        = 48
 	atRefcountClusters = 56
+	atSnapshots        = 60
 	headerSize         = 72 // of version 2
 	atFeatures         = 72
 	atRefcountOrder    = 96
@@ -40,6 +41,9 @@ const (
 // extensionBackingFormat is the type of the header extension that names the backing file's format.
 const extensionBackingFormat = 0xe2792aca
 
+// extensionBitmaps is the type of the header extension that locates the dirty bitmaps.
+const extensionBitmaps = 0x23852875
+
 // maxL1 limits the number of entries in the L1 table, so that the table takes at most 16 MiB of memory.
 const maxL1 = 2 << 20
 
@@ -49,7 +53,8 @@ type layout struct {
 	clusterBits            uint
 	l1Offset, l1Size       int64
 	features               uint64
-	zstd                   bool
+	zstd, bitmaps          bool
+	snapshots              int
 	backing, backingFormat string
 }
 
@@ -77,6 +82,7 @@ func readLayout(file content.Disk) (l layout, err error) {
 	version, bits, size := be.Uint32(head[atVersion:]), be.Uint32(head[atClusters:]), be.Uint64(head[atSize:])
 	l = layout{
 		size: int64(size), clusterBits: uint(bits), l1Offset: int64(be.Uint64(head[atL1:])), l1Size: int64(be.Uint32(head[atL1Size:])),
+		snapshots: int(be.Uint32(head[atSnapshots:])),
 	}
 	switch {
 	case !Is(head):
@@ -145,6 +151,7 @@ func (l *layout) readRest(file content.Disk, version uint32) error {
 		if at += 8; kind == 0 || length > int64(len(first))-at {
 			break
 		}
+		l.bitmaps = l.bitmaps || kind == extensionBitmaps
 		if kind == extensionBackingFormat {
 			l.backingFormat = string(first[at : at+length])
 		}

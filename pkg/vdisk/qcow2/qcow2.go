@@ -99,6 +99,12 @@ func (d *Disk) Backing() (name, format string) { return d.backing, d.backingForm
 // MarkedCorrupt reports whether QEMU has found the image damaged.
 func (d *Disk) MarkedCorrupt() bool { return d.features&featureCorrupt != 0 }
 
+// InternalSnapshots returns the number of earlier states that the file holds. The Disk reads only the current one.
+func (d *Disk) InternalSnapshots() int { return d.snapshots }
+
+// HasBitmaps reports whether the file has persistent dirty bitmaps.
+func (d *Disk) HasBitmaps() bool { return d.bitmaps }
+
 // Size implements content.Disk.
 func (d *Disk) Size() int64 { return d.size }
 

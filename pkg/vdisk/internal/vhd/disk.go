@@ -55,6 +55,9 @@ type block struct {
 	bitmap int64 // the offset of the block's sector bitmap; 0 if all sectors are present
 }
 
+// LogicalSectorSize returns the sector size that the guest sees.
+func (d *Disk) LogicalSectorSize() int64 { return d.sector }
+
 // Size implements content.Disk.
 func (d *Disk) Size() int64 { return d.size }
 
