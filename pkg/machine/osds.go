@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -335,10 +333,6 @@ func (o *OSDs) Activate(ctx context.Context, busy func(storage.DiskID) bool) (st
 	if err != nil {
 		return nil, err
 	}
-	addresses, err := net.InterfaceAddrs()
-	if err != nil {
-		return nil, fmt.Errorf("find the addresses of this machine: %w", err)
-	}
 	var errs []error
 	resting := now != ""
 	for _, p := range placed {
@@ -347,9 +341,9 @@ func (o *OSDs) Activate(ctx context.Context, busy func(storage.DiskID) bool) (st
 		}
 		running, err := o.daemonRunner().Running(p.ID)
 		resting = resting && running && err == nil
-		away := mayRunElsewhere(p, addresses)
-		if err == nil && o.Host != "" {
-			away, err = n.Elsewhere(ctx, p)
+		away := false
+		if err == nil {
+			away, err = n.MayRunElsewhere(ctx, p)
 		}
 		if err == nil && (running || away || busy(p.Disk.ID)) {
 			continue
@@ -367,16 +361,6 @@ func (o *OSDs) Activate(ctx context.Context, busy func(storage.DiskID) bool) (st
 		o.idleFingerprint.Store(&now)
 	}
 	return started, errors.Join(errs...)
-}
-
-// mayRunElsewhere reports whether an OSD that is not running on this machine may be running on another machine that shares the disk
-// (dual-ported SAS, iSCSI). Two daemons that write to the same disk destroy its data. If the OSD map shows the OSD as up at one of this
-// machine's addresses, the entry is a leftover from a crash.
-func mayRunElsewhere(p osd.Placed, addresses []net.Addr) bool {
-	return p.Up && !slices.ContainsFunc(addresses, func(a net.Addr) bool {
-		prefix, err := netip.ParsePrefix(a.String())
-		return err == nil && prefix.Addr().WithZone("") == p.Address.Unmap()
-	})
 }
 
 // start starts an OSD, but only if it has run on this machine before. The mere presence of its disk does not prove that the OSD should run

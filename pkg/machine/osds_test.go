@@ -2,8 +2,6 @@ package machine
 
 import (
 	"errors"
-	"net"
-	"net/netip"
 	"os"
 	"strings"
 	"testing"
@@ -25,7 +23,8 @@ func TestWhoStartsAnOSD(t *testing.T) {
 		"one that the agent made":        {osd.Placed{ID: 5, Known: true, Up: true, Label: storage.OSD{FSID: ours}}, "up", "agent"},
 		"one that has died":              {osd.Placed{ID: 5, Known: true, Label: storage.OSD{FSID: ours}}, "down", "agent"},
 		"one of the supervisor":          {osd.Placed{ID: 1, Known: true, Up: true, Label: storage.OSD{FSID: ours}}, "up", "supervisor"},
-		"one that the cluster has not":   {osd.Placed{ID: 5, Label: storage.OSD{FSID: ours}}, "removed", ""},
+		"one that the cluster has not":   {osd.Placed{ID: 5, Label: storage.OSD{FSID: ours, UUID: theirs}}, "removed", ""},
+		"one that Rook has encrypted":    {osd.Placed{ID: -1, Label: storage.OSD{FSID: ours, Encrypted: true}}, "foreign", ""},
 		"one of another cluster":         {osd.Placed{ID: 5, Label: storage.OSD{FSID: theirs}}, "foreign", ""},
 		"one that does not say of which": {osd.Placed{ID: -1}, "foreign", ""},
 	} {
@@ -62,28 +61,6 @@ func TestWithoutAClusterThereAreNoOSDs(t *testing.T) {
 	}
 	if _, err := o.List(t.Context()); !errors.Is(err, fault.NotFound) {
 		t.Error(err)
-	}
-}
-
-func TestAnOSDIsNotStartedOnTwoMachines(t *testing.T) {
-	here := []net.Addr{
-		&net.IPNet{IP: net.ParseIP("127.0.0.1"), Mask: net.CIDRMask(8, 32)}, &net.IPNet{IP: net.ParseIP("10.0.0.7"), Mask: net.CIDRMask(24, 32)},
-		&net.IPNet{IP: net.ParseIP("fd00::7"), Mask: net.CIDRMask(64, 128)},
-	}
-	at := netip.MustParseAddr
-	for name, c := range map[string]struct {
-		placed osd.Placed
-		want   bool
-	}{
-		"down":                                {osd.Placed{Address: at("10.0.0.8")}, false},
-		"up, and it died with this machine":   {osd.Placed{Up: true, Address: at("10.0.0.7")}, false},
-		"the same, by IPv6":                   {osd.Placed{Up: true, Address: at("fd00::7")}, false},
-		"up at another machine of the subnet": {osd.Placed{Up: true, Address: at("10.0.0.8")}, true},
-		"up, and nobody knows where":          {osd.Placed{Up: true}, true},
-	} {
-		if got := mayRunElsewhere(c.placed, here); got != c.want {
-			t.Errorf("%s: %v", name, got)
-		}
 	}
 }
 

@@ -70,7 +70,17 @@ func (n *Node) PlanAdoption(ctx context.Context, id storage.DiskID) (Adoption, e
 }
 
 // Adopt returns the steps that start the existing OSD.
-func (n *Node) Adopt(a Adoption) []Step { return []Step{n.activation(a.UUID, a.Disk)} }
+func (n *Node) Adopt(a Adoption) []Step {
+	step := n.activation(a.UUID, a.Disk)
+	start := step.do
+	step.do = func(ctx context.Context) error { // the OSD may have started elsewhere since the plan was created
+		if err := n.checkNotElsewhere(ctx, a.UUID); err != nil {
+			return err
+		}
+		return start(ctx)
+	}
+	return []Step{step}
+}
 
 // Start starts the OSD without waiting for it to come up. The caller polls its state.
 func (n *Node) Start(ctx context.Context, a Adoption) error { return n.activate(ctx, a.UUID, a.Disk) }

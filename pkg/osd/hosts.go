@@ -3,11 +3,9 @@ package osd
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strconv"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -51,17 +49,4 @@ func (n *Node) recordHost(ctx context.Context, id int) error {
 		return nil
 	}
 	return cephadmin.ConfigKeySet(ctx, n.Cluster, HostsPrefix+strconv.Itoa(id), n.Host)
-}
-
-// Elsewhere reports whether an OSD is up on another node. The OSD's address does not reveal that, because containers have their own
-// addresses.
-func (n *Node) Elsewhere(ctx context.Context, p Placed) (bool, error) {
-	if !p.Up {
-		return false, nil
-	}
-	host, err := cephadmin.OSDHostname(ctx, n.Cluster, p.ID)
-	if errors.Is(err, fault.NotFound) { // rebuilt monitors only have the last OSD map, without metadata
-		return false, nil
-	}
-	return host != n.Host, err
 }

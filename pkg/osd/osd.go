@@ -131,6 +131,9 @@ func (n *Node) ownOSD(d storage.Disk) (*storage.OSD, error) {
 	case osd.FSID != n.FSID:
 		return nil, fault.New(fault.Precondition, "disk %s contains %s of another cluster (%s): the disk was not changed",
 			d.ID, osdName(*osd), osd.FSID)
+	case osd.UUID == "":
+		return nil, fault.New(fault.Precondition, "disk %s contains an OSD of this cluster that another program, such as Rook, has set up. "+
+			"Holdfast cannot tell which OSD it is, and it may hold data: manage it with that program", d.ID)
 	}
 	return osd, nil
 }

@@ -95,6 +95,9 @@ func (n *Node) NewPlan(ctx context.Context, r Request) (plan.Plan, error) {
 // AdoptPlan plans to start an OSD that was found on a disk.
 func (n *Node) AdoptPlan(ctx context.Context, id storage.DiskID) (plan.Plan, error) {
 	a, err := n.PlanAdoption(ctx, id)
+	if err == nil {
+		err = n.checkNotElsewhere(ctx, a.UUID)
+	}
 	if err != nil {
 		return plan.Plan{}, err
 	}
@@ -110,6 +113,9 @@ func (n *Node) AdoptPlan(ctx context.Context, id storage.DiskID) (plan.Plan, err
 	}
 	p.use(d, plan.Keep)
 	p.add(Args{Adopt: &a}, id)
+	if err := p.noteHostChange(ctx, a.ID); err != nil {
+		return plan.Plan{}, err
+	}
 	return p.seal(ctx)
 }
 

@@ -160,7 +160,9 @@ func luks(c *storage.Content, b []byte) {
 	}
 	if m := fsidInSubsystem.FindStringSubmatch(subsystem); m != nil {
 		c.OSD = &storage.OSD{FSID: m[1], Encrypted: true}
-		c.OSD.UUID, _ = strings.CutPrefix(c.Label, LabelOfOSD)
+		if uuid, isOwn := strings.CutPrefix(c.Label, LabelOfOSD); isOwn { // Rook's label names a claim
+			c.OSD.UUID = uuid
+		}
 	}
 }
 
