@@ -378,7 +378,9 @@ spec:
                   description: Parameter is the value of a pool option.
                   maxLength: 30
                   type: string
-                description: Parameters sets Ceph's compression options for the pool.
+                description: |-
+                  Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
+                  it is.
                 maxProperties: 20
                 type: object
                 x-kubernetes-validations:
@@ -388,8 +390,10 @@ spec:
                   rule: '!(''size'' in self) && !(''min_size'' in self)'
                 - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                   rule: '!(''crush_rule'' in self)'
-                - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size and compression_max_blob_size, and nothing else'
-                  rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
+                - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete and nosizechange, and nothing else'
+                  rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
+                - message: 'parameters.nodelete, nosizechange: want true or false'
+                  rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
                 - message: 'parameters.compression_mode: want none, passive, aggressive or force'
                   rule: '!(''compression_mode'' in self) || self[''compression_mode''] in [''none'', ''passive'', ''aggressive'', ''force'']'
                 - message: 'parameters.compression_min_blob_size, compression_max_blob_size: want a number of bytes'
@@ -2788,10 +2792,11 @@ spec:
                     - message: 'spec.storage.allowOsdCrushWeightUpdate: when a disk has grown, the operator proposes a plan in status.plans that updates the CRUSH weight: leave it out'
                       rule: '!self'
                   backfillFullRatio:
+                    description: BackfillFullRatio is the used fraction at which an OSD gets no more data from other OSDs. The default is 0.9.
                     type: number
                     x-kubernetes-validations:
-                    - message: 'spec.storage.backfillFullRatio: leave it out, and run `kubectl holdfast ceph -- osd set-backfillfull-ratio RATIO`'
-                      rule: self == 0.0
+                    - message: 'spec.storage.backfillFullRatio: want a ratio of at most 0.965, because an OSD that is fuller drops all writes'
+                      rule: self >= 0.0 && self <= 0.965
                   config:
                     description: StorageConfig contains Rook's fields for laying out OSDs.
                     properties:
@@ -2882,10 +2887,11 @@ spec:
                     - message: 'spec.storage.flappingRestartIntervalHours: an OSD that exits is restarted without this delay: leave it out'
                       rule: self == 0
                   fullRatio:
+                    description: FullRatio is the used fraction of an OSD at which Ceph stops all writes. The default is 0.95.
                     type: number
                     x-kubernetes-validations:
-                    - message: 'spec.storage.fullRatio: leave it out, and run `kubectl holdfast ceph -- osd set-full-ratio RATIO`'
-                      rule: self == 0.0
+                    - message: 'spec.storage.fullRatio: want a ratio of at most 0.965, because an OSD that is fuller drops all writes'
+                      rule: self >= 0.0 && self <= 0.965
                   match:
                     description: |-
                       Match selects disks by their properties: size=100GB.., rotational=false, model=WDC*. Blank disks that match become OSDs at once. A
@@ -2897,6 +2903,11 @@ spec:
                       rule: '!self.matches(''(^|,) *(name|dev|device|path) *='')'
                     - message: 'spec.storage.match: count= is only for plans on the command line: remove it, because the operator uses every matching disk'
                       rule: '!self.matches(''(^|,) *count *='')'
+                  matchIsDefault:
+                    description: |-
+                      MatchIsDefault is set by the Helm chart if its values select no disks. Match then applies only in a cluster that was created with it
+                      and has kept it. In any other cluster, all blank disks wait for an approval instead.
+                    type: boolean
                   migration:
                     description: Refused is a Rook field that is only in the schema so that the API server can reject it with a reason.
                     type: object
@@ -2905,10 +2916,11 @@ spec:
                     - message: 'spec.storage.migration: existing OSDs are not rebuilt: leave it out'
                       rule: "false"
                   nearFullRatio:
+                    description: NearFullRatio is the used fraction of an OSD at which Ceph warns. The default is 0.85.
                     type: number
                     x-kubernetes-validations:
-                    - message: 'spec.storage.nearFullRatio: leave it out, and run `kubectl holdfast ceph -- osd set-nearfull-ratio RATIO`'
-                      rule: self == 0.0
+                    - message: 'spec.storage.nearFullRatio: want a ratio of at most 0.965, because an OSD that is fuller drops all writes'
+                      rule: self >= 0.0 && self <= 0.965
                   nodes:
                     description: Nodes restricts OSDs to the listed nodes. A node inherits the settings that it omits.
                     items:
@@ -3061,6 +3073,8 @@ spec:
                   rule: '!has(self.nodes) || self.nodes.size() == 0 || !has(self.useAllNodes) || !self.useAllNodes'
                 - message: 'spec.storage.useAllNodes: false selects no node: list nodes in spec.storage.nodes, or leave it out'
                   rule: '!has(self.useAllNodes) || self.useAllNodes || has(self.nodes) && self.nodes.size() > 0'
+                - message: 'spec.storage: want nearFullRatio <= backfillFullRatio <= fullRatio, which is 0.95 by default'
+                  rule: '(!has(self.nearFullRatio) || !has(self.backfillFullRatio) || self.backfillFullRatio == 0.0 || self.nearFullRatio <= self.backfillFullRatio) && (!has(self.nearFullRatio) || self.nearFullRatio <= (has(self.fullRatio) && self.fullRatio > 0.0 ? self.fullRatio : 0.95)) && (!has(self.backfillFullRatio) || self.backfillFullRatio <= (has(self.fullRatio) && self.fullRatio > 0.0 ? self.fullRatio : 0.95))'
               toolbox:
                 description: Toolbox is a Deployment with Ceph's command-line tools and the administrator's key.
                 properties:
@@ -3100,7 +3114,7 @@ spec:
             type: object
             x-kubernetes-validations:
             - message: 'spec.mon.allowMultiplePerNode: with spec.network.provider host, a node has only one address, so it can run only one monitor: leave it out'
-              rule: '!has(self.mon) || !has(self.mon.allowMultiplePerNode) || !self.mon.allowMultiplePerNode || !has(self.network) || self.network.provider != ''host'''
+              rule: '!has(self.mon) || !has(self.mon.allowMultiplePerNode) || !self.mon.allowMultiplePerNode || self.mon.count == 1 || !has(self.network) || self.network.provider != ''host'''
           status:
             default: {}
             description: CephClusterStatus is the observed state of a cluster.
@@ -3567,7 +3581,9 @@ spec:
                         description: Parameter is the value of a pool option.
                         maxLength: 30
                         type: string
-                      description: Parameters sets Ceph's compression options for the pool.
+                      description: |-
+                        Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
+                        it is.
                       maxProperties: 20
                       type: object
                       x-kubernetes-validations:
@@ -3577,8 +3593,10 @@ spec:
                         rule: '!(''size'' in self) && !(''min_size'' in self)'
                       - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                         rule: '!(''crush_rule'' in self)'
-                      - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size and compression_max_blob_size, and nothing else'
-                        rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
+                      - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete and nosizechange, and nothing else'
+                        rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
+                      - message: 'parameters.nodelete, nosizechange: want true or false'
+                        rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
                       - message: 'parameters.compression_mode: want none, passive, aggressive or force'
                         rule: '!(''compression_mode'' in self) || self[''compression_mode''] in [''none'', ''passive'', ''aggressive'', ''force'']'
                       - message: 'parameters.compression_min_blob_size, compression_max_blob_size: want a number of bytes'
@@ -3806,7 +3824,9 @@ spec:
                       description: Parameter is the value of a pool option.
                       maxLength: 30
                       type: string
-                    description: Parameters sets Ceph's compression options for the pool.
+                    description: |-
+                      Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
+                      it is.
                     maxProperties: 20
                     type: object
                     x-kubernetes-validations:
@@ -3816,8 +3836,10 @@ spec:
                       rule: '!(''size'' in self) && !(''min_size'' in self)'
                     - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                       rule: '!(''crush_rule'' in self)'
-                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size and compression_max_blob_size, and nothing else'
-                      rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
+                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete and nosizechange, and nothing else'
+                      rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
+                    - message: 'parameters.nodelete, nosizechange: want true or false'
+                      rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
                     - message: 'parameters.compression_mode: want none, passive, aggressive or force'
                       rule: '!(''compression_mode'' in self) || self[''compression_mode''] in [''none'', ''passive'', ''aggressive'', ''force'']'
                     - message: 'parameters.compression_min_blob_size, compression_max_blob_size: want a number of bytes'
@@ -5663,7 +5685,9 @@ spec:
                       description: Parameter is the value of a pool option.
                       maxLength: 30
                       type: string
-                    description: Parameters sets Ceph's compression options for the pool.
+                    description: |-
+                      Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
+                      it is.
                     maxProperties: 20
                     type: object
                     x-kubernetes-validations:
@@ -5673,8 +5697,10 @@ spec:
                       rule: '!(''size'' in self) && !(''min_size'' in self)'
                     - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                       rule: '!(''crush_rule'' in self)'
-                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size and compression_max_blob_size, and nothing else'
-                      rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
+                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete and nosizechange, and nothing else'
+                      rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
+                    - message: 'parameters.nodelete, nosizechange: want true or false'
+                      rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
                     - message: 'parameters.compression_mode: want none, passive, aggressive or force'
                       rule: '!(''compression_mode'' in self) || self[''compression_mode''] in [''none'', ''passive'', ''aggressive'', ''force'']'
                     - message: 'parameters.compression_min_blob_size, compression_max_blob_size: want a number of bytes'
@@ -5835,6 +5861,13 @@ spec:
                     x-kubernetes-validations:
                     - message: 'spec.gateway.externalRgwEndpoints: external gateways are not supported: leave it out'
                       rule: self.size() == 0
+                  hostPort:
+                    description: HostPort makes Port reachable at this port of each node that runs a gateway. A node then runs at most one gateway of the store.
+                    format: int32
+                    type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.gateway.hostPort: want 1 to 65535, or 0 for none'
+                      rule: self >= 0 && self <= 65535
                   instances:
                     default: 1
                     format: int32
@@ -7006,6 +7039,13 @@ spec:
                           More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
                         type: object
                     type: object
+                  secureHostPort:
+                    description: SecureHostPort is like HostPort, for SecurePort.
+                    format: int32
+                    type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.gateway.secureHostPort: want 1 to 65535, or 0 for none'
+                      rule: self >= 0 && self <= 65535
                   securePort:
                     default: 443
                     format: int32
@@ -7021,6 +7061,10 @@ spec:
                 x-kubernetes-validations:
                 - message: 'spec.gateway.port: must differ from spec.gateway.securePort'
                   rule: '!has(self.port) || self.port != self.securePort'
+                - message: 'spec.gateway.hostPort: the gateways have no plain HTTP port: set port, or use secureHostPort'
+                  rule: '!has(self.hostPort) || self.hostPort == 0 || (has(self.port) ? self.port != 0 : !has(self.sslCertificateRef))'
+                - message: 'spec.gateway.hostPort: must differ from spec.gateway.secureHostPort'
+                  rule: '!has(self.hostPort) || !has(self.secureHostPort) || self.hostPort == 0 || self.hostPort != self.secureHostPort'
               healthCheck:
                 description: HealthCheck is accepted and ignored.
                 type: object
@@ -7111,7 +7155,9 @@ spec:
                       description: Parameter is the value of a pool option.
                       maxLength: 30
                       type: string
-                    description: Parameters sets Ceph's compression options for the pool.
+                    description: |-
+                      Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
+                      it is.
                     maxProperties: 20
                     type: object
                     x-kubernetes-validations:
@@ -7121,8 +7167,10 @@ spec:
                       rule: '!(''size'' in self) && !(''min_size'' in self)'
                     - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                       rule: '!(''crush_rule'' in self)'
-                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size and compression_max_blob_size, and nothing else'
-                      rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
+                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete and nosizechange, and nothing else'
+                      rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
+                    - message: 'parameters.nodelete, nosizechange: want true or false'
+                      rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
                     - message: 'parameters.compression_mode: want none, passive, aggressive or force'
                       rule: '!(''compression_mode'' in self) || self[''compression_mode''] in [''none'', ''passive'', ''aggressive'', ''force'']'
                     - message: 'parameters.compression_min_blob_size, compression_max_blob_size: want a number of bytes'

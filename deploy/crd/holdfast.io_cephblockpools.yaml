@@ -150,7 +150,9 @@ spec:
                   description: Parameter is the value of a pool option.
                   maxLength: 30
                   type: string
-                description: Parameters sets Ceph's compression options for the pool.
+                description: |-
+                  Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
+                  it is.
                 maxProperties: 20
                 type: object
                 x-kubernetes-validations:
@@ -166,13 +168,16 @@ spec:
                 - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                   rule: '!(''crush_rule'' in self)'
                 - message: 'parameters: can set compression_mode, compression_algorithm,
-                    compression_required_ratio, compression_min_blob_size and compression_max_blob_size,
-                    and nothing else'
+                    compression_required_ratio, compression_min_blob_size, compression_max_blob_size,
+                    nodelete and nosizechange, and nothing else'
                   rule: self.all(k, k in ['compression_mode', 'compression_algorithm',
                     'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size',
-                    'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode',
-                    'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size',
-                    'crush_rule'])
+                    'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min',
+                    'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio',
+                    'target_size_bytes', 'size', 'min_size', 'crush_rule'])
+                - message: 'parameters.nodelete, nosizechange: want true or false'
+                  rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k]
+                    in [''true'', ''false'', ''1'', ''0''])'
                 - message: 'parameters.compression_mode: want none, passive, aggressive
                     or force'
                   rule: '!(''compression_mode'' in self) || self[''compression_mode'']

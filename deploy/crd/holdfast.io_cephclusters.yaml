@@ -2153,11 +2153,13 @@ spec:
                         updates the CRUSH weight: leave it out'
                       rule: '!self'
                   backfillFullRatio:
+                    description: BackfillFullRatio is the used fraction at which an
+                      OSD gets no more data from other OSDs. The default is 0.9.
                     type: number
                     x-kubernetes-validations:
-                    - message: 'spec.storage.backfillFullRatio: leave it out, and
-                        run `kubectl holdfast ceph -- osd set-backfillfull-ratio RATIO`'
-                      rule: self == 0.0
+                    - message: 'spec.storage.backfillFullRatio: want a ratio of at
+                        most 0.965, because an OSD that is fuller drops all writes'
+                      rule: self >= 0.0 && self <= 0.965
                   config:
                     description: StorageConfig contains Rook's fields for laying out
                       OSDs.
@@ -2270,11 +2272,13 @@ spec:
                         that exits is restarted without this delay: leave it out'
                       rule: self == 0
                   fullRatio:
+                    description: FullRatio is the used fraction of an OSD at which
+                      Ceph stops all writes. The default is 0.95.
                     type: number
                     x-kubernetes-validations:
-                    - message: 'spec.storage.fullRatio: leave it out, and run `kubectl
-                        holdfast ceph -- osd set-full-ratio RATIO`'
-                      rule: self == 0.0
+                    - message: 'spec.storage.fullRatio: want a ratio of at most 0.965,
+                        because an OSD that is fuller drops all writes'
+                      rule: self >= 0.0 && self <= 0.965
                   match:
                     description: |-
                       Match selects disks by their properties: size=100GB.., rotational=false, model=WDC*. Blank disks that match become OSDs at once. A
@@ -2290,6 +2294,11 @@ spec:
                         command line: remove it, because the operator uses every matching
                         disk'
                       rule: '!self.matches(''(^|,) *count *='')'
+                  matchIsDefault:
+                    description: |-
+                      MatchIsDefault is set by the Helm chart if its values select no disks. Match then applies only in a cluster that was created with it
+                      and has kept it. In any other cluster, all blank disks wait for an approval instead.
+                    type: boolean
                   migration:
                     description: Refused is a Rook field that is only in the schema
                       so that the API server can reject it with a reason.
@@ -2300,11 +2309,13 @@ spec:
                         leave it out'
                       rule: "false"
                   nearFullRatio:
+                    description: NearFullRatio is the used fraction of an OSD at which
+                      Ceph warns. The default is 0.85.
                     type: number
                     x-kubernetes-validations:
-                    - message: 'spec.storage.nearFullRatio: leave it out, and run
-                        `kubectl holdfast ceph -- osd set-nearfull-ratio RATIO`'
-                      rule: self == 0.0
+                    - message: 'spec.storage.nearFullRatio: want a ratio of at most
+                        0.965, because an OSD that is fuller drops all writes'
+                      rule: self >= 0.0 && self <= 0.965
                   nodes:
                     description: Nodes restricts OSDs to the listed nodes. A node
                       inherits the settings that it omits.
@@ -2500,6 +2511,14 @@ spec:
                     nodes in spec.storage.nodes, or leave it out'
                   rule: '!has(self.useAllNodes) || self.useAllNodes || has(self.nodes)
                     && self.nodes.size() > 0'
+                - message: 'spec.storage: want nearFullRatio <= backfillFullRatio
+                    <= fullRatio, which is 0.95 by default'
+                  rule: '(!has(self.nearFullRatio) || !has(self.backfillFullRatio)
+                    || self.backfillFullRatio == 0.0 || self.nearFullRatio <= self.backfillFullRatio)
+                    && (!has(self.nearFullRatio) || self.nearFullRatio <= (has(self.fullRatio)
+                    && self.fullRatio > 0.0 ? self.fullRatio : 0.95)) && (!has(self.backfillFullRatio)
+                    || self.backfillFullRatio <= (has(self.fullRatio) && self.fullRatio
+                    > 0.0 ? self.fullRatio : 0.95))'
               toolbox:
                 description: Toolbox is a Deployment with Ceph's command-line tools
                   and the administrator's key.
@@ -2548,7 +2567,8 @@ spec:
                 host, a node has only one address, so it can run only one monitor:
                 leave it out'
               rule: '!has(self.mon) || !has(self.mon.allowMultiplePerNode) || !self.mon.allowMultiplePerNode
-                || !has(self.network) || self.network.provider != ''host'''
+                || self.mon.count == 1 || !has(self.network) || self.network.provider
+                != ''host'''
           status:
             default: {}
             description: CephClusterStatus is the observed state of a cluster.

@@ -168,8 +168,9 @@ spec:
                       description: Parameter is the value of a pool option.
                       maxLength: 30
                       type: string
-                    description: Parameters sets Ceph's compression options for the
-                      pool.
+                    description: |-
+                      Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
+                      it is.
                     maxProperties: 20
                     type: object
                     x-kubernetes-validations:
@@ -185,13 +186,17 @@ spec:
                     - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                       rule: '!(''crush_rule'' in self)'
                     - message: 'parameters: can set compression_mode, compression_algorithm,
-                        compression_required_ratio, compression_min_blob_size and
-                        compression_max_blob_size, and nothing else'
+                        compression_required_ratio, compression_min_blob_size, compression_max_blob_size,
+                        nodelete and nosizechange, and nothing else'
                       rule: self.all(k, k in ['compression_mode', 'compression_algorithm',
                         'compression_required_ratio', 'compression_min_blob_size',
-                        'compression_max_blob_size', 'pg_num', 'pgp_num', 'pg_num_min',
-                        'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio',
-                        'target_size_bytes', 'size', 'min_size', 'crush_rule'])
+                        'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num',
+                        'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode',
+                        'bulk', 'target_size_ratio', 'target_size_bytes', 'size',
+                        'min_size', 'crush_rule'])
+                    - message: 'parameters.nodelete, nosizechange: want true or false'
+                      rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self)
+                        || self[k] in [''true'', ''false'', ''1'', ''0''])'
                     - message: 'parameters.compression_mode: want none, passive, aggressive
                         or force'
                       rule: '!(''compression_mode'' in self) || self[''compression_mode'']
@@ -385,6 +390,15 @@ spec:
                     - message: 'spec.gateway.externalRgwEndpoints: external gateways
                         are not supported: leave it out'
                       rule: self.size() == 0
+                  hostPort:
+                    description: HostPort makes Port reachable at this port of each
+                      node that runs a gateway. A node then runs at most one gateway
+                      of the store.
+                    format: int32
+                    type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.gateway.hostPort: want 1 to 65535, or 0 for none'
+                      rule: self >= 0 && self <= 65535
                   instances:
                     default: 1
                     format: int32
@@ -1608,6 +1622,14 @@ spec:
                           More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
                         type: object
                     type: object
+                  secureHostPort:
+                    description: SecureHostPort is like HostPort, for SecurePort.
+                    format: int32
+                    type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.gateway.secureHostPort: want 1 to 65535, or 0
+                        for none'
+                      rule: self >= 0 && self <= 65535
                   securePort:
                     default: 443
                     format: int32
@@ -1624,6 +1646,13 @@ spec:
                 x-kubernetes-validations:
                 - message: 'spec.gateway.port: must differ from spec.gateway.securePort'
                   rule: '!has(self.port) || self.port != self.securePort'
+                - message: 'spec.gateway.hostPort: the gateways have no plain HTTP
+                    port: set port, or use secureHostPort'
+                  rule: '!has(self.hostPort) || self.hostPort == 0 || (has(self.port)
+                    ? self.port != 0 : !has(self.sslCertificateRef))'
+                - message: 'spec.gateway.hostPort: must differ from spec.gateway.secureHostPort'
+                  rule: '!has(self.hostPort) || !has(self.secureHostPort) || self.hostPort
+                    == 0 || self.hostPort != self.secureHostPort'
               healthCheck:
                 description: HealthCheck is accepted and ignored.
                 type: object
@@ -1728,8 +1757,9 @@ spec:
                       description: Parameter is the value of a pool option.
                       maxLength: 30
                       type: string
-                    description: Parameters sets Ceph's compression options for the
-                      pool.
+                    description: |-
+                      Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
+                      it is.
                     maxProperties: 20
                     type: object
                     x-kubernetes-validations:
@@ -1745,13 +1775,17 @@ spec:
                     - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                       rule: '!(''crush_rule'' in self)'
                     - message: 'parameters: can set compression_mode, compression_algorithm,
-                        compression_required_ratio, compression_min_blob_size and
-                        compression_max_blob_size, and nothing else'
+                        compression_required_ratio, compression_min_blob_size, compression_max_blob_size,
+                        nodelete and nosizechange, and nothing else'
                       rule: self.all(k, k in ['compression_mode', 'compression_algorithm',
                         'compression_required_ratio', 'compression_min_blob_size',
-                        'compression_max_blob_size', 'pg_num', 'pgp_num', 'pg_num_min',
-                        'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio',
-                        'target_size_bytes', 'size', 'min_size', 'crush_rule'])
+                        'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num',
+                        'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode',
+                        'bulk', 'target_size_ratio', 'target_size_bytes', 'size',
+                        'min_size', 'crush_rule'])
+                    - message: 'parameters.nodelete, nosizechange: want true or false'
+                      rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self)
+                        || self[k] in [''true'', ''false'', ''1'', ''0''])'
                     - message: 'parameters.compression_mode: want none, passive, aggressive
                         or force'
                       rule: '!(''compression_mode'' in self) || self[''compression_mode'']

@@ -124,3 +124,25 @@ func Replace(old []byte, gone, kept []string) ([]byte, error) {
 		return slices.Contains(gone, id)
 	}))
 }
+
+// CephCSIAliases returns the cluster ID that a cluster map gives to each of ceph-csi's cluster IDs.
+func CephCSIAliases(clusterMap []byte) (map[string]string, error) {
+	var entries []struct {
+		ID      string `json:"clusterID"`
+		CephCSI struct {
+			Aliases []string `json:"clusterIDs"`
+		} `json:"cephCSI"`
+	}
+	if len(clusterMap) > 0 {
+		if err := json.Unmarshal(clusterMap, &entries); err != nil {
+			return nil, fault.New(fault.Invalid, "%s is not a list of clusters: %w", MapFile, err)
+		}
+	}
+	aliases := map[string]string{}
+	for _, e := range entries {
+		for _, alias := range e.CephCSI.Aliases {
+			aliases[alias] = e.ID
+		}
+	}
+	return aliases, nil
+}

@@ -76,6 +76,9 @@ type appliedRecord struct {
 // apply applies an object server-side. Fields that others have set are kept.
 func (c *clusterReconciler) apply(ctx context.Context, object client.Object) error {
 	what := object.GetObjectKind().GroupVersionKind().Kind + " " + object.GetName()
+	if err := c.checkOwnershipOnce(ctx, what, object); err != nil {
+		return err
+	}
 	if err := c.fitToNode(ctx, object); err != nil {
 		return err
 	}
@@ -128,6 +131,21 @@ func (c *clusterReconciler) apply(ctx context.Context, object client.Object) err
 	return nil
 }
 
+// checkOwnershipOnce skips the request to the API server if the cache has the object with the operator's label, or if the operator has
+// already written an object of a kind that it does not watch.
+func (c *clusterReconciler) checkOwnershipOnce(ctx context.Context, what string, object client.Object) error {
+	c.applied.mu.Lock()
+	_, isKnown := c.applied.last[what]
+	c.applied.mu.Unlock()
+	if cached := emptyIfWatched(object); cached != nil {
+		isKnown = c.Get(ctx, client.ObjectKeyFromObject(object), cached) == nil && isOwn(cached)
+	}
+	if isKnown {
+		return nil
+	}
+	return checkOwnership(ctx, c.Client, object)
+}
+
 // send makes the request of apply, and returns the resulting object.
 func (c *clusterReconciler) send(
 	ctx context.Context, what string, object client.Object, options ...client.ApplyOption,
@@ -148,18 +166,24 @@ func (c *clusterReconciler) send(
 	return created, nil
 }
 
+// emptyIfWatched returns an empty object of the same kind, or nil if the operator does not watch that kind.
+func emptyIfWatched(object client.Object) client.Object {
+	switch object.(type) {
+	case *appsv1.Deployment:
+		return &appsv1.Deployment{}
+	case *appsv1.DaemonSet:
+		return &appsv1.DaemonSet{}
+	case *corev1.Service:
+		return &corev1.Service{}
+	}
+	return nil
+}
+
 // currentVersion returns the cached version of an object. It is "" if the object does not exist, or if the operator does not watch its
 // kind.
 func (c *clusterReconciler) currentVersion(ctx context.Context, object client.Object) (string, error) {
-	var now client.Object
-	switch object.(type) {
-	case *appsv1.Deployment:
-		now = &appsv1.Deployment{}
-	case *appsv1.DaemonSet:
-		now = &appsv1.DaemonSet{}
-	case *corev1.Service:
-		now = &corev1.Service{}
-	default:
+	now := emptyIfWatched(object)
+	if now == nil {
 		return "", nil
 	}
 	err := c.Get(ctx, client.ObjectKeyFromObject(object), now)

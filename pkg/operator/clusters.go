@@ -55,6 +55,7 @@ type clusterReconciler struct {
 	absences       reconcile.Absences
 	topology       topologyState
 	moduleWarnings latestWarnings
+	configWarnings latestWarnings
 	keys           keyState
 	notifiers      notifiers
 	ui             uiServer
@@ -224,7 +225,11 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	if err := c.removeRescuePods(ctx, name); err != nil {
 		return status, err
 	}
-	if id, err = (keyRenewal{c, name, id}).startAt(ctx, cluster, known); err != nil {
+	isNew := !id.formed() && known.FSID == ""
+	if id, err = (keyRenewal{c, name, id}).startAt(ctx, cephxOf(cluster), isNew); err != nil {
+		return status, err
+	}
+	if err := id.trustDefaultMatch(ctx, c.Client, &cluster.Spec.Storage, isNew); err != nil {
 		return status, err
 	}
 	described, err := c.ensureMonitorList(ctx, cluster, objects, id, known)
@@ -369,7 +374,7 @@ func (c *clusterReconciler) applyMonitorsAndManagers(
 		}
 	}
 	for _, r := range managers(maxManagers)[cluster.Spec.Mgr.Count:] {
-		if err := c.Delete(ctx, objects.Manager(r.ID)); client.IgnoreNotFound(err) != nil {
+		if err := deleteOwn(ctx, c.Client, objects.Manager(r.ID)); err != nil {
 			return fmt.Errorf("stop %s: %w", r.Name(), err)
 		}
 	}

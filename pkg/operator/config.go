@@ -2,9 +2,11 @@ package operator
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"time"
 
@@ -24,6 +26,8 @@ var reservedOptions = map[string]string{
 	"ms_cluster_mode": "spec.network.connections.encryption", "ms_service_mode": "spec.network.connections.encryption",
 	"ms_client_mode":           "spec.network.connections.encryption",
 	"osd_crush_initial_weight": "spec.storage (Holdfast itself sets the weight of new OSDs)",
+	"mon_osd_full_ratio":       "spec.storage.fullRatio", "mon_osd_backfillfull_ratio": "spec.storage.backfillFullRatio",
+	"mon_osd_nearfull_ratio": "spec.storage.nearFullRatio",
 }
 
 // optionOutAfter is the option for how many seconds monitors wait before they mark a down OSD out.
@@ -64,6 +68,7 @@ func (c *clusterReconciler) reconcileConfig(cluster *v1alpha1.CephCluster, to ce
 	}
 	name := client.ObjectKeyFromObject(cluster)
 	key, version := optionsJob(cluster, seen)
+	storage := cluster.Spec.Storage.RookStorageFields
 	_ = c.jobs.do(c.lifetime, key, version, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
 		defer cancel()
@@ -71,7 +76,12 @@ func (c *clusterReconciler) reconcileConfig(cluster *v1alpha1.CephCluster, to ce
 		if err != nil {
 			return err
 		}
-		return errors.Join(cephcluster.RestoreInitialWeight(ctx, reached), setOptions(ctx, reached, wanted))
+		refused, err := setOptions(ctx, reached, wanted)
+		if !seen.Status.MgrMap.Available {
+			refused = nil
+		}
+		c.configWarnings.set("spec.cephConfig: ", refused)
+		return errors.Join(cephcluster.RestoreInitialWeight(ctx, reached), err, setRatios(ctx, reached, storage))
 	}, func() { c.observer.notify(c.lifetime, name) })
 	if !seen.Status.MgrMap.Available {
 		return nil
@@ -85,17 +95,33 @@ func optionsJob(cluster *v1alpha1.CephCluster, seen observation) (key, version s
 	return "options of " + cluster.Name, fmt.Sprint(cluster.UID, cluster.Generation, seen.Status.MgrMap.Available)
 }
 
-// setOptions applies spec.cephConfig. It refuses an option that another field sets.
-func setOptions(ctx context.Context, cluster ceph.Cluster, wanted options) error {
+// setOptions applies spec.cephConfig, and returns the reason for each option that Ceph refuses or that another field sets.
+func setOptions(ctx context.Context, cluster ceph.Cluster, wanted options) (refused []string, err error) {
+	allowed := options{}
 	for who, list := range wanted {
-		for name := range list {
+		for name, value := range list {
 			if field := reservedOptions[name]; field != "" {
-				return fault.New(fault.Invalid, "spec.cephConfig: option %s in section %s is managed by %s and cannot be set here", name, who, field)
+				refused = append(refused, fmt.Sprintf("option %s in section %s is managed by %s and cannot be set here", name, who, field))
+			} else {
+				allowed[who] = withEntry(allowed[who], name, value)
 			}
 		}
 	}
-	if err := cephcluster.EnsureOptions(ctx, cluster, wanted); err != nil {
-		return fmt.Errorf("spec.cephConfig: %w", err)
+	slices.Sort(refused)
+	more, err := cephcluster.EnsureOptions(ctx, cluster, allowed)
+	if err != nil {
+		err = fmt.Errorf("spec.cephConfig: %w", err)
+	}
+	return append(refused, more...), err
+}
+
+func setRatios(ctx context.Context, cluster ceph.Cluster, spec v1alpha1.RookStorageFields) error {
+	number := func(n json.Number) float64 { value, _ := n.Float64(); return value } // 0 if the field is not set
+	err := cephcluster.EnsureRatios(ctx, cluster, cephcluster.Ratios{
+		NearFull: number(spec.NearFullRatio), BackfillFull: number(spec.BackfillFullRatio), Full: number(spec.FullRatio),
+	})
+	if err != nil {
+		return fmt.Errorf("spec.storage.nearFullRatio, backfillFullRatio and fullRatio: %w", err)
 	}
 	return nil
 }

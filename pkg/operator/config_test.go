@@ -34,6 +34,9 @@ func (c *central) Mon(_ context.Context, command map[string]any, _ []byte) ([]by
 		c.kept[text("key")] = text("val")
 	default:
 		c.given = append(c.given, strings.TrimSpace(text("prefix")+" "+text("who")+" "+text("name")+" "+text("value")))
+		if text("name") == "unknown" {
+			return nil, fault.Invalid
+		}
 		return nil, c.refuses
 	}
 	return nil, nil
@@ -49,7 +52,7 @@ func TestOptionsThatAreNoLongerWantedGetTheirDefaultsBack(t *testing.T) {
 			[]string{"config set osd osd_max_backfills 2", "config set osd osd_op_queue wpq"}},
 		{`{"osd": {"osd_op_queue": "wpq", "osd_max_backfills": "2"}}`, nil},
 		{`{"osd": {"osd_op_queue": "mclock_scheduler"}}`,
-			[]string{"config set osd osd_op_queue mclock_scheduler", "config rm osd osd_max_backfills"}},
+			[]string{"config rm osd osd_max_backfills", "config set osd osd_op_queue mclock_scheduler"}},
 		{`{}`, []string{"config rm osd osd_op_queue"}},
 	} {
 		var wanted options
@@ -57,13 +60,21 @@ func TestOptionsThatAreNoLongerWantedGetTheirDefaultsBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.given = nil
-		if err := setOptions(t.Context(), c, wanted); err != nil || !slices.Equal(c.given, step.given) {
+		if _, err := setOptions(t.Context(), c, wanted); err != nil || !slices.Equal(c.given, step.given) {
 			t.Errorf("%s: %v, %q", step.wanted, err, c.given)
 		}
 	}
-	if err := setOptions(t.Context(), c, options{"global": {"ms_client_mode": "crc"}}); !errors.Is(err, fault.Invalid) ||
-		!strings.Contains(err.Error(), "encryption") {
-		t.Errorf("an option that has a field: %v", err)
+}
+
+func TestARefusedOptionAffectsOnlyItself(t *testing.T) {
+	c := &central{kept: map[string]string{}}
+	refused, err := setOptions(t.Context(), c, options{"global": {"ms_client_mode": "crc", "unknown": "1"}, "osd": {"osd_max_backfills": "2"}})
+	if err != nil || len(refused) != 2 || !strings.Contains(refused[0], "encryption") || !strings.Contains(refused[1], "unknown") ||
+		!slices.Contains(c.given, "config set osd osd_max_backfills 2") {
+		t.Errorf("sent %q; refused %q, %v", c.given, refused, err)
+	}
+	if refused, err := setOptions(t.Context(), c, nil); err != nil || refused != nil || c.kept["holdfast/ceph-config"] != "{}" {
+		t.Errorf("after their removal, the options are %s; refused %q, %v", c.kept, refused, err)
 	}
 }
 
@@ -71,7 +82,8 @@ func TestAnOptionThatWasRefusedIsSetAgain(t *testing.T) {
 	c := &central{kept: map[string]string{}}
 	for attempt, response := range []error{fault.Unavailable, fault.Invalid, nil} {
 		c.refuses = response
-		if err := setOptions(t.Context(), c, options{"osd": {"osd_max_backfills": "2"}}); !errors.Is(err, response) || len(c.given) != attempt+1 {
+		refused, err := setOptions(t.Context(), c, options{"osd": {"osd_max_backfills": "2"}})
+		if (err == nil && refused == nil) != (response == nil) || len(c.given) != attempt+1 {
 			t.Errorf("attempt %d: %v after %q", attempt, err, c.given)
 		}
 	}

@@ -204,7 +204,7 @@ func (s *keyState) renewBeforeRestart(ctx context.Context, api client.Client, d 
 		return nil
 	}
 	existing := &unstructured.Unstructured{} // not from the cache, which may lack the last renewal
-	existing.SetGroupVersionKind(appsv1.SchemeGroupVersion.WithKind("Deployment"))
+	existing.SetGroupVersionKind(d.GroupVersionKind())
 	if err := api.Get(ctx, client.ObjectKeyFromObject(d), existing); err != nil {
 		return fmt.Errorf("read %s: %w", d.Name, err)
 	}

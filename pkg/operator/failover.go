@@ -186,6 +186,9 @@ func (k *monitorReconciler) ensureAddress(ctx context.Context, m *cephd.Monitor,
 			shell.Quote(m.ID))
 	}
 	if apierrors.IsNotFound(err) {
+		if err := checkOwnership(ctx, k.Client, service); err != nil {
+			return err
+		}
 		if err = k.Create(ctx, service, fieldOwner); err == nil {
 			now = *service
 		}

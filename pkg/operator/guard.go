@@ -12,7 +12,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // maxListedNames is how many of an object's contents are listed by name.
@@ -53,23 +55,52 @@ func (c *clusterReconciler) guardCluster(ctx context.Context, cluster *v1alpha1.
 	return c.setDeletionGuard(ctx, cluster.DeepCopy(), holds)
 }
 
-// clusterIDs returns the cluster IDs that volume handles and StorageClasses use for the cluster.
-func (c *clusterReconciler) clusterIDs(ctx context.Context, fsid string) (map[string]bool, error) {
+// clusterIDs has the IDs that volume handles and StorageClasses use for a cluster, each with the ID that the CSI services resolve it to.
+type clusterIDs map[string]storage.ClusterID
+
+// clusterIDs returns the cluster's FSID, the IDs of its subvolume groups, and the names that ceph-csi has used for those.
+func (c *clusterReconciler) clusterIDs(ctx context.Context, fsid string) (clusterIDs, error) {
 	var groups v1alpha1.CephFilesystemSubVolumeGroupList
 	if err := c.List(ctx, &groups, client.InNamespace(c.Namespace)); err != nil {
 		return nil, fmt.Errorf("list the subvolume groups: %w", err)
 	}
-	names := map[string]bool{fsid: true}
+	ids := clusterIDs{fsid: storage.ClusterID(fsid)}
 	for _, g := range groups.Items {
-		names[g.Status.ClusterID] = true
+		ids[g.Status.ClusterID] = storage.ClusterID(g.Status.ClusterID)
 	}
-	return names, nil
+	var config corev1.ConfigMap
+	if err := c.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: kubejoin.ConfigMap}, &config); client.IgnoreNotFound(err) != nil {
+		return nil, fmt.Errorf("read the cluster map: %w", err)
+	}
+	aliases, err := kubejoin.CephCSIAliases([]byte(config.Data[kubejoin.MapFile]))
+	if err != nil {
+		return nil, fmt.Errorf("ConfigMap %s: %w", kubejoin.ConfigMap, err)
+	}
+	for alias, id := range aliases {
+		if ids[id] != "" {
+			ids[alias] = ids[id]
+		}
+	}
+	return ids, nil
+}
+
+// handleOf decodes the handle of a volume or snapshot, and reports whether it belongs to the cluster. A handle of ceph-csi counts once its
+// object names Holdfast's driver.
+func (ids clusterIDs) handleOf(driver, text string) (volumeid.Handle, bool) {
+	if handle, err := volumeid.Parse(text); err == nil {
+		return handle, ids[string(handle.Cluster)] != ""
+	}
+	adopted, err := volumeid.ParseForeign(text)
+	if err != nil || !isOwnDriver(driver) {
+		return volumeid.Handle{}, false
+	}
+	return adopted.Handle(storage.Driver(driver), ids[adopted.Cluster]), ids[adopted.Cluster] != ""
 }
 
 // describeVolumes lists the claims of the cluster's PersistentVolumes whose handles match the given predicate. It returns "" if there are
 // none.
 func (c *clusterReconciler) describeVolumes(ctx context.Context, fsid string, in func(volumeid.Handle) bool) (string, error) {
-	names, err := c.clusterIDs(ctx, fsid)
+	ids, err := c.clusterIDs(ctx, fsid)
 	if err != nil {
 		return "", err
 	}
@@ -82,7 +113,7 @@ func (c *clusterReconciler) describeVolumes(ctx context.Context, fsid string, in
 		if v.Spec.CSI == nil {
 			continue
 		}
-		if handle, err := volumeid.Parse(v.Spec.CSI.VolumeHandle); err != nil || !names[string(handle.Cluster)] || !in(handle) {
+		if handle, ok := ids.handleOf(v.Spec.CSI.Driver, v.Spec.CSI.VolumeHandle); !ok || !in(handle) {
 			continue
 		}
 		name := v.Name

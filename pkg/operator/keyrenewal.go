@@ -11,7 +11,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
-	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
@@ -55,9 +54,9 @@ func wantedGeneration(r v1alpha1.KeyRenewal) int64 {
 }
 
 // startAt spares the daemons of a new cluster a restart, because their keys are new.
-func (k keyRenewal) startAt(ctx context.Context, cluster *v1alpha1.CephCluster, known cephd.Cluster) (identity, error) {
-	wanted := wantedGeneration(cephxOf(cluster).Daemon.KeyRenewal)
-	if k.id.formed() || known.FSID != "" || wanted <= k.id.renewed.daemonGeneration {
+func (k keyRenewal) startAt(ctx context.Context, spec v1alpha1.CephXSpec, isNew bool) (identity, error) {
+	wanted := wantedGeneration(spec.Daemon.KeyRenewal)
+	if !isNew || wanted <= k.id.renewed.daemonGeneration {
 		return k.id, nil
 	}
 	k.id.renewed.daemonGeneration = wanted

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"strconv"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
@@ -22,5 +23,20 @@ func (s *cephConnection) ensureLimits(ctx context.Context, w poolSpec) (err erro
 			}
 		}
 	}
-	return cephcluster.EnsureLimits(ctx, s, w.name, limits)
+	if err := cephcluster.EnsureLimits(ctx, s, w.name, limits); err != nil {
+		return err
+	}
+	return s.ensureFlags(ctx, w, true)
+}
+
+// ensureFlags applies those flags of a pool's spec that have the value on. Flags are cleared before a change of the pool and set after it,
+// because nosizechange prevents the change.
+func (s *cephConnection) ensureFlags(ctx context.Context, w poolSpec, on bool) error {
+	var flags []string
+	for _, flag := range []string{"nodelete", "nosizechange"} {
+		if value, err := strconv.ParseBool(string(w.spec.Parameters[flag])); err == nil && value == on {
+			flags = append(flags, flag)
+		}
+	}
+	return cephcluster.EnsurePoolFlags(ctx, s, w.name, flags, on)
 }

@@ -150,6 +150,7 @@ func (c *clusterReconciler) startGateways(
 	objects := s.objects.With(daemon.RGW, spec.PodSettings, spec.Resources)
 	objects.Owner = *metav1.NewControllerRef(store, v1alpha1.Version.WithKind("CephObjectStore"))
 	g := pods.Gateways{Store: store.Name, Instances: 1, Plain: spec.Plain(), TLS: spec.SecurePort}
+	g.HostPlain, g.HostTLS = spec.HostPort, spec.SecureHostPort
 	if store.Status.Endpoint != "" {
 		g.Instances = spec.Instances
 	}

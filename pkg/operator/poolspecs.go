@@ -92,6 +92,9 @@ func (p *pendingChange) Error() string {
 // reconcilePool creates or changes a pool to match its spec, and returns the pool's status. A change that copies a lot of data, or that
 // lowers min_size to 1, is planned but waits for approval.
 func (s *cephConnection) reconcilePool(ctx context.Context, w poolSpec) (*v1alpha1.PoolStatus, error) {
+	if err := s.ensureFlags(ctx, w, false); err != nil {
+		return w.last, err
+	}
 	reasons, change, err := s.changePool(ctx, w)
 	var refused error
 	if errors.Is(err, pools.ErrTooFewDomains) {

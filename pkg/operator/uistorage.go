@@ -16,7 +16,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
@@ -56,7 +55,7 @@ func (s *uiSources) readStorage(ctx context.Context) (all overview.Storage, err 
 	return all, nil
 }
 
-func (s *uiSources) listVolumes(ctx context.Context, ids map[string]bool) (list []overview.Volume, err error) {
+func (s *uiSources) listVolumes(ctx context.Context, ids clusterIDs) (list []overview.Volume, err error) {
 	var volumes corev1.PersistentVolumeList
 	var attachments storagev1.VolumeAttachmentList
 	if err := cmp.Or(s.List(ctx, &volumes), s.List(ctx, &attachments)); err != nil {
@@ -72,8 +71,7 @@ func (s *uiSources) listVolumes(ctx context.Context, ids map[string]bool) (list 
 		if v.Spec.CSI == nil {
 			continue
 		}
-		handle, err := volumeid.Parse(v.Spec.CSI.VolumeHandle)
-		if err != nil || !ids[string(handle.Cluster)] {
+		if _, ok := ids.handleOf(v.Spec.CSI.Driver, v.Spec.CSI.VolumeHandle); !ok {
 			continue
 		}
 		shown := overview.Volume{
@@ -92,7 +90,7 @@ func (s *uiSources) listVolumes(ctx context.Context, ids map[string]bool) (list 
 }
 
 // listSnapshots reads VolumeSnapshotContents, so that the operator needs no access to the users' namespaces.
-func (s *uiSources) listSnapshots(ctx context.Context, ids map[string]bool, volumes []overview.Volume) ([]overview.Snapshot, error) {
+func (s *uiSources) listSnapshots(ctx context.Context, ids clusterIDs, volumes []overview.Volume) ([]overview.Snapshot, error) {
 	var contents unstructured.UnstructuredList
 	contents.SetGroupVersionKind(schema.GroupVersionKind{Group: "snapshot.storage.k8s.io", Version: "v1", Kind: "VolumeSnapshotContentList"})
 	if err := s.List(ctx, &contents); err != nil && !meta.IsNoMatchError(err) && !apierrors.IsNotFound(err) { // the CRD is optional
@@ -109,8 +107,8 @@ func (s *uiSources) listSnapshots(ctx context.Context, ids map[string]bool, volu
 			return value
 		}
 		source := text("spec", "source", "volumeHandle") // "" for an imported snapshot
-		handle, err := volumeid.Parse(cmp.Or(source, text("status", "snapshotHandle")))
-		if ready, _, _ := unstructured.NestedBool(content.Object, "status", "readyToUse"); err != nil || !ready || !ids[string(handle.Cluster)] {
+		_, isOfCluster := ids.handleOf(text("spec", "driver"), cmp.Or(source, text("status", "snapshotHandle")))
+		if ready, _, _ := unstructured.NestedBool(content.Object, "status", "readyToUse"); !ready || !isOfCluster {
 			continue
 		}
 		size, _, _ := unstructured.NestedInt64(content.Object, "status", "restoreSize")
@@ -124,14 +122,14 @@ func (s *uiSources) listSnapshots(ctx context.Context, ids map[string]bool, volu
 }
 
 // listClasses lists the StorageClasses, starting with those for RBD, because the page's example claim uses the first class.
-func (s *uiSources) listClasses(ctx context.Context, ids map[string]bool) (names []string, err error) {
+func (s *uiSources) listClasses(ctx context.Context, ids clusterIDs) (names []string, err error) {
 	var classes storagev1.StorageClassList
 	if err := s.List(ctx, &classes); err != nil {
 		return nil, fmt.Errorf("list the StorageClasses: %w", err)
 	}
 	for _, driver := range []storage.Driver{storage.RBD, storage.CephFS} {
 		for _, class := range classes.Items {
-			if id := class.Parameters["clusterID"]; class.Provisioner == string(driver) && (id == "" || ids[id]) {
+			if id := class.Parameters["clusterID"]; class.Provisioner == string(driver) && (id == "" || ids[id] != "") {
 				names = append(names, class.Name)
 			}
 		}

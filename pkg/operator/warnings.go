@@ -43,7 +43,7 @@ func (w *latestWarnings) set(prefix string, list []string) {
 // warnings lists the settings that are not in effect, and the checks that could not run. Unlike a task, a warning causes no early retry.
 func (c *clusterReconciler) warnings(cluster *v1alpha1.CephCluster, monitors []cephd.Monitor, seen observation) []string {
 	list := slices.Concat(c.topology.moves.get(), c.topology.warnings.get(), c.moduleWarnings.get(), c.backups.Warnings(),
-		monitorsOutsideRanges(cluster.Spec.Network.Ranges(), monitors), readAffinityWarnings(cluster.Spec, seen),
+		c.configWarnings.get(), monitorsOutsideRanges(cluster.Spec.Network.Ranges(), monitors), readAffinityWarnings(cluster.Spec, seen),
 		ignoredKeyWarnings(cluster.Spec.Storage), c.lostVolumeWarnings(cluster.Name))
 	if err := checkFamily(cluster.Spec.Network, monitors, nil); err != nil {
 		list = append(list, err.Error())

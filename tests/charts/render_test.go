@@ -47,7 +47,9 @@ func TestChartsHaveTheObjectsOfTheManifests(t *testing.T) {
 		}},
 	} {
 		for _, namespace := range []string{deploy.Namespace, "storage"} {
-			want := parse(t, strings.ReplaceAll(manifests(t, c.files...), deploy.Namespace, namespace))
+			const match = "\n    match: size=100GB..\n"
+			want := parse(t, strings.NewReplacer(deploy.Namespace, namespace, match, match+"    matchIsDefault: true\n").
+				Replace(manifests(t, c.files...)))
 			delete(want, "Namespace/"+namespace)
 			if diff := cmp.Diff(want, render(t, c.chart, namespace, c.values)); diff != "" {
 				t.Errorf("%s in %s differ (- manifests, + chart):\n%s", name, namespace, diff)
@@ -159,9 +161,12 @@ func TestTheManualsValuesAreValid(t *testing.T) {
 	}
 }
 
-func TestAnUpgradeThatLosesTheValuesTakesNoDiskWithoutApproval(t *testing.T) {
-	text := must(runHelm(t, "", "template", "release", clusterChart, "--is-upgrade", "--set=toolbox.enabled=true"))(t)
-	if got := must(json.Marshal(parse(t, text)["CephCluster/ceph"]))(t); !strings.Contains(string(got), `"storage":{"useAllDevices":true}`) {
-		t.Errorf("got %s", got)
+// Argo CD renders an upgrade like an installation.
+func TestValuesWithoutDisksMarkTheSelectorAsADefault(t *testing.T) {
+	for _, isUpgrade := range []string{"--is-upgrade=true", "--is-upgrade=false"} {
+		text := must(runHelm(t, "", "template", "release", clusterChart, isUpgrade, "--set=toolbox.enabled=true"))(t)
+		if got := must(json.Marshal(parse(t, text)["CephCluster/ceph"]))(t); !strings.Contains(string(got), `"matchIsDefault":true`) {
+			t.Errorf("%s: got %s", isUpgrade, got)
+		}
 	}
 }

@@ -46,7 +46,7 @@ type CephClusterList struct {
 
 // CephClusterSpec is the desired state of a cluster.
 //
-// +kubebuilder:validation:XValidation:rule="!has(self.mon) || !has(self.mon.allowMultiplePerNode) || !self.mon.allowMultiplePerNode || !has(self.network) || self.network.provider != 'host'",message="spec.mon.allowMultiplePerNode: with spec.network.provider host, a node has only one address, so it can run only one monitor: leave it out"
+// +kubebuilder:validation:XValidation:rule="!has(self.mon) || !has(self.mon.allowMultiplePerNode) || !self.mon.allowMultiplePerNode || self.mon.count == 1 || !has(self.network) || self.network.provider != 'host'",message="spec.mon.allowMultiplePerNode: with spec.network.provider host, a node has only one address, so it can run only one monitor: leave it out"
 type CephClusterSpec struct {
 	// +optional
 	CephVersion CephVersion `json:"cephVersion,omitempty"`
@@ -152,6 +152,7 @@ type Toolbox struct {
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.nodes) || self.nodes.size() == 0 || !has(self.useAllNodes) || !self.useAllNodes",message="spec.storage.useAllNodes: cannot be true if spec.storage.nodes lists nodes: remove one of the two fields"
 // +kubebuilder:validation:XValidation:rule="!has(self.useAllNodes) || self.useAllNodes || has(self.nodes) && self.nodes.size() > 0",message="spec.storage.useAllNodes: false selects no node: list nodes in spec.storage.nodes, or leave it out"
+// +kubebuilder:validation:XValidation:rule="(!has(self.nearFullRatio) || !has(self.backfillFullRatio) || self.backfillFullRatio == 0.0 || self.nearFullRatio <= self.backfillFullRatio) && (!has(self.nearFullRatio) || self.nearFullRatio <= (has(self.fullRatio) && self.fullRatio > 0.0 ? self.fullRatio : 0.95)) && (!has(self.backfillFullRatio) || self.backfillFullRatio <= (has(self.fullRatio) && self.fullRatio > 0.0 ? self.fullRatio : 0.95))",message="spec.storage: want nearFullRatio <= backfillFullRatio <= fullRatio, which is 0.95 by default"
 type StorageSpec struct {
 	// Match selects disks by their properties: size=100GB.., rotational=false, model=WDC*. Blank disks that match become OSDs at once. A
 	// disk that once had an OSD is skipped.
@@ -161,6 +162,11 @@ type StorageSpec struct {
 	// +kubebuilder:validation:XValidation:rule="!self.matches('(^|,) *(name|dev|device|path) *=')",message="spec.storage.match: names of devices such as sdb change between boots: want size=, model=, serial=, by-id=, bus= or rotational="
 	// +kubebuilder:validation:XValidation:rule="!self.matches('(^|,) *count *=')",message="spec.storage.match: count= is only for plans on the command line: remove it, because the operator uses every matching disk"
 	Match string `json:"match,omitempty"`
+	// MatchIsDefault is set by the Helm chart if its values select no disks. Match then applies only in a cluster that was created with it
+	// and has kept it. In any other cluster, all blank disks wait for an approval instead.
+	//
+	// +optional
+	MatchIsDefault bool `json:"matchIsDefault,omitempty"`
 	// UseAllDevices also selects all other blank disks. These disks become OSDs only after a single approval for all of them, because they may
 	// be volumes of another storage system.
 	//

@@ -59,6 +59,8 @@ type CephObjectStoreSpec struct {
 // GatewaySpec is the desired state of the gateways.
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.port) || self.port != self.securePort",message="spec.gateway.port: must differ from spec.gateway.securePort"
+// +kubebuilder:validation:XValidation:rule="!has(self.hostPort) || self.hostPort == 0 || (has(self.port) ? self.port != 0 : !has(self.sslCertificateRef))",message="spec.gateway.hostPort: the gateways have no plain HTTP port: set port, or use secureHostPort"
+// +kubebuilder:validation:XValidation:rule="!has(self.hostPort) || !has(self.secureHostPort) || self.hostPort == 0 || self.hostPort != self.secureHostPort",message="spec.gateway.hostPort: must differ from spec.gateway.secureHostPort"
 type GatewaySpec struct {
 	// Port is the plain HTTP port, or 0 for none. The default is 80, unless SSLCertificateRef is set.
 	//
@@ -68,6 +70,16 @@ type GatewaySpec struct {
 	// +kubebuilder:default=443
 	// +kubebuilder:validation:XValidation:rule="self >= 1 && self <= 65535",message="spec.gateway.securePort: want 1 to 65535"
 	SecurePort int32 `json:"securePort,omitempty"`
+	// HostPort makes Port reachable at this port of each node that runs a gateway. A node then runs at most one gateway of the store.
+	//
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="self >= 0 && self <= 65535",message="spec.gateway.hostPort: want 1 to 65535, or 0 for none"
+	HostPort int32 `json:"hostPort,omitempty"`
+	// SecureHostPort is like HostPort, for SecurePort.
+	//
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="self >= 0 && self <= 65535",message="spec.gateway.secureHostPort: want 1 to 65535, or 0 for none"
+	SecureHostPort int32 `json:"secureHostPort,omitempty"`
 	// SSLCertificateRef names a Secret of type kubernetes.io/tls. If it is omitted, the cluster's CA issues the certificate.
 	//
 	// +optional

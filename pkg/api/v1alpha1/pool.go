@@ -23,14 +23,16 @@ type PoolSpec struct {
 	Replicated *ReplicatedSpec `json:"replicated,omitempty"`
 	// +optional
 	ErasureCoded *ErasureCodedSpec `json:"erasureCoded,omitempty"`
-	// Parameters sets Ceph's compression options for the pool.
+	// Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
+	// it is.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxProperties=20
 	// +kubebuilder:validation:XValidation:rule="!('pg_num' in self) && !('pgp_num' in self) && !('pg_num_min' in self) && !('pg_num_max' in self) && !('pg_autoscale_mode' in self) && !('bulk' in self) && !('target_size_ratio' in self) && !('target_size_bytes' in self)",message="parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out"
 	// +kubebuilder:validation:XValidation:rule="!('size' in self) && !('min_size' in self)",message="parameters.size, min_size: set replicated.size"
 	// +kubebuilder:validation:XValidation:rule="!('crush_rule' in self)",message="parameters.crush_rule: set failureDomain and deviceClass"
-	// +kubebuilder:validation:XValidation:rule="self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])",message="parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size and compression_max_blob_size, and nothing else"
+	// +kubebuilder:validation:XValidation:rule="self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])",message="parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete and nosizechange, and nothing else"
+	// +kubebuilder:validation:XValidation:rule="['nodelete', 'nosizechange'].all(k, !(k in self) || self[k] in ['true', 'false', '1', '0'])",message="parameters.nodelete, nosizechange: want true or false"
 	// +kubebuilder:validation:XValidation:rule="!('compression_mode' in self) || self['compression_mode'] in ['none', 'passive', 'aggressive', 'force']",message="parameters.compression_mode: want none, passive, aggressive or force"
 	// +kubebuilder:validation:XValidation:rule="['compression_min_blob_size', 'compression_max_blob_size'].all(k, !(k in self) || self[k].matches('^[1-9][0-9]*$'))",message="parameters.compression_min_blob_size, compression_max_blob_size: want a number of bytes"
 	// +kubebuilder:validation:XValidation:rule="!('compression_required_ratio' in self) || self['compression_required_ratio'].matches('^(0[.][0-9]+|1([.]0+)?)$')",message="parameters.compression_required_ratio: want a ratio from 0 to 1, such as 0.875"

@@ -155,7 +155,7 @@ var wrong = map[string][][2]string{
 		{"network: {provider: host, addressRanges: {public: [10.0.0.1]}}", "spec.network.addressRanges.public: want CIDRs"},
 		{"monitoring: {enabled: true}", "spec.monitoring.enabled: the operator creates no ServiceMonitors"},
 		{"network: {ipFamily: IPv5}", "spec.network.ipFamily: want IPv4 or IPv6"},
-		{"storage: {fullRatio: 0.9}", "spec.storage.fullRatio: leave it out"},
+		{"storage: {fullRatio: 0.99}", "spec.storage.fullRatio: want a ratio"},
 		{"mgr: {count: 3}", "spec.mgr.count: want 1 or 2"},
 		{"dataDirHostPath: stores", "spec.dataDirHostPath: want an absolute path"},
 		{"dataDirHostPath: /" + long + long, "spec.dataDirHostPath: Too long"},

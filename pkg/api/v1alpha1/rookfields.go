@@ -96,7 +96,7 @@ type RookNetworkFields struct {
 	MultiClusterService *Off `json:"multiClusterService,omitempty"`
 }
 
-// RookStorageFields has Rook's unsupported fields of spec.storage.
+// RookStorageFields has Rook's further fields of spec.storage. Only the ratios are supported.
 type RookStorageFields struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="!self",message="spec.storage.allowDeviceClassUpdate: the operator does not change the device class of an existing OSD: leave it out"
@@ -116,20 +116,26 @@ type RookStorageFields struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self == 0",message="spec.storage.osdMaxUpdatesInParallel: the OSDs of one node restart together, if Ceph allows it: leave it out"
 	OSDMaxUpdatesInParallel int `json:"osdMaxUpdatesInParallel,omitempty"`
+	// FullRatio is the used fraction of an OSD at which Ceph stops all writes. The default is 0.95.
+	//
 	// +optional
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:Type=number
-	// +kubebuilder:validation:XValidation:rule="self == 0.0",message="spec.storage.fullRatio: leave it out, and run `kubectl holdfast ceph -- osd set-full-ratio RATIO`"
+	// +kubebuilder:validation:XValidation:rule="self >= 0.0 && self <= 0.965",message="spec.storage.fullRatio: want a ratio of at most 0.965, because an OSD that is fuller drops all writes"
 	FullRatio json.Number `json:"fullRatio,omitempty"`
+	// BackfillFullRatio is the used fraction at which an OSD gets no more data from other OSDs. The default is 0.9.
+	//
 	// +optional
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:Type=number
-	// +kubebuilder:validation:XValidation:rule="self == 0.0",message="spec.storage.backfillFullRatio: leave it out, and run `kubectl holdfast ceph -- osd set-backfillfull-ratio RATIO`"
+	// +kubebuilder:validation:XValidation:rule="self >= 0.0 && self <= 0.965",message="spec.storage.backfillFullRatio: want a ratio of at most 0.965, because an OSD that is fuller drops all writes"
 	BackfillFullRatio json.Number `json:"backfillFullRatio,omitempty"`
+	// NearFullRatio is the used fraction of an OSD at which Ceph warns. The default is 0.85.
+	//
 	// +optional
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:Type=number
-	// +kubebuilder:validation:XValidation:rule="self == 0.0",message="spec.storage.nearFullRatio: leave it out, and run `kubectl holdfast ceph -- osd set-nearfull-ratio RATIO`"
+	// +kubebuilder:validation:XValidation:rule="self >= 0.0 && self <= 0.965",message="spec.storage.nearFullRatio: want a ratio of at most 0.965, because an OSD that is fuller drops all writes"
 	NearFullRatio json.Number `json:"nearFullRatio,omitempty"`
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="false",message="spec.storage.store: all OSDs use BlueStore: leave it out"

@@ -108,3 +108,8 @@ func (m OSDMap) OSD(id int) (OSD, bool) {
 	}
 	return m.OSDs[i], true
 }
+
+// OSDSetRatio sets the ratio "full", "backfillfull" or "nearfull".
+func OSDSetRatio(ctx context.Context, c Conn, name string, ratio float64) error {
+	return mon(ctx, c, "osd set-"+name+"-ratio", args{"ratio": ratio})
+}

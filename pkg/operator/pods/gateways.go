@@ -19,6 +19,8 @@ type Gateways struct {
 	Instances int32
 	// The ports of the Service. If Plain is 0, only TLS is served.
 	Plain, TLS int32
+	// The same ports on the nodes, or 0 for none.
+	HostPlain, HostTLS int32
 	// Certificate and Key are the TLS certificate and private key, in PEM format.
 	Certificate, Key []byte
 	Keyring          []byte
@@ -67,7 +69,8 @@ func (c Cluster) GatewayService(g Gateways) *corev1.Service {
 	}
 }
 
-// Gateways returns the gateways' Deployment. An update starts a new pod before it stops an old one.
+// Gateways returns the gateways' Deployment. An update starts a new pod before it stops an old one, unless the new one may need the
+// old one's port on the node.
 func (c Cluster) Gateways(g Gateways) *appsv1.Deployment {
 	c.HostNetwork = false // clients use the Service, and two gateways may share a node
 	r := g.Ref()
@@ -77,6 +80,10 @@ func (c Cluster) Gateways(g Gateways) *appsv1.Deployment {
 		Type: appsv1.RollingUpdateDeploymentStrategyType, RollingUpdate: &appsv1.RollingUpdateDeployment{
 			MaxUnavailable: new(intstr.FromInt32(0)), MaxSurge: new(intstr.FromInt32(1)),
 		},
+	}
+	if g.HostPlain+g.HostTLS > 0 {
+		update := d.Spec.Strategy.RollingUpdate
+		update.MaxUnavailable, update.MaxSurge = update.MaxSurge, update.MaxUnavailable
 	}
 	sum := sha256.Sum256(slices.Concat(g.Certificate, g.Keyring, fmt.Append(nil, daemon.GatewayOptions())))
 	d.Spec.Template.Annotations[annotationFiles] = hex.EncodeToString(sum[:8])
@@ -90,10 +97,12 @@ func (c Cluster) Gateways(g Gateways) *appsv1.Deployment {
 	container := &spec.Containers[0]
 	container.VolumeMounts = append(container.VolumeMounts, corev1.VolumeMount{Name: "s3", MountPath: gatewayDir, ReadOnly: true})
 	container.Args = append(container.Args, "--s3-certificate="+gatewayDir, fmt.Sprint("--s3-tls-port=", tlsPort))
-	container.Ports = []corev1.ContainerPort{{Name: "https", ContainerPort: tlsPort, Protocol: corev1.ProtocolTCP}}
+	container.Ports = []corev1.ContainerPort{{Name: "https", ContainerPort: tlsPort, HostPort: g.HostTLS, Protocol: corev1.ProtocolTCP}}
 	if g.Plain != 0 {
 		container.Args = append(container.Args, fmt.Sprint("--s3-port=", plainPort))
-		container.Ports = append(container.Ports, corev1.ContainerPort{Name: "http", ContainerPort: plainPort, Protocol: corev1.ProtocolTCP})
+		container.Ports = append(container.Ports, corev1.ContainerPort{
+			Name: "http", ContainerPort: plainPort, HostPort: g.HostPlain, Protocol: corev1.ProtocolTCP,
+		})
 	}
 	container.ReadinessProbe.ProbeHandler = corev1.ProbeHandler{
 		HTTPGet: &corev1.HTTPGetAction{Path: "/", Port: intstr.FromInt32(tlsPort), Scheme: corev1.URISchemeHTTPS},

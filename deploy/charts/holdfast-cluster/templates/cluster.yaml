@@ -3,8 +3,8 @@
 {{- $_ := set $spec "mon" (merge ($spec.mon | default dict) $cluster.spec.mon) }}
 {{- /* Disk selectors add up, so merging the default into the user's would select further disks. */}}
 {{- if not (hasKey $spec "storage") }}
-  {{- /* An upgrade loses the user's selection if -f is forgotten. It must then take no disk without an approval. */}}
-  {{- $_ = set $spec "storage" (.Release.IsUpgrade | ternary (dict "useAllDevices" true) $cluster.spec.storage) }}
+  {{- /* The values may have lost the user's selection. Only the operator can tell, because Argo CD renders every upgrade as an install. */}}
+  {{- $_ = set $spec "storage" (merge (dict "matchIsDefault" true) $cluster.spec.storage) }}
 {{- end }}
 {{- if .Values.toolbox.enabled }}{{ $_ = set $spec "toolbox" (dict "enabled" true) }}{{ end }}
 

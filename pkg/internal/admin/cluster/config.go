@@ -19,13 +19,16 @@ type Options = map[string]map[string]string
 const optionsKey = "holdfast/ceph-config"
 
 // EnsureOptions sets the user's options, and restores the default of each option that an earlier call set and that is no longer listed.
-func EnsureOptions(ctx context.Context, c cephadmin.Conn, desired Options) error {
+// An option that Ceph refuses does not affect the others. It is returned with the reason, and the next call tries it again.
+func EnsureOptions(ctx context.Context, c cephadmin.Conn, desired Options) (refused []string, err error) {
+	desired = maps.Clone(desired)
+	maps.DeleteFunc(desired, func(_ string, options map[string]string) bool { return len(options) == 0 })
 	previous := Options{}
 	if err := loadJSON(ctx, c, optionsKey, &previous); err != nil {
-		return err
+		return nil, err
 	}
 	if maps.EqualFunc(previous, desired, maps.Equal) {
-		return nil
+		return nil, nil
 	}
 	// Record the options with placeholder values first. If Ceph refuses one, the next attempt then knows which options may have been set,
 	// and does not assume that any value was applied.
@@ -39,22 +42,32 @@ func EnsureOptions(ctx context.Context, c cephadmin.Conn, desired Options) error
 		}
 	}
 	if err := storeJSON(ctx, c, optionsKey, touched); err != nil {
-		return err
+		return nil, err
 	}
-	for who, name := range sortedOptions(desired) {
-		if err := cephadmin.ConfigSet(ctx, c, who, name, desired[who][name]); err != nil {
-			return fmt.Errorf("set %s of %s: %w", name, who, err)
+	for who, name := range sortedOptions(touched) {
+		value, stays := desired[who][name]
+		switch {
+		case !stays:
+			if err = cephadmin.ConfigRemove(ctx, c, who, name); err == nil || errors.Is(err, fault.Invalid) { // it may never have been set
+				delete(touched[who], name)
+				continue
+			}
+		case previous[who][name] != value:
+			err = cephadmin.ConfigSet(ctx, c, who, name, value)
+		default:
+			err = nil
+		}
+		switch {
+		case err == nil:
+			touched[who][name] = value
+		case errors.Is(err, fault.Invalid):
+			refused = append(refused, fmt.Sprintf("Ceph refuses the option %s in section %s: %v", name, who, err))
+		default:
+			return refused, fmt.Errorf("change the option %s of %s: %w", name, who, err)
 		}
 	}
-	for who, name := range sortedOptions(previous) {
-		if _, stays := desired[who][name]; stays {
-			continue
-		}
-		if err := cephadmin.ConfigRemove(ctx, c, who, name); err != nil {
-			return fmt.Errorf("reset option %s for %s to its default: %w", name, who, err)
-		}
-	}
-	return storeJSON(ctx, c, optionsKey, desired)
+	maps.DeleteFunc(touched, func(_ string, options map[string]string) bool { return len(options) == 0 })
+	return refused, storeJSON(ctx, c, optionsKey, touched)
 }
 
 // sortedOptions yields the section and the name of each option.

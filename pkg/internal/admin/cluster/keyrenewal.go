@@ -1,11 +1,11 @@
 package cluster
 
 import (
-	"maps"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -58,6 +59,27 @@ func EnsureLimits(ctx context.Context, c cephadmin.Conn, name string, limits Lim
 		}
 		if err := cephadmin.PoolSet(ctx, c, name, option, value); err != nil {
 			return fmt.Errorf("set the option %s of pool %s: %w", option, name, err)
+		}
+	}
+	return nil
+}
+
+// EnsurePoolFlags gives flags such as nodelete the value on, if the pool exists.
+func EnsurePoolFlags(ctx context.Context, c cephadmin.Conn, name string, flags []string, on bool) error {
+	if len(flags) == 0 {
+		return nil
+	}
+	m, err := cephadmin.OSDDump(ctx, c)
+	if err != nil {
+		return fmt.Errorf("read the flags of pool %s: %w", name, err)
+	}
+	pool, exists := m.Pool(name)
+	for _, flag := range flags {
+		if !exists || slices.Contains(strings.Split(pool.Flags, ","), flag) == on {
+			continue
+		}
+		if err := cephadmin.PoolSet(ctx, c, name, flag, strconv.FormatBool(on)); err != nil {
+			return fmt.Errorf("change the flag %s of pool %s: %w", flag, name, err)
 		}
 	}
 	return nil

@@ -1,0 +1,36 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+)
+
+// annotationDefaultMatch is set on the identity of a cluster that was created with the chart's default selector, for as long as the spec
+// keeps that selector. The identity outlives the CephCluster, so a recreated CephCluster does not count as a new cluster.
+const annotationDefaultMatch = "holdfast.io/default-match"
+
+// trustDefaultMatch clears spec.MatchIsDefault if the cluster has always had that selector. Otherwise the user's selection has probably
+// been lost from the chart's values, and selectorsOf asks for an approval.
+func (id identity) trustDefaultMatch(ctx context.Context, api client.Client, spec *v1alpha1.StorageSpec, isNew bool) error {
+	trusted, byDefault := id.secret.Annotations[annotationDefaultMatch], ""
+	if spec.MatchIsDefault {
+		byDefault = spec.Match
+	}
+	if trusted != byDefault && (isNew || trusted != "") {
+		before := id.secret.DeepCopy()
+		delete(id.secret.Annotations, annotationDefaultMatch)
+		if isNew && byDefault != "" {
+			metav1.SetMetaDataAnnotation(&id.secret.ObjectMeta, annotationDefaultMatch, byDefault)
+		}
+		if err := api.Patch(ctx, id.secret, client.MergeFrom(before), fieldOwner); err != nil {
+			return fmt.Errorf("record the cluster's default selection of disks: %w", err)
+		}
+	}
+	spec.MatchIsDefault = id.secret.Annotations[annotationDefaultMatch] != byDefault
+	return nil
+}

@@ -1,0 +1,86 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+// isOwn reports whether an operator of any version has created an object. The label survives the deletion of a CephCluster, and a restore
+// from a saved copy.
+func isOwn(object client.Object) bool {
+	isOperator := func(f metav1.ManagedFieldsEntry) bool { return f.Manager == string(fieldOwner) }
+	isHoldfast := func(o metav1.OwnerReference) bool { return strings.HasPrefix(o.APIVersion, v1alpha1.Version.Group+"/") }
+	return object.GetLabels()[pods.LabelCluster] != "" || slices.ContainsFunc(object.GetManagedFields(), isOperator) ||
+		slices.ContainsFunc(object.GetOwnerReferences(), isHoldfast)
+}
+
+// isShared reports whether an object belongs to the CSI services, which users may have installed and configured before the operator.
+// runService and applySecret decide which of those objects the operator changes.
+func isShared(object client.Object) bool {
+	_, isService := object.(*unstructured.Unstructured)
+	_, isSecret := object.(*corev1.Secret)
+	return isService || isSecret && strings.HasPrefix(object.GetName(), "holdfast-csi-")
+}
+
+// checkOwnership refuses to write an object whose name is taken by another program. Rook names its objects as Holdfast names those of a
+// CephCluster called rook-ceph.
+func checkOwnership(ctx context.Context, api client.Client, wanted client.Object) error {
+	if isShared(wanted) {
+		return nil
+	}
+	kind := wanted.GetObjectKind().GroupVersionKind().Kind
+	existing, err := readUncached(ctx, api, wanted)
+	if err != nil {
+		return fmt.Errorf("check who owns the %s %s: %w", kind, wanted.GetName(), err)
+	}
+	if existing == nil || isOwn(existing) {
+		return nil
+	}
+	owner := "was not created by Holdfast"
+	if o := metav1.GetControllerOf(existing); o != nil {
+		owner = fmt.Sprintf("belongs to the %s %s of %s", o.Kind, o.Name, o.APIVersion)
+	}
+	return fault.New(fault.Precondition, "the %s %s already exists and %s, so the operator does not change it: use another namespace for "+
+		"Holdfast, or another name for its resource, or delete the %[1]s if nothing needs it", kind, wanted.GetName(), owner)
+}
+
+// readUncached returns the existing object of the same kind and name, or nil. The cache has only the operator's own objects.
+func readUncached(ctx context.Context, api client.Client, like client.Object) (client.Object, error) {
+	if _, isBudget := like.(*policyv1.PodDisruptionBudget); isBudget { // the operator may only list these
+		var list policyv1.PodDisruptionBudgetList
+		err := api.List(ctx, &list, client.InNamespace(like.GetNamespace()))
+		if i := slices.IndexFunc(list.Items, func(b policyv1.PodDisruptionBudget) bool { return b.Name == like.GetName() }); i >= 0 {
+			return &list.Items[i], nil
+		}
+		return nil, err
+	}
+	existing := &unstructured.Unstructured{}
+	existing.SetGroupVersionKind(like.GetObjectKind().GroupVersionKind())
+	if err := api.Get(ctx, client.ObjectKeyFromObject(like), existing); err != nil {
+		return nil, client.IgnoreNotFound(err)
+	}
+	return existing, nil
+}
+
+// deleteOwn deletes the object of this kind and name if the operator has created it. It overwrites its argument.
+func deleteOwn(ctx context.Context, api client.Client, object client.Object) error {
+	object.SetLabels(nil)
+	object.SetOwnerReferences(nil)
+	err := api.Get(ctx, client.ObjectKeyFromObject(object), object)
+	if err == nil && isOwn(object) {
+		err = api.Delete(ctx, object)
+	}
+	return client.IgnoreNotFound(err)
+}

@@ -1,0 +1,114 @@
+package operator
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+func ofRook(name string) metav1.ObjectMeta {
+	m := metaOf(name)
+	m.OwnerReferences = []metav1.OwnerReference{
+		{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Name: "rook", UID: "2", Controller: new(true)},
+	}
+	return m
+}
+
+func TestRooksMonitorServiceIsNotTaken(t *testing.T) {
+	service := &corev1.Service{ObjectMeta: ofRook("ceph-mon-a"), Spec: corev1.ServiceSpec{Selector: map[string]string{"app": "rook-ceph-mon"}}}
+	c := bed(t, node("n1"), node("n2"), node("n3"), service)
+	if message := c.waits(t); !strings.Contains(message, "Service ceph-mon-a already exists and belongs to the CephCluster rook") {
+		t.Error(message)
+	}
+	if noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(service), service)); len(service.Spec.Selector) != 1 {
+		t.Errorf("the Service selects %v", service.Spec.Selector)
+	}
+}
+
+func TestObjectsOfOtherProgramsAreNeitherChangedNorDeleted(t *testing.T) {
+	objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name}
+	budget := &policyv1.PodDisruptionBudget{TypeMeta: metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"}}
+	budget.ObjectMeta = metaOf("ceph-osd")
+	manager := &appsv1.Deployment{ObjectMeta: ofRook("ceph-mgr-b")}
+	c := bed(t, manager, &corev1.Secret{ObjectMeta: metaOf("ceph-mgr-b")}, &policyv1.PodDisruptionBudget{ObjectMeta: ofRook("ceph-osd")})
+	for _, wanted := range []client.Object{objects.Manager("b"), objects.Keyring(managers(2)[1], nil), budget} {
+		if err := c.apply(t.Context(), wanted); !errors.Is(err, fault.Precondition) {
+			t.Errorf("%T: %v", wanted, err)
+		}
+	}
+	noError(t, deleteOwn(t.Context(), c.Client, objects.Manager("b")))
+	noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(manager), manager))
+}
+
+func TestEarlierObjectsOfTheOperatorCountAsItsOwn(t *testing.T) {
+	saved, err := newIdentity(name, name.Name, bed(t).Ceph, "f")
+	noError(t, err)
+	for what, m := range map[string]metav1.ObjectMeta{
+		"a saved identity":          saved.ObjectMeta,
+		"kept after a deletion":     {Labels: map[string]string{pods.LabelCluster: name.Name}},
+		"of a released operator":    {ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "holdfast-operator"}}},
+		"owned by another resource": {OwnerReferences: []metav1.OwnerReference{{APIVersion: v1alpha1.Version.String()}}},
+	} {
+		if !isOwn(&corev1.Secret{ObjectMeta: m}) {
+			t.Errorf("%s: the object is refused", what)
+		}
+	}
+}
+
+func TestVolumesAdoptedFromCephCSIPreventTheDeletion(t *testing.T) {
+	volume := func(name, driver, cluster string) client.Object {
+		handle := "0001-0009-" + cluster + "-0000000000000001-11111111-2222-3333-4444-555555555555"
+		v := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		v.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: driver, VolumeHandle: handle}
+		return v
+	}
+	c := bed(t, volume("adopted", string(storage.CephFS), "rook-ceph"), volume("not-adopted", "cephfs.csi.ceph.com", "rook-ceph"),
+		volume("elsewhere", string(storage.CephFS), "elsewhere"), &corev1.ConfigMap{
+			ObjectMeta: metaOf(kubejoin.ConfigMap), Data: map[string]string{kubejoin.MapFile: `[
+				{"clusterID": "f", "cephCSI": {"clusterIDs": ["rook-ceph"]}}, {"clusterID": "g", "cephCSI": {"clusterIDs": ["elsewhere"]}}]`},
+		})
+	holds, err := c.describeVolumes(t.Context(), "f", func(h volumeid.Handle) bool {
+		return h.Driver == storage.CephFS && h.Pool == 1 && h.Cluster == "f"
+	})
+	if err != nil || holds != "the volume of adopted" {
+		t.Errorf("the cluster holds %q, %v", holds, err)
+	}
+}
+
+func TestTheChartsDefaultTakesDisksOnlyInAClusterThatAlwaysHadIt(t *testing.T) {
+	byDefault := v1alpha1.StorageSpec{Match: "size=100GB..", MatchIsDefault: true}
+	chosen := v1alpha1.StorageSpec{Match: "model=ACME*"}
+	for history, c := range map[string]struct {
+		specs []v1alpha1.StorageSpec
+		takes bool
+	}{
+		"created with it":        {[]v1alpha1.StorageSpec{byDefault, byDefault}, true},
+		"created without it":     {[]v1alpha1.StorageSpec{chosen, byDefault}, false},
+		"narrowed and then lost": {[]v1alpha1.StorageSpec{byDefault, chosen, byDefault}, false},
+	} {
+		api := bed(t)
+		var selection diskSelection
+		for i, spec := range c.specs {
+			id, err := ensureIdentity(t.Context(), api.Client, name, api.Ceph, "")
+			noError(t, err)
+			noError(t, id.trustDefaultMatch(t.Context(), api.Client, &spec, i == 0))
+			selection = diskSelectionOf(spec, "n1", nil)
+		}
+		if (selection.Matches != nil) != c.takes || selection.rest == c.takes {
+			t.Errorf("%s: the selection is %+v", history, selection)
+		}
+	}
+}
