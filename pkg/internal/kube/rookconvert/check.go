@@ -9,24 +9,22 @@ import (
 )
 
 // check reports the parts of a normalized node that the API server would reject. It returns false if the caller must remove the node.
-func (c *conversion) check(n *node, s *schema) (keep bool) {
+func (c *conversion) check(n *node, s *schema) (keep bool) { return c.checkBelow(n, s, s) }
+
+func (c *conversion) checkBelow(n *node, s, root *schema) (keep bool) {
 	before := len(c.notes)
 	for _, key := range n.keys() {
 		child, field := n.get(key), s.field(key)
 		switch {
 		case child.accepted:
-		case field == nil && child.isZero():
-			c.dropKey(n, key, "it is not set")
-		case field == nil && child.optional:
-			c.dropKey(n, key, "Holdfast has no such setting")
 		case field == nil:
-			c.refuse(child, "Holdfast has no such field: correct it, or remove it from the input if you do not need it")
-		case !c.check(child, field) || s.omits(key, child):
+			c.checkUnknown(n, key, s, root)
+		case !c.checkBelow(child, field, root) || s.omits(key, child):
 			n.take(key)
 		}
 	}
 	for i, item := range n.items {
-		c.check(item, s.Items)
+		c.checkBelow(item, s.Items, root)
 		if len(s.ListKeys) == 1 && repeats(n.items[:i], item, s.ListKeys[0]) {
 			c.refuse(item, "an earlier entry has the same %s: remove one", s.ListKeys[0])
 		}

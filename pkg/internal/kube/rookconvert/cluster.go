@@ -14,7 +14,7 @@ const optionalOfCluster = `skipUpgradeChecks continueUpgradeAfterChecksEvenIfNot
 	disruptionManagement.pgHealthCheckTimeout disruptionManagement.pgHealthyRegex
 	disruptionManagement.manageMachineDisruptionBudgets disruptionManagement.machineDisruptionBudgetNamespace
 	storage.allowDeviceClassUpdate storage.allowOsdCrushWeightUpdate storage.scheduleAlways storage.flappingRestartIntervalHours
-	storage.osdMaxUpdatesInParallel storage.fullRatio storage.backfillFullRatio storage.nearFullRatio storage.migration`
+	storage.osdMaxUpdatesInParallel storage.migration`
 
 func (c *conversion) convertCluster(o *object) {
 	if o == nil {
@@ -27,10 +27,14 @@ func (c *conversion) convertCluster(o *object) {
 	}
 	spec := o.body
 	if c.home == c.Namespace {
-		c.warn(o.source, "this is also Rook's namespace: while Rook runs, the names of Deployments and Secrets can collide")
+		c.warn(o.source, "this is also Rook's namespace: while Rook runs, the operator cannot create objects whose names Rook has taken")
 	}
 	c.dropRookMachinery(spec)
 	c.convertNetwork(spec)
+	if count := spec.get("mon", "count"); count.integer() == 2 || count.integer() == 4 {
+		c.warn(spec.get("mon").set("count", int64(3)), "it becomes 3, because an even number of monitors survives no more failures than "+
+			"one monitor less: with fewer than three nodes, set 1")
+	}
 	c.convertManagers(spec.get("mgr"))
 	c.convertDashboard(spec.get("dashboard"))
 	c.convertConfig(spec)
@@ -140,6 +144,10 @@ func (c *conversion) convertManagers(mgr *node) {
 		}[module.get("name").str()]
 		if why != "" {
 			c.note(module, Dropped, "%s", why)
+		}
+		if slices.Contains([]string{"cephadm", "diskprediction_local", "k8sevents"}, module.get("name").str()) {
+			c.warn(module, "this module is dropped, because Holdfast's image lacks it")
+			return false
 		}
 		return why == ""
 	})

@@ -3,6 +3,7 @@ package rookconvert
 import (
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -51,6 +52,8 @@ func (c *conversion) convertOption(spec, options *node, name string) {
 		c.convertRange(spec, strings.TrimSuffix(name, "_network"), options.take(name))
 	case slices.Contains([]string{"ms_cluster_mode", "ms_service_mode", "ms_client_mode"}, name):
 		c.refuse(option, "the operator sets this option: remove it, and use network.connections.encryption")
+	case ratioFields[name] != "":
+		c.convertRatio(spec.ensure("storage"), ratioFields[name], options.take(name))
 	case name == "osd_pool_default_min_size":
 		c.convertDefaultMinSize(option)
 	case name == "osd_crush_initial_weight":
@@ -60,6 +63,24 @@ func (c *conversion) convertOption(spec, options *node, name string) {
 		c.dropKey(options, name, "the operator sets this option for the new cluster")
 	case strings.HasPrefix(name, "mgr/dashboard/"), strings.HasPrefix(name, "mgr/rook/"):
 		c.dropKey(options, name, "this option belongs to a manager module that Holdfast does not run")
+	}
+}
+
+// ratioFields has the field of spec.storage for each option that the monitors refuse to store. Ceph reads those only for a new cluster.
+var ratioFields = map[string]string{
+	"mon_osd_full_ratio": "fullRatio", "mon_osd_backfillfull_ratio": "backfillFullRatio", "mon_osd_nearfull_ratio": "nearFullRatio",
+}
+
+func (c *conversion) convertRatio(storage *node, field string, option *node) {
+	ratio, err := strconv.ParseFloat(option.str(), 64)
+	switch {
+	case !storage.get(field).isZero():
+		c.note(option, Dropped, "storage.%s overrides it", field)
+	case err != nil || !(ratio > 0 && ratio <= 1):
+		c.refuse(option, "want a ratio such as 0.9")
+	default:
+		storage.put(field, newScalar(option.at, ratio))
+		c.note(option, Changed, "it becomes storage.%s", field)
 	}
 }
 

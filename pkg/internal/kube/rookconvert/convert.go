@@ -161,6 +161,7 @@ func (c *conversion) convertObjects() {
 		valid := c.convertMetadata(o)
 		return !c.normalize(o.body, c.bodySchema(o)) || !valid || c.isBuiltInPool(o)
 	})
+	c.objects = slices.DeleteFunc(slices.Clone(c.objects), c.moveIntoStore)
 	for _, o := range c.objects {
 		if o.kind == "CephCluster" && o != c.find(o.kind, "") {
 			c.refuse(o.source, "the input has more than one CephCluster: convert each cluster separately; "+

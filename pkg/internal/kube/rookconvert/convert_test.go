@@ -71,7 +71,7 @@ func TestInputsKeepTheirMeaning(t *testing.T) {
 		"ceph.conf wins": {"{cephClusterSpec: {cephConfig: {osd: {a-b: 1}}}, configOverride: \"[osd]\\na b = '2 #' # c\"}", "osd:{a_b:2 #}", ""},
 		"one copy":       {resource("CephBlockPool", "replicated: {size: 1}"), "requireSafeReplicaSize:false", "added"},
 		"only TLS":       {resource("CephObjectStore", "gateway: {securePort: 443}"), "port:0", ""},
-		"a ratio":        {disksWith("fullRatio: 0.9"), "", "dropped: spec.storage.fullRatio: run `kubectl holdfast ceph"},
+		"a ratio":        {disksWith("fullRatio: 0.9"), "fullRatio:0.9", ""},
 		"encrypted nodes": {clusterWith("storage: {useAllDevices: true, nodes: [{name: a, config: {encryptedDevice: true}}]}"),
 			"config:{encryptedDevice:true},nodes:[{name:a}]", ""},
 		"a DB device stays with its nodes": {clusterWith("storage: {devices: [{name: sdb, config: {metadataDevice: /dev/disk/by-id/x}}], " +
@@ -117,7 +117,7 @@ func TestWhatCannotBeKeptIsRefusedByItsField(t *testing.T) {
 	for input, want := range map[string]string{
 		clusterWith("stroage: {useAllNodes: true}"):                                         "spec.stroage: Holdfast has no such field",
 		clusterWith("dashboard: {colour: red}"):                                             "spec.dashboard.colour: ",
-		clusterWith("mon: {count: 2}"):                                                      "spec.mon.count: want 1, 3 or 5",
+		clusterWith("mon: {count: 7}"):                                                      "spec.mon.count: want 1, 3 or 5",
 		clusterWith("external: {enable: true}"):                                             "spec.external.enable: ",
 		clusterWith("network: {provider: multus}"):                                          "spec.network.provider: ",
 		clusterWith("security: {kms: {tokenSecretName: a}}"):                                "spec.security.kms: ",

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // selectors lists Rook's disk selectors. In Rook, a node inherits each selector that it does not set from the cluster, and only the first
@@ -126,6 +127,8 @@ func (c *conversion) convertSelector(level *node) {
 	switch filter := cmp.Or(level.get("deviceFilter"), level.get("devicePathFilter")); {
 	case mentionsPartition.MatchString(filter.str()):
 		c.refuse(filter, "a filter selects only whole disks: list partitions in devices")
+	case filter == level.get("deviceFilter") && strings.Contains(filter.str(), "/") && !strings.Contains(filter.str(), "|"):
+		c.warn(filter, "this filter selects no disk, because it is compared with names such as sdb: use devicePathFilter for paths")
 	case filter == level.get("deviceFilter"):
 		c.warn(filter, needsApproval+", and never on partitions")
 	case kernelPath.MatchString(filter.str()):

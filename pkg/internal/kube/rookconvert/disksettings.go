@@ -66,7 +66,14 @@ func (c *conversion) convertEncryption(storage *node, scopes []scope, levels []*
 	const key = "encryptedDevice"
 	var all []*node
 	for _, s := range scopes {
-		all = append(all, settingsOf(storage, s, key)...)
+		inherited := cmp.Or(s.settings.get("config", key), storage.get("config", key))
+		for _, setting := range settingsOf(storage, s, key) {
+			if setting.str() == "false" && inherited.str() == "true" { // at most, a device turns encryption on
+				c.warn(setting, "Rook encrypts this disk although its field says otherwise, and so does Holdfast")
+				setting = inherited
+			}
+			all = append(all, setting)
+		}
 	}
 	on := slices.DeleteFunc(slices.Clone(all), func(n *node) bool { return n.isNull() || n.str() == "false" })
 	for _, n := range on {

@@ -3,6 +3,7 @@ package rookconvert
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 
@@ -47,6 +48,14 @@ func (c *conversion) convertStorageObject(o *object) {
 		}
 	case "CephObjectStoreUser":
 		c.drop(spec, "clusterNamespace", "the user and its Secret move to the store's namespace")
+		for _, key := range []string{"maxSize", "maxObjects"} {
+			if quota := spec.get("quotas", key); quota.str() == "0" {
+				c.refuse(quota, "in Rook, 0 lets the user store nothing, and in Holdfast it means no limit: set 1, or remove this field")
+			}
+		}
+		if buckets := spec.get("quotas", "maxBuckets"); buckets.str() == "0" {
+			c.warn(spec.get("quotas").take("maxBuckets"), "in Rook, 0 means no limit; the user can now create 1000 buckets")
+		}
 		c.warn(spec.get("keys"), "copy these Secrets to the namespace %s", c.Namespace)
 		c.warn(o.metadata.get("name"), "applications need the user's new Secret, ceph-object-user-%s-%s in the namespace %s",
 			spec.get("store").str(), o.name(), c.Namespace)
@@ -72,9 +81,7 @@ func (c *conversion) convertObjectStore(spec *node) {
 	gateway := spec.get("gateway")
 	c.convertDaemons(gateway)
 	c.warn(gateway.get("sslCertificateRef"), "create this Secret in the namespace %s, with the type kubernetes.io/tls", c.Namespace)
-	if gateway.get("hostNetwork").isTrue() {
-		c.warn(gateway.take("hostNetwork"), "it is dropped, because gateways use the pod network: clients must use the Service or an Ingress")
-	}
+	c.convertGatewayNetwork(gateway)
 	if gateway.get("port").isZero() && !gateway.get("securePort").isZero() {
 		gateway.set("port", int64(0)) // Holdfast's default would open a port without TLS
 	}
@@ -99,6 +106,10 @@ func (c *conversion) convertPool(pool *node, name, kind string) {
 	c.drop(pool, "application", "Holdfast sets each pool's application tag automatically")
 	parameters := pool.get("parameters")
 	const byPolicy = "Holdfast computes the number of PGs from the pool's policy and the OSDs (docs/operator-reference.md)"
+	c.convertExpectedSize(pool)
+	if replicated := pool.get("replicated"); replicated.get("replicasPerFailureDomain").integer() <= 1 {
+		c.drop(replicated, "subFailureDomain", "Rook reads it only if replicasPerFailureDomain is at least 2")
+	}
 	c.drop(parameters, "pg_num pgp_num pg_num_min pg_num_max pg_autoscale_mode pg_autoscale_bias bulk target_size_ratio target_size_bytes",
 		byPolicy)
 	c.drop(pool.get("replicated"), "targetSizeRatio", byPolicy)
@@ -139,6 +150,23 @@ func (c *conversion) convertPool(pool *node, name, kind string) {
 		}
 	}
 	markOptional(pool, "enableRBDStats enableCrushUpdates erasureCoded.algorithm")
+}
+
+// cephSize matches a size as Ceph's options take it. Its units are binary.
+var cephSize = regexp.MustCompile(`^([1-9][0-9]*)(?:([KMGTP])i?)?B?$`)
+
+// convertExpectedSize turns the autoscaler's hint into the input of Holdfast's own planning.
+func (c *conversion) convertExpectedSize(pool *node) {
+	size := pool.get("parameters", "target_size_bytes")
+	m := cephSize.FindStringSubmatch(size.str())
+	if m == nil || pool.get("policy", "bytes") != nil {
+		return
+	}
+	if m[2] != "" {
+		m[2] += "i"
+	}
+	pool.ensure("policy").put("bytes", newScalar(size.at, m[1]+m[2]))
+	c.note(pool.get("parameters").take("target_size_bytes"), Changed, "it becomes policy.bytes, which determines the number of PGs")
 }
 
 // convertMinSize drops a pool's min_size, unless the pool would then accept writes with fewer copies or chunks than before.

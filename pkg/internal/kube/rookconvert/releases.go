@@ -276,7 +276,7 @@ func (c *conversion) argoRelease(source *node, namespace string) release {
 
 // listOf returns the items of a field that must be a list.
 func (c *conversion) listOf(n *node) []*node {
-	if !n.isNull() && !n.isList() {
+	if !n.isNull() && !n.isList() && (!n.isMap() || !n.isEmpty()) { // Helm's templates find no items in {}
 		c.refuse(n, "want a list")
 	}
 	return n.list()

@@ -1,0 +1,73 @@
+package rookconvert
+
+import (
+	"strings"
+	"testing"
+)
+
+func namedPool(name, spec string) string {
+	return strings.Replace(resource("CephBlockPool", spec), "name: one", "name: "+name, 1)
+}
+
+func TestNothingDiffersFromRookWithoutALine(t *testing.T) {
+	const disks = "storage: {useAllNodes: true, useAllDevices: true}"
+	store := resource("CephObjectStore", "gateway: {port: 8080}")
+	for name, c := range map[string]struct{ input, output, note string }{
+		"a device cannot turn encryption off": {disksWith("config: {encryptedDevice: 'true'}, devices: [{name: a, config: {encryptedDevice: " +
+			"'false'}}]"), "config:{encryptedDevice:true}", "Rook encrypts this disk"},
+		"an unknown false": {resource("CephObjectStore", "auth: {keystone: {a: false}}"), "", "warning: spec.auth: Holdfast has no"},
+		"gateways of a cluster on the host network": {clusterWith("network: {provider: host}") + store, "gateway:{hostPort:8080,port:8080}",
+			"listen on the nodes"},
+		"gateways that leave the host network": {clusterWith("network: {provider: host}") +
+			resource("CephObjectStore", "gateway: {port: 80, hostNetwork: false}"), "gateway:{port:80}", ""},
+		"a store's data pool": {store + namedPool("one.rgw.buckets.data", "application: rgw, erasureCoded: {dataChunks: 4, codingChunks: 2}"),
+			"dataPool:{erasureCoded:{codingChunks:2,dataChunks:4},failureDomain:host}", "becomes the dataPool"},
+		"a store's other pools": {store + namedPool("log", "name: one.rgw.log, replicated: {size: 3}"), "[[{apiVersion:holdfast.io/v1alpha1," +
+			"kind:CephObjectStore", "layout of the store's metadataPool"},
+		"ratios in ceph.conf": {clusterWith("storage: {fullRatio: 0.9}, cephConfig: {global: {mon_osd_full_ratio: '.8', " +
+			"mon_osd_nearfull_ratio: '.7'}}"), "spec:{storage:{fullRatio:0.9,nearFullRatio:0.7}}", "becomes storage.nearFullRatio"},
+		"a module that the image lacks": {clusterWith("mgr: {modules: [{name: diskprediction_local, enabled: true}]}"), "spec:{}",
+			"image lacks"},
+		"a filter that selects nothing": {disksWith("deviceFilter: ^/dev/sdb"), "deviceFilter:^/dev/sdb", "selects no disk"},
+		"a misspelled field":            {clusterWith("dashbaord: {enabled: true}"), "spec:{}", "it probably means dashboard"},
+		"a misplaced field":             {clusterWith("mon: {modules: [{name: stats}]}"), "spec:{}", "it probably means spec.mgr.modules"},
+		"two monitors":                  {clusterWith("mon: {count: 2}, " + disks), "mon:{count:3}", "warning: spec.mon.count"},
+		"one monitor that may share its node": {clusterWith("mon: {count: 1, allowMultiplePerNode: true}, network: {provider: host}"),
+			"allowMultiplePerNode:true", ""},
+		"{} for a list": {"{cephBlockPools: {}, cephFileSystems: {}, cephObjectStores: {}, cephClusterSpec: {storage: {nodes: {}}}}",
+			"useAllNodes:true}}}],null]", ""},
+		"flags of a pool": {resource("CephBlockPool", "parameters: {nodelete: true, nosizechange: 'true'}"),
+			"parameters:{nodelete:true,nosizechange:true}", ""},
+		"a pool's expected size": {resource("CephBlockPool", "parameters: {target_size_bytes: 2T}"), "policy:{bytes:2Ti}", "policy.bytes"},
+		"a subFailureDomain without effect": {resource("CephBlockPool", "replicated: {size: 3, subFailureDomain: osd}"), "replicated:{size:3}",
+			"Rook reads it only"},
+		"counters for keys": {clusterWith("security: {cephx: {csi: {keyRotationPolicy: KeyGeneration, keyGeneration: 2}, " +
+			"rbdMirrorPeer: {a: b}}}"),
+			"security:{cephx:{csi:{keyGeneration:2,keyRotationPolicy:KeyGeneration}}}", "does not mirror"},
+	} {
+		result, output, notes := convert(t, c.input, Options{})
+		if !result.Converted || !strings.Contains(output, c.output) || !strings.Contains(notes, c.note) {
+			t.Errorf("%s: want %q and the note %q, got\n%s\n%s", name, c.output, c.note, output, notes)
+			continue
+		}
+		checkAccepted(t, result)
+	}
+}
+
+func TestRestrictionsAreNeverDropped(t *testing.T) {
+	for input, want := range map[string]string{
+		resource("CephObjectStoreUser", "store: s, opMask: []"):              "spec.opMask: Holdfast cannot restrict",
+		resource("CephObjectStore", "protocols: {s3: {enabled: false}}"):     "spec.protocols: Holdfast cannot restrict",
+		resource("CephObjectStoreUser", "store: s, quotas: {maxObjects: 0}"): "spec.quotas.maxObjects: in Rook, 0",
+		resource("CephObjectStoreUser", "store: s, quotas: {maxSize: '0'}"):  "spec.quotas.maxSize: in Rook, 0",
+		resource("CephObjectStoreUser", "store: s, qoutas: {maxSize: 1G}"):   "spec.qoutas: Holdfast has no such field",
+		clusterWith("deviceFilter: sdb"):                                     "spec.deviceFilter: Holdfast has no such field",
+		clusterWith("network: {connections: {encrption: {enabled: true}}}"):  "spec.network.connections.encrption: Holdfast has no",
+		namedPool("shared", "application: rgw"):                              "this is a pool of an object store",
+		disksWith("nearFullRatio: 0.9, fullRatio: 0.8"):                      "spec.storage: want nearFullRatio <= backfillFullRatio",
+	} {
+		if result, _, notes := convert(t, input, Options{}); result.Converted || !strings.Contains(notes, "refused: "+want) {
+			t.Errorf("%s: want the refusal %q, got\n%s", input, want, notes)
+		}
+	}
+}
