@@ -91,11 +91,14 @@ var neighbours = map[string][]string{
 	"csi/journal": {"csi/clustermap", "csi/record"},
 	"pkg/agent":   {"pkg/agent/uplink"},
 	"pkg/command": {"*"},
-	"pkg/daemon":  {"pkg/ceph/native", "pkg/internal/kube/kubectl"}, // for the key format, and for paths in a pod
-	"pkg/durable": {"*"},
-	"pkg/obs":     {"*"},
-	"pkg/keylock": {"pkg/flight"},
-	"pkg/process": {"deploy", "csi/attach/keeper", "pkg/replaced", "pkg/rpc/localapi", "pkg/internal/machines/datadir"},
+	"pkg/daemon": { // for the key format, paths in a pod, and the users' names
+		"pkg/ceph/native", "pkg/internal/kube/kubectl", "pkg/internal/keys/csiuser",
+	},
+	"pkg/internal/keys/csiuser": {"pkg/ceph/native"},
+	"pkg/durable":               {"*"},
+	"pkg/obs":                   {"*"},
+	"pkg/keylock":               {"pkg/flight"},
+	"pkg/process":               {"deploy", "csi/attach/keeper", "pkg/replaced", "pkg/rpc/localapi", "pkg/internal/machines/datadir"},
 	"pkg/cephd": { // for the list of monitors, and the daemons' stores and sockets
 		"pkg/operator/pods", "pkg/rescue", "pkg/internal/admin/reconcile", "pkg/internal/machines/roster", "pkg/internal/supervisor/members",
 	},

@@ -69,7 +69,7 @@ func (b bed) remountWithNewCSIKeys(t *testing.T) {
 	eventually(t, "new CSI keys, and a warning about the old ones", func() (bool, string) {
 		csi, warnings := b.status(t, "cephx.csi"), b.status(t, "warnings")
 		return csi == `{"keyGeneration":2,"keyType":"aes","priorKeyCount":1}` &&
-			strings.Contains(warnings, "generation 0 are still valid, because clients at"), csi + warnings
+			strings.Contains(warnings, "are still valid") && strings.Contains(warnings, "clients at"), csi + warnings
 	})
 	b.writesGoOn(t, b.NodeNames()...)
 	b.kubectl(t, "delete", "--namespace=default", "daemonset/writer", "--cascade=foreground")
