@@ -2158,8 +2158,9 @@ spec:
                     type: number
                     x-kubernetes-validations:
                     - message: 'spec.storage.backfillFullRatio: want a ratio of at
-                        most 0.965, because an OSD that is fuller drops all writes'
-                      rule: self >= 0.0 && self <= 0.965
+                        most 0.96, because an OSD drops all writes at 0.97, even those
+                        that free space'
+                      rule: self >= 0.0 && self <= 0.96
                   config:
                     description: StorageConfig contains Rook's fields for laying out
                       OSDs.
@@ -2204,6 +2205,12 @@ spec:
                         or ''false'''
                       rule: '!has(self.encryptedDevice) || self.encryptedDevice in
                         [''true'', ''false'']'
+                  defaultMatch:
+                    description: |-
+                      DefaultMatch is the Helm chart's selector for values that select no disks. In a cluster that was created with it and has kept it, it
+                      takes the place of Match and UseAllDevices. In any other cluster it has no effect.
+                    maxLength: 1000
+                    type: string
                   deviceFilter:
                     description: DeviceFilter is a regular expression for kernel device
                       names, such as ^sd[b-d]$. Matching disks become OSDs only after
@@ -2276,9 +2283,10 @@ spec:
                       Ceph stops all writes. The default is 0.95.
                     type: number
                     x-kubernetes-validations:
-                    - message: 'spec.storage.fullRatio: want a ratio of at most 0.965,
-                        because an OSD that is fuller drops all writes'
-                      rule: self >= 0.0 && self <= 0.965
+                    - message: 'spec.storage.fullRatio: want a ratio of at most 0.96,
+                        because an OSD drops all writes at 0.97, even those that free
+                        space'
+                      rule: self >= 0.0 && self <= 0.96
                   match:
                     description: |-
                       Match selects disks by their properties: size=100GB.., rotational=false, model=WDC*. Blank disks that match become OSDs at once. A
@@ -2294,11 +2302,6 @@ spec:
                         command line: remove it, because the operator uses every matching
                         disk'
                       rule: '!self.matches(''(^|,) *count *='')'
-                  matchIsDefault:
-                    description: |-
-                      MatchIsDefault is set by the Helm chart if its values select no disks. Match then applies only in a cluster that was created with it
-                      and has kept it. In any other cluster, all blank disks wait for an approval instead.
-                    type: boolean
                   migration:
                     description: Refused is a Rook field that is only in the schema
                       so that the API server can reject it with a reason.
@@ -2314,8 +2317,9 @@ spec:
                     type: number
                     x-kubernetes-validations:
                     - message: 'spec.storage.nearFullRatio: want a ratio of at most
-                        0.965, because an OSD that is fuller drops all writes'
-                      rule: self >= 0.0 && self <= 0.965
+                        0.96, because an OSD drops all writes at 0.97, even those
+                        that free space'
+                      rule: self >= 0.0 && self <= 0.96
                   nodes:
                     description: Nodes restricts OSDs to the listed nodes. A node
                       inherits the settings that it omits.

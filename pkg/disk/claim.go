@@ -185,6 +185,9 @@ func Untaken(d storage.Disk) error {
 }
 
 func wipeAdvice(d storage.Disk) string {
+	if slices.ContainsFunc(d.Contents, func(c storage.Content) bool { return c.OSD != nil && c.OSD.UUID == "" }) {
+		return "another program, such as Rook, has set up this OSD and may still use it: use another disk"
+	}
 	return fmt.Sprintf("if its contents are no longer needed, run `holdfast disks wipe %s` to get the token for wiping it",
 		shell.Quote(string(d.ID)))
 }

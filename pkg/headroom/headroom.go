@@ -165,14 +165,23 @@ func RestoreLate(ctx context.Context, c Cluster, now time.Time) (float64, error)
 	return restore(ctx, c, &now)
 }
 
-func restore(ctx context.Context, c Cluster, now *time.Time) (float64, error) {
+// IsRaised reports whether a ratio is saved, which Restore will set.
+func IsRaised(ctx context.Context, c Cluster) (bool, error) {
+	_, raised, err := readSaved(ctx, c)
+	return raised, err
+}
+
+func readSaved(ctx context.Context, c Cluster) (text string, raised bool, err error) {
 	kept := map[string]string{}
-	if err := queryJSON(ctx, c, Command{Prefix: "config-key dump", Args: []Arg{{"key", key}}}, &kept); err != nil {
+	err = queryJSON(ctx, c, Command{Prefix: "config-key dump", Args: []Arg{{"key", key}}}, &kept)
+	text, raised = kept[key]
+	return text, raised, err
+}
+
+func restore(ctx context.Context, c Cluster, now *time.Time) (float64, error) {
+	text, raised, err := readSaved(ctx, c)
+	if err != nil || !raised {
 		return 0, err
-	}
-	text, raised := kept[key]
-	if !raised {
-		return 0, nil
 	}
 	var m savedRatio
 	if err := json.Unmarshal([]byte(text), &m); err != nil || m.Ratio <= 0 || m.Ratio > 1 {

@@ -267,9 +267,7 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	wrong := c.reconcileConfig(cluster, to, as, seen)                         // an error here must not block the OSDs
 	storage := c.reconcileStorage(ctx, cluster, objects, id, described, seen) // one node's error must not block the rest
 	c.reconcileModules(cluster, to, as, seen)
-	if err := c.guardCluster(ctx, cluster, id.fsid); err != nil {
-		return status, err
-	}
+	unguarded := c.guardCluster(ctx, cluster, id.fsid) // a damaged cluster map must not block the repairs
 	under, err := c.reconcileGrowth(ctx, cluster, monitors, seen)
 	if err != nil {
 		return status, err
@@ -278,7 +276,7 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	// In the task text, repairs come before other changes.
 	status.Task = joinTasks(refused, nodes, cmp.Or(approval, approvalRequest(cluster, status.Plans)), under, image.holdReason, keys,
 		id.deletionWarning())
-	return status, cmp.Or(started, storage, unrenewed, withReason(v1alpha1.ReasonConfigNotApplied, wrong),
+	return status, cmp.Or(started, storage, unguarded, unrenewed, withReason(v1alpha1.ReasonConfigNotApplied, wrong),
 		withReason(v1alpha1.ReasonImageRefused, image.refusalErr),
 		c.maintain(name, objects.Image, seen), c.reconcileCSI(ctx, cluster, id, described, seen),
 		c.reconcileToolbox(ctx, cluster, objects, id, described))

@@ -14,12 +14,12 @@ import (
 // keeps that selector. The identity outlives the CephCluster, so a recreated CephCluster does not count as a new cluster.
 const annotationDefaultMatch = "holdfast.io/default-match"
 
-// trustDefaultMatch clears spec.MatchIsDefault if the cluster has always had that selector. Otherwise the user's selection has probably
-// been lost from the chart's values, and selectorsOf asks for an approval.
+// trustDefaultMatch applies spec.DefaultMatch if the cluster has always had that selector. Otherwise the user's selection has probably
+// been lost from the chart's values, and the chart's useAllDevices asks for an approval, as it does with an older operator.
 func (id identity) trustDefaultMatch(ctx context.Context, api client.Client, spec *v1alpha1.StorageSpec, isNew bool) error {
 	trusted, byDefault := id.secret.Annotations[annotationDefaultMatch], ""
-	if spec.MatchIsDefault {
-		byDefault = spec.Match
+	if spec.Match == "" {
+		byDefault = spec.DefaultMatch
 	}
 	if trusted != byDefault && (isNew || trusted != "") {
 		before := id.secret.DeepCopy()
@@ -31,6 +31,8 @@ func (id identity) trustDefaultMatch(ctx context.Context, api client.Client, spe
 			return fmt.Errorf("record the cluster's default selection of disks: %w", err)
 		}
 	}
-	spec.MatchIsDefault = id.secret.Annotations[annotationDefaultMatch] != byDefault
+	if byDefault != "" && id.secret.Annotations[annotationDefaultMatch] == byDefault {
+		spec.Match, spec.UseAllDevices = byDefault, false
+	}
 	return nil
 }

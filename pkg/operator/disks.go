@@ -74,9 +74,6 @@ func selectorsOf(spec v1alpha1.StorageSpec, node string) (n v1alpha1.StorageNode
 		}
 	}
 	n.Match, n.Devices, n.UseAllDevices = spec.Match, spec.Devices, &spec.UseAllDevices
-	if spec.MatchIsDefault { // see trustDefaultMatch
-		n.Match, n.UseAllDevices = "", new(true)
-	}
 	n.DeviceFilter, n.DevicePathFilter = spec.DeviceFilter, spec.DevicePathFilter
 	return n
 }

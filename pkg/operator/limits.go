@@ -23,10 +23,7 @@ func (s *cephConnection) ensureLimits(ctx context.Context, w poolSpec) (err erro
 			}
 		}
 	}
-	if err := cephcluster.EnsureLimits(ctx, s, w.name, limits); err != nil {
-		return err
-	}
-	return s.ensureFlags(ctx, w, true)
+	return cephcluster.EnsureLimits(ctx, s, w.name, limits)
 }
 
 // ensureFlags applies those flags of a pool's spec that have the value on. Flags are cleared before a change of the pool and set after it,

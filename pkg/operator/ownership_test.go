@@ -89,7 +89,7 @@ func TestVolumesAdoptedFromCephCSIPreventTheDeletion(t *testing.T) {
 }
 
 func TestTheChartsDefaultTakesDisksOnlyInAClusterThatAlwaysHadIt(t *testing.T) {
-	byDefault := v1alpha1.StorageSpec{Match: "size=100GB..", MatchIsDefault: true}
+	byDefault := v1alpha1.StorageSpec{DefaultMatch: "size=100GB..", UseAllDevices: true}
 	chosen := v1alpha1.StorageSpec{Match: "model=ACME*"}
 	for history, c := range map[string]struct {
 		specs []v1alpha1.StorageSpec

@@ -100,8 +100,14 @@ func (s *cephConnection) reconcilePool(ctx context.Context, w poolSpec) (*v1alph
 	if errors.Is(err, pools.ErrTooFewDomains) {
 		refused, err = err, nil
 	}
+	if errors.Is(err, fault.Denied) && strings.Contains(err.Error(), "nosizechange") {
+		refused, err = fmt.Errorf(`pool %s keeps its copies and min_size until you set parameters.nosizechange to "false"`, w.name), nil
+	}
 	if err == nil {
 		err = s.ensureLimits(ctx, w)
+	}
+	if err == nil && refused == nil && change == nil {
+		err = s.ensureFlags(ctx, w, true)
 	}
 	now, seenErr := s.statusOf(ctx, w.name)
 	if now == nil {

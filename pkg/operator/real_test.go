@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -69,6 +70,8 @@ func TestWhatObjectsDescribeIsMadeInRealCeph(t *testing.T) {
 	// This must run before a file system without metadata servers exists, which could take over the servers.
 	run("metadata servers get a new image", b.testMDSUpgrade)
 	run("block pools", b.testBlockPools)
+	t.Run("flags, ratios and refused options", b.testSettings)
+	commands.Take()
 	run("file systems", b.testFilesystems)
 	run("groups of volumes", b.testVolumeGroups)
 	run("users", b.testUsers)
@@ -121,6 +124,34 @@ func (b *realBed) pool(t *testing.T, name string, spec v1alpha1.PoolSpec) (strin
 	}
 	now := p.Status.Pool
 	return fmt.Sprintf("%s %d/%d over %s", now.Type, now.Size, now.MinSize, now.FailureDomain), err
+}
+
+func (b *realBed) testSettings(t *testing.T) {
+	spec := v1alpha1.PoolSpec{Replicated: &v1alpha1.ReplicatedSpec{Size: 3}, FailureDomain: "osd"}
+	spec.Parameters = map[string]v1alpha1.Parameter{"nodelete": "true", "nosizechange": "true"}
+	if _, err := b.pool(t, "vms", spec); err != nil || !strings.Contains(b.ceph.Tool(t, "ceph", "osd", "dump"), "nodelete,nosizechange") {
+		t.Errorf("the flags are not set: %v", err)
+	}
+	if err := cephadmin.PoolSet(t.Context(), b.site, "vms", "size", "2"); !errors.Is(err, fault.Denied) ||
+		!strings.Contains(err.Error(), "nosizechange") {
+		t.Errorf("reconcilePool would not recognise Ceph's refusal: %v", err)
+	}
+	spec.Parameters = map[string]v1alpha1.Parameter{"nodelete": "false", "nosizechange": "false"}
+	if _, err := b.pool(t, "vms", spec); err != nil || strings.Contains(b.ceph.Tool(t, "ceph", "osd", "dump"), "nosizechange") {
+		t.Errorf("the flags are not cleared: %v", err)
+	}
+	noError(t, setRatios(t.Context(), b.site, v1alpha1.RookStorageFields{FullRatio: "0.875"}))
+	if dump := b.ceph.Tool(t, "ceph", "osd", "dump"); !strings.Contains(dump, "full_ratio 0.875\nbackfillfull_ratio 0.875\n") {
+		t.Errorf("the ratios are not set:\n%s", dump)
+	}
+	noError(t, setRatios(t.Context(), b.site, v1alpha1.RookStorageFields{}))
+	refused, err := setOptions(t.Context(), b.site, options{"global": {"fsid": "0", "no_such_option": "1"}, "osd": {"osd_max_scrubs": "2"}})
+	if got := b.ceph.Tool(t, "ceph", "config", "get", "osd", "osd_max_scrubs"); err != nil || len(refused) != 2 || got[0] != '2' {
+		t.Errorf("the valid option is %s; refused %q, %v", got, refused, err)
+	}
+	if refused, err := setOptions(t.Context(), b.site, nil); err != nil || refused != nil {
+		t.Errorf("remove the options: %q, %v", refused, err)
+	}
 }
 
 func (b *realBed) testBlockPools(t *testing.T) {

@@ -47,9 +47,8 @@ func TestChartsHaveTheObjectsOfTheManifests(t *testing.T) {
 		}},
 	} {
 		for _, namespace := range []string{deploy.Namespace, "storage"} {
-			const match = "\n    match: size=100GB..\n"
-			want := parse(t, strings.NewReplacer(deploy.Namespace, namespace, match, match+"    matchIsDefault: true\n").
-				Replace(manifests(t, c.files...)))
+			const match, byDefault = "\n    match: size=", "\n    match: ''\n    useAllDevices: true\n    defaultMatch: size="
+			want := parse(t, strings.NewReplacer(deploy.Namespace, namespace, match, byDefault).Replace(manifests(t, c.files...)))
 			delete(want, "Namespace/"+namespace)
 			if diff := cmp.Diff(want, render(t, c.chart, namespace, c.values)); diff != "" {
 				t.Errorf("%s in %s differ (- manifests, + chart):\n%s", name, namespace, diff)
@@ -163,9 +162,10 @@ func TestTheManualsValuesAreValid(t *testing.T) {
 
 // Argo CD renders an upgrade like an installation.
 func TestValuesWithoutDisksMarkTheSelectorAsADefault(t *testing.T) {
+	const want = `"storage":{"defaultMatch":"size=100GB..","match":"","useAllDevices":true}`
 	for _, isUpgrade := range []string{"--is-upgrade=true", "--is-upgrade=false"} {
 		text := must(runHelm(t, "", "template", "release", clusterChart, isUpgrade, "--set=toolbox.enabled=true"))(t)
-		if got := must(json.Marshal(parse(t, text)["CephCluster/ceph"]))(t); !strings.Contains(string(got), `"matchIsDefault":true`) {
+		if got := must(json.Marshal(parse(t, text)["CephCluster/ceph"]))(t); !strings.Contains(string(got), want) {
 			t.Errorf("%s: got %s", isUpgrade, got)
 		}
 	}

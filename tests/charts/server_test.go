@@ -134,7 +134,8 @@ func testTakeOver(t *testing.T, s server) {
 	before := s.identities(t, ",storageclasses") + podTemplate()
 	s.helm(t, "", "install", "holdfast", operatorChart, "--take-ownership", "--server-side=false")
 	values := strings.Replace(allOptions, "monitoring:", "#", 1)
-	s.helm(t, values, "install", "ceph", clusterChart, "--values=-", "--take-ownership", "--server-side=false")
+	const sameDisks = "cephClusterSpec: {storage: {match: size=100GB..}}"
+	s.helm(t, values+sameDisks, "install", "ceph", clusterChart, "--values=-", "--take-ownership", "--server-side=false")
 	if now := s.identities(t, ",storageclasses") + podTemplate(); now != before {
 		t.Errorf("before:\n%s\nafter:\n%s", before, now)
 	}

@@ -162,11 +162,12 @@ type StorageSpec struct {
 	// +kubebuilder:validation:XValidation:rule="!self.matches('(^|,) *(name|dev|device|path) *=')",message="spec.storage.match: names of devices such as sdb change between boots: want size=, model=, serial=, by-id=, bus= or rotational="
 	// +kubebuilder:validation:XValidation:rule="!self.matches('(^|,) *count *=')",message="spec.storage.match: count= is only for plans on the command line: remove it, because the operator uses every matching disk"
 	Match string `json:"match,omitempty"`
-	// MatchIsDefault is set by the Helm chart if its values select no disks. Match then applies only in a cluster that was created with it
-	// and has kept it. In any other cluster, all blank disks wait for an approval instead.
+	// DefaultMatch is the Helm chart's selector for values that select no disks. In a cluster that was created with it and has kept it, it
+	// takes the place of Match and UseAllDevices. In any other cluster it has no effect.
 	//
 	// +optional
-	MatchIsDefault bool `json:"matchIsDefault,omitempty"`
+	// +kubebuilder:validation:MaxLength=1000
+	DefaultMatch string `json:"defaultMatch,omitempty"`
 	// UseAllDevices also selects all other blank disks. These disks become OSDs only after a single approval for all of them, because they may
 	// be volumes of another storage system.
 	//

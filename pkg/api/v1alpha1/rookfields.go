@@ -121,21 +121,21 @@ type RookStorageFields struct {
 	// +optional
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:Type=number
-	// +kubebuilder:validation:XValidation:rule="self >= 0.0 && self <= 0.965",message="spec.storage.fullRatio: want a ratio of at most 0.965, because an OSD that is fuller drops all writes"
+	// +kubebuilder:validation:XValidation:rule="self >= 0.0 && self <= 0.96",message="spec.storage.fullRatio: want a ratio of at most 0.96, because an OSD drops all writes at 0.97, even those that free space"
 	FullRatio json.Number `json:"fullRatio,omitempty"`
 	// BackfillFullRatio is the used fraction at which an OSD gets no more data from other OSDs. The default is 0.9.
 	//
 	// +optional
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:Type=number
-	// +kubebuilder:validation:XValidation:rule="self >= 0.0 && self <= 0.965",message="spec.storage.backfillFullRatio: want a ratio of at most 0.965, because an OSD that is fuller drops all writes"
+	// +kubebuilder:validation:XValidation:rule="self >= 0.0 && self <= 0.96",message="spec.storage.backfillFullRatio: want a ratio of at most 0.96, because an OSD drops all writes at 0.97, even those that free space"
 	BackfillFullRatio json.Number `json:"backfillFullRatio,omitempty"`
 	// NearFullRatio is the used fraction of an OSD at which Ceph warns. The default is 0.85.
 	//
 	// +optional
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:Type=number
-	// +kubebuilder:validation:XValidation:rule="self >= 0.0 && self <= 0.965",message="spec.storage.nearFullRatio: want a ratio of at most 0.965, because an OSD that is fuller drops all writes"
+	// +kubebuilder:validation:XValidation:rule="self >= 0.0 && self <= 0.96",message="spec.storage.nearFullRatio: want a ratio of at most 0.96, because an OSD drops all writes at 0.97, even those that free space"
 	NearFullRatio json.Number `json:"nearFullRatio,omitempty"`
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="false",message="spec.storage.store: all OSDs use BlueStore: leave it out"

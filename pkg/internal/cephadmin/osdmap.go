@@ -14,6 +14,8 @@ type OSDMap struct {
 	Modified          string                       `json:"modified"`
 	Flags             []string                     `json:"flags_set"`
 	FullRatio         float64                      `json:"full_ratio"`
+	BackfillFullRatio float64                      `json:"backfillfull_ratio"`
+	NearFullRatio     float64                      `json:"nearfull_ratio"`
 	RequireOSDRelease string                       `json:"require_osd_release"`
 	OSDs              []OSD                        `json:"osds"`
 	Pools             []Pool                       `json:"pools"`

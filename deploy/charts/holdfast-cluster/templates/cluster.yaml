@@ -4,7 +4,8 @@
 {{- /* Disk selectors add up, so merging the default into the user's would select further disks. */}}
 {{- if not (hasKey $spec "storage") }}
   {{- /* The values may have lost the user's selection. Only the operator can tell, because Argo CD renders every upgrade as an install. */}}
-  {{- $_ = set $spec "storage" (merge (dict "matchIsDefault" true) $cluster.spec.storage) }}
+  {{- /* The empty match replaces one that kubectl has set before Helm took the object over. */}}
+  {{- $_ = set $spec "storage" (dict "defaultMatch" $cluster.spec.storage.match "useAllDevices" true "match" "") }}
 {{- end }}
 {{- if .Values.toolbox.enabled }}{{ $_ = set $spec "toolbox" (dict "enabled" true) }}{{ end }}
 

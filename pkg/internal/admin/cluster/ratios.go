@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/headroom"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
-// Ratios are the fractions of an OSD's size at which Ceph warns, stops moving data to it, and stops writes. 0 means the default.
+// Ratios are the fractions of an OSD's size at which Ceph warns, stops moving data to it, and stops writes. 0 means not set.
 type Ratios struct {
 	NearFull     float64 `json:"nearfull,omitempty"`
 	BackfillFull float64 `json:"backfillfull,omitempty"`
@@ -20,31 +21,58 @@ type Ratios struct {
 // ratiosKey records the ratios that EnsureRatios has set.
 const ratiosKey = "holdfast/wanted-ratios"
 
-// Complete fills in Ceph's defaults, and moves them as far as the given ratios require. Ceph reports ratios that are out of order as an
-// error. The full ratio is never raised unless it is given.
-func (r Ratios) Complete() (Ratios, error) {
-	r.Full = cmp.Or(r.Full, 0.95)
-	r.BackfillFull = cmp.Or(r.BackfillFull, min(max(0.90, r.NearFull), r.Full))
-	r.NearFull = cmp.Or(r.NearFull, min(0.85, r.BackfillFull))
-	if r.NearFull <= 0 || r.NearFull > r.BackfillFull || r.BackfillFull > r.Full || r.Full > headroom.Limit {
-		return r, fault.New(fault.Invalid, "want 0 < nearfull <= backfillfull <= full <= %v, but the ratios are %v, %v and %v",
-			headroom.Limit, r.NearFull, r.BackfillFull, r.Full)
+type recordedRatios struct {
+	Ratios
+	Unfinished bool `json:"unfinished,omitempty"`
+}
+
+// or returns the ratios, with the other's in place of those that are not set.
+func (r Ratios) or(other Ratios) Ratios {
+	return Ratios{cmp.Or(r.NearFull, other.NearFull), cmp.Or(r.BackfillFull, other.BackfillFull), cmp.Or(r.Full, other.Full)}
+}
+
+// complete takes the ratios that are not set from rest, and moves them as far as the order requires, because Ceph reports another order as
+// an error. It never moves the full ratio.
+func (r Ratios) complete(rest Ratios) (Ratios, error) {
+	r.Full = cmp.Or(r.Full, rest.Full)
+	r.BackfillFull = cmp.Or(r.BackfillFull, min(max(rest.BackfillFull, r.NearFull), r.Full))
+	r.NearFull = cmp.Or(r.NearFull, min(rest.NearFull, r.BackfillFull))
+	if r.NearFull > r.BackfillFull || r.BackfillFull > r.Full {
+		return r, fault.New(fault.Invalid, "want nearfull <= backfillfull <= full, but the ratios would be %v, %v and %v",
+			r.NearFull, r.BackfillFull, r.Full)
 	}
 	return r, nil
 }
 
-// EnsureRatios sets the ratios if they differ from those of the last call. So a ratio that an administrator or `volume reclaim --full` has
-// changed since then stays.
+// EnsureRatios sets the ratios if they differ from those of the last call. A ratio that is no longer set gets Ceph's default back, and one
+// that was never set keeps the value that an administrator may have given it.
 func EnsureRatios(ctx context.Context, c cephadmin.Conn, desired Ratios) error {
-	var previous Ratios
-	if err := loadJSON(ctx, c, ratiosKey, &previous); err != nil || previous == desired {
+	var previous recordedRatios
+	if err := loadJSON(ctx, c, ratiosKey, &previous); err != nil || previous == (recordedRatios{Ratios: desired}) {
 		return err
 	}
-	all, err := desired.Complete()
+	if raised, err := headroom.IsRaised(ctx, headroomConn{c}); raised || err != nil { // its end would undo the change
+		return cmp.Or(err, fault.New(fault.Busy, "`volume reclaim --full` has raised the full ratio for a while"))
+	}
+	m, err := cephadmin.OSDDump(ctx, c)
 	if err != nil {
 		return err
 	}
-	if err := storeJSON(ctx, c, ratiosKey, Ratios{Full: -1}); err != nil { // an interrupted change is repeated, whatever is wanted then
+	remaining := func(wasSet, byDefault, now float64) float64 {
+		if wasSet != 0 {
+			return byDefault
+		}
+		return math.Round(now*1e6) / 1e6 // Ceph stores 32 bits
+	}
+	all, err := desired.complete(Ratios{
+		NearFull:     remaining(previous.NearFull, 0.85, m.NearFullRatio),
+		BackfillFull: remaining(previous.BackfillFull, 0.9, m.BackfillFullRatio),
+		Full:         remaining(previous.Full, 0.95, m.FullRatio),
+	})
+	if err != nil {
+		return err
+	}
+	if err := storeJSON(ctx, c, ratiosKey, recordedRatios{desired.or(previous.Ratios), true}); err != nil {
 		return err
 	}
 	for _, one := range []struct {
@@ -55,5 +83,5 @@ func EnsureRatios(ctx context.Context, c cephadmin.Conn, desired Ratios) error {
 			return fmt.Errorf("set the %s ratio: %w", one.name, err)
 		}
 	}
-	return storeJSON(ctx, c, ratiosKey, desired)
+	return storeJSON(ctx, c, ratiosKey, recordedRatios{Ratios: desired})
 }

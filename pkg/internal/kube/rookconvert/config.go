@@ -76,6 +76,9 @@ func (c *conversion) convertRatio(storage *node, field string, option *node) {
 	switch {
 	case !storage.get(field).isZero():
 		c.note(option, Dropped, "storage.%s overrides it", field)
+	case option.hasVariable():
+		storage.put(field, option)
+		c.note(option, Changed, "it becomes storage.%s", field)
 	case err != nil || !(ratio > 0 && ratio <= 1):
 		c.refuse(option, "want a ratio such as 0.9")
 	default:

@@ -49,7 +49,7 @@ func (c *conversion) convertStorageObject(o *object) {
 	case "CephObjectStoreUser":
 		c.drop(spec, "clusterNamespace", "the user and its Secret move to the store's namespace")
 		for _, key := range []string{"maxSize", "maxObjects"} {
-			if quota := spec.get("quotas", key); quota.str() == "0" {
+			if quota := spec.get("quotas", key); zeroQuota.MatchString(quota.str()) {
 				c.refuse(quota, "in Rook, 0 lets the user store nothing, and in Holdfast it means no limit: set 1, or remove this field")
 			}
 		}
@@ -151,6 +151,8 @@ func (c *conversion) convertPool(pool *node, name, kind string) {
 	}
 	markOptional(pool, "enableRBDStats enableCrushUpdates erasureCoded.algorithm")
 }
+
+var zeroQuota = regexp.MustCompile(`^[0.]+[A-Za-z]*$`)
 
 // cephSize matches a size as Ceph's options take it. Its units are binary.
 var cephSize = regexp.MustCompile(`^([1-9][0-9]*)(?:([KMGTP])i?)?B?$`)

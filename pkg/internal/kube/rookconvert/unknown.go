@@ -31,12 +31,12 @@ func (c *conversion) checkUnknown(parent *node, key string, s, root *schema) {
 		c.dropKey(parent, key, "it is not set")
 	case n.optional:
 		c.dropKey(parent, key, "Holdfast has no such setting")
+	case meant != "" && (isSensitive || mustNotBeLost.MatchString(meant)):
+		c.refuse(n, "%s. It probably means %s", noSuchField, meant)
 	case n.isZero():
 		c.warn(parent.take(key), "Holdfast has no such field, so it is dropped: check that its false, 0 or [] is Rook's default")
 	case meant == "":
 		c.refuse(n, noSuchField)
-	case isSensitive || mustNotBeLost.MatchString(meant):
-		c.refuse(n, "%s. It probably means %s", noSuchField, meant)
 	default:
 		c.warn(parent.take(key), "this field is dropped, because it seems misspelled or misplaced, and Rook ignores such fields: "+
 			"it probably means %s", meant)
