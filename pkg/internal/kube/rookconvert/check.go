@@ -8,9 +8,10 @@ import (
 	"unicode/utf8"
 )
 
-// check reports the parts of a normalized node that the API server would reject. It returns false if the caller must remove the node.
-func (c *conversion) check(n *node, s *schema) (keep bool) { return c.checkBelow(n, s, s) }
+// check reports the parts of a normalized node that the API server would reject.
+func (c *conversion) check(n *node, s *schema) { c.checkBelow(n, s, s) }
 
+// checkBelow returns false if the caller must remove the node.
 func (c *conversion) checkBelow(n *node, s, root *schema) (keep bool) {
 	before := len(c.notes)
 	for _, key := range n.keys() {

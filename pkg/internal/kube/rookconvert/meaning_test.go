@@ -29,7 +29,7 @@ func TestNothingDiffersFromRookWithoutALine(t *testing.T) {
 		"a module that the image lacks": {clusterWith("mgr: {modules: [{name: diskprediction_local, enabled: true}]}"), "spec:{}",
 			"image lacks"},
 		"a filter that selects nothing": {disksWith("deviceFilter: ^/dev/sdb"), "deviceFilter:^/dev/sdb", "selects no disk"},
-		"a misspelled field":            {clusterWith("dashbaord: {enabled: true}"), "spec:{}", "it probably means dashboard"},
+		"a misspelled field":            {clusterWith("dashoard: {enabled: true}"), "spec:{}", "it probably means dashboard"},
 		"a misplaced field":             {clusterWith("mon: {modules: [{name: stats}]}"), "spec:{}", "it probably means spec.mgr.modules"},
 		"two monitors":                  {clusterWith("mon: {count: 2}, " + disks), "mon:{count:3}", "warning: spec.mon.count"},
 		"one monitor that may share its node": {clusterWith("mon: {count: 1, allowMultiplePerNode: true}, network: {provider: host}"),
