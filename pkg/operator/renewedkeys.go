@@ -74,7 +74,7 @@ func (id identity) renewedKeysSecret() *corev1.Secret {
 	}
 }
 
-// withKeysOf returns the identity with the keys that the monitors have, and whether any of them is news.
+// withKeysOf returns the identity with the keys that the monitors have, and whether any of them has changed.
 func (id identity) withKeysOf(users []cephadmin.User) (_ identity, changed bool) {
 	keys := map[string]string{}
 	for _, u := range users {

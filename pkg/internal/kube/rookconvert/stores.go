@@ -18,7 +18,7 @@ func (c *conversion) moveIntoStore(o *object) bool {
 	application := o.body.get("application")
 	if !isNamedSo && application.str() != "rgw" {
 		if !slices.Contains([]string{"", "rbd"}, application.str()) {
-			c.warn(o.body.take("application"), "Holdfast creates this pool for RBD: a file system's pools belong into its CephFilesystem")
+			c.warn(o.body.take("application"), "Holdfast creates this pool for RBD: a file system's pools belong in its CephFilesystem")
 		}
 		return false
 	}
