@@ -17,6 +17,8 @@ import (
 const (
 	// recoveryLimit is how long a recovery may make no progress. Its whole time depends on how much data the run has written.
 	recoveryLimit = 8 * time.Minute
+	// totalRecoveryLimit ends a recovery that only seems to progress, because PGs become clean and degraded in turn.
+	totalRecoveryLimit = 20 * time.Minute
 	// advicePatience is how long the status must print a next step before the test follows it. Most faults clear without help.
 	advicePatience = 10 * time.Second
 )
@@ -67,7 +69,7 @@ func (r *randomRun) recover() {
 		if len(problems) == 0 {
 			problems = r.tryWrites()
 		}
-		if len(problems) == 0 || r.now() > progressed+recoveryLimit {
+		if len(problems) == 0 || r.now() > min(progressed+recoveryLimit, start+totalRecoveryLimit) {
 			r.record(model.Event{Kind: model.Recovery, Start: start, OK: len(problems) == 0, Text: strings.Join(problems, "\n")})
 			r.check()
 			break
