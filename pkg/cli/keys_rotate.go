@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
@@ -119,7 +120,17 @@ func rotateKeys(cmd *cobra.Command, request machineapi.RotationRequest, yes bool
 	if err != nil {
 		return err
 	}
-	return emit(cmd, result, nil, func(w io.Writer) { printRotated(w, self(cmd), result) })
+	return reportRotation(cmd, result)
+}
+
+// reportRotation fails if a volume is still unmounted, so that a script does not start the volume's programs.
+func reportRotation(cmd *cobra.Command, result rotationResult) error {
+	err := emit(cmd, result, nil, func(w io.Writer) { printRotated(w, self(cmd), result) })
+	if err != nil || len(result.MissingMounts) == 0 {
+		return err
+	}
+	return fault.New(fault.Precondition, "the keys were replaced, but %s could not be mounted again: do not repeat the rotation, and see "+
+		"`%s status` on the machines listed above", plural.Count(len(result.MissingMounts), "volume"), self(cmd))
 }
 
 func previewRotation(cmd *cobra.Command, result rotationResult, dryRun bool) error {
