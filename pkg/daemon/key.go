@@ -104,6 +104,15 @@ func NewKey(random io.Reader, created time.Time, t KeyType) (storage.Secret, err
 	return storage.NewSecret(base64.StdEncoding.EncodeToString(raw)), nil
 }
 
+// KeyCreated returns the time that is encoded in a cephx key.
+func KeyCreated(text string) (time.Time, error) {
+	if err := CheckKey(text); err != nil {
+		return time.Time{}, err
+	}
+	raw, _ := base64.StdEncoding.DecodeString(text)
+	return time.Unix(int64(binary.LittleEndian.Uint32(raw[2:])), 0), nil
+}
+
 // TypeOfKey returns the type of a cephx key, or fault.Invalid if text is not one. Errors never quote the text.
 func TypeOfKey(text string) (KeyType, error) {
 	raw, err := base64.StdEncoding.DecodeString(text)

@@ -83,8 +83,12 @@ func TestAnOptionThatWasRefusedIsSetAgain(t *testing.T) {
 	for attempt, response := range []error{fault.Unavailable, fault.Invalid, nil} {
 		c.refuses = response
 		refused, err := setOptions(t.Context(), c, options{"osd": {"osd_max_backfills": "2"}})
-		if (err == nil && refused == nil) != (response == nil) || len(c.given) != attempt+1 {
-			t.Errorf("attempt %d: %v after %q", attempt, err, c.given)
+		wantErr, wantRefused := response, 0
+		if errors.Is(response, fault.Invalid) {
+			wantErr, wantRefused = nil, 1
+		}
+		if !errors.Is(err, wantErr) || len(refused) != wantRefused || len(c.given) != attempt+1 {
+			t.Errorf("attempt %d: %v, refused %q, after %q", attempt, err, refused, c.given)
 		}
 	}
 }

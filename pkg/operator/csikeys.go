@@ -17,6 +17,7 @@ import (
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/csiuser"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -96,7 +97,8 @@ func (k keyRenewal) removeCSIUsers(
 		}
 		switch {
 		case len(hosts) > 0:
-			reason = "clients at " + listSome(slices.Compact(slices.Sorted(slices.Values(hosts)))) + " use them: drain these nodes one after another"
+			reason = "clients at " + plural.List(slices.Compact(slices.Sorted(slices.Values(hosts))), maxAwaitedNames) +
+				" use them: drain these nodes one after another"
 		case reason != "":
 		case time.Since(since) < unusedKeyTime:
 			unused.since[generation], reason = since, "clients may still reconnect: wait a few minutes"
@@ -123,7 +125,7 @@ func (k keyRenewal) whyMountsMayRemain(ctx context.Context, generation int64) (s
 			next = other
 		}
 	}
-	replaced, err := csiuser.Created(k.id.renewed.keys[csiuser.Name(daemon.Node, next)])
+	replaced, err := daemon.KeyCreated(k.id.renewed.keys[csiuser.Name(daemon.Node, next)])
 	if err != nil {
 		return "", err
 	}
@@ -138,7 +140,8 @@ func (k keyRenewal) whyMountsMayRemain(ctx context.Context, generation int64) (s
 		}
 	}
 	if slices.Sort(names); len(names) > 0 {
-		return "volumes on " + listSome(slices.Compact(names)) + " were attached before their renewal: drain these nodes one after another", nil
+		return "volumes on " + plural.List(slices.Compact(names), maxAwaitedNames) +
+			" were attached before their renewal: drain these nodes one after another", nil
 	}
 	nodes, err := k.nodes(ctx)
 	for _, n := range nodes {
@@ -188,10 +191,5 @@ func (k keyRenewal) renewCSISecret(ctx context.Context, name string, users kubej
 	return nil
 }
 
-func listSome(names []string) string {
-	const shown = 10
-	if len(names) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
-	}
-	return strings.Join(names, ", ")
-}
+// maxAwaitedNames is how many of the nodes or daemons that a renewal waits for are listed by name.
+const maxAwaitedNames = 10

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -51,8 +51,7 @@ func (p daemonKeyProgress) isComplete() bool { return len(p.entities) > 0 && len
 
 // keyOwner returns the daemon of a Deployment, and whether it has a key of its own.
 func keyOwner(d *appsv1.Deployment) (daemon.Ref, bool) {
-	kind, id, _ := strings.Cut(d.Labels[pods.LabelDaemon], ".")
-	r := daemon.Ref{Kind: daemon.Kind(kind), ID: id}
+	r := refOf(d)
 	return r, daemon.CapsOf(r) != nil
 }
 
@@ -85,9 +84,7 @@ func (k keyRenewal) daemonProgress(
 		}
 		p.entities = append(p.entities, r.Entity())
 		p.upgrade = p.upgrade || imageOf(d) != cmp.Or(cluster.Spec.CephVersion.Image, image)
-		isDead := r.Kind == daemon.OSD && slices.ContainsFunc(seen.OSDMap.OSDs, func(o cephadmin.OSD) bool {
-			return strconv.Itoa(o.ID) == r.ID && o.Up == 0 && o.In == 0
-		})
+		isDead := r.Kind == daemon.OSD && seen.isDownAndOut(r.ID)
 		if keyGenerationOf(d.Spec.Template.Annotations) < wanted || isRollingOut(d) && !isDead {
 			p.waiting = append(p.waiting, d.Name)
 		}
@@ -114,7 +111,7 @@ func (k keyRenewal) admit(p daemonKeyProgress, seen observation) (task string) {
 	k.keys.admitted = checked
 	task = fmt.Sprintf("%d of %d daemons have started with new keys", len(p.entities)-len(p.waiting), len(p.entities))
 	if len(p.waiting) > 0 {
-		task += ": waiting for " + listSome(p.waiting)
+		task += ": waiting for " + plural.List(p.waiting, maxAwaitedNames)
 	}
 	return task
 }
@@ -203,9 +200,8 @@ func (s *keyState) renewBeforeRestart(ctx context.Context, api client.Client, d 
 	if wanted == 0 {
 		return nil
 	}
-	existing := &unstructured.Unstructured{} // not from the cache, which may lack the last renewal
-	existing.SetGroupVersionKind(d.GroupVersionKind())
-	if err := api.Get(ctx, client.ObjectKeyFromObject(d), existing); err != nil {
+	existing, err := getUncached(ctx, api, d) // the cache may lack the last renewal
+	if err != nil {
 		return fmt.Errorf("read %s: %w", d.Name, err)
 	}
 	annotations, _, _ := unstructured.NestedStringMap(existing.Object, "spec", "template", "metadata", "annotations")
@@ -223,7 +219,7 @@ func (s *keyState) renewBeforeRestart(ctx context.Context, api client.Client, d 
 	if err := api.Patch(ctx, existing, client.RawPatch(types.MergePatchType, patch), fieldOwner); err != nil {
 		return fmt.Errorf("record the renewal of the key of %s: %w", d.Name, err)
 	}
-	err := request.renewal.replaceKey(ctx, d, request.keyType)
+	err = request.renewal.replaceKey(ctx, d, request.keyType)
 	if err != nil { // the other OSDs of the batch must not wait for Ceph too, and then restart with an outdated consent
 		s.mu.Lock()
 		defer s.mu.Unlock()

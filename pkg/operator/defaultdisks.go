@@ -15,7 +15,7 @@ import (
 const annotationDefaultMatch = "holdfast.io/default-match"
 
 // trustDefaultMatch applies spec.DefaultMatch if the cluster has always had that selector. Otherwise the user's selection has probably
-// been lost from the chart's values, and the chart's useAllDevices asks for an approval, as it does with an older operator.
+// been lost from the chart's values, and the chart's useAllDevices requires an approval, as it does with an older operator.
 func (id identity) trustDefaultMatch(ctx context.Context, api client.Client, spec *v1alpha1.StorageSpec, isNew bool) error {
 	trusted, byDefault := id.secret.Annotations[annotationDefaultMatch], ""
 	if spec.Match == "" {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -130,15 +130,7 @@ func (c *clusterReconciler) describeVolumes(ctx context.Context, fsid string, in
 	if len(claims) == 1 {
 		text = "the volume of "
 	}
-	return text + joinFirstNames(claims), nil
-}
-
-// joinFirstNames joins the first few names.
-func joinFirstNames(names []string) string {
-	if len(names) > maxListedNames {
-		names = append(names[:maxListedNames:maxListedNames], "...")
-	}
-	return strings.Join(names, ", ")
+	return text + plural.List(claims, maxListedNames), nil
 }
 
 // slimVolume reduces a PersistentVolume to its handle, size and claim before it is cached.

@@ -93,7 +93,10 @@ func (k keyRenewal) reconcile(
 		return errors.Join(k.renewCSIKeys(ctx, reached, spec.CSI), k.advanceDaemonKeys(ctx, reached, daemons, seen))
 	}, func() { k.observer.notify(k.lifetime, k.cluster) })
 	if cluster.Spec.SecuritySettings == nil { // the job only copies keys that have changed
-		return task, nil, nil
+		if err != nil {
+			warnings = append(warnings, "cannot compare Ceph's keys with the operator's Secrets: "+err.Error())
+		}
+		return task, warnings, nil
 	}
 	warnings = append(ignoredKeySettings(spec, has), k.keys.warnings.get()...)
 	if err != nil {

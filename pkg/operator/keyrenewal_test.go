@@ -42,10 +42,11 @@ type keyStore struct {
 	imports   map[string]int // how often each entity got a key
 	connected []string
 	ciphers   string
+	dialErr   error
 }
 
 func (s *keyStore) Dial(context.Context, ceph.Endpoint, ceph.Credentials) (ceph.Cluster, error) {
-	return s, nil
+	return s, s.dialErr
 }
 
 var keyringSection = regexp.MustCompile(`(?m)^\[(.*)\]$`)
@@ -415,5 +416,15 @@ func TestAnOSDWaitsForItsCurrentKey(t *testing.T) {
 	noError(t, err)
 	if info, _ := os.Stat(node.Keyring("osd.3")); keysIn(keyring)["osd.3"] != key || info.Mode().Perm() != 0o600 {
 		t.Errorf("the file has the mode %v and the keys of %v", info.Mode(), slices.Collect(maps.Keys(keysIn(keyring))))
+	}
+}
+
+func TestAFailureToReadTheKeysIsReportedWithoutSecuritySettings(t *testing.T) {
+	b := newRenewalBed(t)
+	b.cluster.Spec.SecuritySettings, b.ceph.dialErr = nil, errors.New("no route")
+	noError(t, b.rounds(1))
+	_, warnings, err := keyRenewal{b.clusterReconciler, name, b.identity()}.reconcile(t.Context(), b.cluster, &b.cluster.Status, "one", b.seen)
+	if b.jobs.running.Wait(); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "no route") {
+		t.Errorf("got %q, %v", warnings, err)
 	}
 }

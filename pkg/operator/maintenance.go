@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -16,7 +15,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 // omittedDuties has the recurring repairs that the cluster's controller leaves out.
@@ -56,9 +54,7 @@ func (d deployedDaemons) Rollout(ctx context.Context) (reconcile.Rollout, error)
 	seen, _ := d.c.observer.last(d.name)
 	r, err := d.c.rolloutOf(ctx, d.name, seen, d.image)
 	r.All = slices.DeleteFunc(r.All, func(one fleet.Daemon) bool { // the data of a dead OSD that is out is elsewhere
-		return one.Kind == fleet.OSD && slices.ContainsFunc(seen.OSDMap.OSDs, func(o cephadmin.OSD) bool {
-			return strconv.Itoa(o.ID) == one.ID && o.Up == 0 && o.In == 0
-		})
+		return one.Kind == fleet.OSD && seen.isDownAndOut(one.ID)
 	})
 	r.Ceph, r.Pending = d.ceph, slices.DeleteFunc(slices.Clone(r.All), func(one fleet.Daemon) bool {
 		return one.Image == d.image && d.c.applied.whyWaiting(one.Name) == ""
@@ -86,6 +82,10 @@ func (d deployedDaemons) RestartMonitor(ctx context.Context, monitor fleet.Daemo
 // restartPods restarts the pods of a Deployment, like `kubectl rollout restart`.
 func restartPods(ctx context.Context, c client.Client, namespace, name string) error {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	d.SetGroupVersionKind(appsv1.SchemeGroupVersion.WithKind("Deployment"))
+	if err := checkOwnership(ctx, c, d); err != nil {
+		return err
+	}
 	patch := fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{"kubectl.kubernetes.io/restartedAt":%q}}}}}`,
 		time.Now().Format(time.RFC3339Nano))
 	if err := c.Patch(ctx, d, client.RawPatch(types.MergePatchType, patch), fieldOwner); err != nil {

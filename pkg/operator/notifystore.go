@@ -99,11 +99,15 @@ func (s notifyStore) Save(ctx context.Context, data []byte) error {
 		return fmt.Errorf("read the CephCluster: %w", err)
 	}
 	state := &corev1.ConfigMap{
+		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: s.cluster.Namespace, Name: s.stateName().Name,
 			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(&cluster, v1alpha1.Version.WithKind("CephCluster"))},
 		},
 		Data: map[string]string{notifyStateKey: string(data)},
+	}
+	if err := checkOwnership(ctx, s.api, state); err != nil {
+		return err
 	}
 	patch, err := json.Marshal(map[string]any{"data": state.Data})
 	if err == nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -100,7 +101,7 @@ func describeBuckets(list []objectstore.Bucket) string {
 	for _, b := range list {
 		names = append(names, b.Name)
 	}
-	return fmt.Sprintf("%d buckets: %s", len(list), joinFirstNames(names))
+	return fmt.Sprintf("%d buckets: %s", len(list), plural.List(names, maxListedNames))
 }
 
 func zoneOf(store *v1alpha1.CephObjectStore) cephcluster.Zone {

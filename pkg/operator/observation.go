@@ -47,6 +47,12 @@ func (o observation) hasQuorum() bool { return len(o.Status.Quorum) > 0 }
 
 func (o observation) totalOSDs() int { return len(o.OSDMap.OSDs) }
 
+func (o observation) isDownAndOut(osdID string) bool {
+	return slices.ContainsFunc(o.OSDMap.OSDs, func(one cephadmin.OSD) bool {
+		return strconv.Itoa(one.ID) == osdID && one.Up == 0 && one.In == 0
+	})
+}
+
 // differs reports whether the two observations differ in a way that could change the status or a decision. Counters that affect neither are
 // ignored.
 func (o observation) differs(other observation) bool {

@@ -41,7 +41,7 @@ func checkOwnership(ctx context.Context, api client.Client, wanted client.Object
 		return nil
 	}
 	kind := wanted.GetObjectKind().GroupVersionKind().Kind
-	existing, err := readUncached(ctx, api, wanted)
+	existing, err := findExisting(ctx, api, wanted)
 	if err != nil {
 		return fmt.Errorf("check who owns the %s %s: %w", kind, wanted.GetName(), err)
 	}
@@ -56,8 +56,8 @@ func checkOwnership(ctx context.Context, api client.Client, wanted client.Object
 		"Holdfast, or another name for its resource, or delete the %[1]s if nothing needs it", kind, wanted.GetName(), owner)
 }
 
-// readUncached returns the existing object of the same kind and name, or nil. The cache has only the operator's own objects.
-func readUncached(ctx context.Context, api client.Client, like client.Object) (client.Object, error) {
+// findExisting returns the existing object of the same kind and name, or nil. The cache has only the operator's own objects.
+func findExisting(ctx context.Context, api client.Client, like client.Object) (client.Object, error) {
 	if _, isBudget := like.(*policyv1.PodDisruptionBudget); isBudget { // the operator may only list these
 		var list policyv1.PodDisruptionBudgetList
 		err := api.List(ctx, &list, client.InNamespace(like.GetNamespace()))
@@ -66,12 +66,18 @@ func readUncached(ctx context.Context, api client.Client, like client.Object) (c
 		}
 		return nil, err
 	}
-	existing := &unstructured.Unstructured{}
-	existing.SetGroupVersionKind(like.GetObjectKind().GroupVersionKind())
-	if err := api.Get(ctx, client.ObjectKeyFromObject(like), existing); err != nil {
+	existing, err := getUncached(ctx, api, like)
+	if err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
 	return existing, nil
+}
+
+// getUncached reads the object of the same kind and name from the API server: the client caches no unstructured objects.
+func getUncached(ctx context.Context, api client.Client, like client.Object) (*unstructured.Unstructured, error) {
+	existing := &unstructured.Unstructured{}
+	existing.SetGroupVersionKind(like.GetObjectKind().GroupVersionKind())
+	return existing, api.Get(ctx, client.ObjectKeyFromObject(like), existing)
 }
 
 // deleteOwn deletes the object of this kind and name if the operator has created it. It overwrites its argument.

@@ -53,6 +53,21 @@ func TestObjectsOfOtherProgramsAreNeitherChangedNorDeleted(t *testing.T) {
 	noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(manager), manager))
 }
 
+func TestPatchesDoNotChangeObjectsOfOtherPrograms(t *testing.T) {
+	objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name}
+	c := bed(t, &appsv1.Deployment{ObjectMeta: metaOf("ceph-ui")}, &corev1.Secret{ObjectMeta: metaOf("ceph-ui-session")},
+		&corev1.ConfigMap{ObjectMeta: metaOf("ceph-notifications")})
+	for object, err := range map[string]error{
+		"Deployment ceph-ui":           c.restartUI(t.Context(), objects),
+		"Secret ceph-ui-session":       c.endSessions(t.Context(), objects),
+		"ConfigMap ceph-notifications": notifyStore{c.Client, name}.Save(t.Context(), nil),
+	} {
+		if !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), object) {
+			t.Errorf("%s: %v", object, err)
+		}
+	}
+}
+
 func TestEarlierObjectsOfTheOperatorCountAsItsOwn(t *testing.T) {
 	saved, err := newIdentity(name, name.Name, bed(t).Ceph, "f")
 	noError(t, err)

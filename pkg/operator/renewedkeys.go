@@ -113,7 +113,7 @@ func (id identity) currentKeyring() ([]byte, error) {
 		if current == 0 || !slices.Contains(csiuser.Roles(), e.Name) {
 			continue
 		}
-		if keys[e.Name] == "" { // the keyring has this user, so it gets a key that nobody knows
+		if keys[e.Name] == "" { // the keyring has this user, so it gets a random key that is never used
 			key, err := daemon.NewKey(rand.Reader, time.Now(), daemon.AES)
 			if err != nil {
 				return nil, err

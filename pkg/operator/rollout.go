@@ -131,14 +131,13 @@ func templateHash(pod *corev1.PodTemplateSpec) (string, error) {
 
 // isDown reports whether Ceph already considers a daemon down.
 func isDown(s observation, d *appsv1.Deployment) bool {
-	kind, id, _ := strings.Cut(d.Labels[pods.LabelDaemon], ".")
-	switch {
+	switch r := refOf(d); {
 	case !s.attempted():
 		return false
-	case kind == string(daemon.Mon) && s.hasQuorum():
-		return !slices.Contains(s.Status.Quorum, id)
-	case kind == string(daemon.OSD):
-		return slices.ContainsFunc(s.DownOSDs(), func(down int) bool { return strconv.Itoa(down) == id })
+	case r.Kind == daemon.Mon && s.hasQuorum():
+		return !slices.Contains(s.Status.Quorum, r.ID)
+	case r.Kind == daemon.OSD:
+		return slices.ContainsFunc(s.DownOSDs(), func(down int) bool { return strconv.Itoa(down) == r.ID })
 	default:
 		return d.Status.AvailableReplicas == 0
 	}
@@ -222,12 +221,17 @@ func (c *clusterReconciler) daemons(
 }
 
 func daemonOf(seen observation, d *appsv1.Deployment) fleet.Daemon {
-	_, id, _ := strings.Cut(d.Labels[pods.LabelDaemon], ".")
 	return fleet.Daemon{
-		Kind: fleet.Kind(d.Labels[pods.LabelKind]), Name: d.Name, ID: id, Image: imageOf(d), Host: pods.NodeOf(d),
+		Kind: fleet.Kind(d.Labels[pods.LabelKind]), Name: d.Name, ID: refOf(d).ID, Image: imageOf(d), Host: pods.NodeOf(d),
 		Ready: d.Status.AvailableReplicas > 0 && d.Status.ObservedGeneration >= d.Generation, Missed: isDown(seen, d),
 		Domain: seen.Copies.Domains[pods.NodeOf(d)],
 	}
+}
+
+// refOf returns the daemon that a Deployment runs.
+func refOf(d *appsv1.Deployment) daemon.Ref {
+	kind, id, _ := strings.Cut(d.Labels[pods.LabelDaemon], ".")
+	return daemon.Ref{Kind: daemon.Kind(kind), ID: id}
 }
 
 func imageOf(d *appsv1.Deployment) string { return d.Spec.Template.Spec.Containers[0].Image }

@@ -135,6 +135,9 @@ func (c *clusterReconciler) ensureSessionKey(ctx context.Context, secrets pods.C
 // endSessions replaces the session key.
 func (c *clusterReconciler) endSessions(ctx context.Context, objects pods.Cluster) error {
 	secret := objects.UISecret(overview.SessionSecretName(objects.Name), nil)
+	if err := checkOwnership(ctx, c.Client, secret); err != nil {
+		return err
+	}
 	before := secret.DeepCopy()
 	secret.Data = map[string][]byte{overview.KeyFile: overview.NewSessionKey()}
 	if err := c.Patch(ctx, secret, client.MergeFrom(before), fieldOwner); err != nil {

@@ -133,7 +133,7 @@ func (n *Node) ownOSD(d storage.Disk) (*storage.OSD, error) {
 			d.ID, osdName(*osd), osd.FSID)
 	case osd.UUID == "":
 		return nil, fault.New(fault.Precondition, "disk %s contains an OSD of this cluster that another program, such as Rook, has set up. "+
-			"Holdfast cannot tell which OSD it is, and it may hold data: manage it with that program", d.ID)
+			"Holdfast cannot identify the OSD, and it may hold data: manage it with that program", d.ID)
 	}
 	return osd, nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -33,12 +34,12 @@ func judgeDisks(disks []storage.Disk, root bool) (findings []Finding, blank, all
 		}
 	}
 	if len(hidden) > 0 {
-		findings = append(findings, Finding{"disks", Unknown, "only root can inspect " + abbreviateList(hidden), "run it with sudo"})
+		findings = append(findings, Finding{"disks", Unknown, "only root can inspect " + plural.List(hidden, maxListed), "run it with sudo"})
 	}
 	blank = len(free)
 	switch {
 	case blank > 0:
-		findings = append(findings, Finding{"disks", OK, fmt.Sprintf("%d blank, %s: %s", blank, size.Decimal(), abbreviateList(free)), ""})
+		findings = append(findings, Finding{"disks", OK, fmt.Sprintf("%d blank, %s: %s", blank, size.Decimal(), plural.List(free, maxListed)), ""})
 	case len(hidden) == 0:
 		findings = append(findings, Finding{
 			"disks", Warning, "no blank disk found", "add or wipe a disk; `holdfast up` can also store its data in files",

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
@@ -91,7 +92,7 @@ func findRuntime(root string, running []process.Visible, named string) (programs
 
 func judgeRuntime(programs, sockets []string, kubernetes bool) Finding {
 	const check = "runtime"
-	found := abbreviateList(append(slices.Clone(programs), sockets...))
+	found := plural.List(append(slices.Clone(programs), sockets...), maxListed)
 	switch {
 	case len(programs) > 0 && len(sockets) > 0:
 		return Finding{check, OK, found, ""}

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 )
 
 // The overhead of tunnels per packet, in bytes.
@@ -76,7 +78,7 @@ func judgeLinks(links []link) []Finding {
 	for _, c := range carriers {
 		names = append(names, fmt.Sprintf("%s %d", c.name, c.mtu))
 	}
-	findings := []Finding{{check, OK, abbreviateList(names), ""}}
+	findings := []Finding{{check, OK, plural.List(names, maxListed), ""}}
 	widest := slices.MaxFunc(carriers, func(a, b link) int { return cmp.Compare(a.mtu, b.mtu) })
 	for _, l := range links {
 		if fits := widest.mtu - l.overhead; l.tunnel != "" && l.mtu > fits {

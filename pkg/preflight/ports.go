@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 )
 
 // PortsPerOSD is the maximum number of ports that one OSD binds: a v1 and a v2 port for each of four messengers.
@@ -72,7 +73,7 @@ func judgePorts(taken []Listener) []Finding {
 	space := (lastDaemonPort - firstDaemonPort + 1 - inRange) / PortsPerOSD
 	f := Finding{
 		fmt.Sprintf("ports %d-%d", firstDaemonPort, lastDaemonPort), OK, fmt.Sprintf("%d in use by %s; enough free ports for %d more OSDs",
-			inRange, abbreviateList(others), space), "",
+			inRange, plural.List(others, maxListed), space), "",
 	}
 	if space == 0 {
 		f.Verdict, f.Do = Warning, "free some ports: each OSD needs "+fmt.Sprint(PortsPerOSD)

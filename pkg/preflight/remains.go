@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
@@ -84,7 +85,7 @@ func judgeRemains(root string) []Finding {
 		case err != nil:
 			findings = append(findings, unreadableFinding("remains", r.dir, err))
 		case len(list) > 0:
-			findings = append(findings, Finding{"remains", Warning, fmt.Sprintf("%s (left by %s) contains %s", r.dir, r.of, abbreviateList(list)),
+			findings = append(findings, Finding{"remains", Warning, fmt.Sprintf("%s (left by %s) contains %s", r.dir, r.of, plural.List(list, maxListed)),
 				r.means})
 		}
 	}
@@ -94,15 +95,6 @@ func judgeRemains(root string) []Finding {
 	return findings
 }
 
-// abbreviateList formats only the first few entries of a long list.
-func abbreviateList(list []string) string {
-	const most = 3
-	if len(list) <= most {
-		return strings.Join(list, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(list[:most], ", "), len(list)-most)
-}
-
 // unreadableFinding returns the finding for data that could not be read.
 func unreadableFinding(check, what string, err error) Finding {
 	if errors.Is(err, os.ErrPermission) {
@@ -110,3 +102,6 @@ func unreadableFinding(check, what string, err error) Finding {
 	}
 	return Finding{check, Unknown, fmt.Sprintf("%s: %v", what, err), ""}
 }
+
+// maxListed is how many entries of a list a finding names.
+const maxListed = 3

@@ -39,7 +39,7 @@ func (i *Image) NotConverted() (list []string) {
 		"the image's UUID, so the guest may see another serial number and other names in /dev/disk/by-id")
 	adapter := i.vmdkSetting("ddb.adapterType")
 	add(adapter != "" && !strings.EqualFold(adapter, "lsilogic"),
-		fmt.Sprintf("the adapter type %.20q (a new VMDK says lsilogic): choose a controller that the guest has a driver for", adapter))
+		fmt.Sprintf("the adapter type %.20q (a new VMDK has lsilogic): choose a controller that the guest has a driver for", adapter))
 	heads, sectors := i.vmdkSetting("ddb.geometry.heads"), i.vmdkSetting("ddb.geometry.sectors")
 	add(i.Format == VHD || heads != "" && (heads != "255" || sectors != "63"), "the CHS geometry, which only very old guests need")
 	return list

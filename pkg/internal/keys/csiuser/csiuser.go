@@ -3,13 +3,10 @@
 package csiuser
 
 import (
-	"encoding/base64"
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 )
@@ -52,13 +49,4 @@ func Generations(entities []string) (current int64, prior []int64) {
 	prior = slices.DeleteFunc(slices.Compact(prior), func(generation int64) bool { return generation >= current })
 	slices.Reverse(prior)
 	return current, prior
-}
-
-// Created returns the time that is encoded in a cephx key (CryptoKey::encode in Ceph's auth/Crypto.cc).
-func Created(key string) (time.Time, error) {
-	if err := daemon.CheckKey(key); err != nil {
-		return time.Time{}, err
-	}
-	raw, _ := base64.StdEncoding.DecodeString(key)
-	return time.Unix(int64(binary.LittleEndian.Uint32(raw[2:])), 0), nil
 }

@@ -69,7 +69,7 @@ func (c *conversion) convertEncryption(storage *node, scopes []scope, levels []*
 		inherited := cmp.Or(s.settings.get("config", key), storage.get("config", key))
 		for _, setting := range settingsOf(storage, s, key) {
 			if setting.str() == "false" && inherited.str() == "true" { // at most, a device turns encryption on
-				c.warn(setting, "Rook encrypts this disk although its field says otherwise, and so does Holdfast")
+				c.warn(setting, "Rook encrypts this disk although its field is false, and so does Holdfast")
 				setting = inherited
 			}
 			all = append(all, setting)

@@ -1,4 +1,4 @@
-// Package plural formats a number with an English noun.
+// Package plural formats a number with an English noun, and shortens long lists.
 //
 // Invariant: its output never changes, because the IDs of plans are hashes of texts that contain it.
 //
@@ -20,4 +20,12 @@ func Count(n int, noun string) string {
 		noun += "s"
 	}
 	return strconv.Itoa(n) + " " + noun
+}
+
+// List joins at most the first limit items, and counts the others: "a, b and 3 more".
+func List(items []string, limit int) string {
+	if len(items) <= limit {
+		return strings.Join(items, ", ")
+	}
+	return strings.Join(items[:limit], ", ") + " and " + strconv.Itoa(len(items)-limit) + " more"
 }
