@@ -64,8 +64,9 @@ func (a *Agent) describeDisk(d storage.Disk, all []storage.Disk, sight Sight) ov
 	if slices.Contains(sight.failing(), d.ID) {
 		shown.Health = smart.Failing
 	}
+	shown.Wipeable = !d.Free() && !d.HasUnknownContents()
 	for _, r := range d.Reasons {
-		shown.Reasons = append(shown.Reasons, r.Message)
+		shown.Reasons, shown.Wipeable = append(shown.Reasons, r.Message), shown.Wipeable && r.Code.Wipeable()
 	}
 	for _, part := range all {
 		if part.Name == d.Name || part.Parent == d.Name {

@@ -163,14 +163,14 @@ func TestADiskThatHoldsAnythingIsNotPlannedFor(t *testing.T) {
 	m.Add(disktest.Disk{Name: "sdc", Size: 8 << 30, WWN: "D3", Holders: []string{"dm-0"}})
 	global, created := " --images --root "+m.Root+" --data-dir "+dir, filepath.Join(dir, "new.json")
 	fails(t, "plan new media --disk D1,D2 --mount /mnt/media"+global,
-		"data of an unknown kind at byte 0; if its contents are no longer needed, run `holdfast disks wipe D2`")
+		"data of an unknown kind at byte 0; another program, such as Rook or a database, may still need this data")
 	fails(t, "plan new media --disk D3 --mount /mnt/media"+global, "used by dm-0; use another disk")
 	if _, err := runLine(t, "plan new media --disk D1 --mount /mnt/media --out "+created+global); err != nil {
 		t.Fatal(err)
 	}
 	finish(t, dir, created, executor.StepBegun, executor.Completed)
-	fails(t, "plan grow media --step add:D2"+global, "holdfast disks wipe D2")
-	fails(t, "plan grow media --step replace:D1=D2"+global, "holdfast disks wipe D2")
+	fails(t, "plan grow media --step add:D2"+global, "may still need this data")
+	fails(t, "plan grow media --step replace:D1=D2"+global, "may still need this data")
 	fails(t, "plan grow media --step add:D1"+global, "is listed twice")
 }
 

@@ -95,7 +95,7 @@ func (s *Scanner) Claim(ctx context.Context, id storage.DiskID) (storage.Disk, *
 	}
 	if err := checkEndsBlank(file); err != nil {
 		return d, nil, errors.Join(fault.New(fault.Precondition, "disk %s (%s) is not free, so nothing was written to it: %w; %s",
-			id, d.Name, err, wipeAdvice(d)), filelock.Close(file))
+			id, d.Name, err, unknownContentsAdvice), filelock.Close(file))
 	}
 	return d, file, nil
 }
@@ -184,9 +184,12 @@ func Untaken(d storage.Disk) error {
 	}
 }
 
+const unknownContentsAdvice = "another program, such as Rook or a database, may still need this data: use another disk, or find out what " +
+	"has written it (docs/disks.md explains how to reuse a disk)"
+
 func wipeAdvice(d storage.Disk) string {
-	if slices.ContainsFunc(d.Contents, func(c storage.Content) bool { return c.OSD != nil && c.OSD.UUID == "" }) {
-		return "another program, such as Rook, has set up this OSD and may still use it: use another disk"
+	if d.HasUnknownContents() {
+		return unknownContentsAdvice
 	}
 	return fmt.Sprintf("if its contents are no longer needed, run `holdfast disks wipe %s` to get the token for wiping it",
 		shell.Quote(string(d.ID)))

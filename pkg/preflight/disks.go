@@ -55,7 +55,7 @@ func judgeDisk(d storage.Disk) Finding {
 	case hasReason(d, inUse):
 	case d.Because(storage.ReasonUnknown):
 		f.Verdict, f.Do = Warning, "check the disk's cables and `dmesg`: Holdfast does not use unresponsive disks"
-	case d.Because(storage.ReasonCeph) || d.Because(storage.ReasonData):
+	case d.Because(storage.ReasonCeph) || d.HasUnknownContents():
 		f.Verdict, f.Do = Warning, "find out what uses this disk: it may belong to a running cluster, or to a program that Holdfast does not know"
 	case d.ID != "" && slices.ContainsFunc(d.Reasons, func(r storage.Reason) bool { return r.Code.Wipeable() }):
 		f.Verdict, f.Do = Warning, fmt.Sprintf("if the disk's contents are not needed, run holdfast disks wipe %s", shell.Quote(string(d.ID)))

@@ -61,9 +61,10 @@ func TestOnlyAFreeDiskIsTaken(t *testing.T) {
 				t.Fatal(err)
 			}
 			err = d.checkFree(t.Context(), s, found)
+			isUnknown := strings.HasPrefix(test.refusal, "data")
 			if test.refusal == "" && err != nil || test.refusal != "" &&
 				(err == nil || !strings.Contains(err.Error(), test.refusal) ||
-					!strings.Contains(err.Error(), "holdfast disks wipe "+string(found.ID))) {
+					strings.Contains(err.Error(), "holdfast disks wipe "+string(found.ID)) == isUnknown) {
 				t.Errorf("got %v, want %q", err, test.refusal)
 			}
 			wiper := inventory.NewScanner(inventory.Config{Asked: []string{d.dev}})

@@ -154,6 +154,13 @@ func (c ReasonCode) Wipeable() bool {
 	return c == ReasonCeph || c == ReasonContent || c == ReasonTable || c == ReasonPartitions || c == ReasonData
 }
 
+// HasUnknownContents reports whether the disk has data that Holdfast cannot describe: data without a known signature, or an OSD that it
+// cannot identify. The user could not judge what a wipe destroys, so no message proposes one.
+func (d Disk) HasUnknownContents() bool {
+	return d.Because(ReasonData) || d.Because(ReasonUnknown) ||
+		slices.ContainsFunc(d.Contents, func(c Content) bool { return c.OSD != nil && c.OSD.UUID == "" })
+}
+
 // Reason explains why a disk is not free.
 type Reason struct {
 	Code    ReasonCode `json:"code"`

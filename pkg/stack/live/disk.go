@@ -69,7 +69,7 @@ func checkBlank(d Device) error {
 	}
 	if len(found) > 0 {
 		return fault.New(fault.Precondition,
-			"the disk contains %s at byte %d: disks that are not blank are never wiped automatically (see `holdfast disks wipe`)",
+			"the disk contains %s at byte %d: disks that are not blank are never wiped automatically (see `holdfast disks list`)",
 			found[0].Kind, found[0].Offset)
 	}
 	return nil

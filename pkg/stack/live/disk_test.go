@@ -81,8 +81,8 @@ func TestOnlyABlankDiskIsLabelled(t *testing.T) {
 	}
 	m, _ = newImage(t, "rows of a database that has the whole disk")
 	if _, err := (&label{m, own}).Check(t.Context()); !errors.Is(err, fault.Precondition) ||
-		!strings.Contains(err.Error(), "holdfast disks wipe") {
-		t.Errorf("data that nobody knows: %v", err)
+		!strings.Contains(err.Error(), "holdfast disks list") {
+		t.Errorf("unknown data: %v", err)
 	}
 	m, path := newImage(t, "")
 	partitioned(t, path)

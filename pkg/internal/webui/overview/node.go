@@ -62,6 +62,8 @@ type Disk struct {
 	Stack string `json:"stack,omitempty"`
 	// Reasons explain why the disk is not free.
 	Reasons []string `json:"reasons,omitempty"`
+	// Wipeable is set if the disk is not in use, and Holdfast can describe its contents.
+	Wipeable bool `json:"wipeable,omitempty"`
 }
 
 // Free reports whether a plan may use the disk.
