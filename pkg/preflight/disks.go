@@ -39,7 +39,8 @@ func judgeDisks(disks []storage.Disk, root bool) (findings []Finding, blank, all
 	blank = len(free)
 	switch {
 	case blank > 0:
-		findings = append(findings, Finding{"disks", OK, fmt.Sprintf("%d blank, %s: %s", blank, size.Decimal(), plural.List(free, maxListed)), ""})
+		text := fmt.Sprintf("%d blank, %s: %s", blank, size.Decimal(), plural.List(free, maxListed))
+		findings = append(findings, Finding{"disks", OK, text, ""})
 	case len(hidden) == 0:
 		findings = append(findings, Finding{
 			"disks", Warning, "no blank disk found", "add or wipe a disk; `holdfast up` can also store its data in files",

@@ -85,7 +85,8 @@ func judgeRemains(root string) []Finding {
 		case err != nil:
 			findings = append(findings, unreadableFinding("remains", r.dir, err))
 		case len(list) > 0:
-			findings = append(findings, Finding{"remains", Warning, fmt.Sprintf("%s (left by %s) contains %s", r.dir, r.of, plural.List(list, maxListed)),
+			findings = append(findings, Finding{"remains", Warning,
+				fmt.Sprintf("%s (left by %s) contains %s", r.dir, r.of, plural.List(list, maxListed)),
 				r.means})
 		}
 	}
