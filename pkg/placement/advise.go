@@ -41,6 +41,11 @@ type Policy struct {
 	PGsPerOSD int           `json:"pgs_per_osd,omitempty"`
 	// OSDMemory is osd_memory_target. Each PG of an OSD uses some of it.
 	OSDMemory storage.Bytes `json:"osd_memory,omitempty"`
+	// MinPGs and MaxPGs limit pg_num. PGsPerOSD and OSDMemory take precedence over MinPGs.
+	MinPGs int `json:"min_pgs,omitempty"`
+	MaxPGs int `json:"max_pgs,omitempty"`
+	// Grouping puts several copies into each failure domain. It needs Size, and is inherited with it.
+	Grouping Grouping `json:"grouping,omitzero"`
 }
 
 // DefaultPolicy returns the defaults: tolerate one failure, use hosts as the failure domain, limit PGs to 50 GB (the largest shard size
@@ -57,6 +62,7 @@ func (p Policy) Inherit(above Policy) Policy {
 	set(&p.Objects, above.Objects)
 	if !p.NamesCopies() {
 		p.Size, p.DataChunks, p.CodingChunks = above.Size, above.DataChunks, above.CodingChunks
+		set(&p.Grouping, above.Grouping)
 	}
 	set(&p.Failures, above.Failures)
 	set(&p.Domain, above.Domain)
@@ -64,6 +70,8 @@ func (p Policy) Inherit(above Policy) Policy {
 	set(&p.PGBytes, above.PGBytes)
 	set(&p.PGsPerOSD, above.PGsPerOSD)
 	set(&p.OSDMemory, above.OSDMemory)
+	set(&p.MinPGs, above.MinPGs)
+	set(&p.MaxPGs, above.MaxPGs)
 	return p
 }
 
@@ -88,12 +96,12 @@ func (p Policy) Check() error {
 		return fault.New(fault.Invalid,
 			"invalid erasure code %d+%d: it needs at least 2 data chunks and 1 coding chunk, and at most %d chunks in total",
 			p.DataChunks, p.CodingChunks, maxShards)
-	case p.Bytes < 0 || p.PGBytes < 0 || p.OSDMemory < 0 || p.Objects < 0 || p.PGsPerOSD < 0:
+	case p.Bytes < 0 || p.PGBytes < 0 || p.OSDMemory < 0 || p.Objects < 0 || p.PGsPerOSD < 0 || p.MinPGs < 0 || p.MaxPGs < 0:
 		return fault.New(fault.Invalid, "sizes and counts cannot be negative")
 	case p.Profile != "" && !slices.Contains([]Profile{RBD, CephFS, Search, Backup}, p.Profile):
 		return fault.New(fault.Invalid, "the profile %q is not one of rbd, cephfs, search, backup", p.Profile)
 	}
-	return nil
+	return p.Grouping.check(p.Size)
 }
 
 // Monitors accept up to 10 copies (OSDMonitor::prepare_command_pool_set). Erasure codes in practical use have fewer than 20 shards.
@@ -226,6 +234,9 @@ func (a *Advice) redundancy() error {
 				"beware: after a failure writes go on without a shard to spare, and the next fault loses them; with 2 coding chunks there is one")
 		}
 		return a.domain(a.Size)
+	case p.Grouping.Copies > 0:
+		a.groupCopies()
+		return nil
 	case p.Profile == Backup && p.Size == 0 && a.erasure():
 		return nil
 	}
@@ -334,7 +345,7 @@ func (a *Advice) widestSpreadLevel(level string) string {
 // in it.
 func (a *Advice) computeTolerance() {
 	spare := a.Size - max(1, a.K)
-	domains, below := 0, false
+	domains, below, together := 0, false, max(1, a.Policy.Grouping.Copies)
 	for _, l := range a.Inventory.Levels {
 		if l.Type == a.Domain {
 			domains = l.Count
@@ -345,9 +356,12 @@ func (a *Advice) computeTolerance() {
 		if l.Count < 1 {
 			continue
 		}
-		s := Survival{l.Type, spare}
+		if l.Type == a.Policy.Grouping.SubDomain {
+			together = 1
+		}
+		s := Survival{l.Type, spare / together}
 		if !below {
-			s.Failures = spare / min(a.Size, domains-l.Count+1) // each of the other buckets holds at least one failure domain
+			s.Failures = spare / min(a.Size, max(1, domains-l.Count+1)*together) // each of the other buckets holds at least one failure domain
 		}
 		if s.Failures == 0 {
 			a.addReason("beware: one %s may hold more copies or shards of the same data than can be lost, so its death can lose data", l.Type)
@@ -416,6 +430,9 @@ func (a *Advice) placementGroups() {
 	if byEven > want {
 		want, binding = byEven, "evenness: some 32 shards an OSD, or single PGs show in how full OSDs are"
 	}
+	if float64(p.MinPGs) > want {
+		want, binding = float64(p.MinPGs), fmt.Sprintf("the policy's minimum of %d PGs", p.MinPGs)
+	}
 	if byBudget < want {
 		want, binding = byBudget, fmt.Sprintf("PG budget: %d an OSD", p.PGsPerOSD)
 	}
@@ -423,11 +440,19 @@ func (a *Advice) placementGroups() {
 		want, binding = byMemory, fmt.Sprintf("memory: a quarter of %s for PGs of %s", p.OSDMemory, pgMemory)
 	}
 	a.PGs, a.Binding = powerOfTwo(want, min(byBudget, byMemory)*1.5), binding
+	if limit := float64(p.MaxPGs); p.MaxPGs > 0 && a.PGs > p.MaxPGs {
+		a.PGs, a.Binding = powerOfTwo(limit, limit), fmt.Sprintf("the policy's maximum of %d PGs", p.MaxPGs)
+	}
 	a.PGHolds = storage.Bytes(stored / float64(a.PGs))
 	a.PGsOnOSD = math.Round(float64(a.PGs)*float64(a.Size)/osds*10) / 10
 	a.Raw = storage.Bytes(stored * float64(a.Size) / float64(shards))
 	a.addReason("pg_num %d, a power of two: bytes ask for %.0f, objects for %.0f, evenness for %.0f; the PG budget allows %.0f, memory %.0f",
 		a.PGs, bySize, byObjects, byEven, byBudget, byMemory)
+	if a.PGs < p.MinPGs {
+		a.addReason("beware: pg_num stays below the requested %d (%s)", p.MinPGs, a.Binding)
+	} else if p.MinPGs+p.MaxPGs > 0 {
+		a.addReason("pg_num follows from %s", a.Binding)
+	}
 }
 
 // powerOfTwo rounds a value up to a power of two, or down if rounding up would exceed the given maximum. The result is always within the

@@ -24,6 +24,9 @@ func (a *Advice) makeRule() {
 	if a.Domain == "osd" {
 		a.Rule[1] = fmt.Sprintf("choose %s 0 type osd", mode)
 	}
+	if g := a.Policy.Grouping; g.Copies > 0 {
+		a.Rule = []string{take, "choose firstn 0 type " + a.Domain, fmt.Sprintf("chooseleaf firstn %d type %s", g.Copies, g.SubDomain), "emit"}
+	}
 }
 
 // Commands returns the commands that create the advised pool. Its rule and profile are named after the pool.
@@ -46,6 +49,9 @@ func (a *Advice) Commands(pool string) []string {
 			fmt.Sprintf("ceph osd crush rule create-replicated %s default %s%s", shell.Quote(pool), shell.Quote(a.Domain), quotedClass),
 			fmt.Sprintf("ceph osd pool create %s %d %d replicated %s", shell.Quote(pool), a.PGs, a.PGs, shell.Quote(pool)),
 			fmt.Sprintf("ceph osd pool set %s size %d", shell.Quote(pool), a.Size))
+	}
+	if a.Policy.Grouping.Copies > 0 { // no command creates such a rule
+		list[0] = fmt.Sprintf("# add the rule %q to the CRUSH map, with the steps %q", pool, a.Rule)
 	}
 	return append(list, fmt.Sprintf("ceph osd pool set %s min_size %d", shell.Quote(pool), a.MinSize))
 }

@@ -245,13 +245,6 @@ func withRule(m *crush.Map, root crush.ItemID, s Spread, size, tries int) (*crus
 			return m, r, nil
 		}
 	}
-	id := slices.Index(m.Rules, nil)
-	if id < 0 {
-		id = len(m.Rules)
-	}
-	if id > 255 {
-		return nil, nil, fault.New(fault.Precondition, "the CRUSH map already has the maximum of %d rules: remove an unused rule", id)
-	}
 	name := "over_" + strings.ReplaceAll(string(s), " ", "_")
 	if b := m.Bucket(root); b != nil && b.Name != "default" {
 		name += "_" + strings.TrimPrefix(strings.ReplaceAll(b.Name, "~", "_"), "default_")
@@ -259,7 +252,7 @@ func withRule(m *crush.Map, root crush.ItemID, s Spread, size, tries int) (*crus
 	if tries > 0 {
 		name += fmt.Sprintf("_%d_tries", tries)
 	}
-	rule := &crush.Rule{ID: id, Ruleset: uint8(id), Type: crush.Replicated, MinSize: 1, MaxSize: 10, Steps: steps}
+	rule := &crush.Rule{Type: crush.Replicated, MinSize: 1, MaxSize: 10, Steps: steps}
 	if tries > 0 { // the monitors test a new map with every size up to MaxSize, and use all tries for each copy that has no place
 		rule.MaxSize = uint8(max(size, 4))
 	}
@@ -271,6 +264,19 @@ func withRule(m *crush.Map, root crush.ItemID, s Spread, size, tries int) (*crus
 			break
 		}
 	}
+	return addRule(m, rule)
+}
+
+// addRule gives a rule the first free ID, and returns a copy of the map that contains it.
+func addRule(m *crush.Map, rule *crush.Rule) (*crush.Map, *crush.Rule, error) {
+	id := slices.Index(m.Rules, nil)
+	if id < 0 {
+		id = len(m.Rules)
+	}
+	if id > 255 {
+		return nil, nil, fault.New(fault.Precondition, "the CRUSH map already has the maximum of %d rules: remove an unused rule", id)
+	}
+	rule.ID, rule.Ruleset = id, uint8(id)
 	after := m.Clone()
 	after.Rules = slices.Clone(after.Rules)
 	if id == len(after.Rules) {

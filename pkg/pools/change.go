@@ -19,6 +19,9 @@ var spreads = map[string]placement.Spread{"osd": placement.OverOSDs, "host": pla
 // it even if there are too few buckets of that type, because hosts may be missing only temporarily. A pool only switches to a narrower
 // failure domain if its policy explicitly names that domain.
 func (w world) respread(p *osdmap.Pool, a *placement.Advice) (*placement.Raise, error) {
+	if a.Policy.Grouping.Copies > 0 { // checkGrouping has compared the rule
+		return nil, nil
+	}
 	domain, class := w.spread(w.rule(p))
 	same := p.Erasure() == (a.Type == "erasure") && class == a.Policy.Class
 	fallback := a.Domain != a.Policy.Domain

@@ -21,11 +21,15 @@ func tooFewDomainsError(pool, domain string, a *placement.Advice, instead string
 	}
 	problem := fmt.Sprintf("the CRUSH map has only %d: add %ss with OSDs", have, domain)
 	if have == 0 {
-		problem = fmt.Sprintf("some hosts are not in a %s: move them into one (with node labels on Kubernetes, otherwise with "+
-			"`ceph osd crush add-bucket` and `ceph osd crush move`)", domain)
+		problem = hostsOutside(domain)
 	}
 	return fault.New(fault.Precondition, "%w for pool %s: %d %s need %d %ss, but %s. Alternatively, %s",
 		ErrTooFewDomains, pool, a.Size, what, a.Size, domain, problem, instead)
+}
+
+func hostsOutside(domain string) string {
+	return fmt.Sprintf("some hosts are not in a %s: move them into one (with node labels on Kubernetes, otherwise with "+
+		"`ceph osd crush add-bucket` and `ceph osd crush move`)", domain)
 }
 
 // checkNewDomain rejects a new pool if its policies name a failure domain that cannot be satisfied. The caller passes that domain, or "" if

@@ -68,6 +68,9 @@ func (k *Keeper) Plan(
 		policy.Size = 1 // as in placement.CopiesFor
 	}
 	advice, err := placement.Advise(policy, existing)
+	if err == nil {
+		err = w.checkGrouping(r.GetName(), root, advice)
+	}
 	if err != nil {
 		return plan.Plan{}, nil, err
 	}

@@ -304,7 +304,8 @@ func (w world) list(infos []ceph.PoolInfo) []*coordinatorv1.Pool {
 		m := &coordinatorv1.Pool{
 			Name: p.Name, Id: p.ID, Type: typeOf(p.Erasure()), Size: uint32(p.Size), MinSize: uint32(p.MinSize), PgNum: p.PGs,
 		}
-		m.FailureDomain, m.DeviceClass = w.spread(rule)
+		l := w.layoutOf(&p)
+		m.FailureDomain, m.DeviceClass = l.domain, l.class
 		if rule != nil {
 			m.Rule = rule.Name
 		}

@@ -110,7 +110,11 @@ func (s *create) Do(ctx context.Context) error {
 		if a.Policy.Class != "" {
 			rule["class"] = a.Policy.Class
 		}
-		commands = append(commands, rule)
+		if a.Policy.Grouping.Copies == 0 {
+			commands = append(commands, rule)
+		} else if err := s.ensureGroupingRule(ctx); err != nil {
+			return fmt.Errorf("create the CRUSH rule of pool %s: %w", s.Name, err)
+		}
 		pool["rule"], pool["size"] = s.Name, a.Size // the size never exceeds the requested one; Check relies on that
 	}
 	commands = append(commands, pool)
@@ -164,12 +168,10 @@ func (s *create) Verify(ctx context.Context) error {
 		return fault.New(fault.NotFound, "pool %s was created but has since been deleted", s.Name)
 	}
 	a := s.Advice
-	domain, class := w.spread(w.rule(p))
-	if p.Size != a.Size || p.MinSize != a.MinSize || domain != a.Domain || class != a.Policy.Class || p.Erasure() != (a.Type == "erasure") {
-		return fault.New(fault.Precondition, "pool %s is %s with size %d, min_size %d and failure domain %s (class %q), but should be %s with "+
-			"size %d, min_size %d and failure domain %s (class %q), because a CRUSH rule or erasure code profile with the same name already "+
-			"existed",
-			s.Name, typeOf(p.Erasure()), p.Size, p.MinSize, domain, class, a.Type, a.Size, a.MinSize, a.Domain, a.Policy.Class)
+	if p.Size != a.Size || p.MinSize != a.MinSize || w.layoutOf(p) != advisedLayout(a) || p.Erasure() != (a.Type == "erasure") {
+		return fault.New(fault.Precondition, "pool %s is %s with size %d, min_size %d and %s, but should be %s with "+
+			"size %d, min_size %d and %s, because a CRUSH rule or erasure code profile with the same name already existed",
+			s.Name, typeOf(p.Erasure()), p.Size, p.MinSize, w.layoutOf(p), a.Type, a.Size, a.MinSize, advisedLayout(a))
 	}
 	return nil
 }

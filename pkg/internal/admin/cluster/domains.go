@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/pools"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -52,14 +53,34 @@ func SpreadInternalPools(ctx context.Context, c ceph.Cluster, maxStored storage.
 		if !isInternal(p.GetName()) || !hasOwnRule(p) || storage.Bytes(p.GetStoredBytes()) > maxStored {
 			continue
 		}
-		now := p.GetFailureDomain()
-		i := slices.IndexFunc(domains, func(d string) bool { return d == now || tree.usable(d) >= int(p.GetSize()) })
-		// RaiseInternalPools handles failure domains up to the host level.
-		if i < 0 || domains[i] == now || !Wider(now, "host") && domains[i] == "host" {
-			continue
+		if err := spreadInternalPool(ctx, c, p, domains, tree.usable); err != nil {
+			return fmt.Errorf("set the failure domain of pool %s: %w", p.GetName(), err)
 		}
-		if err := spreadOver(ctx, c, p.GetName(), domains[i]); err != nil {
-			return fmt.Errorf("set the failure domain of pool %s to %s: %w", p.GetName(), domains[i], err)
+	}
+	return nil
+}
+
+// spreadInternalPool gives a pool the first of the failure domains that has enough buckets. Two buckets are enough for pairs of copies, so
+// that neither has all of them.
+func spreadInternalPool(ctx context.Context, c ceph.Cluster, p *coordinatorv1.Pool, domains []string, buckets func(string) int) error {
+	now := p.GetFailureDomain()
+	for i, d := range domains {
+		switch {
+		case d == now && !pools.IsPairsRule(p.GetRule()):
+			return nil
+		case d == "host" && !Wider(now, "host"): // RaiseInternalPools handles failure domains up to the host level
+			return nil
+		case buckets(d) >= int(p.GetSize()):
+			return spreadOver(ctx, c, p.GetName(), d)
+		case buckets(d) == 2:
+			for _, narrower := range domains[i+1:] {
+				if fits, err := pools.SpreadInPairs(ctx, c, p.GetName(), d, narrower); fits || err != nil {
+					return err
+				}
+			}
+		}
+		if d == now { // a bucket may be missing only temporarily
+			break
 		}
 	}
 	return nil
@@ -67,15 +88,15 @@ func SpreadInternalPools(ctx context.Context, c ceph.Cluster, maxStored storage.
 
 // hasOwnRule reports whether Ceph or Holdfast chose an internal pool's rule.
 func hasOwnRule(p *coordinatorv1.Pool) bool {
-	return slices.Contains([]string{
+	return pools.IsPairsRule(p.GetRule()) || slices.Contains([]string{
 		defaultRule, p.GetName(), "over_osds", "over_two_hosts", "over_hosts", ruleFor(p.GetFailureDomain()),
 	}, p.GetRule())
 }
 
 // widerThanHosts returns the pools' failure domains above the host, from the widest.
-func widerThanHosts(pools []*coordinatorv1.Pool) (domains []string) {
+func widerThanHosts(known []*coordinatorv1.Pool) (domains []string) {
 	for _, d := range slices.Backward(FailureDomains()) {
-		if Wider(d, "host") && slices.ContainsFunc(pools, func(p *coordinatorv1.Pool) bool { return p.GetFailureDomain() == d }) {
+		if Wider(d, "host") && slices.ContainsFunc(known, func(p *coordinatorv1.Pool) bool { return p.GetFailureDomain() == d }) {
 			domains = append(domains, d)
 		}
 	}
