@@ -380,17 +380,21 @@ spec:
                   type: string
                 description: |-
                   Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
-                  it is.
+                  it is. pg_num_min, pg_num_max and target_size_ratio are inputs for planning the number of PGs.
                 maxProperties: 20
                 type: object
                 x-kubernetes-validations:
-                - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out'
-                  rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_num_min'' in self) && !(''pg_num_max'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_ratio'' in self) && !(''target_size_bytes'' in self)'
+                - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out, or set pg_num_min and pg_num_max'
+                  rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_bytes'' in self)'
+                - message: 'parameters.pg_num_min, pg_num_max: want a number of PGs'
+                  rule: '[''pg_num_min'', ''pg_num_max''].all(k, !(k in self) || self[k].matches(''^[0-9]{1,5}$''))'
+                - message: 'parameters.target_size_ratio: want a share of the capacity from 0 to 1, such as 0.25'
+                  rule: '!(''target_size_ratio'' in self) || self[''target_size_ratio''].matches(''^(0|0?[.][0-9]+|1([.]0+)?)$'')'
                 - message: 'parameters.size, min_size: set replicated.size'
                   rule: '!(''size'' in self) && !(''min_size'' in self)'
                 - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                   rule: '!(''crush_rule'' in self)'
-                - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete and nosizechange, and nothing else'
+                - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else'
                   rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
                 - message: 'parameters.nodelete, nosizechange: want true or false'
                   rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
@@ -491,10 +495,8 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   replicasPerFailureDomain:
+                    description: ReplicasPerFailureDomain is the number of copies in each failure domain. It cannot change once the pool exists.
                     type: integer
-                    x-kubernetes-validations:
-                    - message: 'replicated.replicasPerFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                      rule: self <= 1
                   requireSafeReplicaSize:
                     type: boolean
                   size:
@@ -503,15 +505,13 @@ spec:
                     - message: 'replicated.size: want 1 to 10 copies'
                       rule: self >= 1 && self <= 10
                   subFailureDomain:
+                    description: SubFailureDomain is the CRUSH type that separates the copies within a failure domain. The default is host.
                     maxLength: 100
                     type: string
-                    x-kubernetes-validations:
-                    - message: 'replicated.subFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                      rule: self == ''
                   targetSizeRatio:
                     type: number
                     x-kubernetes-validations:
-                    - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes'
+                    - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes, or set parameters.target_size_ratio'
                       rule: self == 0.0
                 required:
                 - size
@@ -519,6 +519,10 @@ spec:
                 x-kubernetes-validations:
                 - message: 'replicated.size: with 1 copy a disk failure loses data: want 2 or more, or also set requireSafeReplicaSize: false'
                   rule: self.size != 1 || has(self.requireSafeReplicaSize) && !self.requireSafeReplicaSize
+                - message: 'replicated.replicasPerFailureDomain: size must be a larger multiple of this number'
+                  rule: '!has(self.replicasPerFailureDomain) || self.replicasPerFailureDomain <= 1 || self.size > self.replicasPerFailureDomain && self.size % self.replicasPerFailureDomain == 0'
+                - message: 'replicated.subFailureDomain: needs a replicasPerFailureDomain of at least 2'
+                  rule: '!has(self.subFailureDomain) || self.subFailureDomain.size() == 0 || has(self.replicasPerFailureDomain) && self.replicasPerFailureDomain > 1'
                 - message: 'replicated.hybridStorage: all copies are on disks of one class: leave it out, and set deviceClass'
                   rule: '!has(self.hybridStorage)'
             type: object
@@ -537,6 +541,8 @@ spec:
               rule: '!has(self.policy) || !has(self.policy.failure_domain) || !has(self.failureDomain)'
             - message: 'policy.device_class: cannot be combined with deviceClass: set only one of them'
               rule: '!has(self.policy) || !has(self.policy.device_class) || !has(self.deviceClass)'
+            - message: 'replicated.replicasPerFailureDomain: needs a failureDomain that is wider than subFailureDomain, whose default is host'
+              rule: '!has(self.replicated) || !has(self.replicated.replicasPerFailureDomain) || self.replicated.replicasPerFailureDomain <= 1 || has(self.failureDomain) && self.failureDomain != ''osd'' && self.failureDomain != (has(self.replicated.subFailureDomain) && self.replicated.subFailureDomain.size() > 0 ? self.replicated.subFailureDomain : ''host'')'
           status:
             default: {}
             description: CephBlockPoolStatus is the observed state of a pool.
@@ -2813,7 +2819,9 @@ spec:
                         maxLength: 100
                         type: string
                       metadataDevice:
-                        description: 'MetadataDevice is a fast disk for the DBs of a node''s new OSDs: its serial number, or a name below /dev/disk.'
+                        description: |-
+                          MetadataDevice is a fast disk for the DBs of a node's new OSDs: its serial number, or a name below /dev/disk. A kernel name
+                          such as nvme0n1 needs an approval.
                         maxLength: 1000
                         type: string
                       osdsPerDevice:
@@ -3277,6 +3285,24 @@ spec:
                   Health is the severity of the most severe check: HEALTH_OK, HEALTH_WARN or HEALTH_ERR, or HEALTH_UNKNOWN if the monitors do not
                   respond.
                 type: string
+              metadataDevicesApproved:
+                description: MetadataDevicesApproved has the identity of each metadataDevice that the spec selects by its kernel name.
+                items:
+                  description: ApprovedDevice is the disk or partition that had a kernel name when an administrator approved it.
+                  properties:
+                    id:
+                      type: string
+                    name:
+                      type: string
+                    node:
+                      type: string
+                  required:
+                  - id
+                  - name
+                  - node
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               mons:
                 description: Mons shows the number of monitors in quorum and the total number. OSDs shows the same for OSDs that are up.
                 type: string
@@ -3584,17 +3610,21 @@ spec:
                         type: string
                       description: |-
                         Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
-                        it is.
+                        it is. pg_num_min, pg_num_max and target_size_ratio are inputs for planning the number of PGs.
                       maxProperties: 20
                       type: object
                       x-kubernetes-validations:
-                      - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out'
-                        rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_num_min'' in self) && !(''pg_num_max'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_ratio'' in self) && !(''target_size_bytes'' in self)'
+                      - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out, or set pg_num_min and pg_num_max'
+                        rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_bytes'' in self)'
+                      - message: 'parameters.pg_num_min, pg_num_max: want a number of PGs'
+                        rule: '[''pg_num_min'', ''pg_num_max''].all(k, !(k in self) || self[k].matches(''^[0-9]{1,5}$''))'
+                      - message: 'parameters.target_size_ratio: want a share of the capacity from 0 to 1, such as 0.25'
+                        rule: '!(''target_size_ratio'' in self) || self[''target_size_ratio''].matches(''^(0|0?[.][0-9]+|1([.]0+)?)$'')'
                       - message: 'parameters.size, min_size: set replicated.size'
                         rule: '!(''size'' in self) && !(''min_size'' in self)'
                       - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                         rule: '!(''crush_rule'' in self)'
-                      - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete and nosizechange, and nothing else'
+                      - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else'
                         rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
                       - message: 'parameters.nodelete, nosizechange: want true or false'
                         rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
@@ -3695,10 +3725,8 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         replicasPerFailureDomain:
+                          description: ReplicasPerFailureDomain is the number of copies in each failure domain. It cannot change once the pool exists.
                           type: integer
-                          x-kubernetes-validations:
-                          - message: 'replicated.replicasPerFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                            rule: self <= 1
                         requireSafeReplicaSize:
                           type: boolean
                         size:
@@ -3707,15 +3735,13 @@ spec:
                           - message: 'replicated.size: want 1 to 10 copies'
                             rule: self >= 1 && self <= 10
                         subFailureDomain:
+                          description: SubFailureDomain is the CRUSH type that separates the copies within a failure domain. The default is host.
                           maxLength: 100
                           type: string
-                          x-kubernetes-validations:
-                          - message: 'replicated.subFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                            rule: self == ''
                         targetSizeRatio:
                           type: number
                           x-kubernetes-validations:
-                          - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes'
+                          - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes, or set parameters.target_size_ratio'
                             rule: self == 0.0
                       required:
                       - size
@@ -3723,6 +3749,10 @@ spec:
                       x-kubernetes-validations:
                       - message: 'replicated.size: with 1 copy a disk failure loses data: want 2 or more, or also set requireSafeReplicaSize: false'
                         rule: self.size != 1 || has(self.requireSafeReplicaSize) && !self.requireSafeReplicaSize
+                      - message: 'replicated.replicasPerFailureDomain: size must be a larger multiple of this number'
+                        rule: '!has(self.replicasPerFailureDomain) || self.replicasPerFailureDomain <= 1 || self.size > self.replicasPerFailureDomain && self.size % self.replicasPerFailureDomain == 0'
+                      - message: 'replicated.subFailureDomain: needs a replicasPerFailureDomain of at least 2'
+                        rule: '!has(self.subFailureDomain) || self.subFailureDomain.size() == 0 || has(self.replicasPerFailureDomain) && self.replicasPerFailureDomain > 1'
                       - message: 'replicated.hybridStorage: all copies are on disks of one class: leave it out, and set deviceClass'
                         rule: '!has(self.hybridStorage)'
                   type: object
@@ -3737,6 +3767,8 @@ spec:
                     rule: '!has(self.policy) || !has(self.policy.failure_domain) || !has(self.failureDomain)'
                   - message: 'policy.device_class: cannot be combined with deviceClass: set only one of them'
                     rule: '!has(self.policy) || !has(self.policy.device_class) || !has(self.deviceClass)'
+                  - message: 'replicated.replicasPerFailureDomain: needs a failureDomain that is wider than subFailureDomain, whose default is host'
+                    rule: '!has(self.replicated) || !has(self.replicated.replicasPerFailureDomain) || self.replicated.replicasPerFailureDomain <= 1 || has(self.failureDomain) && self.failureDomain != ''osd'' && self.failureDomain != (has(self.replicated.subFailureDomain) && self.replicated.subFailureDomain.size() > 0 ? self.replicated.subFailureDomain : ''host'')'
                 maxItems: 16
                 type: array
                 x-kubernetes-validations:
@@ -3827,17 +3859,21 @@ spec:
                       type: string
                     description: |-
                       Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
-                      it is.
+                      it is. pg_num_min, pg_num_max and target_size_ratio are inputs for planning the number of PGs.
                     maxProperties: 20
                     type: object
                     x-kubernetes-validations:
-                    - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out'
-                      rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_num_min'' in self) && !(''pg_num_max'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_ratio'' in self) && !(''target_size_bytes'' in self)'
+                    - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out, or set pg_num_min and pg_num_max'
+                      rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_bytes'' in self)'
+                    - message: 'parameters.pg_num_min, pg_num_max: want a number of PGs'
+                      rule: '[''pg_num_min'', ''pg_num_max''].all(k, !(k in self) || self[k].matches(''^[0-9]{1,5}$''))'
+                    - message: 'parameters.target_size_ratio: want a share of the capacity from 0 to 1, such as 0.25'
+                      rule: '!(''target_size_ratio'' in self) || self[''target_size_ratio''].matches(''^(0|0?[.][0-9]+|1([.]0+)?)$'')'
                     - message: 'parameters.size, min_size: set replicated.size'
                       rule: '!(''size'' in self) && !(''min_size'' in self)'
                     - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                       rule: '!(''crush_rule'' in self)'
-                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete and nosizechange, and nothing else'
+                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else'
                       rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
                     - message: 'parameters.nodelete, nosizechange: want true or false'
                       rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
@@ -3938,10 +3974,8 @@ spec:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       replicasPerFailureDomain:
+                        description: ReplicasPerFailureDomain is the number of copies in each failure domain. It cannot change once the pool exists.
                         type: integer
-                        x-kubernetes-validations:
-                        - message: 'replicated.replicasPerFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                          rule: self <= 1
                       requireSafeReplicaSize:
                         type: boolean
                       size:
@@ -3950,15 +3984,13 @@ spec:
                         - message: 'replicated.size: want 1 to 10 copies'
                           rule: self >= 1 && self <= 10
                       subFailureDomain:
+                        description: SubFailureDomain is the CRUSH type that separates the copies within a failure domain. The default is host.
                         maxLength: 100
                         type: string
-                        x-kubernetes-validations:
-                        - message: 'replicated.subFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                          rule: self == ''
                       targetSizeRatio:
                         type: number
                         x-kubernetes-validations:
-                        - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes'
+                        - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes, or set parameters.target_size_ratio'
                           rule: self == 0.0
                     required:
                     - size
@@ -3966,6 +3998,10 @@ spec:
                     x-kubernetes-validations:
                     - message: 'replicated.size: with 1 copy a disk failure loses data: want 2 or more, or also set requireSafeReplicaSize: false'
                       rule: self.size != 1 || has(self.requireSafeReplicaSize) && !self.requireSafeReplicaSize
+                    - message: 'replicated.replicasPerFailureDomain: size must be a larger multiple of this number'
+                      rule: '!has(self.replicasPerFailureDomain) || self.replicasPerFailureDomain <= 1 || self.size > self.replicasPerFailureDomain && self.size % self.replicasPerFailureDomain == 0'
+                    - message: 'replicated.subFailureDomain: needs a replicasPerFailureDomain of at least 2'
+                      rule: '!has(self.subFailureDomain) || self.subFailureDomain.size() == 0 || has(self.replicasPerFailureDomain) && self.replicasPerFailureDomain > 1'
                     - message: 'replicated.hybridStorage: all copies are on disks of one class: leave it out, and set deviceClass'
                       rule: '!has(self.hybridStorage)'
                 type: object
@@ -3982,6 +4018,8 @@ spec:
                   rule: '!has(self.policy) || !has(self.policy.failure_domain) || !has(self.failureDomain)'
                 - message: 'policy.device_class: cannot be combined with deviceClass: set only one of them'
                   rule: '!has(self.policy) || !has(self.policy.device_class) || !has(self.deviceClass)'
+                - message: 'replicated.replicasPerFailureDomain: needs a failureDomain that is wider than subFailureDomain, whose default is host'
+                  rule: '!has(self.replicated) || !has(self.replicated.replicasPerFailureDomain) || self.replicated.replicasPerFailureDomain <= 1 || has(self.failureDomain) && self.failureDomain != ''osd'' && self.failureDomain != (has(self.replicated.subFailureDomain) && self.replicated.subFailureDomain.size() > 0 ? self.replicated.subFailureDomain : ''host'')'
               metadataServer:
                 default: {}
                 description: MetadataServerSpec is the desired state of the metadata servers. There is always one additional standby.
@@ -5688,17 +5726,21 @@ spec:
                       type: string
                     description: |-
                       Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
-                      it is.
+                      it is. pg_num_min, pg_num_max and target_size_ratio are inputs for planning the number of PGs.
                     maxProperties: 20
                     type: object
                     x-kubernetes-validations:
-                    - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out'
-                      rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_num_min'' in self) && !(''pg_num_max'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_ratio'' in self) && !(''target_size_bytes'' in self)'
+                    - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out, or set pg_num_min and pg_num_max'
+                      rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_bytes'' in self)'
+                    - message: 'parameters.pg_num_min, pg_num_max: want a number of PGs'
+                      rule: '[''pg_num_min'', ''pg_num_max''].all(k, !(k in self) || self[k].matches(''^[0-9]{1,5}$''))'
+                    - message: 'parameters.target_size_ratio: want a share of the capacity from 0 to 1, such as 0.25'
+                      rule: '!(''target_size_ratio'' in self) || self[''target_size_ratio''].matches(''^(0|0?[.][0-9]+|1([.]0+)?)$'')'
                     - message: 'parameters.size, min_size: set replicated.size'
                       rule: '!(''size'' in self) && !(''min_size'' in self)'
                     - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                       rule: '!(''crush_rule'' in self)'
-                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete and nosizechange, and nothing else'
+                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else'
                       rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
                     - message: 'parameters.nodelete, nosizechange: want true or false'
                       rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
@@ -5799,10 +5841,8 @@ spec:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       replicasPerFailureDomain:
+                        description: ReplicasPerFailureDomain is the number of copies in each failure domain. It cannot change once the pool exists.
                         type: integer
-                        x-kubernetes-validations:
-                        - message: 'replicated.replicasPerFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                          rule: self <= 1
                       requireSafeReplicaSize:
                         type: boolean
                       size:
@@ -5811,15 +5851,13 @@ spec:
                         - message: 'replicated.size: want 1 to 10 copies'
                           rule: self >= 1 && self <= 10
                       subFailureDomain:
+                        description: SubFailureDomain is the CRUSH type that separates the copies within a failure domain. The default is host.
                         maxLength: 100
                         type: string
-                        x-kubernetes-validations:
-                        - message: 'replicated.subFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                          rule: self == ''
                       targetSizeRatio:
                         type: number
                         x-kubernetes-validations:
-                        - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes'
+                        - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes, or set parameters.target_size_ratio'
                           rule: self == 0.0
                     required:
                     - size
@@ -5827,6 +5865,10 @@ spec:
                     x-kubernetes-validations:
                     - message: 'replicated.size: with 1 copy a disk failure loses data: want 2 or more, or also set requireSafeReplicaSize: false'
                       rule: self.size != 1 || has(self.requireSafeReplicaSize) && !self.requireSafeReplicaSize
+                    - message: 'replicated.replicasPerFailureDomain: size must be a larger multiple of this number'
+                      rule: '!has(self.replicasPerFailureDomain) || self.replicasPerFailureDomain <= 1 || self.size > self.replicasPerFailureDomain && self.size % self.replicasPerFailureDomain == 0'
+                    - message: 'replicated.subFailureDomain: needs a replicasPerFailureDomain of at least 2'
+                      rule: '!has(self.subFailureDomain) || self.subFailureDomain.size() == 0 || has(self.replicasPerFailureDomain) && self.replicasPerFailureDomain > 1'
                     - message: 'replicated.hybridStorage: all copies are on disks of one class: leave it out, and set deviceClass'
                       rule: '!has(self.hybridStorage)'
                 type: object
@@ -5839,6 +5881,8 @@ spec:
                   rule: '!has(self.policy) || !has(self.policy.failure_domain) || !has(self.failureDomain)'
                 - message: 'policy.device_class: cannot be combined with deviceClass: set only one of them'
                   rule: '!has(self.policy) || !has(self.policy.device_class) || !has(self.deviceClass)'
+                - message: 'replicated.replicasPerFailureDomain: needs a failureDomain that is wider than subFailureDomain, whose default is host'
+                  rule: '!has(self.replicated) || !has(self.replicated.replicasPerFailureDomain) || self.replicated.replicasPerFailureDomain <= 1 || has(self.failureDomain) && self.failureDomain != ''osd'' && self.failureDomain != (has(self.replicated.subFailureDomain) && self.replicated.subFailureDomain.size() > 0 ? self.replicated.subFailureDomain : ''host'')'
               gateway:
                 default: {}
                 description: GatewaySpec is the desired state of the gateways.
@@ -7158,17 +7202,21 @@ spec:
                       type: string
                     description: |-
                       Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
-                      it is.
+                      it is. pg_num_min, pg_num_max and target_size_ratio are inputs for planning the number of PGs.
                     maxProperties: 20
                     type: object
                     x-kubernetes-validations:
-                    - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out'
-                      rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_num_min'' in self) && !(''pg_num_max'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_ratio'' in self) && !(''target_size_bytes'' in self)'
+                    - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out, or set pg_num_min and pg_num_max'
+                      rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_bytes'' in self)'
+                    - message: 'parameters.pg_num_min, pg_num_max: want a number of PGs'
+                      rule: '[''pg_num_min'', ''pg_num_max''].all(k, !(k in self) || self[k].matches(''^[0-9]{1,5}$''))'
+                    - message: 'parameters.target_size_ratio: want a share of the capacity from 0 to 1, such as 0.25'
+                      rule: '!(''target_size_ratio'' in self) || self[''target_size_ratio''].matches(''^(0|0?[.][0-9]+|1([.]0+)?)$'')'
                     - message: 'parameters.size, min_size: set replicated.size'
                       rule: '!(''size'' in self) && !(''min_size'' in self)'
                     - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                       rule: '!(''crush_rule'' in self)'
-                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete and nosizechange, and nothing else'
+                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else'
                       rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
                     - message: 'parameters.nodelete, nosizechange: want true or false'
                       rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
@@ -7269,10 +7317,8 @@ spec:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       replicasPerFailureDomain:
+                        description: ReplicasPerFailureDomain is the number of copies in each failure domain. It cannot change once the pool exists.
                         type: integer
-                        x-kubernetes-validations:
-                        - message: 'replicated.replicasPerFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                          rule: self <= 1
                       requireSafeReplicaSize:
                         type: boolean
                       size:
@@ -7281,15 +7327,13 @@ spec:
                         - message: 'replicated.size: want 1 to 10 copies'
                           rule: self >= 1 && self <= 10
                       subFailureDomain:
+                        description: SubFailureDomain is the CRUSH type that separates the copies within a failure domain. The default is host.
                         maxLength: 100
                         type: string
-                        x-kubernetes-validations:
-                        - message: 'replicated.subFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                          rule: self == ''
                       targetSizeRatio:
                         type: number
                         x-kubernetes-validations:
-                        - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes'
+                        - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes, or set parameters.target_size_ratio'
                           rule: self == 0.0
                     required:
                     - size
@@ -7297,6 +7341,10 @@ spec:
                     x-kubernetes-validations:
                     - message: 'replicated.size: with 1 copy a disk failure loses data: want 2 or more, or also set requireSafeReplicaSize: false'
                       rule: self.size != 1 || has(self.requireSafeReplicaSize) && !self.requireSafeReplicaSize
+                    - message: 'replicated.replicasPerFailureDomain: size must be a larger multiple of this number'
+                      rule: '!has(self.replicasPerFailureDomain) || self.replicasPerFailureDomain <= 1 || self.size > self.replicasPerFailureDomain && self.size % self.replicasPerFailureDomain == 0'
+                    - message: 'replicated.subFailureDomain: needs a replicasPerFailureDomain of at least 2'
+                      rule: '!has(self.subFailureDomain) || self.subFailureDomain.size() == 0 || has(self.replicasPerFailureDomain) && self.replicasPerFailureDomain > 1'
                     - message: 'replicated.hybridStorage: all copies are on disks of one class: leave it out, and set deviceClass'
                       rule: '!has(self.hybridStorage)'
                 type: object
@@ -7311,6 +7359,8 @@ spec:
                   rule: '!has(self.policy) || !has(self.policy.failure_domain) || !has(self.failureDomain)'
                 - message: 'policy.device_class: cannot be combined with deviceClass: set only one of them'
                   rule: '!has(self.policy) || !has(self.policy.device_class) || !has(self.deviceClass)'
+                - message: 'replicated.replicasPerFailureDomain: needs a failureDomain that is wider than subFailureDomain, whose default is host'
+                  rule: '!has(self.replicated) || !has(self.replicated.replicasPerFailureDomain) || self.replicated.replicasPerFailureDomain <= 1 || has(self.failureDomain) && self.failureDomain != ''osd'' && self.failureDomain != (has(self.replicated.subFailureDomain) && self.replicated.subFailureDomain.size() > 0 ? self.replicated.subFailureDomain : ''host'')'
               preservePoolsOnDelete:
                 type: boolean
                 x-kubernetes-validations:

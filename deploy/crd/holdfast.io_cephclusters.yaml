@@ -2182,8 +2182,9 @@ spec:
                         maxLength: 100
                         type: string
                       metadataDevice:
-                        description: 'MetadataDevice is a fast disk for the DBs of
-                          a node''s new OSDs: its serial number, or a name below /dev/disk.'
+                        description: |-
+                          MetadataDevice is a fast disk for the DBs of a node's new OSDs: its serial number, or a name below /dev/disk. A kernel name
+                          such as nvme0n1 needs an approval.
                         maxLength: 1000
                         type: string
                       osdsPerDevice:
@@ -2746,6 +2747,26 @@ spec:
                   Health is the severity of the most severe check: HEALTH_OK, HEALTH_WARN or HEALTH_ERR, or HEALTH_UNKNOWN if the monitors do not
                   respond.
                 type: string
+              metadataDevicesApproved:
+                description: MetadataDevicesApproved has the identity of each metadataDevice
+                  that the spec selects by its kernel name.
+                items:
+                  description: ApprovedDevice is the disk or partition that had a
+                    kernel name when an administrator approved it.
+                  properties:
+                    id:
+                      type: string
+                    name:
+                      type: string
+                    node:
+                      type: string
+                  required:
+                  - id
+                  - name
+                  - node
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               mons:
                 description: Mons shows the number of monitors in quorum and the total
                   number. OSDs shows the same for OSDs that are up.

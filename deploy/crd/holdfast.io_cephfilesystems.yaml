@@ -163,25 +163,32 @@ spec:
                         type: string
                       description: |-
                         Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
-                        it is.
+                        it is. pg_num_min, pg_num_max and target_size_ratio are inputs for planning the number of PGs.
                       maxProperties: 20
                       type: object
                       x-kubernetes-validations:
                       - message: 'parameters.pg_num, pg_autoscale_mode and other PG
                           settings: Holdfast computes the number of PGs from policy.bytes
-                          and the existing OSDs: leave them out'
+                          and the existing OSDs: leave them out, or set pg_num_min
+                          and pg_num_max'
                         rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) &&
-                          !(''pg_num_min'' in self) && !(''pg_num_max'' in self) &&
                           !(''pg_autoscale_mode'' in self) && !(''bulk'' in self)
-                          && !(''target_size_ratio'' in self) && !(''target_size_bytes''
-                          in self)'
+                          && !(''target_size_bytes'' in self)'
+                      - message: 'parameters.pg_num_min, pg_num_max: want a number
+                          of PGs'
+                        rule: '[''pg_num_min'', ''pg_num_max''].all(k, !(k in self)
+                          || self[k].matches(''^[0-9]{1,5}$''))'
+                      - message: 'parameters.target_size_ratio: want a share of the
+                          capacity from 0 to 1, such as 0.25'
+                        rule: '!(''target_size_ratio'' in self) || self[''target_size_ratio''].matches(''^(0|0?[.][0-9]+|1([.]0+)?)$'')'
                       - message: 'parameters.size, min_size: set replicated.size'
                         rule: '!(''size'' in self) && !(''min_size'' in self)'
                       - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                         rule: '!(''crush_rule'' in self)'
                       - message: 'parameters: can set compression_mode, compression_algorithm,
                           compression_required_ratio, compression_min_blob_size, compression_max_blob_size,
-                          nodelete and nosizechange, and nothing else'
+                          nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio,
+                          and nothing else'
                         rule: self.all(k, k in ['compression_mode', 'compression_algorithm',
                           'compression_required_ratio', 'compression_min_blob_size',
                           'compression_max_blob_size', 'nodelete', 'nosizechange',
@@ -305,12 +312,10 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         replicasPerFailureDomain:
+                          description: ReplicasPerFailureDomain is the number of copies
+                            in each failure domain. It cannot change once the pool
+                            exists.
                           type: integer
-                          x-kubernetes-validations:
-                          - message: 'replicated.replicasPerFailureDomain: is not
-                              supported, because Holdfast chooses how to spread the
-                              copies over the hosts: leave it out'
-                            rule: self <= 1
                         requireSafeReplicaSize:
                           type: boolean
                         size:
@@ -319,18 +324,15 @@ spec:
                           - message: 'replicated.size: want 1 to 10 copies'
                             rule: self >= 1 && self <= 10
                         subFailureDomain:
+                          description: SubFailureDomain is the CRUSH type that separates
+                            the copies within a failure domain. The default is host.
                           maxLength: 100
                           type: string
-                          x-kubernetes-validations:
-                          - message: 'replicated.subFailureDomain: is not supported,
-                              because Holdfast chooses how to spread the copies over
-                              the hosts: leave it out'
-                            rule: self == ''
                         targetSizeRatio:
                           type: number
                           x-kubernetes-validations:
                           - message: 'replicated.targetSizeRatio: give the expected
-                              amount of data in policy.bytes'
+                              amount of data in policy.bytes, or set parameters.target_size_ratio'
                             rule: self == 0.0
                       required:
                       - size
@@ -341,6 +343,16 @@ spec:
                           false'
                         rule: self.size != 1 || has(self.requireSafeReplicaSize) &&
                           !self.requireSafeReplicaSize
+                      - message: 'replicated.replicasPerFailureDomain: size must be
+                          a larger multiple of this number'
+                        rule: '!has(self.replicasPerFailureDomain) || self.replicasPerFailureDomain
+                          <= 1 || self.size > self.replicasPerFailureDomain && self.size
+                          % self.replicasPerFailureDomain == 0'
+                      - message: 'replicated.subFailureDomain: needs a replicasPerFailureDomain
+                          of at least 2'
+                        rule: '!has(self.subFailureDomain) || self.subFailureDomain.size()
+                          == 0 || has(self.replicasPerFailureDomain) && self.replicasPerFailureDomain
+                          > 1'
                       - message: 'replicated.hybridStorage: all copies are on disks
                           of one class: leave it out, and set deviceClass'
                         rule: '!has(self.hybridStorage)'
@@ -366,6 +378,13 @@ spec:
                       set only one of them'
                     rule: '!has(self.policy) || !has(self.policy.device_class) ||
                       !has(self.deviceClass)'
+                  - message: 'replicated.replicasPerFailureDomain: needs a failureDomain
+                      that is wider than subFailureDomain, whose default is host'
+                    rule: '!has(self.replicated) || !has(self.replicated.replicasPerFailureDomain)
+                      || self.replicated.replicasPerFailureDomain <= 1 || has(self.failureDomain)
+                      && self.failureDomain != ''osd'' && self.failureDomain != (has(self.replicated.subFailureDomain)
+                      && self.replicated.subFailureDomain.size() > 0 ? self.replicated.subFailureDomain
+                      : ''host'')'
                 maxItems: 16
                 type: array
                 x-kubernetes-validations:
@@ -472,24 +491,32 @@ spec:
                       type: string
                     description: |-
                       Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
-                      it is.
+                      it is. pg_num_min, pg_num_max and target_size_ratio are inputs for planning the number of PGs.
                     maxProperties: 20
                     type: object
                     x-kubernetes-validations:
                     - message: 'parameters.pg_num, pg_autoscale_mode and other PG
                         settings: Holdfast computes the number of PGs from policy.bytes
-                        and the existing OSDs: leave them out'
-                      rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_num_min''
-                        in self) && !(''pg_num_max'' in self) && !(''pg_autoscale_mode''
-                        in self) && !(''bulk'' in self) && !(''target_size_ratio''
-                        in self) && !(''target_size_bytes'' in self)'
+                        and the existing OSDs: leave them out, or set pg_num_min and
+                        pg_num_max'
+                      rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_autoscale_mode''
+                        in self) && !(''bulk'' in self) && !(''target_size_bytes''
+                        in self)'
+                    - message: 'parameters.pg_num_min, pg_num_max: want a number of
+                        PGs'
+                      rule: '[''pg_num_min'', ''pg_num_max''].all(k, !(k in self)
+                        || self[k].matches(''^[0-9]{1,5}$''))'
+                    - message: 'parameters.target_size_ratio: want a share of the
+                        capacity from 0 to 1, such as 0.25'
+                      rule: '!(''target_size_ratio'' in self) || self[''target_size_ratio''].matches(''^(0|0?[.][0-9]+|1([.]0+)?)$'')'
                     - message: 'parameters.size, min_size: set replicated.size'
                       rule: '!(''size'' in self) && !(''min_size'' in self)'
                     - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                       rule: '!(''crush_rule'' in self)'
                     - message: 'parameters: can set compression_mode, compression_algorithm,
                         compression_required_ratio, compression_min_blob_size, compression_max_blob_size,
-                        nodelete and nosizechange, and nothing else'
+                        nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio,
+                        and nothing else'
                       rule: self.all(k, k in ['compression_mode', 'compression_algorithm',
                         'compression_required_ratio', 'compression_min_blob_size',
                         'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num',
@@ -610,12 +637,9 @@ spec:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       replicasPerFailureDomain:
+                        description: ReplicasPerFailureDomain is the number of copies
+                          in each failure domain. It cannot change once the pool exists.
                         type: integer
-                        x-kubernetes-validations:
-                        - message: 'replicated.replicasPerFailureDomain: is not supported,
-                            because Holdfast chooses how to spread the copies over
-                            the hosts: leave it out'
-                          rule: self <= 1
                       requireSafeReplicaSize:
                         type: boolean
                       size:
@@ -624,18 +648,15 @@ spec:
                         - message: 'replicated.size: want 1 to 10 copies'
                           rule: self >= 1 && self <= 10
                       subFailureDomain:
+                        description: SubFailureDomain is the CRUSH type that separates
+                          the copies within a failure domain. The default is host.
                         maxLength: 100
                         type: string
-                        x-kubernetes-validations:
-                        - message: 'replicated.subFailureDomain: is not supported,
-                            because Holdfast chooses how to spread the copies over
-                            the hosts: leave it out'
-                          rule: self == ''
                       targetSizeRatio:
                         type: number
                         x-kubernetes-validations:
                         - message: 'replicated.targetSizeRatio: give the expected
-                            amount of data in policy.bytes'
+                            amount of data in policy.bytes, or set parameters.target_size_ratio'
                           rule: self == 0.0
                     required:
                     - size
@@ -646,6 +667,16 @@ spec:
                         false'
                       rule: self.size != 1 || has(self.requireSafeReplicaSize) &&
                         !self.requireSafeReplicaSize
+                    - message: 'replicated.replicasPerFailureDomain: size must be
+                        a larger multiple of this number'
+                      rule: '!has(self.replicasPerFailureDomain) || self.replicasPerFailureDomain
+                        <= 1 || self.size > self.replicasPerFailureDomain && self.size
+                        % self.replicasPerFailureDomain == 0'
+                    - message: 'replicated.subFailureDomain: needs a replicasPerFailureDomain
+                        of at least 2'
+                      rule: '!has(self.subFailureDomain) || self.subFailureDomain.size()
+                        == 0 || has(self.replicasPerFailureDomain) && self.replicasPerFailureDomain
+                        > 1'
                     - message: 'replicated.hybridStorage: all copies are on disks
                         of one class: leave it out, and set deviceClass'
                       rule: '!has(self.hybridStorage)'
@@ -673,6 +704,13 @@ spec:
                 - message: 'policy.device_class: cannot be combined with deviceClass:
                     set only one of them'
                   rule: '!has(self.policy) || !has(self.policy.device_class) || !has(self.deviceClass)'
+                - message: 'replicated.replicasPerFailureDomain: needs a failureDomain
+                    that is wider than subFailureDomain, whose default is host'
+                  rule: '!has(self.replicated) || !has(self.replicated.replicasPerFailureDomain)
+                    || self.replicated.replicasPerFailureDomain <= 1 || has(self.failureDomain)
+                    && self.failureDomain != ''osd'' && self.failureDomain != (has(self.replicated.subFailureDomain)
+                    && self.replicated.subFailureDomain.size() > 0 ? self.replicated.subFailureDomain
+                    : ''host'')'
               metadataServer:
                 default: {}
                 description: MetadataServerSpec is the desired state of the metadata

@@ -91,8 +91,12 @@ func (s *Scanner) findPart(ctx context.Context, name string) (storage.Disk, erro
 	return d, err
 }
 
+// wantsPart reports whether a scan lists a part. A partition's kernel name lists it, so that the user can approve it by its ID, but never
+// selects it: Named does not accept that name.
 func (k kernel) wantsPart(d storage.Disk) bool {
-	return slices.ContainsFunc(k.parts, func(name string) bool { return string(d.ID) == name || hasAlias(d, name) })
+	return slices.ContainsFunc(k.parts, func(name string) bool {
+		return string(d.ID) == name || hasAlias(d, name) || d.Parent != "" && d.Name == name
+	})
 }
 
 // probePartitions probes the partitions of a disk that count as parts.

@@ -64,6 +64,22 @@ func TestPartsAreFoundOnlyByStableNames(t *testing.T) {
 	}
 }
 
+func TestAKernelNameListsAPartitionButDoesNotSelectIt(t *testing.T) {
+	names := []string{"sda2"}
+	all, err := disk.NewScanner(disk.Config{Root: withParts(t).Root, Images: true, MinSize: 1, Parts: names}).Scan(t.Context())
+	parts := slices.DeleteFunc(all.Disks, func(d storage.Disk) bool { return !d.ID.OfPart() })
+	if err != nil || len(parts) != 1 || parts[0].ID != "partuuid.0000cafe-02" || !parts[0].Free() {
+		t.Fatalf("the scan lists %+v, %v", parts, err)
+	}
+	wanted, err := disk.ParseWanted([]string{"size=1KB.."}, names)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if named, err := wanted.Named(parts); err != nil || len(named) > 0 || wanted.Fits(parts[0]) {
+		t.Errorf("the partition is selected: %v, %v", named, err)
+	}
+}
+
 func TestAPartWithAnOSDIsAlwaysListed(t *testing.T) {
 	m := withParts(t)
 	label := "bluestore block device\n" + string(make([]byte, 1<<20-23))

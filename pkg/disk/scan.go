@@ -26,7 +26,7 @@ type Config struct {
 	// therefore identified by their path.
 	Asked   []string
 	Volumes []string // names of device-mapper volumes that count as disks, because they carry or will carry an OSD
-	Parts   []string // stable names of partitions and logical volumes that count as disks; those with an OSD always do
+	Parts   []string // names of partitions and logical volumes that count as disks; those with an OSD always do
 	Images  bool     // Root/dev may contain files instead of devices, as on a simulated machine
 	// Patience sets the timeout for reading a disk. A disk that does not respond in time is reported as not free, and its contents
 	// are omitted. 0 means DefaultPatience.

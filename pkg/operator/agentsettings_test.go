@@ -22,13 +22,14 @@ func TestInvalidSettingsOfOneNodeDoNotBlockTheOtherAgents(t *testing.T) {
 		existing = append(existing, agent)
 	}
 	c := bed(t, existing...)
-	cluster := clusterWith(t, c, "storage: {match: size=1GB.., nodes: [{name: n1, config: {metadataDevice: sdb}}, {name: n2}]}")
+	cluster := clusterWith(t, c,
+		"storage: {match: size=1GB.., nodes: [{name: n1, config: {metadataDevice: S1, databaseSizeMB: 1G}}, {name: n2}]}")
 	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	err = c.reconcileAgents(t.Context(), cluster, c.objects(cluster, id.fsid), id, cephd.Cluster{}, observed("a"))
-	if !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "metadataDevice of node n1") {
+	if !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "databaseSizeMB of node n1") {
 		t.Errorf("the invalid setting is not reported: %v", err)
 	}
 	for n, want := range map[string]bool{"n1": false, "n2": true} {

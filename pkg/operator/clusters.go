@@ -254,8 +254,8 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	if err != nil {
 		return status, err
 	}
-	var approval string
-	if status.DisksApproved, approval, err = approveDisks(cluster, seen.Agents.Unselected); err != nil {
+	approval, err := approveDisks(cluster, status, seen.Agents.Unselected)
+	if err != nil {
 		return status, err
 	}
 	setDaemonStatus(status, cluster, len(monitors), seen, skipped, approval)

@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -23,6 +21,8 @@ type diskSelection struct {
 	// devices holds regular expressions that match /dev/NAME, and names holds regular expressions that match NAME. Kernel names change
 	// between boots, so a disk selected this way also needs an approval, which records the disk's identity.
 	devices, names []string
+	// partitions holds the kernel names of partitions. An agent reports a partition only if it gets its name.
+	partitions []string
 }
 
 func (w diskSelection) any() bool {
@@ -99,6 +99,9 @@ func diskSelectionOf(spec v1alpha1.StorageSpec, node string, approved []string) 
 		} else {
 			w.names = append(w.names, "^"+regexp.QuoteMeta(strings.TrimPrefix(d.Name, "/dev/"))+"$")
 		}
+		if storage.IsPartitionName(d.Name) {
+			w.partitions = append(w.partitions, strings.TrimPrefix(d.Name, "/dev/"))
+		}
 	}
 	for _, one := range approved {
 		if at, id, _ := strings.Cut(one, "/"); at == node && w.keepsApproval(id) {
@@ -130,27 +133,6 @@ func ignoredKeyWarnings(spec v1alpha1.StorageSpec) []string {
 		"databaseSizeMB are supported", spec.Config.IgnoredKeys)}
 }
 
-// kernelName matches the names that the kernel gives to disks.
-var kernelName = regexp.MustCompile(`^(/dev/[^/]+|(sd|vd|xvd|nvme[0-9]|mmcblk|md|dm-)[a-z0-9]*)$`)
-
-// dbDeviceOf returns the device for the DBs of a node's new OSDs, and the size of each DB.
-func dbDeviceOf(spec v1alpha1.StorageSpec, node string) (device string, size storage.Bytes, err error) {
-	c := nodeConfig(spec, node)
-	mib, invalid := strconv.ParseUint(cmp.Or(c.DatabaseSizeMB, "0"), 10, 32)
-	switch {
-	case c.MetadataDevice == "":
-		return "", 0, nil
-	case kernelName.MatchString(c.MetadataDevice):
-		return "", 0, fault.New(fault.Invalid, "metadataDevice of node %s: %s may refer to a different disk after the next boot: "+
-			"use its serial number, or its name in /dev/disk/by-id or /dev/disk/by-path", node, c.MetadataDevice)
-	case spec.Encrypted():
-		return "", 0, fault.New(fault.Invalid, "metadataDevice cannot be combined with encryption, because the DB would not be encrypted")
-	case invalid != nil || mib > 0 && mib < 1024:
-		return "", 0, fault.New(fault.Invalid, "databaseSizeMB of node %s must be a number of at least 1024, not %q", node, c.DatabaseSizeMB)
-	}
-	return c.MetadataDevice, storage.Bytes(mib) * storage.MiB, nil
-}
-
 // classRules returns the device classes of a node's new OSDs. A device's class overrides its node's.
 func classRules(spec v1alpha1.StorageSpec, node string, devices []v1alpha1.StorageDevice) (rules []string) {
 	if others := nodeConfig(spec, node).DeviceClass; others != "" {
@@ -164,37 +146,6 @@ func classRules(spec v1alpha1.StorageSpec, node string, devices []v1alpha1.Stora
 	return rules
 }
 
-// approveDisks returns the approved blank disks, and a message about those that wait for approval. One token approves all of them.
-func approveDisks(cluster *v1alpha1.CephCluster, unselected []blankDisk) (approved []string, waits string, err error) {
-	approved = slices.DeleteFunc(slices.Clone(cluster.Status.DisksApproved), func(one string) bool {
-		node, id, _ := strings.Cut(one, "/")
-		return !diskSelectionOf(cluster.Spec.Storage, node, nil).keepsApproval(id)
-	})
-	var requests []string
-	for _, d := range unselected {
-		if diskSelectionOf(cluster.Spec.Storage, d.node, nil).wantsApproval(d) && !slices.Contains(approved, d.key()) {
-			requests = append(requests, d.key())
-		}
-	}
-	if len(requests) == 0 {
-		return approved, "", nil
-	}
-	slices.Sort(requests)
-	token, err := tokenOf(requests)
-	if err != nil {
-		return approved, "", err
-	}
-	if slices.Contains(approvedBy(cluster.Annotations), token) {
-		return append(approved, requests...), "", nil
-	}
-	count := "1 blank disk is waiting"
-	if len(requests) > 1 {
-		count = fmt.Sprintf("%d blank disks are waiting", len(requests))
-	}
-	return approved, fmt.Sprintf("%s for your approval, because creating an OSD overwrites the disk (see status.disksLeft): %s",
-		count, approvalCommand(cluster, token)), nil
-}
-
 // missingNodes lists the nodes in spec.storage.nodes that do not exist, as entries for status.disksLeft.
 func missingNodes(spec v1alpha1.StorageSpec, known []string) (list []v1alpha1.DiskLeft) {
 	for _, n := range spec.Nodes {
@@ -205,18 +156,5 @@ func missingNodes(spec v1alpha1.StorageSpec, known []string) (list []v1alpha1.Di
 		}
 	}
 	slices.SortFunc(list, func(a, b v1alpha1.DiskLeft) int { return cmp.Compare(a.Node, b.Node) })
-	return list
-}
-
-// markAwaitingApproval updates the reported reason of each disk that the pending approval covers, so that the user sees which disks the
-// token would overwrite. An agent cannot report this itself, because it does not know which kernel names the spec selects.
-func markAwaitingApproval(spec v1alpha1.StorageSpec, reports agentReports) []v1alpha1.DiskLeft {
-	list := slices.Clone(reports.Left)
-	for _, d := range reports.Unselected {
-		i := slices.IndexFunc(list, func(left v1alpha1.DiskLeft) bool { return left.Node == d.node && left.Disk == d.name })
-		if i >= 0 && !d.matches && diskSelectionOf(spec, d.node, nil).wantsApproval(d) {
-			list[i].Why = "the disk is blank, and becomes an OSD when you approve it"
-		}
-	}
 	return list
 }

@@ -50,14 +50,20 @@ func blank(text string) (list []blankDisk) {
 	return list
 }
 
+func approvedOSDs(cluster *v1alpha1.CephCluster, disks []blankDisk) (approved []string, waits string, err error) {
+	var status v1alpha1.CephClusterStatus
+	waits, err = approveDisks(cluster, &status, disks)
+	return status.DisksApproved, waits, err
+}
+
 // approve approves the disks that wait, as a user would.
 func approve(t *testing.T, cluster *v1alpha1.CephCluster, disks []blankDisk) {
 	t.Helper()
-	_, waits, _ := approveDisks(cluster, disks)
+	_, waits, _ := approvedOSDs(cluster, disks)
 	_, token, _ := strings.Cut(waits, v1alpha1.Approve+"=")
 	cluster.Annotations = map[string]string{v1alpha1.Approve: token}
 	var err error
-	if cluster.Status.DisksApproved, _, err = approveDisks(cluster, disks); err != nil {
+	if cluster.Status.DisksApproved, _, err = approvedOSDs(cluster, disks); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -76,7 +82,7 @@ func TestNoFurtherDiskIsTakenWhenKernelNamesChangePlaces(t *testing.T) {
 		approve(t, cluster, blank("n1/first=sdb n1/second=sdc"))
 		var waits string
 		var err error
-		cluster.Status.DisksApproved, waits, err = approveDisks(cluster, blank("n1/second=sdb")) // after a boot
+		cluster.Status.DisksApproved, waits, err = approvedOSDs(cluster, blank("n1/second=sdb")) // after a boot
 		if err != nil || !cmp.Equal(taken(), []string{"first"}) || !strings.HasPrefix(waits, "1 blank disk is waiting") {
 			t.Errorf("%s: taken are %v; %q, %v", spec, taken(), waits, err)
 		}
@@ -95,41 +101,41 @@ func TestAMatchingDiskWithoutIdentityWaitsForApproval(t *testing.T) {
 func TestOneApprovalIsForTheDisksThatWaitedThen(t *testing.T) {
 	cluster := &v1alpha1.CephCluster{}
 	cluster.Name, cluster.Namespace = "ceph", "storage"
-	if _, waits, err := approveDisks(cluster, blank("n1/a n1/b")); waits != "" || err != nil {
+	if _, waits, err := approvedOSDs(cluster, blank("n1/a n1/b")); waits != "" || err != nil {
 		t.Errorf("disks that nobody wants: %q, %v", waits, err)
 	}
 	cluster.Spec.Storage.UseAllDevices = true
-	approved, waits, err := approveDisks(cluster, blank("n1/b n1/a "))
+	approved, waits, err := approvedOSDs(cluster, blank("n1/b n1/a "))
 	_, token, _ := strings.Cut(waits, v1alpha1.Approve+"=")
 	if len(approved) > 0 || token == "" || err != nil || !strings.HasPrefix(waits, "2 blank disks are waiting for your approval") {
 		t.Fatalf("%q, %q, %v", approved, waits, err)
 	}
 	cluster.Annotations = map[string]string{v1alpha1.Approve: token}
-	if approved, waits, err = approveDisks(cluster, blank("n1/a n1/b n2/c")); len(approved) > 0 ||
+	if approved, waits, err = approvedOSDs(cluster, blank("n1/a n1/b n2/c")); len(approved) > 0 ||
 		!strings.HasPrefix(waits, "3 blank disks are waiting") || err != nil {
 		t.Errorf("a disk has come since: %q, %q, %v", approved, waits, err)
 	}
-	if approved, waits, err = approveDisks(cluster, blank("n1/a n1/b")); len(approved) != 2 || waits != "" || err != nil {
+	if approved, waits, err = approvedOSDs(cluster, blank("n1/a n1/b")); len(approved) != 2 || waits != "" || err != nil {
 		t.Errorf("approved: %q, %q, %v", approved, waits, err)
 	}
 	cluster.Status.DisksApproved = approved
 	cluster.Spec.Storage.UseAllDevices = false
-	if approved, _, err = approveDisks(cluster, blank("")); len(approved) > 0 || err != nil {
+	if approved, _, err = approvedOSDs(cluster, blank("")); len(approved) > 0 || err != nil {
 		t.Errorf("an approval outlives what it was for: %q, %v", approved, err)
 	}
 	cluster.Spec.Storage.UseAllDevices = true
-	if approved, waits, err = approveDisks(cluster, blank("n1/b n2/c")); len(approved) != 2 ||
+	if approved, waits, err = approvedOSDs(cluster, blank("n1/b n2/c")); len(approved) != 2 ||
 		!strings.HasPrefix(waits, "1 blank disk is waiting") || err != nil {
 		t.Errorf("later: %q, %q, %v", approved, waits, err)
 	}
 }
 
-func TestTheDBDeviceNeedsAStableName(t *testing.T) {
+func TestTheSettingsOfTheDBDeviceAreChecked(t *testing.T) {
 	for config, want := range map[v1alpha1.StorageConfig]string{
 		{MetadataDevice: "S4EWNX0R", DatabaseSizeMB: "2048"}:  "",
 		{MetadataDevice: "/dev/vg/db"}:                        "",
-		{MetadataDevice: "nvme0n1"}:                           "after the next boot",
-		{MetadataDevice: "/dev/sdb"}:                          "after the next boot",
+		{MetadataDevice: "nvme0n1"}:                           "",
+		{MetadataDevice: "/dev/sdb"}:                          "",
 		{MetadataDevice: "S4EWNX0R", DatabaseSizeMB: "60G"}:   "must be a number",
 		{MetadataDevice: "S4EWNX0R", EncryptedDevice: "true"}: "encryption",
 	} {

@@ -145,3 +145,14 @@ func TestAPlanDoesNotMakeAPoolUnready(t *testing.T) {
 		t.Errorf("%+v", now.Status)
 	}
 }
+
+func TestAnUnmetMinimumOfPGsIsReportedOnce(t *testing.T) {
+	var status v1alpha1.PoolStatus
+	for _, step := range []struct{ pgs, reasons int }{{32, 1}, {32, 1}, {64, 0}} {
+		status.PGs = step.pgs
+		noteMissingPGs(&status, &v1alpha1.PoolSpec{Parameters: map[string]v1alpha1.Parameter{"pg_num_min": "64"}})
+		if len(status.Reasons) != step.reasons {
+			t.Errorf("with %d PGs: %q", step.pgs, status.Reasons)
+		}
+	}
+}

@@ -33,7 +33,7 @@ func setDaemonStatus(
 	status.Mons = fmt.Sprintf("%d/%d", quorum, monitors)
 	if !seen.At.IsZero() { // otherwise keep the previous figures
 		status.OSDs, status.Ceph = fmt.Sprintf("%d/%d", seen.UpOSDs(), seen.totalOSDs()), seen.Versions
-		status.DisksLeft, status.Usable, status.Used = slices.Concat(markAwaitingApproval(cluster.Spec.Storage, seen.Agents), skipped), "", ""
+		status.DisksLeft, status.Usable, status.Used = slices.Concat(markAwaitingApproval(cluster, seen.Agents), skipped), "", ""
 		if seen.Usable > 0 {
 			status.Usable, status.Used = seen.Usable.String(), seen.Used.String()
 		}

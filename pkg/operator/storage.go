@@ -110,7 +110,7 @@ func agentSelection(cluster *v1alpha1.CephCluster, n fleet.Node, classes bool) (
 	if err = cmp.Or(err, invalidDisks, invalidClasses); err != nil {
 		return disks, fmt.Errorf("spec.storage: %w", err)
 	}
-	return disks, nil
+	return resolveKernelNames(cluster, n.Name, disks), nil
 }
 
 // agentNodes returns the nodes that have or need an agent, and the agents of deleted nodes. A node keeps its agent when it no longer

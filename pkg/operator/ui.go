@@ -104,7 +104,10 @@ func (c *clusterReconciler) ensureUI(ctx context.Context, cluster *v1alpha1.Ceph
 	if err := c.apply(ctx, deployment); err != nil {
 		return warnings, err
 	}
-	return warnings, c.apply(ctx, objects.UIService(settings.UI))
+	if err := c.apply(ctx, objects.UIService(settings.UI)); err != nil || settings.publicURL == "" {
+		return warnings, err
+	}
+	return warnings, c.apply(ctx, secrets.UIAuthority(id.ca.Cert))
 }
 
 // readUISecret returns a Secret's data. It returns no data for a Secret that is missing, or that is about to be deleted

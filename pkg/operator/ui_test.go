@@ -2,6 +2,8 @@ package operator
 
 import (
 	"bytes"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"net/http"
 	"slices"
@@ -155,4 +157,18 @@ func TestANodeWithoutACurrentReportIsSilent(t *testing.T) {
 			t.Errorf("n1 %s: %+v", c.name, nodes)
 		}
 	}
+}
+
+func TestAGatewayCanVerifyThePublishedPage(t *testing.T) {
+	c, cluster, _, reconcile := uiBed(t)
+	cluster.Spec.UI.URL = "https://example.org/"
+	if warnings := reconcile(); warnings != "" {
+		t.Fatal(warnings)
+	}
+	roots, files := x509.NewCertPool(), getObject(t, c, "ceph-ui-own-tls", &corev1.Secret{}).Data
+	roots.AppendCertsFromPEM([]byte(getObject(t, c, "ceph-ui-ca", &corev1.ConfigMap{}).Data["ca.crt"]))
+	pair, err := tls.X509KeyPair(files[corev1.TLSCertKey], files[corev1.TLSPrivateKeyKey])
+	noError(t, err)
+	_, err = pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, DNSName: "ceph-ui." + name.Namespace + ".svc"})
+	noError(t, err)
 }

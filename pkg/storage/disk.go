@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -34,6 +35,11 @@ const (
 func (id DiskID) OfPart() bool {
 	return strings.HasPrefix(string(id), partitionPrefix) || strings.HasPrefix(string(id), logicalPrefix)
 }
+
+var partitionName = regexp.MustCompile(`^(/dev/)?((sd|vd|xvd)[a-z]+|(nvme[0-9]+n|mmcblk|md|loop)[0-9]+p)[0-9]+$`)
+
+// IsPartitionName reports whether name is the kernel's name of a partition, such as sda3 or /dev/nvme0n1p3.
+func IsPartitionName(name string) bool { return partitionName.MatchString(name) }
 
 // Disk is a block device of a node, as of the last scan.
 type Disk struct {

@@ -92,6 +92,12 @@ func TestValuesReachTheirObjects(t *testing.T) {
 		{clusterChart, page, "CephCluster/ceph", `"ui":{"url":"https://example.org/storage/"}`},
 		{clusterChart, page, "Ingress/ceph-ui", `backend-protocol":"HTTPS"`},
 		{clusterChart, page, "Ingress/ceph-ui", `{"name":"ceph-ui","port":{"name":"https"}}},"path":"/storage"`},
+		{clusterChart, routedPage("", ""), "CephCluster/ceph", `"ui":{"url":"https://example.org/"}`},
+		{clusterChart, routedPage("", ""), "HTTPRoute/ceph-ui", `"backendRefs":[{"name":"ceph-ui","port":8443}]`},
+		{clusterChart, routedPage("", ""), "BackendTLSPolicy/ceph-ui", `"name":"ceph-ui-ca"}],"hostname":"ceph-ui.storage.svc"`},
+		{clusterChart, routedPage("ui: {certificateSecretName: c}", ""), "BackendTLSPolicy/ceph-ui", `{"hostname":"example.org","wellKnown`},
+		{clusterChart, routedPage("", "backendTLSPolicy: false"), "BackendTLSPolicy/ceph-ui", "null"},
+		{clusterChart, "cephObjectStores: [{name: s, route: {host: {name: h}, parentRefs: [{name: g}]}}]", "HTTPRoute/ceph-rgw-s", `"port":80}`},
 		{clusterChart, fmt.Sprintf(class, "isDefault: true"), "StorageClass/holdfast-a", `"storageclass.kubernetes.io/is-default-class":"true"`},
 		{clusterChart, fmt.Sprintf(class, "allowVolumeExpansion: false"), "StorageClass/holdfast-a", `"allowVolumeExpansion":false`},
 		{clusterChart, fmt.Sprintf(class, "name: b, parameters: {x: '{{ .Release.Namespace }}'}"), "StorageClass/b", `"pool":"a","x":"storage"`},
@@ -123,6 +129,11 @@ func TestValuesReachTheirObjects(t *testing.T) {
 
 const page = "{cephClusterSpec: {dashboard: {enabled: true}}, ingress: {dashboard: {host: {name: example.org, path: /storage}}}}"
 
+func routedPage(spec, route string) string {
+	return "cephClusterSpec: {dashboard: {enabled: true}, " + spec + "}\n" +
+		"route: {dashboard: {host: {name: example.org}, parentRefs: [{name: g}], " + route + "}}\n"
+}
+
 func TestWrongValuesAreRefused(t *testing.T) {
 	for _, c := range []struct{ chart, values, want string }{
 		// Each of these would otherwise fall back to the default, which selects every blank disk.
@@ -137,6 +148,8 @@ func TestWrongValuesAreRefused(t *testing.T) {
 		{clusterChart, "cephBlockPools: [{name: a, storageClass: {name: b}}]", "enabled"},
 		{clusterChart, "cephBlockPools: [{name: a, spec: {replicated: {size: three}}}]", "size"},
 		{clusterChart, "ingress: {dashboard: {host: {name: example.org}}}", "cephClusterSpec.dashboard.enabled"},
+		{clusterChart, routedPage("", "") + "ingress: {dashboard: {host: {name: other}}}", "one URL"},
+		{clusterChart, "cephObjectStores: [{name: s, route: {host: {name: h}}}]", "needs parentRefs"},
 		{clusterChart, "cephClusterSpec: {dataDirHostPath: /var/lib/rook/}", "Rook's teardown"},
 		{clusterChart, "cephClusterSpec: {cephVersion: {image: 'ceph/ceph:v19'}}", "no holdfastd"},
 		{clusterChart, "{cephBlockPools: &a [{name: a, storageClass: {enabled: true}}], cephFileSystems: *a}", "two StorageClasses"},

@@ -2,6 +2,7 @@ package charts
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/holdfast-storage/holdfast/deploy"
+	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/tests/kube/apiserver"
 	"github.com/holdfast-storage/holdfast/tests/system"
@@ -38,6 +40,7 @@ func TestOnAnAPIServer(t *testing.T) {
 		{"Helm takes the objects over and changes no spec", testTakeOver},
 		{"the policies still refuse", testPolicies},
 		{"helm uninstall keeps what data depends on", testUninstall},
+		{"a takeover with default values leaves further disks to an approval", testTakeOverWithDefaults},
 	} {
 		if !t.Run(c.name, func(t *testing.T) { c.run(t, s) }) {
 			return
@@ -78,10 +81,26 @@ func (s server) kustomize(t *testing.T, files ...string) string {
 func testKustomize(t *testing.T, s server) {
 	s.kubectl(t, s.kustomize(t, "common.yaml", "operator.yaml"), "apply", "--filename=-")
 	s.kubectl(t, "", "apply", "--filename", repo+"/deploy/snapshots/crd")
+	s.installGatewayAPI(t)
 	s.kubectl(t, "", "wait", "--for=condition=Established", "--timeout=60s", "customresourcedefinitions", "--all")
 	s.kustomize(t, ".") // the CSI services alone
 	s.kustomize(t, "csi/group-snapshots/classes.yaml", "network-policies.yaml", "monitoring/podmonitor.yaml", "preflight.yaml")
 	s.kubectl(t, "{apiVersion: v1, kind: Node, metadata: {name: n1}}", "create", "--filename=-")
+}
+
+// installGatewayAPI creates the CRDs of the oldest release that has version v1 of BackendTLSPolicy.
+func (s server) installGatewayAPI(t *testing.T) {
+	t.Helper()
+	result := must(command.System{}.Run(t.Context(), command.Cmd{
+		Name: "go", Args: []string{"-C", t.TempDir(), "mod", "download", "-json", "sigs.k8s.io/gateway-api@v1.4.1"},
+	}))(t)
+	var module struct{ Dir string }
+	if err := json.Unmarshal(result.Stdout, &module); err != nil {
+		t.Fatal(err)
+	}
+	for _, kind := range []string{"httproutes", "backendtlspolicies"} {
+		s.kubectl(t, "", "create", "--filename", module.Dir+"/config/crd/standard/gateway.networking.k8s.io_"+kind+".yaml")
+	}
 }
 
 // expect waits until a dry run fails with a message that contains want, or succeeds if want is empty. The API server loads policies and
@@ -161,6 +180,17 @@ func testUninstall(t *testing.T, s server) {
 	}
 	s.helm(t, "", "install", "holdfast", operatorChart, "--server-side=false")
 	s.helm(t, changedSpec, "install", "ceph", clusterChart, "--values=-", "--server-side=false")
+}
+
+func testTakeOverWithDefaults(t *testing.T, s server) {
+	s.helm(t, "", "uninstall", "ceph")
+	s.kubectl(t, "", "--namespace=storage", "delete", "cephcluster/ceph")
+	s.kubectl(t, s.kustomize(t, "cluster.yaml"), "apply", "--filename=-")
+	s.helm(t, "", "install", "ceph", clusterChart, "--take-ownership", "--server-side=false")
+	const selectors = "--output=jsonpath={.spec.storage.match}|{.spec.storage.defaultMatch}|{.spec.storage.useAllDevices}"
+	if got := s.kubectl(t, "", "--namespace=storage", "get", "cephcluster/ceph", selectors); got != "|size=100GB..|true" {
+		t.Errorf("match, defaultMatch and useAllDevices are %s", got)
+	}
 }
 
 // testConverted sends the output of `holdfast convert` for each of its test inputs to the API server, as manifests and through the chart.

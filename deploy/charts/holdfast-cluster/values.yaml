@@ -31,6 +31,14 @@ ingress:
   #  ingressClassName: nginx
   #  annotations: {}
 
+route:
+  # Publishes the web page with an HTTPRoute instead. It needs Gateway API 1.4, and a Gateway that supports BackendTLSPolicy.
+  dashboard: {}
+  #  host: {name: storage.example.org, path: /}
+  #  parentRefs: [{name: internal, namespace: network, sectionName: https}]
+  #  backendTLSPolicy: true # false if you configure the Gateway's TLS connection to the Service yourself
+  #  annotations: {}
+
 # Each entry of the next three lists may also have annotations and labels, and so may its storageClass.
 cephBlockPools: []
 #  - name: rbd
@@ -62,6 +70,7 @@ cephObjectStores: []
 #    spec: {gateway: {instances: 2}}
 #    storageClass: {enabled: true, name: holdfast-bucket, reclaimPolicy: Delete} # for ObjectBucketClaims
 #    ingress: {enabled: true, host: {name: s3.example.org}} # the other keys are those of ingress.dashboard
+#    route: {enabled: true, host: {name: s3.example.org}, parentRefs: [{name: internal}], port: 80} # a TLS port needs your BackendTLSPolicy
 
 # These need the snapshot CRDs and controller of deploy/snapshots. They also take annotations, labels and parameters.
 cephBlockPoolsVolumeSnapshotClass: {enabled: false, name: holdfast-rbd, isDefault: false, deletionPolicy: Delete}

@@ -19,6 +19,22 @@ properties:
     type: object
     properties:
       dashboard: {$ref: '#/definitions/ingress'}
+  route:
+    type: object
+    properties:
+      dashboard:
+        type: object
+        properties:
+          <<: &route
+            enabled: *flag
+            host:
+              type: object
+              required: [name]
+              properties: {name: {type: string}, path: {type: string, pattern: '^/'}, pathType: {enum: [PathPrefix, Exact, RegularExpression]}}
+            parentRefs: {type: array, items: {type: object}}
+            annotations: *strings
+            labels: *strings
+          backendTLSPolicy: *flag
   cephBlockPools:
     type: array
     items:
@@ -71,6 +87,7 @@ properties:
         spec: {$ref: '#/definitions/CephObjectStore'}
         storageClass: {type: object, required: [enabled], properties: *class}
         ingress: {$ref: '#/definitions/ingress'}
+        route: {type: object, properties: {<<: *route, port: {type: integer}}}
   cephBlockPoolsVolumeSnapshotClass: &snapshotClass
     type: object
     properties:

@@ -342,6 +342,11 @@ type CephClusterStatus struct {
 	// +optional
 	// +listType=atomic
 	DisksApproved []string `json:"disksApproved,omitempty"`
+	// MetadataDevicesApproved has the identity of each metadataDevice that the spec selects by its kernel name.
+	//
+	// +optional
+	// +listType=atomic
+	MetadataDevicesApproved []ApprovedDevice `json:"metadataDevicesApproved,omitempty"`
 	// Plans lists the plans that wait for approval, for example to use a grown disk or to replace a failing one.
 	//
 	// +optional
@@ -393,4 +398,11 @@ type DiskLeft struct {
 	// +optional
 	Serial string `json:"serial,omitempty"`
 	Why    string `json:"why"`
+}
+
+// ApprovedDevice is the disk or partition that had a kernel name when an administrator approved it.
+type ApprovedDevice struct {
+	Node string `json:"node"`
+	Name string `json:"name"`
+	ID   string `json:"id"`
 }

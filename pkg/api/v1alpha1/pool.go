@@ -6,6 +6,7 @@ package v1alpha1
 // +kubebuilder:validation:XValidation:rule="!has(self.policy) || !has(self.policy.failures) || !has(self.replicated) && !has(self.erasureCoded)",message="policy.failures: replicated.size or erasureCoded already determines how many failures the pool survives: remove one of the fields"
 // +kubebuilder:validation:XValidation:rule="!has(self.policy) || !has(self.policy.failure_domain) || !has(self.failureDomain)",message="policy.failure_domain: cannot be combined with failureDomain: set only one of them"
 // +kubebuilder:validation:XValidation:rule="!has(self.policy) || !has(self.policy.device_class) || !has(self.deviceClass)",message="policy.device_class: cannot be combined with deviceClass: set only one of them"
+// +kubebuilder:validation:XValidation:rule="!has(self.replicated) || !has(self.replicated.replicasPerFailureDomain) || self.replicated.replicasPerFailureDomain <= 1 || has(self.failureDomain) && self.failureDomain != 'osd' && self.failureDomain != (has(self.replicated.subFailureDomain) && self.replicated.subFailureDomain.size() > 0 ? self.replicated.subFailureDomain : 'host')",message="replicated.replicasPerFailureDomain: needs a failureDomain that is wider than subFailureDomain, whose default is host"
 type PoolSpec struct {
 	// FailureDomain is the CRUSH bucket type across which copies are spread: host, osd, or another type. If there are too few buckets of
 	// that type, a new pool is not created until there are enough. If the field is omitted, the failure_domain of a policy applies in the
@@ -24,14 +25,16 @@ type PoolSpec struct {
 	// +optional
 	ErasureCoded *ErasureCodedSpec `json:"erasureCoded,omitempty"`
 	// Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
-	// it is.
+	// it is. pg_num_min, pg_num_max and target_size_ratio are inputs for planning the number of PGs.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxProperties=20
-	// +kubebuilder:validation:XValidation:rule="!('pg_num' in self) && !('pgp_num' in self) && !('pg_num_min' in self) && !('pg_num_max' in self) && !('pg_autoscale_mode' in self) && !('bulk' in self) && !('target_size_ratio' in self) && !('target_size_bytes' in self)",message="parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out"
+	// +kubebuilder:validation:XValidation:rule="!('pg_num' in self) && !('pgp_num' in self) && !('pg_autoscale_mode' in self) && !('bulk' in self) && !('target_size_bytes' in self)",message="parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out, or set pg_num_min and pg_num_max"
+	// +kubebuilder:validation:XValidation:rule="['pg_num_min', 'pg_num_max'].all(k, !(k in self) || self[k].matches('^[0-9]{1,5}$'))",message="parameters.pg_num_min, pg_num_max: want a number of PGs"
+	// +kubebuilder:validation:XValidation:rule="!('target_size_ratio' in self) || self['target_size_ratio'].matches('^(0|0?[.][0-9]+|1([.]0+)?)$')",message="parameters.target_size_ratio: want a share of the capacity from 0 to 1, such as 0.25"
 	// +kubebuilder:validation:XValidation:rule="!('size' in self) && !('min_size' in self)",message="parameters.size, min_size: set replicated.size"
 	// +kubebuilder:validation:XValidation:rule="!('crush_rule' in self)",message="parameters.crush_rule: set failureDomain and deviceClass"
-	// +kubebuilder:validation:XValidation:rule="self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])",message="parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete and nosizechange, and nothing else"
+	// +kubebuilder:validation:XValidation:rule="self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])",message="parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else"
 	// +kubebuilder:validation:XValidation:rule="['nodelete', 'nosizechange'].all(k, !(k in self) || self[k] in ['true', 'false', '1', '0'])",message="parameters.nodelete, nosizechange: want true or false"
 	// +kubebuilder:validation:XValidation:rule="!('compression_mode' in self) || self['compression_mode'] in ['none', 'passive', 'aggressive', 'force']",message="parameters.compression_mode: want none, passive, aggressive or force"
 	// +kubebuilder:validation:XValidation:rule="['compression_min_blob_size', 'compression_max_blob_size'].all(k, !(k in self) || self[k].matches('^[1-9][0-9]*$'))",message="parameters.compression_min_blob_size, compression_max_blob_size: want a number of bytes"
@@ -54,6 +57,8 @@ type Parameter string
 // ReplicatedSpec sets the number of copies.
 //
 // +kubebuilder:validation:XValidation:rule="self.size != 1 || has(self.requireSafeReplicaSize) && !self.requireSafeReplicaSize",message="replicated.size: with 1 copy a disk failure loses data: want 2 or more, or also set requireSafeReplicaSize: false"
+// +kubebuilder:validation:XValidation:rule="!has(self.replicasPerFailureDomain) || self.replicasPerFailureDomain <= 1 || self.size > self.replicasPerFailureDomain && self.size % self.replicasPerFailureDomain == 0",message="replicated.replicasPerFailureDomain: size must be a larger multiple of this number"
+// +kubebuilder:validation:XValidation:rule="!has(self.subFailureDomain) || self.subFailureDomain.size() == 0 || has(self.replicasPerFailureDomain) && self.replicasPerFailureDomain > 1",message="replicated.subFailureDomain: needs a replicasPerFailureDomain of at least 2"
 type ReplicatedSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self >= 1 && self <= 10",message="replicated.size: want 1 to 10 copies"
 	Size int `json:"size"`

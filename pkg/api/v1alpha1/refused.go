@@ -121,7 +121,8 @@ type RefusedOfDevice struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.walSizeMB)",message="spec.storage.config.walSizeMB: the WAL is part of the DB: leave it out, and set databaseSizeMB"
 // +kubebuilder:validation:XValidation:rule="!has(self.encryptedDevice) || self.encryptedDevice in ['true', 'false']",message="spec.storage.config.encryptedDevice: want 'true' or 'false'"
 type StorageConfig struct {
-	// MetadataDevice is a fast disk for the DBs of a node's new OSDs: its serial number, or a name below /dev/disk.
+	// MetadataDevice is a fast disk for the DBs of a node's new OSDs: its serial number, or a name below /dev/disk. A kernel name
+	// such as nvme0n1 needs an approval.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=1000
@@ -173,21 +174,23 @@ type RefusedOfPool struct {
 	CrushRoot string `json:"crushRoot,omitempty"`
 }
 
-// RefusedOfReplicated contains the unsupported fields of Rook's replicated pools.
+// RefusedOfReplicated contains further fields of Rook's replicated pools. Despite the type's name, some of these fields are supported.
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.hybridStorage)",message="replicated.hybridStorage: all copies are on disks of one class: leave it out, and set deviceClass"
 type RefusedOfReplicated struct {
+	// ReplicasPerFailureDomain is the number of copies in each failure domain. It cannot change once the pool exists.
+	//
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="self <= 1",message="replicated.replicasPerFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out"
 	ReplicasPerFailureDomain int `json:"replicasPerFailureDomain,omitempty"`
+	// SubFailureDomain is the CRUSH type that separates the copies within a failure domain. The default is host.
+	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=100
-	// +kubebuilder:validation:XValidation:rule="self == ''",message="replicated.subFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out"
 	SubFailureDomain string `json:"subFailureDomain,omitempty"`
 	// +optional
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:Type=number
-	// +kubebuilder:validation:XValidation:rule="self == 0.0",message="replicated.targetSizeRatio: give the expected amount of data in policy.bytes"
+	// +kubebuilder:validation:XValidation:rule="self == 0.0",message="replicated.targetSizeRatio: give the expected amount of data in policy.bytes, or set parameters.target_size_ratio"
 	TargetSizeRatio json.Number `json:"targetSizeRatio,omitempty"`
 	// +optional
 	HybridStorage *Refused `json:"hybridStorage,omitempty"`

@@ -77,6 +77,15 @@ func (c Cluster) UIHistory(data map[string]string) *corev1.ConfigMap {
 	}
 }
 
+// UIAuthority returns the ConfigMap with the CA's certificate, by which a Gateway verifies the web page.
+func (c Cluster) UIAuthority(certificate []byte) *corev1.ConfigMap {
+	return &corev1.ConfigMap{
+		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
+		ObjectMeta: c.meta(overview.DeploymentName(c.Name)+"-ca", map[string]string{LabelUI: c.Name}),
+		Data:       map[string]string{"ca.crt": string(certificate)},
+	}
+}
+
 // UIDeployment returns the Deployment that runs the web page. Its pod uses the pod network even if the daemons do not.
 func (c Cluster) UIDeployment(ui UI) *appsv1.Deployment {
 	const nobody = 65534

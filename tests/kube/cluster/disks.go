@@ -121,6 +121,16 @@ func (c *Cluster) LoseDisk(node string) error {
 	})
 }
 
+// DevicesOf returns the current paths of a node's disks, in the order in which they were added.
+func (c *Cluster) DevicesOf(node string) (devices []string) {
+	for _, d := range c.state.snapshot().Disks {
+		if d.Node == node {
+			devices = append(devices, d.Device)
+		}
+	}
+	return devices
+}
+
 // DisksFlag returns the operator flag that assigns devices to nodes.
 func (c *Cluster) DisksFlag() string {
 	var list []string

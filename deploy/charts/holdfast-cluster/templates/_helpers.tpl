@@ -56,3 +56,33 @@ and Argo CD's sync options are combined. */}}
   {{- if eq .port "https" }}{{ $_ = merge $annotations (dict "nginx.ingress.kubernetes.io/backend-protocol" "HTTPS") }}{{ end }}
   {{- include "holdfast.object" (dict "object" $object "values" (dict "annotations" $annotations "labels" .values.labels)) }}
 {{- end }}
+
+{{- /* Prints an HTTPRoute from .values.host to the numbered .port of .service. */}}
+{{- define "holdfast.route" }}
+  {{- $host := required (print "the HTTPRoute " .service " needs host.name") .values.host }}
+  {{- if not .values.parentRefs }}{{ fail (print "the HTTPRoute " .service " needs parentRefs: name your Gateway") }}{{ end }}
+  {{- $path := dict "type" ($host.pathType | default "PathPrefix") "value" ($host.path | default "/") }}
+  {{- $rule := dict "matches" (list (dict "path" $path)) "backendRefs" (list (dict "name" .service "port" (int .port))) }}
+  {{- $spec := dict "parentRefs" .values.parentRefs "hostnames" (list $host.name) "rules" (list $rule) }}
+  {{- $metadata := dict "name" .service "namespace" .root.Release.Namespace }}
+  {{- $object := dict "apiVersion" "gateway.networking.k8s.io/v1" "kind" "HTTPRoute" "metadata" $metadata "spec" $spec }}
+  {{- include "holdfast.object" (dict "object" $object "values" .values) }}
+{{- end }}
+
+{{- /* Prints the policy that makes a Gateway connect to the web page's .service with TLS. The user's own certificate is for .host. */}}
+{{- define "holdfast.backendTLS" }}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: BackendTLSPolicy
+metadata: {name: {{ .service }}, namespace: {{ quote .root.Release.Namespace }}}
+spec:
+  targetRefs: [{group: "", kind: Service, name: {{ .service }}, sectionName: https}]
+  validation:
+  {{- if .ownCertificate }}
+    hostname: {{ quote .host }}
+    wellKnownCACertificates: System
+  {{- else }}
+    hostname: {{ .service }}.{{ .root.Release.Namespace }}.svc
+    caCertificateRefs: [{group: "", kind: ConfigMap, name: {{ .service }}-ca}]
+  {{- end }}
+{{- end }}

@@ -9,15 +9,25 @@
 {{- end }}
 {{- if .Values.toolbox.enabled }}{{ $_ = set $spec "toolbox" (dict "enabled" true) }}{{ end }}
 
-{{- $ingress := .Values.ingress.dashboard }}
-{{- if and $ingress (dig "enabled" true $ingress) }}
-  {{- if not (dig "dashboard" "enabled" false $spec) }}
-    {{- fail "ingress.dashboard publishes the web page, which is off: set cephClusterSpec.dashboard.enabled to true" }}
+{{- $service := print .Values.clusterName "-ui" }}
+{{- $urls := list }}
+{{- range $key := list "ingress" "route" }}
+  {{- $values := (get $.Values $key | default dict).dashboard }}
+  {{- if and $values (dig "enabled" true $values) }}
+    {{- if not (dig "dashboard" "enabled" false $spec) }}
+      {{- fail (print $key ".dashboard publishes the web page, which is off: set cephClusterSpec.dashboard.enabled to true") }}
+    {{- end }}
+    {{- $port := eq $key "ingress" | ternary "https" ($spec.dashboard.port | default 8443) }}
+    {{- include (print "holdfast." $key) (dict "root" $ "values" $values "service" $service "port" $port) }}
+    {{- if and (eq $key "route") (dig "backendTLSPolicy" true $values) }}
+      {{- include "holdfast.backendTLS" (dict "root" $ "service" $service "host" $values.host.name
+        "ownCertificate" (dig "ui" "certificateSecretName" "" $spec)) }}
+    {{- end }}
+    {{- $urls = append $urls (printf "https://%s%s/" $values.host.name ($values.host.path | default "" | trimSuffix "/")) | uniq }}
   {{- end }}
-  {{- include "holdfast.ingress" (dict "root" . "values" $ingress "service" (print .Values.clusterName "-ui") "port" "https") }}
-  {{- $url := printf "https://%s%s/" $ingress.host.name ($ingress.host.path | default "" | trimSuffix "/") }}
-  {{- $_ = set $spec "ui" (merge ($spec.ui | default dict) (dict "url" $url)) }}
 {{- end }}
+{{- if gt (len $urls) 1 }}{{ fail "the web page has one URL: give ingress.dashboard and route.dashboard the same host and path" }}{{ end }}
+{{- range $urls }}{{ $_ = set $spec "ui" (merge ($spec.ui | default dict) (dict "url" .)) }}{{ end }}
 
 {{- $_ = set $cluster "spec" $spec }}
 {{- $_ = set $cluster.metadata "name" .Values.clusterName }}

@@ -2,10 +2,14 @@
   {{- include "holdfast.resource" (dict "root" $ "manifest" "CephObjectStore/objects" "values" .) }}
   {{- include "holdfast.class" (dict "root" $ "manifest" "StorageClass/holdfast-bucket" "values" .storageClass "name" .name
     "parameters" (dict "objectStoreName" .name)) }}
+  {{- /* A certificate of the user's own turns the port without TLS off, unless the spec sets that port. */}}
+  {{- $plain := dig "spec" "gateway" "port" (dig "spec" "gateway" "sslCertificateRef" "" . | empty | ternary 80 0) . | int }}
   {{- if and .ingress (dig "ingress" "enabled" true .) }}
-    {{- /* A certificate of the user's own turns the port without TLS off, unless the spec sets that port. */}}
-    {{- $plain := dig "spec" "gateway" "port" (dig "spec" "gateway" "sslCertificateRef" "" . | empty | ternary 80 0) . | int }}
     {{- include "holdfast.ingress" (dict "root" $ "values" .ingress "service" (print $.Values.clusterName "-rgw-" .name)
       "port" (eq $plain 0 | ternary "https" "http")) }}
+  {{- end }}
+  {{- if and .route (dig "route" "enabled" true .) }}
+    {{- include "holdfast.route" (dict "root" $ "values" .route "service" (print $.Values.clusterName "-rgw-" .name)
+      "port" (coalesce .route.port $plain (dig "spec" "gateway" "securePort" 443 .))) }}
   {{- end }}
 {{- end }}

@@ -65,7 +65,7 @@ func (c *conversion) expandChart(given *node) {
 			store.ingress = ingress
 		}
 		if route := entry.take("route"); c.isEnabled(route) {
-			c.warn(route, noRoute, "NAME-rgw-STORE")
+			store.route = route
 		}
 	})
 	c.expandClass("VolumeSnapshotClass", "rbd", values.take("cephBlockPoolsVolumeSnapshotClass"))
@@ -83,8 +83,6 @@ func (c *conversion) expandChart(given *node) {
 	}
 	c.dropUnknownValues(values)
 }
-
-const noRoute = "no HTTPRoute is created: write one for Holdfast's Service %s"
 
 func (c *conversion) dropUnknownValues(values *node) {
 	for _, key := range values.keys() {
@@ -158,7 +156,7 @@ func (c *conversion) expandCluster(values *node) {
 		cluster.ingress = dashboard
 	}
 	if dashboard := route.take("dashboard"); !dashboard.isEmpty() {
-		c.warn(dashboard, noRoute, "NAME-ui, which speaks only HTTPS")
+		cluster.route = dashboard
 	}
 	for _, key := range []string{"ingress", "route"} {
 		if values.get(key).isMap() {

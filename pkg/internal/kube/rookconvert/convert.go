@@ -16,6 +16,7 @@ import (
 	"github.com/google/cel-go/cel"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 
 // File is one input: YAML or JSON, with any number of documents.
@@ -77,8 +78,8 @@ type object struct {
 	body *node
 	// driver is "rbd", "cephfs" or "bucket" for a class.
 	driver string
-	// ingress publishes a CephCluster's web page, or a CephObjectStore. It has the form of the charts' values.
-	ingress *node
+	// ingress and route publish a CephCluster's web page, or a CephObjectStore. They have the form of the charts' values.
+	ingress, route *node
 }
 
 func (o *object) name() string { return o.metadata.get("name").str() }
@@ -93,13 +94,14 @@ type conversion struct {
 	home           string // the namespace of the Rook cluster; "" if the input does not name it
 	configOverride *node  // the text of a ceph.conf
 	toolbox        bool
-	monitoring     *node             // the "monitoring" values for Holdfast's chart
-	mountOptions   map[string]*node  // parameters for all CephFS classes
-	groups         map[string]*node  // the specs of subvolume groups, by Rook's clusterID
-	pools          map[string]string // the kind of object that defines a pool, by the pool's name in Ceph
-	nvmePool       *node             // a deviceClass field with the value nvme
-	defaultSizes   []int             // the sizes of the replicated pools that have no min_size of their own
-	osdDomain      *node             // a failureDomain field with the value osd
+	monitoring     *node              // the "monitoring" values for Holdfast's chart
+	mountOptions   map[string]*node   // parameters for all CephFS classes
+	groups         map[string]*node   // the specs of subvolume groups, by Rook's clusterID
+	pools          map[string]string  // the kind of object that defines a pool, by the pool's name in Ceph
+	nvmePool       *node              // a deviceClass field with the value nvme
+	ratioPools     []*node            // the pools that have a target_size_ratio
+	defaultSizes   []placement.Copies // the sizes of the replicated pools that have no min_size of their own
+	osdDomain      *node              // a failureDomain field with the value osd
 }
 
 // isLabel reports whether a name is a DNS label.
@@ -171,9 +173,11 @@ func (c *conversion) convertObjects() {
 		}
 		c.convertStorageObject(o)
 	}
+	c.normalizeRatios()
 	c.convertCluster(c.find("CephCluster", ""))
-	c.convertIngresses()
 	for _, o := range c.objects {
+		c.convertIngress(o)
+		c.convertRoute(o)
 		if o.driver != "" {
 			c.convertClass(o)
 		}
@@ -199,7 +203,7 @@ func (c *conversion) checkObject(o *object) {
 		}
 	}
 	warned := false
-	newList(o.source.at, o.ingress, o.body).walk(func(n *node) {
+	newList(o.source.at, o.ingress, o.route, o.body).walk(func(n *node) {
 		if !warned && !n.isList() && n.hasVariable() {
 			warned = true
 			c.warn(n, "the variables in this %s are kept, and their values are not checked", o.kind)

@@ -125,11 +125,11 @@ func TestWhatCannotBeKeptIsRefusedByItsField(t *testing.T) {
 		clusterWith("") + clusterWith(""):                                                   "the input has more than one CephCluster",
 		disksWith("deviceFilter: '('"):                                                      "spec.storage.deviceFilter: want a regular",
 		disksWith("useAllDevices: 'false'"):                                                 "spec.storage.useAllDevices: want true or false",
-		disksWith("devices: [{name: nvme0n1p4}]"):                                           "spec.storage.devices[0].name: a partition",
+		disksWith("devices: [{name: a}, {name: b}], config: {metadataDevice: sda4}"):        "spec.storage.config.metadataDevice: a partition",
 		disksWith("devicePathFilter: by-partlabel/osd"):                                     "spec.storage.devicePathFilter: a filter",
 		disksWith("config: {osdsPerDevice: '2'}"):                                           "spec.storage.config.osdsPerDevice: ",
 		disksWith("config: {crushRoot: a}"):                                                 "spec.storage.config.crushRoot: ",
-		disksWith("deviceFilter: a, config: {metadataDevice: md0}"):                         "spec.storage.config.metadataDevice: kernel device",
+		disksWith("deviceFilter: a, config: {metadataDevice: md0}"):                         "spec.storage.config.metadataDevice: Holdfast does",
 		disksWith(db + ", config: {metadataDevice: /dev/vg/y}}]"):                           "spec.storage.devices[1].config.metadataDevice",
 		disksWith(db+"}]") + resource("CephBlockPool", "failureDomain: osd"):                "spec.storage.devices[0].config.metadataDevice",
 		disksWith("devices: [{name: a, config: {encryptedDevice: 'true'}}, {name: b}]"):     "spec.storage.devices[0].config.encryptedDevice: ",
@@ -255,7 +255,7 @@ func TestValuesFilesInTheWrongOrderAreRefused(t *testing.T) {
 
 func TestFiltersForPartitionsAreRefused(t *testing.T) {
 	for filter, refused := range map[string]bool{
-		"deviceFilter: '^nvme0n1p4'": true, "deviceFilter: '^(sdb|sd[a-c][34])$'": true, "devicePathFilter: '^/dev/sda3'": true,
+		"deviceFilter: '^nvme.n1p4'": true, "deviceFilter: '^(sdb|sd[a-c][34])$'": true, "devicePathFilter: '^/dev/sda3'": true,
 		`deviceFilter: '^nvme\dn1p.*'`: true, `deviceFilter: '^sd[a-z]+\d'`: true, "deviceFilter: '^nvme0n1(p4)?'": false,
 		"deviceFilter: '^nvme[0-9]n1$'": false, "deviceFilter: '^sd[a-z][0-9]*'": false, "devicePathFilter: 'by-id/nvme-hp1'": false,
 	} {

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // selectors lists Rook's disk selectors. In Rook, a node inherits each selector that it does not set from the cluster, and only the first
@@ -110,9 +112,6 @@ func (c *conversion) keepSelector(level, storage *node) (owner *node) {
 	return owner
 }
 
-// partitionName matches the kernel's names of partitions.
-var partitionName = regexp.MustCompile(`^(/dev/)?((sd|vd|xvd)[a-z]+|(nvme[0-9]+n|mmcblk|md|loop)[0-9]+p)[0-9]+$`)
-
 const needsApproval = "Holdfast creates OSDs on these disks only after you approve them (docs/operator-reference.md)"
 
 // convertSelector rewrites the only selector that is left at the given level.
@@ -121,6 +120,7 @@ func (c *conversion) convertSelector(level *node) {
 		c.note(level.take("deviceFilter"), Changed, "it becomes useAllDevices")
 		level.put("useAllDevices", newScalar(filter.at, true))
 	}
+	c.convertPartitionFilter(level)
 	if all := level.get("useAllDevices"); all.isTrue() {
 		c.warn(all, needsApproval+", and never on partitions")
 	}
@@ -140,17 +140,42 @@ func (c *conversion) convertSelector(level *node) {
 			c.note(path, Changed, "this path moves to the device's name field")
 		}
 		switch name := device.get("name"); {
-		case partitionName.MatchString(name.str()):
-			c.refuse(name, "a partition needs a stable name: use its link in /dev/disk/by-partuuid, by-partlabel or by-id")
+		case virtualDevice.MatchString(name.str()):
+			c.refuse(name, noVirtualDevices)
 		case kernelName.MatchString(name.str()):
 			c.warn(name, "kernel device names can change after a reboot, so "+needsApproval)
 		}
 	}
 }
 
+// convertPartitionFilter turns a filter that only lists the kernel names of partitions into devices.
+func (c *conversion) convertPartitionFilter(level *node) {
+	filter := level.get("deviceFilter")
+	var devices []*node
+	for alternative := range strings.SplitSeq(filter.str(), "|") {
+		name := strings.Trim(alternative, "^$()")
+		if !storage.IsPartitionName(name) || strings.Contains(name, "/") {
+			return
+		}
+		device := newMap(filter.at)
+		device.put("name", newScalar(filter.at, name))
+		devices = append(devices, device)
+	}
+	level.put("devices", newList(filter.at, devices...))
+	c.note(level.take("deviceFilter"), Changed, "it becomes devices with exactly these names, because a filter selects only whole disks")
+}
+
+// isPart reports whether a device's name is that of a partition or a logical volume.
+func isPart(name string) bool { return storage.IsPartitionName(name) || partPath.MatchString(name) }
+
+const noVirtualDevices = "Holdfast does not use md arrays or device-mapper devices by this name: name a disk, a partition, or a logical " +
+	"volume as /dev/VG/LV"
+
 var (
-	kernelName = regexp.MustCompile(`^(/dev/)?[^/$]+$`)
-	kernelPath = regexp.MustCompile(`^\^?/dev/(sd|vd|xvd|nvme)`)
+	virtualDevice = regexp.MustCompile(`^(/dev/)?(md|dm-)[0-9]`)
+	partPath      = regexp.MustCompile(`^/dev/(disk/by-part.*|disk/.*-part[0-9]+|[^/]+/[^/]+)$`)
+	kernelName    = regexp.MustCompile(`^(/dev/)?[^/$]+$`)
+	kernelPath    = regexp.MustCompile(`^\^?/dev/(sd|vd|xvd|nvme)`)
 	// mentionsPartition matches a filter with the link of a partition, or with a kernel name that requires a partition's number.
 	mentionsPartition = regexp.MustCompile(`-part([0-9\[.(\\]|label|uuid)|` +
 		`(^|[(|^]|/dev/)((sd|vd|xvd)([a-z.]|\[[a-z-]+\])[+*]?([0-9]|\[[0-9-]+\]|\\d)|(nvme|mmcblk)[0-9\[.\\][dn0-9\[\].+*\\-]*p)([^*?{]|$)`)

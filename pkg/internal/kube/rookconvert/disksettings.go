@@ -104,8 +104,10 @@ func (c *conversion) convertDBDevice(storage *node, s scope) {
 	switch other := slices.IndexFunc(with, func(n *node) bool { return n.str() != device.str() }); {
 	case other >= 0:
 		c.refuse(with[other], "the OSDs of a node share one metadataDevice: name the same one for all its disks")
-	case kernelName.MatchString(device.str()):
-		c.refuse(device, "kernel device names can change after a reboot: use the device's link in /dev/disk/by-id or by-path")
+	case virtualDevice.MatchString(device.str()):
+		c.refuse(device, noVirtualDevices)
+	case isPart(device.str()) && len(all) > 1:
+		c.refuse(device, "a partition or logical volume holds the DB of only one OSD: name a whole disk, or remove this field")
 	case storage.get("config", "encryptedDevice").str() == "true":
 		c.refuse(device, "a metadataDevice cannot be combined with encryption: remove one of them")
 	case len(with) < len(all) && c.osdDomain != nil:
@@ -113,6 +115,10 @@ func (c *conversion) convertDBDevice(storage *node, s scope) {
 			"remove the metadataDevice, or change the pool's failureDomain")
 	case len(with) < len(all):
 		c.warn(device, "ALL disks of the node now use this metadataDevice, even those that had none: if it fails, all the node's OSDs are lost")
+	}
+	if kernelName.MatchString(device.str()) {
+		c.warn(device, "kernel device names can change after a reboot, so the node's new OSDs wait until you approve this device "+
+			"(docs/osd-devices.md)")
 	}
 	size, largest := (*node)(nil), uint64(0)
 	for _, n := range settingsOf(storage, s, "databaseSizeMB") {
@@ -122,6 +128,13 @@ func (c *conversion) convertDBDevice(storage *node, s scope) {
 		}
 		if n != nil && mib >= largest {
 			size, largest = n, mib
+		}
+	}
+	if isPart(device.str()) && len(all) == 1 {
+		c.warn(device, "the DB of one OSD uses all of this device, so the node gets no further OSD: for more, name a whole disk")
+		if largest > 0 {
+			size = newScalar(size.at, "0")
+			c.warn(size, "this size has no effect on a partition or logical volume, so the output has 0")
 		}
 	}
 	for key, n := range map[string]*node{"metadataDevice": device, "databaseSizeMB": size} {

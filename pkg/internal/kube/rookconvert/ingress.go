@@ -5,68 +5,88 @@ import (
 	"strings"
 )
 
-// convertIngresses checks the Ingresses of chart values. Both charts describe them in the same form.
-func (c *conversion) convertIngresses() {
-	for _, o := range c.objects {
-		ingress := o.ingress
-		if ingress == nil {
-			continue
-		}
-		o.ingress = nil
-		path := ingress.get("host", "path")
-		switch isPage := o.kind == "CephCluster"; {
-		case ingress.get("host").isEmpty():
-			c.note(ingress, Dropped, "it has no host")
-		case isPage && !o.body.get("dashboard", "enabled").isTrue():
-			c.note(ingress, Dropped, "the dashboard is not enabled")
-		case isPage && strings.ContainsAny(path.str(), "(*"):
-			c.warn(path, "the Ingress is dropped, because the web page needs a plain path without rewriting (docs/web-page-kubernetes.md)")
-		case c.normalize(ingress, c.schemas["Ingress"]):
-			o.ingress = ingress
-			c.drop(ingress, "enabled port", "Holdfast's Ingress has no such setting")
-			c.check(ingress, c.schemas["Ingress"])
-			c.warn(ingress.get("host", "name"), "while Rook runs, its Ingress has the same host: choose another one, or delete Rook's")
-			for _, tls := range ingress.get("tls").list() {
-				c.warn(tls.get("secretName"), "the Ingress needs this Secret in the namespace %s", c.Namespace)
-			}
-			if isPage {
-				c.publishPage(o.body, ingress)
-			}
-		}
+// fields is a mapping in a manifest.
+type fields = map[string]any
+
+// canPublish reports whether the chart values of an Ingress or HTTPRoute can be kept. Both charts describe them in the same form.
+func (c *conversion) canPublish(o *object, kind string, values *node) bool {
+	switch isPage, path := o.kind == "CephCluster", values.get("host", "path"); {
+	case values.get("host").isEmpty():
+		c.note(values, Dropped, "it has no host")
+	case isPage && !o.body.get("dashboard", "enabled").isTrue():
+		c.note(values, Dropped, "the dashboard is not enabled")
+	case isPage && strings.ContainsAny(path.str(), "(*"):
+		c.warn(path, "the %s is dropped, because the web page needs a plain path without rewriting (docs/web-page-kubernetes.md)", kind)
+	default:
+		return c.normalize(values, c.schemas[kind])
+	}
+	return false
+}
+
+// publish checks the values of an Ingress or HTTPRoute, and sets the web page's URL.
+func (c *conversion) publish(o *object, kind string, values *node) {
+	c.check(values, c.schemas[kind])
+	c.warn(values.get("host", "name"), "while Rook runs, its %s has the same host: choose another one, or delete Rook's", kind)
+	if o.kind == "CephCluster" {
+		c.note(o.body.ensure("ui").set("url", urlOf(values)), Added, "the web page needs the URL of its %s", kind)
+		c.drop(o.body.get("dashboard"), "urlPrefix", "ui.url has the path")
 	}
 }
 
-// publishPage sets the web page's URL, and configures the Ingress controller to connect with TLS.
-func (c *conversion) publishPage(spec, ingress *node) {
-	host := ingress.get("host")
-	url := "https://" + host.get("name").str() + strings.TrimSuffix(host.get("path").str(), "/") + "/"
-	c.note(spec.ensure("ui").set("url", url), Added, "the web page needs the URL of its Ingress")
-	c.drop(spec.get("dashboard"), "urlPrefix", "ui.url has the path")
-	ingress.ensure("annotations").set("nginx.ingress.kubernetes.io/backend-protocol", "HTTPS")
-	c.warn(ingress, "the web page speaks only HTTPS: the annotation for ingress-nginx is added, and other controllers may need their own")
+func urlOf(values *node) string {
+	return "https://" + values.get("host", "name").str() + strings.TrimSuffix(values.get("host", "path").str(), "/") + "/"
+}
+
+func (c *conversion) convertIngress(o *object) {
+	if !c.canPublish(o, "Ingress", o.ingress) {
+		o.ingress = nil
+		return
+	}
+	c.drop(o.ingress, "enabled port", "Holdfast's Ingress has no such setting")
+	c.publish(o, "Ingress", o.ingress)
+	for _, tls := range o.ingress.get("tls").list() {
+		c.warn(tls.get("secretName"), "the Ingress needs this Secret in the namespace %s", c.Namespace)
+	}
+	if o.kind == "CephCluster" {
+		o.ingress.ensure("annotations").set("nginx.ingress.kubernetes.io/backend-protocol", "HTTPS")
+		c.warn(o.ingress, "the web page speaks only HTTPS: the annotation for ingress-nginx is added, and other controllers may need their own")
+	}
+}
+
+// serviceOf returns the name of the Service of a CephCluster's web page, or of a CephObjectStore.
+func (c *conversion) serviceOf(o *object) string {
+	if o.kind == "CephObjectStore" {
+		return c.find("CephCluster", "").name() + "-rgw-" + o.name()
+	}
+	return o.name() + "-ui"
+}
+
+// publishedMetadata returns the metadata of an object that is named after the Service which it publishes.
+func (c *conversion) publishedMetadata(o *object, labels, annotations *node) any {
+	metadata := newMap(o.source.at)
+	metadata.set("name", c.serviceOf(o))
+	metadata.set("namespace", c.Namespace)
+	metadata.put("labels", labels)
+	metadata.put("annotations", annotations)
+	return metadata.plain()
+}
+
+func hasPlainPort(gateway *node) bool {
+	return !gateway.get("port").isZero() || gateway.get("port") == nil && gateway.get("sslCertificateRef") == nil
 }
 
 // ingressManifest returns the Ingress of an object, as Holdfast's chart creates it.
 func (c *conversion) ingressManifest(o *object) any {
-	cluster, port := c.find("CephCluster", "").name(), "https"
-	service := cluster + "-ui"
-	if gateway := o.body.get("gateway"); o.kind == "CephObjectStore" {
-		service = cluster + "-rgw-" + o.name()
-		if plain := gateway.get("port"); !plain.isZero() || plain == nil && gateway.get("sslCertificateRef") == nil {
-			port = "http"
-		}
+	port := "https"
+	if o.kind == "CephObjectStore" && hasPlainPort(o.body.get("gateway")) {
+		port = "http"
 	}
-	type fields = map[string]any
 	spec := o.ingress.clone()
-	host, metadata := spec.take("host"), newMap(spec.at)
-	metadata.set("name", service)
-	metadata.set("namespace", c.Namespace)
-	metadata.put("labels", spec.take("labels"))
-	metadata.put("annotations", spec.take("annotations"))
+	host, metadata := spec.take("host"), c.publishedMetadata(o, spec.take("labels"), spec.take("annotations"))
 	plain, _ := spec.plain().(fields) // normalize has checked the type
 	plain["rules"] = []any{fields{"host": host.get("name").str(), "http": fields{"paths": []any{fields{
 		"path": cmp.Or(host.get("path").str(), "/"), "pathType": cmp.Or(host.get("pathType").str(), "Prefix"),
-		"backend": fields{"service": fields{"name": service, "port": fields{"name": port}}},
+		"backend": fields{"service": fields{"name": c.serviceOf(o), "port": fields{"name": port}}},
 	}}}}}
-	return fields{"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata.plain(), "spec": plain}
+	return fields{"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": plain}
 }

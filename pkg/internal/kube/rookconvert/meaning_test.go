@@ -41,6 +41,12 @@ func TestNothingDiffersFromRookWithoutALine(t *testing.T) {
 		"a pool's expected size": {resource("CephBlockPool", "parameters: {target_size_bytes: 2T}"), "policy:{bytes:2Ti}", "policy.bytes"},
 		"a subFailureDomain without effect": {resource("CephBlockPool", "replicated: {size: 3, subFailureDomain: osd}"), "replicated:{size:3}",
 			"Rook reads it only"},
+		"a PG count": {resource("CephBlockPool", "parameters: {pg_num: 64, pg_num_min: 8}"), "parameters:{pg_num_min:64}",
+			"least number of PGs"},
+		"a share": {resource("CephBlockPool", "replicated: {size: 3, targetSizeRatio: .5}"), "{target_size_ratio:1}",
+			"share of the capacity"},
+		"a filter for partitions":        {disksWith("deviceFilter: '^(sda4|sdb1)$'"), "devices:[{name:sda4},{name:sdb1}]", "after you approve"},
+		"an HTTPRoute without a Gateway": {"{cephClusterSpec: {}, route: {dashboard: {host: {name: a}}}}", "", "no parentRefs"},
 		"counters for keys": {clusterWith("security: {cephx: {csi: {keyRotationPolicy: KeyGeneration, keyGeneration: 2}, " +
 			"rbdMirrorPeer: {a: b}}}"),
 			"security:{cephx:{csi:{keyGeneration:2,keyRotationPolicy:KeyGeneration}}}", "does not mirror"},

@@ -35,6 +35,9 @@ func (c *conversion) manifests() (all []any) {
 		if o.ingress != nil {
 			all = append(all, c.ingressManifest(o))
 		}
+		if o.route != nil {
+			all = append(all, c.routeManifests(o)...)
+		}
 	}
 	return all
 }
@@ -96,11 +99,14 @@ func (c *conversion) values() *node {
 			values.put("clusterName", values.take("name"))
 			values.put("cephClusterSpec", o.body)
 			values.ensure("ingress").put("dashboard", o.ingress)
+			values.ensure("route").put("dashboard", o.route)
 		case list != "":
 			entry := o.metadata.clone()
 			entry.put("spec", o.body)
 			entry.put("ingress", o.ingress)
 			entry.get("ingress").set("enabled", true)
+			entry.put("route", o.route)
+			entry.get("route").set("enabled", true)
 			removeEmpty(entry)
 			entries[o] = entry
 			appendTo(list, entry)

@@ -105,14 +105,10 @@ func (c *conversion) convertPool(pool *node, name, kind string) {
 	c.drop(pool, "statusCheck", noProbes)
 	c.drop(pool, "application", "Holdfast sets each pool's application tag automatically")
 	parameters := pool.get("parameters")
-	const byPolicy = "Holdfast computes the number of PGs from the pool's policy and the OSDs (docs/operator-reference.md)"
-	c.convertExpectedSize(pool)
+	c.convertPGSettings(pool)
 	if replicated := pool.get("replicated"); replicated.get("replicasPerFailureDomain").integer() <= 1 {
 		c.drop(replicated, "subFailureDomain", "Rook reads it only if replicasPerFailureDomain is at least 2")
 	}
-	c.drop(parameters, "pg_num pgp_num pg_num_min pg_num_max pg_autoscale_mode pg_autoscale_bias bulk target_size_ratio target_size_bytes",
-		byPolicy)
-	c.drop(pool.get("replicated"), "targetSizeRatio", byPolicy)
 	c.convertMinSize(pool, parameters.take("min_size"))
 	if mode := pool.take("compressionMode"); mode != nil {
 		pool.ensure("parameters").put("compression_mode", mode)
@@ -154,31 +150,14 @@ func (c *conversion) convertPool(pool *node, name, kind string) {
 
 var zeroQuota = regexp.MustCompile(`^[0.]+[A-Za-z]*$`)
 
-// cephSize matches a size as Ceph's options take it. Its units are binary.
-var cephSize = regexp.MustCompile(`^([1-9][0-9]*)(?:([KMGTP])i?)?B?$`)
-
-// convertExpectedSize turns the autoscaler's hint into the input of Holdfast's own planning.
-func (c *conversion) convertExpectedSize(pool *node) {
-	size := pool.get("parameters", "target_size_bytes")
-	m := cephSize.FindStringSubmatch(size.str())
-	if m == nil || pool.get("policy", "bytes") != nil {
-		return
-	}
-	if m[2] != "" {
-		m[2] += "i"
-	}
-	pool.ensure("policy").put("bytes", newScalar(size.at, m[1]+m[2]))
-	c.note(pool.get("parameters").take("target_size_bytes"), Changed, "it becomes policy.bytes, which determines the number of PGs")
-}
-
 // convertMinSize drops a pool's min_size, unless the pool would then accept writes with fewer copies or chunks than before.
 func (c *conversion) convertMinSize(pool, minSize *node) {
 	number := func(keys ...string) int { return int(pool.get(keys...).integer()) }
 	computed := placement.ErasureMinSize(number("erasureCoded", "dataChunks"), number("erasureCoded", "codingChunks"))
 	if size := number("replicated", "size"); size > 0 {
-		computed = placement.ReplicatedMinSize(size)
+		computed = placement.Grouping{Copies: number("replicated", "replicasPerFailureDomain")}.MinSize(size)
 		if minSize == nil {
-			c.defaultSizes = append(c.defaultSizes, size)
+			c.defaultSizes = append(c.defaultSizes, placement.Copies{Size: size, MinSize: computed})
 		}
 	}
 	if given, err := strconv.Atoi(fmt.Sprint(minSize.plain())); err == nil && computed > 0 && given > computed {
@@ -194,9 +173,9 @@ const lowerMinSize = "Holdfast would use a min_size of %d, so a pool would accep
 // convertDefaultMinSize is convertMinSize for the option osd_pool_default_min_size, which Ceph limits to each pool's size.
 func (c *conversion) convertDefaultMinSize(option *node) {
 	given, _ := strconv.Atoi(fmt.Sprint(option.plain()))
-	for _, size := range c.defaultSizes {
-		if computed := placement.ReplicatedMinSize(size); min(given, size) > computed {
-			c.refuse(option, lowerMinSize, computed)
+	for _, pool := range c.defaultSizes {
+		if min(given, pool.Size) > pool.MinSize {
+			c.refuse(option, lowerMinSize, pool.MinSize)
 			return
 		}
 	}

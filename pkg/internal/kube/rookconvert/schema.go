@@ -42,7 +42,7 @@ var kinds = []string{
 	"CephCluster", "CephBlockPool", "CephFilesystem", "CephFilesystemSubVolumeGroup", "CephObjectStore", "CephObjectStoreUser", "CephClient",
 }
 
-// otherSchemas describes the objects that have no CRD: parts of Kubernetes' own kinds, and an Ingress in a chart's values.
+// otherSchemas describes the objects that have no CRD: parts of Kubernetes' own kinds, and an Ingress or HTTPRoute in a chart's values.
 const otherSchemas = `
 metadata:
   type: object
@@ -74,6 +74,23 @@ Ingress:
     ingressClassName: *string
     host: {type: object, required: [name], properties: {name: *string, path: *string, pathType: *string}}
     tls: {type: array, items: {type: object, properties: {hosts: *list, secretName: *string}}}
+HTTPRoute:
+  type: object
+  required: [host]
+  properties:
+    labels: *strings
+    annotations: *strings
+    port: &port {type: integer}
+    host:
+      type: object
+      required: [name]
+      properties: {name: *string, path: {type: string, pattern: ^/}, pathType: {type: string, enum: [PathPrefix, Exact, RegularExpression]}}
+    parentRefs:
+      type: array
+      items:
+        type: object
+        required: [name]
+        properties: {group: *string, kind: *string, name: *string, namespace: *string, sectionName: *string, port: *port}
 `
 
 // loadSchemas returns the schemas of whole objects by kind, and those of otherSchemas.

@@ -360,17 +360,21 @@ spec:
                   type: string
                 description: |-
                   Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
-                  it is.
+                  it is. pg_num_min, pg_num_max and target_size_ratio are inputs for planning the number of PGs.
                 maxProperties: 20
                 type: object
                 x-kubernetes-validations:
-                - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out'
-                  rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_num_min'' in self) && !(''pg_num_max'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_ratio'' in self) && !(''target_size_bytes'' in self)'
+                - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out, or set pg_num_min and pg_num_max'
+                  rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_bytes'' in self)'
+                - message: 'parameters.pg_num_min, pg_num_max: want a number of PGs'
+                  rule: '[''pg_num_min'', ''pg_num_max''].all(k, !(k in self) || self[k].matches(''^[0-9]{1,5}$''))'
+                - message: 'parameters.target_size_ratio: want a share of the capacity from 0 to 1, such as 0.25'
+                  rule: '!(''target_size_ratio'' in self) || self[''target_size_ratio''].matches(''^(0|0?[.][0-9]+|1([.]0+)?)$'')'
                 - message: 'parameters.size, min_size: set replicated.size'
                   rule: '!(''size'' in self) && !(''min_size'' in self)'
                 - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                   rule: '!(''crush_rule'' in self)'
-                - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete and nosizechange, and nothing else'
+                - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else'
                   rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
                 - message: 'parameters.nodelete, nosizechange: want true or false'
                   rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
@@ -471,10 +475,8 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   replicasPerFailureDomain:
+                    description: ReplicasPerFailureDomain is the number of copies in each failure domain. It cannot change once the pool exists.
                     type: integer
-                    x-kubernetes-validations:
-                    - message: 'replicated.replicasPerFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                      rule: self <= 1
                   requireSafeReplicaSize:
                     type: boolean
                   size:
@@ -483,15 +485,13 @@ spec:
                     - message: 'replicated.size: want 1 to 10 copies'
                       rule: self >= 1 && self <= 10
                   subFailureDomain:
+                    description: SubFailureDomain is the CRUSH type that separates the copies within a failure domain. The default is host.
                     maxLength: 100
                     type: string
-                    x-kubernetes-validations:
-                    - message: 'replicated.subFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                      rule: self == ''
                   targetSizeRatio:
                     type: number
                     x-kubernetes-validations:
-                    - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes'
+                    - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes, or set parameters.target_size_ratio'
                       rule: self == 0.0
                 required:
                 - size
@@ -499,6 +499,10 @@ spec:
                 x-kubernetes-validations:
                 - message: 'replicated.size: with 1 copy a disk failure loses data: want 2 or more, or also set requireSafeReplicaSize: false'
                   rule: self.size != 1 || has(self.requireSafeReplicaSize) && !self.requireSafeReplicaSize
+                - message: 'replicated.replicasPerFailureDomain: size must be a larger multiple of this number'
+                  rule: '!has(self.replicasPerFailureDomain) || self.replicasPerFailureDomain <= 1 || self.size > self.replicasPerFailureDomain && self.size % self.replicasPerFailureDomain == 0'
+                - message: 'replicated.subFailureDomain: needs a replicasPerFailureDomain of at least 2'
+                  rule: '!has(self.subFailureDomain) || self.subFailureDomain.size() == 0 || has(self.replicasPerFailureDomain) && self.replicasPerFailureDomain > 1'
                 - message: 'replicated.hybridStorage: all copies are on disks of one class: leave it out, and set deviceClass'
                   rule: '!has(self.hybridStorage)'
             type: object
@@ -517,6 +521,8 @@ spec:
               rule: '!has(self.policy) || !has(self.policy.failure_domain) || !has(self.failureDomain)'
             - message: 'policy.device_class: cannot be combined with deviceClass: set only one of them'
               rule: '!has(self.policy) || !has(self.policy.device_class) || !has(self.deviceClass)'
+            - message: 'replicated.replicasPerFailureDomain: needs a failureDomain that is wider than subFailureDomain, whose default is host'
+              rule: '!has(self.replicated) || !has(self.replicated.replicasPerFailureDomain) || self.replicated.replicasPerFailureDomain <= 1 || has(self.failureDomain) && self.failureDomain != ''osd'' && self.failureDomain != (has(self.replicated.subFailureDomain) && self.replicated.subFailureDomain.size() > 0 ? self.replicated.subFailureDomain : ''host'')'
           status:
             default: {}
             description: CephBlockPoolStatus is the observed state of a pool.
@@ -2797,7 +2803,9 @@ spec:
                         maxLength: 100
                         type: string
                       metadataDevice:
-                        description: 'MetadataDevice is a fast disk for the DBs of a node''s new OSDs: its serial number, or a name below /dev/disk.'
+                        description: |-
+                          MetadataDevice is a fast disk for the DBs of a node's new OSDs: its serial number, or a name below /dev/disk. A kernel name
+                          such as nvme0n1 needs an approval.
                         maxLength: 1000
                         type: string
                       osdsPerDevice:
@@ -3261,6 +3269,24 @@ spec:
                   Health is the severity of the most severe check: HEALTH_OK, HEALTH_WARN or HEALTH_ERR, or HEALTH_UNKNOWN if the monitors do not
                   respond.
                 type: string
+              metadataDevicesApproved:
+                description: MetadataDevicesApproved has the identity of each metadataDevice that the spec selects by its kernel name.
+                items:
+                  description: ApprovedDevice is the disk or partition that had a kernel name when an administrator approved it.
+                  properties:
+                    id:
+                      type: string
+                    name:
+                      type: string
+                    node:
+                      type: string
+                  required:
+                  - id
+                  - name
+                  - node
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               mons:
                 description: Mons shows the number of monitors in quorum and the total number. OSDs shows the same for OSDs that are up.
                 type: string
@@ -3570,17 +3596,21 @@ spec:
                         type: string
                       description: |-
                         Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
-                        it is.
+                        it is. pg_num_min, pg_num_max and target_size_ratio are inputs for planning the number of PGs.
                       maxProperties: 20
                       type: object
                       x-kubernetes-validations:
-                      - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out'
-                        rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_num_min'' in self) && !(''pg_num_max'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_ratio'' in self) && !(''target_size_bytes'' in self)'
+                      - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out, or set pg_num_min and pg_num_max'
+                        rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_bytes'' in self)'
+                      - message: 'parameters.pg_num_min, pg_num_max: want a number of PGs'
+                        rule: '[''pg_num_min'', ''pg_num_max''].all(k, !(k in self) || self[k].matches(''^[0-9]{1,5}$''))'
+                      - message: 'parameters.target_size_ratio: want a share of the capacity from 0 to 1, such as 0.25'
+                        rule: '!(''target_size_ratio'' in self) || self[''target_size_ratio''].matches(''^(0|0?[.][0-9]+|1([.]0+)?)$'')'
                       - message: 'parameters.size, min_size: set replicated.size'
                         rule: '!(''size'' in self) && !(''min_size'' in self)'
                       - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                         rule: '!(''crush_rule'' in self)'
-                      - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete and nosizechange, and nothing else'
+                      - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else'
                         rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
                       - message: 'parameters.nodelete, nosizechange: want true or false'
                         rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
@@ -3681,10 +3711,8 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         replicasPerFailureDomain:
+                          description: ReplicasPerFailureDomain is the number of copies in each failure domain. It cannot change once the pool exists.
                           type: integer
-                          x-kubernetes-validations:
-                          - message: 'replicated.replicasPerFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                            rule: self <= 1
                         requireSafeReplicaSize:
                           type: boolean
                         size:
@@ -3693,15 +3721,13 @@ spec:
                           - message: 'replicated.size: want 1 to 10 copies'
                             rule: self >= 1 && self <= 10
                         subFailureDomain:
+                          description: SubFailureDomain is the CRUSH type that separates the copies within a failure domain. The default is host.
                           maxLength: 100
                           type: string
-                          x-kubernetes-validations:
-                          - message: 'replicated.subFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                            rule: self == ''
                         targetSizeRatio:
                           type: number
                           x-kubernetes-validations:
-                          - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes'
+                          - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes, or set parameters.target_size_ratio'
                             rule: self == 0.0
                       required:
                       - size
@@ -3709,6 +3735,10 @@ spec:
                       x-kubernetes-validations:
                       - message: 'replicated.size: with 1 copy a disk failure loses data: want 2 or more, or also set requireSafeReplicaSize: false'
                         rule: self.size != 1 || has(self.requireSafeReplicaSize) && !self.requireSafeReplicaSize
+                      - message: 'replicated.replicasPerFailureDomain: size must be a larger multiple of this number'
+                        rule: '!has(self.replicasPerFailureDomain) || self.replicasPerFailureDomain <= 1 || self.size > self.replicasPerFailureDomain && self.size % self.replicasPerFailureDomain == 0'
+                      - message: 'replicated.subFailureDomain: needs a replicasPerFailureDomain of at least 2'
+                        rule: '!has(self.subFailureDomain) || self.subFailureDomain.size() == 0 || has(self.replicasPerFailureDomain) && self.replicasPerFailureDomain > 1'
                       - message: 'replicated.hybridStorage: all copies are on disks of one class: leave it out, and set deviceClass'
                         rule: '!has(self.hybridStorage)'
                   type: object
@@ -3723,6 +3753,8 @@ spec:
                     rule: '!has(self.policy) || !has(self.policy.failure_domain) || !has(self.failureDomain)'
                   - message: 'policy.device_class: cannot be combined with deviceClass: set only one of them'
                     rule: '!has(self.policy) || !has(self.policy.device_class) || !has(self.deviceClass)'
+                  - message: 'replicated.replicasPerFailureDomain: needs a failureDomain that is wider than subFailureDomain, whose default is host'
+                    rule: '!has(self.replicated) || !has(self.replicated.replicasPerFailureDomain) || self.replicated.replicasPerFailureDomain <= 1 || has(self.failureDomain) && self.failureDomain != ''osd'' && self.failureDomain != (has(self.replicated.subFailureDomain) && self.replicated.subFailureDomain.size() > 0 ? self.replicated.subFailureDomain : ''host'')'
                 maxItems: 16
                 type: array
                 x-kubernetes-validations:
@@ -3813,17 +3845,21 @@ spec:
                       type: string
                     description: |-
                       Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
-                      it is.
+                      it is. pg_num_min, pg_num_max and target_size_ratio are inputs for planning the number of PGs.
                     maxProperties: 20
                     type: object
                     x-kubernetes-validations:
-                    - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out'
-                      rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_num_min'' in self) && !(''pg_num_max'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_ratio'' in self) && !(''target_size_bytes'' in self)'
+                    - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out, or set pg_num_min and pg_num_max'
+                      rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_bytes'' in self)'
+                    - message: 'parameters.pg_num_min, pg_num_max: want a number of PGs'
+                      rule: '[''pg_num_min'', ''pg_num_max''].all(k, !(k in self) || self[k].matches(''^[0-9]{1,5}$''))'
+                    - message: 'parameters.target_size_ratio: want a share of the capacity from 0 to 1, such as 0.25'
+                      rule: '!(''target_size_ratio'' in self) || self[''target_size_ratio''].matches(''^(0|0?[.][0-9]+|1([.]0+)?)$'')'
                     - message: 'parameters.size, min_size: set replicated.size'
                       rule: '!(''size'' in self) && !(''min_size'' in self)'
                     - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                       rule: '!(''crush_rule'' in self)'
-                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete and nosizechange, and nothing else'
+                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else'
                       rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
                     - message: 'parameters.nodelete, nosizechange: want true or false'
                       rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
@@ -3924,10 +3960,8 @@ spec:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       replicasPerFailureDomain:
+                        description: ReplicasPerFailureDomain is the number of copies in each failure domain. It cannot change once the pool exists.
                         type: integer
-                        x-kubernetes-validations:
-                        - message: 'replicated.replicasPerFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                          rule: self <= 1
                       requireSafeReplicaSize:
                         type: boolean
                       size:
@@ -3936,15 +3970,13 @@ spec:
                         - message: 'replicated.size: want 1 to 10 copies'
                           rule: self >= 1 && self <= 10
                       subFailureDomain:
+                        description: SubFailureDomain is the CRUSH type that separates the copies within a failure domain. The default is host.
                         maxLength: 100
                         type: string
-                        x-kubernetes-validations:
-                        - message: 'replicated.subFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                          rule: self == ''
                       targetSizeRatio:
                         type: number
                         x-kubernetes-validations:
-                        - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes'
+                        - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes, or set parameters.target_size_ratio'
                           rule: self == 0.0
                     required:
                     - size
@@ -3952,6 +3984,10 @@ spec:
                     x-kubernetes-validations:
                     - message: 'replicated.size: with 1 copy a disk failure loses data: want 2 or more, or also set requireSafeReplicaSize: false'
                       rule: self.size != 1 || has(self.requireSafeReplicaSize) && !self.requireSafeReplicaSize
+                    - message: 'replicated.replicasPerFailureDomain: size must be a larger multiple of this number'
+                      rule: '!has(self.replicasPerFailureDomain) || self.replicasPerFailureDomain <= 1 || self.size > self.replicasPerFailureDomain && self.size % self.replicasPerFailureDomain == 0'
+                    - message: 'replicated.subFailureDomain: needs a replicasPerFailureDomain of at least 2'
+                      rule: '!has(self.subFailureDomain) || self.subFailureDomain.size() == 0 || has(self.replicasPerFailureDomain) && self.replicasPerFailureDomain > 1'
                     - message: 'replicated.hybridStorage: all copies are on disks of one class: leave it out, and set deviceClass'
                       rule: '!has(self.hybridStorage)'
                 type: object
@@ -3968,6 +4004,8 @@ spec:
                   rule: '!has(self.policy) || !has(self.policy.failure_domain) || !has(self.failureDomain)'
                 - message: 'policy.device_class: cannot be combined with deviceClass: set only one of them'
                   rule: '!has(self.policy) || !has(self.policy.device_class) || !has(self.deviceClass)'
+                - message: 'replicated.replicasPerFailureDomain: needs a failureDomain that is wider than subFailureDomain, whose default is host'
+                  rule: '!has(self.replicated) || !has(self.replicated.replicasPerFailureDomain) || self.replicated.replicasPerFailureDomain <= 1 || has(self.failureDomain) && self.failureDomain != ''osd'' && self.failureDomain != (has(self.replicated.subFailureDomain) && self.replicated.subFailureDomain.size() > 0 ? self.replicated.subFailureDomain : ''host'')'
               metadataServer:
                 default: {}
                 description: MetadataServerSpec is the desired state of the metadata servers. There is always one additional standby.
@@ -5678,17 +5716,21 @@ spec:
                       type: string
                     description: |-
                       Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
-                      it is.
+                      it is. pg_num_min, pg_num_max and target_size_ratio are inputs for planning the number of PGs.
                     maxProperties: 20
                     type: object
                     x-kubernetes-validations:
-                    - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out'
-                      rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_num_min'' in self) && !(''pg_num_max'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_ratio'' in self) && !(''target_size_bytes'' in self)'
+                    - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out, or set pg_num_min and pg_num_max'
+                      rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_bytes'' in self)'
+                    - message: 'parameters.pg_num_min, pg_num_max: want a number of PGs'
+                      rule: '[''pg_num_min'', ''pg_num_max''].all(k, !(k in self) || self[k].matches(''^[0-9]{1,5}$''))'
+                    - message: 'parameters.target_size_ratio: want a share of the capacity from 0 to 1, such as 0.25'
+                      rule: '!(''target_size_ratio'' in self) || self[''target_size_ratio''].matches(''^(0|0?[.][0-9]+|1([.]0+)?)$'')'
                     - message: 'parameters.size, min_size: set replicated.size'
                       rule: '!(''size'' in self) && !(''min_size'' in self)'
                     - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                       rule: '!(''crush_rule'' in self)'
-                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete and nosizechange, and nothing else'
+                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else'
                       rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
                     - message: 'parameters.nodelete, nosizechange: want true or false'
                       rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
@@ -5789,10 +5831,8 @@ spec:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       replicasPerFailureDomain:
+                        description: ReplicasPerFailureDomain is the number of copies in each failure domain. It cannot change once the pool exists.
                         type: integer
-                        x-kubernetes-validations:
-                        - message: 'replicated.replicasPerFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                          rule: self <= 1
                       requireSafeReplicaSize:
                         type: boolean
                       size:
@@ -5801,15 +5841,13 @@ spec:
                         - message: 'replicated.size: want 1 to 10 copies'
                           rule: self >= 1 && self <= 10
                       subFailureDomain:
+                        description: SubFailureDomain is the CRUSH type that separates the copies within a failure domain. The default is host.
                         maxLength: 100
                         type: string
-                        x-kubernetes-validations:
-                        - message: 'replicated.subFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                          rule: self == ''
                       targetSizeRatio:
                         type: number
                         x-kubernetes-validations:
-                        - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes'
+                        - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes, or set parameters.target_size_ratio'
                           rule: self == 0.0
                     required:
                     - size
@@ -5817,6 +5855,10 @@ spec:
                     x-kubernetes-validations:
                     - message: 'replicated.size: with 1 copy a disk failure loses data: want 2 or more, or also set requireSafeReplicaSize: false'
                       rule: self.size != 1 || has(self.requireSafeReplicaSize) && !self.requireSafeReplicaSize
+                    - message: 'replicated.replicasPerFailureDomain: size must be a larger multiple of this number'
+                      rule: '!has(self.replicasPerFailureDomain) || self.replicasPerFailureDomain <= 1 || self.size > self.replicasPerFailureDomain && self.size % self.replicasPerFailureDomain == 0'
+                    - message: 'replicated.subFailureDomain: needs a replicasPerFailureDomain of at least 2'
+                      rule: '!has(self.subFailureDomain) || self.subFailureDomain.size() == 0 || has(self.replicasPerFailureDomain) && self.replicasPerFailureDomain > 1'
                     - message: 'replicated.hybridStorage: all copies are on disks of one class: leave it out, and set deviceClass'
                       rule: '!has(self.hybridStorage)'
                 type: object
@@ -5829,6 +5871,8 @@ spec:
                   rule: '!has(self.policy) || !has(self.policy.failure_domain) || !has(self.failureDomain)'
                 - message: 'policy.device_class: cannot be combined with deviceClass: set only one of them'
                   rule: '!has(self.policy) || !has(self.policy.device_class) || !has(self.deviceClass)'
+                - message: 'replicated.replicasPerFailureDomain: needs a failureDomain that is wider than subFailureDomain, whose default is host'
+                  rule: '!has(self.replicated) || !has(self.replicated.replicasPerFailureDomain) || self.replicated.replicasPerFailureDomain <= 1 || has(self.failureDomain) && self.failureDomain != ''osd'' && self.failureDomain != (has(self.replicated.subFailureDomain) && self.replicated.subFailureDomain.size() > 0 ? self.replicated.subFailureDomain : ''host'')'
               gateway:
                 default: {}
                 description: GatewaySpec is the desired state of the gateways.
@@ -7148,17 +7192,21 @@ spec:
                       type: string
                     description: |-
                       Parameters sets Ceph's compression options for the pool, and the flags nodelete and nosizechange. A flag that is not listed stays as
-                      it is.
+                      it is. pg_num_min, pg_num_max and target_size_ratio are inputs for planning the number of PGs.
                     maxProperties: 20
                     type: object
                     x-kubernetes-validations:
-                    - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out'
-                      rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_num_min'' in self) && !(''pg_num_max'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_ratio'' in self) && !(''target_size_bytes'' in self)'
+                    - message: 'parameters.pg_num, pg_autoscale_mode and other PG settings: Holdfast computes the number of PGs from policy.bytes and the existing OSDs: leave them out, or set pg_num_min and pg_num_max'
+                      rule: '!(''pg_num'' in self) && !(''pgp_num'' in self) && !(''pg_autoscale_mode'' in self) && !(''bulk'' in self) && !(''target_size_bytes'' in self)'
+                    - message: 'parameters.pg_num_min, pg_num_max: want a number of PGs'
+                      rule: '[''pg_num_min'', ''pg_num_max''].all(k, !(k in self) || self[k].matches(''^[0-9]{1,5}$''))'
+                    - message: 'parameters.target_size_ratio: want a share of the capacity from 0 to 1, such as 0.25'
+                      rule: '!(''target_size_ratio'' in self) || self[''target_size_ratio''].matches(''^(0|0?[.][0-9]+|1([.]0+)?)$'')'
                     - message: 'parameters.size, min_size: set replicated.size'
                       rule: '!(''size'' in self) && !(''min_size'' in self)'
                     - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                       rule: '!(''crush_rule'' in self)'
-                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete and nosizechange, and nothing else'
+                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else'
                       rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
                     - message: 'parameters.nodelete, nosizechange: want true or false'
                       rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
@@ -7259,10 +7307,8 @@ spec:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       replicasPerFailureDomain:
+                        description: ReplicasPerFailureDomain is the number of copies in each failure domain. It cannot change once the pool exists.
                         type: integer
-                        x-kubernetes-validations:
-                        - message: 'replicated.replicasPerFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                          rule: self <= 1
                       requireSafeReplicaSize:
                         type: boolean
                       size:
@@ -7271,15 +7317,13 @@ spec:
                         - message: 'replicated.size: want 1 to 10 copies'
                           rule: self >= 1 && self <= 10
                       subFailureDomain:
+                        description: SubFailureDomain is the CRUSH type that separates the copies within a failure domain. The default is host.
                         maxLength: 100
                         type: string
-                        x-kubernetes-validations:
-                        - message: 'replicated.subFailureDomain: is not supported, because Holdfast chooses how to spread the copies over the hosts: leave it out'
-                          rule: self == ''
                       targetSizeRatio:
                         type: number
                         x-kubernetes-validations:
-                        - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes'
+                        - message: 'replicated.targetSizeRatio: give the expected amount of data in policy.bytes, or set parameters.target_size_ratio'
                           rule: self == 0.0
                     required:
                     - size
@@ -7287,6 +7331,10 @@ spec:
                     x-kubernetes-validations:
                     - message: 'replicated.size: with 1 copy a disk failure loses data: want 2 or more, or also set requireSafeReplicaSize: false'
                       rule: self.size != 1 || has(self.requireSafeReplicaSize) && !self.requireSafeReplicaSize
+                    - message: 'replicated.replicasPerFailureDomain: size must be a larger multiple of this number'
+                      rule: '!has(self.replicasPerFailureDomain) || self.replicasPerFailureDomain <= 1 || self.size > self.replicasPerFailureDomain && self.size % self.replicasPerFailureDomain == 0'
+                    - message: 'replicated.subFailureDomain: needs a replicasPerFailureDomain of at least 2'
+                      rule: '!has(self.subFailureDomain) || self.subFailureDomain.size() == 0 || has(self.replicasPerFailureDomain) && self.replicasPerFailureDomain > 1'
                     - message: 'replicated.hybridStorage: all copies are on disks of one class: leave it out, and set deviceClass'
                       rule: '!has(self.hybridStorage)'
                 type: object
@@ -7301,6 +7349,8 @@ spec:
                   rule: '!has(self.policy) || !has(self.policy.failure_domain) || !has(self.failureDomain)'
                 - message: 'policy.device_class: cannot be combined with deviceClass: set only one of them'
                   rule: '!has(self.policy) || !has(self.policy.device_class) || !has(self.deviceClass)'
+                - message: 'replicated.replicasPerFailureDomain: needs a failureDomain that is wider than subFailureDomain, whose default is host'
+                  rule: '!has(self.replicated) || !has(self.replicated.replicasPerFailureDomain) || self.replicated.replicasPerFailureDomain <= 1 || has(self.failureDomain) && self.failureDomain != ''osd'' && self.failureDomain != (has(self.replicated.subFailureDomain) && self.replicated.subFailureDomain.size() > 0 ? self.replicated.subFailureDomain : ''host'')'
               preservePoolsOnDelete:
                 type: boolean
                 x-kubernetes-validations:
