@@ -149,9 +149,13 @@ func longParts() []part {
 			run: []command{test("-timeout 1h -run TestClient", "./tests/standalone")},
 		},
 		{
-			name: "random", minutes: 40, cores: 1.5,
-			shows: "30 minutes of random operations and faults on one machine and on three, against a model (HOLDFAST_RANDOM_SEED)",
-			run:   []command{test("-timeout 90m -run "+randomTests, "./tests/machines")},
+			name: "random", minutes: 40, cores: 1.2,
+			shows: "30 minutes of random operations and faults on three machines, against a model (HOLDFAST_RANDOM_SEED)",
+			run:   []command{test("-timeout 90m -skip "+randomOneTest+" -run "+randomTests, "./tests/machines")},
+		},
+		{
+			name: "random-one", minutes: 35, cores: 0.7, shows: "the same on one machine",
+			run: []command{test("-timeout 90m -run "+randomOneTest, "./tests/machines")},
 		},
 		{
 			name: "backups", minutes: 20, cores: 1, needs: []command{buildReleased},
@@ -231,8 +235,8 @@ func longParts() []part {
 			run:   []command{test("-timeout 1h -run TestTheOnlyDiskOfANodeIsReplaced$", "./tests/kube/operator")},
 		},
 		{
-			name: "operator-variants", minutes: 29, cores: 1, holds: "kubernetes",
-			shows: "Ceph on three nodes of Kubernetes: buckets, Ceph 18, encrypted connections, the network of the nodes",
+			name: "operator-variants", minutes: 33, cores: 1, holds: "kubernetes",
+			shows: "Ceph on three nodes of Kubernetes: buckets, Ceph 18, encrypted connections, the network of the nodes, kernel names",
 			run:   []command{test("-timeout 2h -run "+variantTests, "./tests/kube/operator")},
 		},
 		{
@@ -294,10 +298,11 @@ func longParts() []part {
 }
 
 const (
+	randomOneTest   = "TestRandomStepsOnOneMachine$"
 	backupTests     = "Backups|BrokenTargets|Rollbacks"
 	outageTests     = "EachMachineFails|ColdBoot|SecondFailures|StuckOperation|NewAddress|LongOutage"
 	departureTests  = "OneAtATime|ReplaceTheFirst|TwoMachines|Returns?$|SecondCluster|AfterARescue|RemovedMonitor"
 	upgradeTests    = "Upgrade|ReleasedClusterGrows"
 	keptMemberTests = "TestReleasedMembers"
-	variantTests    = "TestBuckets$|TestCeph18$|TestEncrypted$|TestOnTheHostsNetwork$"
+	variantTests    = "TestBuckets$|TestCeph18$|TestEncrypted$|TestOnTheHostsNetwork$|TestKernelNames$"
 )
