@@ -107,6 +107,7 @@ func TestValuesReachTheirObjects(t *testing.T) {
 		{clusterChart, "cephObjectStores: [{name: s, ingress: {host: {name: h}}}]", "Ingress/ceph-rgw-s", `"port":{"name":"http"}`},
 		{clusterChart, "cephObjectStores: [{name: s, spec: {gateway: {port: 0}}, ingress: {host: {name: h}}}]", "Ingress/ceph-rgw-s",
 			`"port":{"name":"https"}`},
+		{clusterChart, "cephObjectStores: [{name: s, ingress: {host: {name: h}, port: 443}}]", "Ingress/ceph-rgw-s", `"port":{"name":"https"}`},
 		{clusterChart, "extraObjects: [{apiVersion: holdfast.io/v1alpha1, kind: CephClient, metadata: {name: c}}]", "CephClient/c", `"keep"`},
 		{clusterChart, "extraObjects: [{kind: A, metadata: {name: c, namespace: '{{ .Release.Namespace }}'}, text: '{{ $value }}'}]", "A/c",
 			`"namespace":"storage"},"text":"{{ $value }}"`},

@@ -69,7 +69,7 @@ cephObjectStores: []
 #  - name: objects
 #    spec: {gateway: {instances: 2}}
 #    storageClass: {enabled: true, name: holdfast-bucket, reclaimPolicy: Delete} # for ObjectBucketClaims
-#    ingress: {enabled: true, host: {name: s3.example.org}} # the other keys are those of ingress.dashboard
+#    ingress: {enabled: true, host: {name: s3.example.org}, port: 80} # or securePort; the other keys are those of ingress.dashboard
 #    route: {enabled: true, host: {name: s3.example.org}, parentRefs: [{name: internal}], port: 80} # a TLS port needs your BackendTLSPolicy
 
 # These need the snapshot CRDs and controller of deploy/snapshots. They also take annotations, labels and parameters.

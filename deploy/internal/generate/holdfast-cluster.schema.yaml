@@ -108,6 +108,7 @@ definitions:
           pathType: {enum: [Prefix, Exact, ImplementationSpecific]}
       tls: *objects
       ingressClassName: {type: string}
+      port: {type: integer}
       annotations: *strings
       labels: *strings
   # The specs of the CRDs go here.

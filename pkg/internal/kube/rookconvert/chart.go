@@ -86,7 +86,10 @@ func (c *conversion) expandChart(given *node) {
 
 func (c *conversion) dropUnknownValues(values *node) {
 	for _, key := range values.keys() {
-		if n := values.take(key); n.isZero() {
+		if n := values.take(key); !isRookish(n) && selectsOrEncrypts(key, n) {
+			c.refuse(n, "Rook ignores this value here, but it seems meant to select disks or to encrypt: move it to its place below "+
+				"cephClusterSpec, or remove it")
+		} else if n.isZero() {
 			c.note(n, Dropped, "it is not set")
 		} else if isRookish(n) { // without these values, the chart's defaults would select all disks
 			c.refuse(n, "these values look like those of a subchart: rename this key to %s, or correct the indentation", clusterChart)

@@ -49,6 +49,8 @@ func (c *conversion) convertStorage(storage *node) {
 			scopes = append(scopes, scope{n, c.keepSelector(n, storage)})
 			if _, err := netip.ParseAddr(n.get("name").str()); err == nil {
 				c.warn(n.get("name"), "Rook matches the label kubernetes.io/hostname: check that this is also the Node's name")
+			} else if name := n.get("name"); !name.hasVariable() && !objectName.MatchString(name.str()) {
+				c.warn(name, "no Node can have this name, so this entry selects no disk: list each node as `kubectl get nodes` shows it")
 			}
 			c.drop(n, "resources", "all OSDs use resources.osd")
 		}

@@ -103,7 +103,7 @@ func (c *conversion) convertDBDevice(storage *node, s scope) {
 	device := with[0]
 	switch other := slices.IndexFunc(with, func(n *node) bool { return n.str() != device.str() }); {
 	case other >= 0:
-		c.refuse(with[other], "the OSDs of a node share one metadataDevice: name the same one for all its disks")
+		c.refuse(with[other], "the OSDs of a node share one metadataDevice: name the same whole disk for all of them")
 	case virtualDevice.MatchString(device.str()):
 		c.refuse(device, noVirtualDevices)
 	case isPart(device.str()) && len(all) > 1:

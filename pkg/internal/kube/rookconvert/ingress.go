@@ -42,15 +42,40 @@ func (c *conversion) convertIngress(o *object) {
 		o.ingress = nil
 		return
 	}
-	c.drop(o.ingress, "enabled port", "Holdfast's Ingress has no such setting")
+	c.drop(o.ingress, "enabled", "Holdfast's Ingress has no such setting")
+	port, isTLS := any(nil), true
+	if o.kind == "CephObjectStore" {
+		port, isTLS = publishedPort(o.ingress, o.body.get("gateway"))
+	}
+	if isTLS && port != nil {
+		o.ingress.set("port", port)
+	} else {
+		c.drop(o.ingress, "port", "the Ingress refers to the Service's port by its name")
+	}
 	c.publish(o, "Ingress", o.ingress)
 	for _, tls := range o.ingress.get("tls").list() {
 		c.warn(tls.get("secretName"), "the Ingress needs this Secret in the namespace %s", c.Namespace)
 	}
 	if o.kind == "CephCluster" {
-		o.ingress.ensure("annotations").set("nginx.ingress.kubernetes.io/backend-protocol", "HTTPS")
-		c.warn(o.ingress, "the web page speaks only HTTPS: the annotation for ingress-nginx is added, and other controllers may need their own")
+		c.warn(o.ingress.get("annotations").take("nginx.ingress.kubernetes.io/rewrite-target"),
+			"this annotation is dropped, because the web page needs its paths unchanged")
 	}
+	if isTLS {
+		o.ingress.ensure("annotations").set("nginx.ingress.kubernetes.io/backend-protocol", "HTTPS")
+		c.warn(o.ingress, "its Service's port speaks HTTPS: the annotation for ingress-nginx is added, and other controllers may need their own")
+	}
+}
+
+// publishedPort returns the port to which Rook's chart points the Ingress or HTTPRoute of a store. Unlike Holdfast's, it prefers TLS.
+func publishedPort(values, gateway *node) (port any, isTLS bool) {
+	secure := cmp.Or(gateway.get("securePort").plain(), any(secureS3Port))
+	switch {
+	case !values.get("port").isZero():
+		return values.get("port").plain(), values.get("port").plain() == secure
+	case gateway.get("securePort").isZero() && hasPlainPort(gateway):
+		return cmp.Or(gateway.get("port").plain(), any(plainS3Port)), false
+	}
+	return secure, true
 }
 
 // serviceOf returns the name of the Service of a CephCluster's web page, or of a CephObjectStore.
@@ -77,11 +102,10 @@ func hasPlainPort(gateway *node) bool {
 
 // ingressManifest returns the Ingress of an object, as Holdfast's chart creates it.
 func (c *conversion) ingressManifest(o *object) any {
-	port := "https"
-	if o.kind == "CephObjectStore" && hasPlainPort(o.body.get("gateway")) {
+	spec, port := o.ingress.clone(), "https"
+	if spec.take("port") == nil && o.kind == "CephObjectStore" && hasPlainPort(o.body.get("gateway")) { // only a TLS port is spelled out
 		port = "http"
 	}
-	spec := o.ingress.clone()
 	host, metadata := spec.take("host"), c.publishedMetadata(o, spec.take("labels"), spec.take("annotations"))
 	plain, _ := spec.plain().(fields) // normalize has checked the type
 	plain["rules"] = []any{fields{"host": host.get("name").str(), "http": fields{"paths": []any{fields{

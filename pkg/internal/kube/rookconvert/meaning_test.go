@@ -44,9 +44,16 @@ func TestNothingDiffersFromRookWithoutALine(t *testing.T) {
 		"a PG count": {resource("CephBlockPool", "parameters: {pg_num: 64, pg_num_min: 8}"), "parameters:{pg_num_min:64}",
 			"least number of PGs"},
 		"a share": {resource("CephBlockPool", "replicated: {size: 3, targetSizeRatio: .5}"), "{target_size_ratio:1}",
-			"share of the capacity"},
+			"share of 100%"},
 		"a filter for partitions":        {disksWith("deviceFilter: '^(sda4|sdb1)$'"), "devices:[{name:sda4},{name:sdb1}]", "after you approve"},
 		"an HTTPRoute without a Gateway": {"{cephClusterSpec: {}, route: {dashboard: {host: {name: a}}}}", "", "no parentRefs"},
+		"an Ingress of a store with TLS": {"cephObjectStores: [{name: s, spec: {gateway: {port: 80, securePort: 443}}, " +
+			"ingress: {enabled: true, host: {name: a}}}]", "port:{name:https}", "speaks HTTPS"},
+		"an Ingress that rewrites paths": {"{cephClusterSpec: {}, ingress: {dashboard: {host: {name: a}, " +
+			"annotations: {nginx.ingress.kubernetes.io/rewrite-target: /}}}}", "backend-protocol:HTTPS}", "paths unchanged"},
+		"a misplaced option of a pool": {resource("CephBlockPool", "replicated: {size: 2, minSize: 1}"), "replicated:{size:2}",
+			"it probably means parameters.min_size"},
+		"a pattern as a node's name": {clusterWith("storage: {nodes: [{name: 'n*', deviceFilter: sdb}]}"), "", "selects no disk"},
 		"counters for keys": {clusterWith("security: {cephx: {csi: {keyRotationPolicy: KeyGeneration, keyGeneration: 2}, " +
 			"rbdMirrorPeer: {a: b}}}"),
 			"security:{cephx:{csi:{keyGeneration:2,keyRotationPolicy:KeyGeneration}}}", "does not mirror"},
@@ -70,6 +77,7 @@ func TestRestrictionsAreNeverDropped(t *testing.T) {
 		clusterWith("useAllDevices: false"):                                  "spec.useAllDevices: Holdfast has no such field",
 		clusterWith("deviceFilter: sdb"):                                     "spec.deviceFilter: Holdfast has no such field",
 		clusterWith("network: {connections: {encrption: {enabled: true}}}"):  "spec.network.connections.encrption: Holdfast has no",
+		"{cephClusterSpec: {}, storage: {useAllDevices: false}}":             "storage: Rook ignores this value here",
 		namedPool("shared", "application: rgw"):                              "this is a pool of an object store",
 		disksWith("nearFullRatio: 0.9, fullRatio: 0.8"):                      "spec.storage: want nearFullRatio <= backfillFullRatio",
 	} {

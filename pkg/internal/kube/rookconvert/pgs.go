@@ -55,7 +55,8 @@ func (c *conversion) normalizeRatios() {
 	for _, pool := range c.ratioPools {
 		share := numberOf(pool.get("parameters", "target_size_ratio")) / sums[pool.get("deviceClass").str()]
 		ratio := pool.get("parameters").set("target_size_ratio", strconv.FormatFloat(max(1, math.Round(share*1000))/1000, 'f', -1, 64))
-		c.note(ratio, Changed, "it becomes the pool's share of the capacity: as in Ceph, it is divided by the sum of the pools' ratios")
+		c.note(ratio, Changed, "it becomes a share of %.0f%% of the capacity: as in Ceph, it is divided by the sum of the pools' ratios",
+			100*share)
 	}
 }
 

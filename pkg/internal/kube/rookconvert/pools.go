@@ -105,6 +105,7 @@ func (c *conversion) convertPool(pool *node, name, kind string) {
 	c.drop(pool, "statusCheck", noProbes)
 	c.drop(pool, "application", "Holdfast sets each pool's application tag automatically")
 	parameters := pool.get("parameters")
+	c.dropMisplacedPoolOptions(pool)
 	c.convertPGSettings(pool)
 	if replicated := pool.get("replicated"); replicated.get("replicasPerFailureDomain").integer() <= 1 {
 		c.drop(replicated, "subFailureDomain", "Rook reads it only if replicasPerFailureDomain is at least 2")

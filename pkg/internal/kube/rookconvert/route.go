@@ -26,7 +26,10 @@ func (c *conversion) convertRoute(o *object) {
 		c.warn(route, "the web page speaks only HTTPS, so it also gets a BackendTLSPolicy: that needs Gateway API 1.4, and a Gateway that "+
 			"supports it (docs/web-page-kubernetes.md)")
 	default:
-		c.convertRoutePort(route, o.body.get("gateway"))
+		port, isTLS := publishedPort(route, o.body.get("gateway"))
+		if route.set("port", port); isTLS {
+			c.warn(route, "this HTTPRoute leads to the store's TLS port: the Gateway needs your own BackendTLSPolicy for the new Service")
+		}
 	}
 	o.route = route
 	for _, key := range route.keys() {
@@ -43,21 +46,6 @@ func (c *conversion) convertRoute(o *object) {
 			c.warn(parent, "without a namespace, this now means a Gateway in the namespace %s: add the namespace of yours", c.Namespace)
 		}
 		c.warn(parent, "check that this Gateway's allowedRoutes include the namespace %s", c.Namespace)
-	}
-}
-
-// convertRoutePort spells out the port of a store's HTTPRoute, because Rook's chart prefers the one with TLS.
-func (c *conversion) convertRoutePort(route, gateway *node) {
-	plain, secure := cmp.Or(gateway.get("port").plain(), any(plainS3Port)), cmp.Or(gateway.get("securePort").plain(), any(secureS3Port))
-	switch {
-	case !route.get("port").isZero():
-	case gateway.get("securePort").isZero() && hasPlainPort(gateway):
-		route.set("port", plain)
-	default:
-		route.set("port", secure)
-	}
-	if route.get("port").plain() == secure {
-		c.warn(route, "this HTTPRoute leads to the store's TLS port: the Gateway needs your own BackendTLSPolicy for the new Service")
 	}
 }
 

@@ -72,6 +72,7 @@ Ingress:
     labels: *strings
     annotations: *strings
     ingressClassName: *string
+    port: &port {type: integer}
     host: {type: object, required: [name], properties: {name: *string, path: *string, pathType: *string}}
     tls: {type: array, items: {type: object, properties: {hosts: *list, secretName: *string}}}
 HTTPRoute:
@@ -80,7 +81,7 @@ HTTPRoute:
   properties:
     labels: *strings
     annotations: *strings
-    port: &port {type: integer}
+    port: *port
     host:
       type: object
       required: [name]

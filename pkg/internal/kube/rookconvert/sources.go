@@ -139,7 +139,8 @@ func (c *conversion) skip(document *node) {
 		c.refuse(document, "this %s changes or adds objects: convert the output of `kustomize build` (for Flux, "+
 			"`flux build kustomization`), or the live objects", kind)
 	case namesService && slices.Contains([]string{"Ingress", "HTTPRoute", "Service"}, kind):
-		c.warn(document, "%s %s is skipped: write one for Holdfast's Service NAME-ui or NAME-rgw-STORE", kind, name)
+		c.warn(document, "%s %s is skipped: write one for Holdfast's Service CLUSTER-rgw-STORE, or for CLUSTER-ui, which also needs "+
+			"spec.ui.url (docs/web-page-kubernetes.md)", kind, name)
 	default:
 		c.note(document, Skipped, "%s is not part of a Rook cluster's configuration", strings.TrimSpace(kind+" "+name))
 	}

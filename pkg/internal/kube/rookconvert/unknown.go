@@ -38,12 +38,39 @@ func (c *conversion) checkUnknown(parent *node, key string, s, root *schema) {
 	case meant == "":
 		c.refuse(n, noSuchField)
 	default:
-		c.warn(parent.take(key), "this field is dropped, because it seems misspelled or misplaced, and Rook ignores such fields: "+
-			"it probably means %s", meant)
+		c.warn(parent.take(key), ignoredByRook, meant)
 	}
 }
 
+const ignoredByRook = "this field is dropped, because it seems misspelled or misplaced, and Rook ignores such fields: it probably means %s"
+
 const noSuchField = "Holdfast has no such field: correct it, or remove it from the input if you do not need it"
+
+// selectsOrEncrypts reports whether a field is, or contains, one of Rook's disk selectors or settings for encryption.
+func selectsOrEncrypts(key string, n *node) bool {
+	keys := []string{key}
+	n.walk(func(below *node) { keys = append(keys, below.keys()...) })
+	return slices.ContainsFunc(keys, func(key string) bool {
+		return slices.Contains(selectors, key) || key == "useAllNodes" || key == "encryptedDevice" || key == "encryption"
+	})
+}
+
+// poolOptions are common options of Ceph's pools, which Rook reads only from a pool's parameters.
+var poolOptions = []string{"min_size", "pg_num", "pgp_num", "pg_num_min", "pg_num_max", "pg_autoscale_mode", "bulk", "target_size_bytes"}
+
+// dropMisplacedPoolOptions drops such options from a pool's other mappings, also if they are in camel case.
+func (c *conversion) dropMisplacedPoolOptions(pool *node) {
+	for _, parent := range []*node{pool, pool.get("replicated"), pool.get("erasureCoded")} {
+		for _, key := range parent.keys() {
+			isMeant := func(option string) bool {
+				return key == option || strings.EqualFold(key, strings.ReplaceAll(option, "_", ""))
+			}
+			if i := slices.IndexFunc(poolOptions, isMeant); i >= 0 {
+				c.warn(parent.take(key), ignoredByRook, "parameters."+poolOptions[i])
+			}
+		}
+	}
+}
 
 // pathInBody returns the part of a field's path below the object's spec.
 func pathInBody(n *node) string {
