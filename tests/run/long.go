@@ -222,7 +222,7 @@ func longParts() []part {
 			run: []command{
 				test("-timeout 2h -skip TestCephOnKubernetes$|TestGrowthOnKubernetes$|TestReleasedOperator$|TestPodsUnderAdministratorsRules$|"+
 					"TestZonesClassesAndNetworks$|TestIPv6OnFourNodes$|Helm$|TestGrowthOfAClusterInUse$|TestUpgrade$|"+variantTests+"|"+
-					"TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$|TestTheOnlyDiskOfANodeIsReplaced$",
+					"TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$|TestTheOnlyDiskOfANodeIsReplaced$|TestKernelNames$",
 					"./tests/kube/operator"),
 			},
 		},
@@ -235,8 +235,13 @@ func longParts() []part {
 			run:   []command{test("-timeout 1h -run TestTheOnlyDiskOfANodeIsReplaced$", "./tests/kube/operator")},
 		},
 		{
-			name: "operator-variants", minutes: 33, cores: 1, holds: "kubernetes",
-			shows: "Ceph on three nodes of Kubernetes: buckets, Ceph 18, encrypted connections, the network of the nodes, kernel names",
+			name: "operator-devices", minutes: 5, cores: 1, holds: "kubernetes",
+			shows: "Ceph on Kubernetes with a partition and a DB device that are selected by their kernel names",
+			run:   []command{test("-timeout 1h -run TestKernelNames$", "./tests/kube/operator")},
+		},
+		{
+			name: "operator-variants", minutes: 29, cores: 1, holds: "kubernetes",
+			shows: "Ceph on three nodes of Kubernetes: buckets, Ceph 18, encrypted connections, the network of the nodes",
 			run:   []command{test("-timeout 2h -run "+variantTests, "./tests/kube/operator")},
 		},
 		{
@@ -304,5 +309,5 @@ const (
 	departureTests  = "OneAtATime|ReplaceTheFirst|TwoMachines|Returns?$|SecondCluster|AfterARescue|RemovedMonitor"
 	upgradeTests    = "Upgrade|ReleasedClusterGrows"
 	keptMemberTests = "TestReleasedMembers"
-	variantTests    = "TestBuckets$|TestCeph18$|TestEncrypted$|TestOnTheHostsNetwork$|TestKernelNames$"
+	variantTests    = "TestBuckets$|TestCeph18$|TestEncrypted$|TestOnTheHostsNetwork$"
 )
