@@ -86,14 +86,15 @@ func (c *conversion) expandChart(given *node) {
 
 func (c *conversion) dropUnknownValues(values *node) {
 	for _, key := range values.keys() {
-		if n := values.take(key); !isRookish(n) && selectsOrEncrypts(key, n) {
+		switch n := values.take(key); {
+		case !isRookish(n) && selectsOrEncrypts(key, n):
 			c.refuse(n, "Rook ignores this value here, but it seems meant to select disks or to encrypt: move it to its place below "+
 				"cephClusterSpec, or remove it")
-		} else if n.isZero() {
+		case n.isZero():
 			c.note(n, Dropped, "it is not set")
-		} else if isRookish(n) { // without these values, the chart's defaults would select all disks
+		case isRookish(n): // without these values, the chart's defaults would select all disks
 			c.refuse(n, "these values look like those of a subchart: rename this key to %s, or correct the indentation", clusterChart)
-		} else {
+		default:
 			c.warn(n, "this value is dropped, because neither Rook's chart 1.18 nor Holdfast's has it: check its name and indentation")
 		}
 	}
