@@ -68,6 +68,12 @@ func TestSeveralCopiesInEachFailureDomain(t *testing.T) {
 	}
 }
 
+func TestAGroupedPoolNeedsItsHostsInTheFailureDomain(t *testing.T) {
+	if _, err := planFor(t, hostsOfTwo(t, 3, false), "new", twoIn("zone", "osd", 4)); !errors.Is(err, ErrTooFewDomains) {
+		t.Error(err)
+	}
+}
+
 func TestPGLimitsApplyWithinTheBudget(t *testing.T) {
 	for policy, want := range map[placement.Policy]int{{}: 64, {MinPGs: 8}: 64, {MinPGs: 100}: 128, {MinPGs: 4096}: 256, {MaxPGs: 20}: 16} {
 		if a := planNewPool(t, hostsOfTwo(t, 3, false), policy).Advice; a.PGs != want {
