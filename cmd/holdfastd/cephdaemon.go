@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"runtime/debug"
@@ -29,6 +30,7 @@ const osdParentGCPercent = 25
 type cephOptions struct {
 	dir, cluster, keyring, address, node, osdRequestDir, restored string
 	gateway                                                       cephd.Gateway
+	claim                                                         claimOptions
 	publicNetwork, clusterNetwork                                 []string
 }
 
@@ -40,7 +42,7 @@ func cephCommand() *cobra.Command {
 		Long: "The process creates the daemon's store if there is none, writes its configuration, and then executes the daemon. " +
 			"DAEMON is a name such as mon.a, mgr.a or mds.files-a. The operator runs this command in each pod of a Ceph cluster on Kubernetes.\n\n" +
 			"An OSD, such as osd.3, runs while the agent of its node lists it in --osd-wishes. The agent finds the disk, creates the store in " +
-			"--dir, and stops the OSD while a plan works on the disk.\n\n" +
+			"--dir, and stops the OSD while a plan works on the disk. An OSD with --claim-device needs no agent.\n\n" +
 			"An S3 gateway, such as rgw.photos, first creates the object store photos. It needs --s3-certificate.",
 		Example: "  holdfastd ceph mon.a --cluster /etc/holdfast/cluster.json --keyring /etc/holdfast/keys/keyring --address 10.244.1.7",
 		Args:    cobra.ExactArgs(1),
@@ -84,6 +86,7 @@ func cephCommand() *cobra.Command {
 	f.StringVar(&o.gateway.Certificate, "s3-certificate", "", "for an S3 gateway: directory with tls.crt and tls.key")
 	f.IntVar(&o.gateway.PlainPort, "s3-port", 0, "for an S3 gateway: its plain HTTP port; 0 for none")
 	f.StringVar(&o.osdRequestDir, "osd-wishes", "", "for an OSD: directory in which the node's agent lists the OSDs to run")
+	o.claim.addFlags(cmd)
 	cmd.PersistentFlags().StringVar(&o.dir, "dir", daemon.PodDir, "directory of the daemon's data, sockets and configuration")
 	cmd.AddCommand(cephProbeCommand(&o), rescueCommand(&o))
 	return cmd
@@ -95,6 +98,9 @@ func (o cephOptions) osd(cmd *cobra.Command, r daemon.Ref) error {
 	if err != nil {
 		return err
 	}
+	if o.claim.device != "" {
+		return o.claimOSD(cmd.Context(), log, r)
+	}
 	if o.osdRequestDir == "" || net.ParseIP(o.address) == nil {
 		return fault.New(fault.Invalid, "to run an OSD, set --osd-wishes to the directory in which the node's agent lists its OSDs, "+
 			"and --address to this container's IP address (--address is %q)", o.address)
@@ -102,6 +108,11 @@ func (o cephOptions) osd(cmd *cobra.Command, r daemon.Ref) error {
 	if err := cephd.AdmitRelease(cmd.Context(), command.System{}, daemon.Paths{Dir: o.dir}, r); err != nil {
 		return err
 	}
+	return o.runOSD(cmd.Context(), log, r, cephd.Wishes{Dir: o.osdRequestDir})
+}
+
+// runOSD runs an OSD whose data directory exists, for as long as it is requested.
+func (o cephOptions) runOSD(ctx context.Context, log *slog.Logger, r daemon.Ref, requests cephd.Wishes) error {
 	replication, err := localAddress(o.clusterNetwork, o.address)
 	if err != nil {
 		return fmt.Errorf("cluster network: %w", err)
@@ -112,7 +123,7 @@ func (o cephOptions) osd(cmd *cobra.Command, r daemon.Ref) error {
 	if err := process.TrimSelf(); err != nil {
 		log.Debug("could not release unused memory", obs.KeyError, err)
 	}
-	return cephd.Wishes{Dir: o.osdRequestDir}.Keep(cmd.Context(), r, program, func(reason string) {
+	return requests.Keep(ctx, r, program, func(reason string) {
 		log.Info("the OSD is not running", "why", reason)
 	})
 }

@@ -1,6 +1,10 @@
 package main
 
 import (
+	"context"
+	"errors"
+	"net"
+
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
@@ -18,6 +22,7 @@ import (
 func rescueCommand(o *cephOptions) *cobra.Command {
 	var listen, certificates, fsid string
 	var disks disk.Config
+	var noDisks bool
 	cmd := &cobra.Command{
 		Use: "rescue", Short: "Report this node's monitor databases and Ceph keys to the operator while it restores the monitors",
 		Long: "The operator runs this on each node while it restores a cluster's monitors. The process reports which monitor stores are intact " +
@@ -44,6 +49,9 @@ func rescueCommand(o *cephOptions) *cobra.Command {
 				FSID: fsid, Paths: daemon.Paths{Dir: o.dir}, Runner: command.System{}, Certs: store, Wishes: cephd.Wishes{Dir: o.osdRequestDir},
 				OSDs: rescue.OSDs(disk.NewScanner(disks), fsid),
 			}
+			if noDisks {
+				return o.claim.rescue(cmd.Context(), node, port.For(rescue.Protocol))
+			}
 			return unixhttp.Serve(cmd.Context(), port.For(rescue.Protocol), node.Handler())
 		},
 	}
@@ -53,8 +61,23 @@ func rescueCommand(o *cephOptions) *cobra.Command {
 	cmd.Flags().StringVar(&o.osdRequestDir, "osd-wishes", "", "directory in which the node's agent lists the OSDs to run")
 	cmd.Flags().StringVar(&disks.Root, "root", "/", "in a container, the directory under which the host's /sys, /dev and /run are mounted")
 	cmd.Flags().StringSliceVar(&disks.Asked, "device", nil, "loop devices to treat as disks, for tests")
+	cmd.Flags().BoolVar(&noDisks, "no-disks", false, "search only --dir and --claim-device, and not the node's disks")
+	o.claim.addDeviceFlags(cmd)
 	_ = cmd.Flags().MarkHidden("device")
 	_ = cmd.MarkFlagRequired("listen")
 	_ = cmd.MarkFlagRequired("fsid")
 	return cmd
+}
+
+// rescue serves the rescue of a claim instead of a node's disks.
+func (c *claimOptions) rescue(ctx context.Context, node *rescue.Node, listener net.Listener) error {
+	a, err := c.attached(node.FSID, node.Paths.Dir)
+	if err == nil && a.Device != "" && a.UUID == "" {
+		node.Label, err = rescue.ClaimLabel(a.Device)
+	}
+	if err != nil {
+		return err
+	}
+	node.OSDs = rescue.OnClaim(a)
+	return errors.Join(unixhttp.Serve(ctx, listener, node.Handler()), a.Close(context.WithoutCancel(ctx)))
 }

@@ -49,6 +49,9 @@ type Monitor struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
 	Node    string `json:"node,omitempty"` // the node that has its store
+	// Claim is the PersistentVolumeClaim with the store, or "". Such a monitor runs on any node of Zone, and Node is the last known one.
+	Claim string `json:"claim,omitempty"`
+	Zone  string `json:"zone,omitempty"`
 	// V2 and V1 are the ports of the two protocols, or 0 for Ceph's default ports.
 	V2 int `json:"v2_port,omitempty"`
 	V1 int `json:"v1_port,omitempty"`
@@ -94,6 +97,9 @@ func ParseCluster(data []byte) (Cluster, error) {
 	}
 	return c, nil
 }
+
+// FormattedFile appears in a container's directory when the container has formatted the claim of a new OSD.
+const FormattedFile = "formatted"
 
 // Container describes a Ceph daemon that runs in its own container.
 type Container struct {

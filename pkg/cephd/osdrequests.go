@@ -117,7 +117,7 @@ func (w Wishes) Keep(ctx context.Context, r daemon.Ref, cmd command.Cmd, waits f
 	reported := false
 	err := poll.Until(ctx, requestPollInterval, func() (bool, error) {
 		ended, err := w.once(ctx, r, cmd)
-		if !ended && err == nil && !reported {
+		if !ended && err == nil && !reported && ctx.Err() == nil {
 			waits("waiting for this node's agent to start " + r.Name() + ": the agent is still searching for the OSD's disk, or a plan " +
 				"is using that disk")
 			reported = true

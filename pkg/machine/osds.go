@@ -278,6 +278,8 @@ func (o *OSDs) placed(ctx context.Context, n *osd.Node) ([]osd.Placed, error) {
 
 func state(p osd.Placed, fsid string) string {
 	switch {
+	case p.Label.OnClaim && p.Known:
+		return "claim"
 	case !p.Own(fsid):
 		return "foreign"
 	case !p.Known:

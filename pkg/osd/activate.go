@@ -22,7 +22,7 @@ func (n *Node) ActivateAll(ctx context.Context) (started []int, err error) {
 	var errs []error
 	for _, d := range inventory.Disks {
 		osd := findOSDOnDisk(d)
-		if osd == nil || osd.FSID != n.FSID {
+		if osd == nil || osd.FSID != n.FSID || osd.OnClaim {
 			continue
 		}
 		a, err := n.PlanAdoption(ctx, d.ID)
@@ -175,8 +175,7 @@ func (n *Node) primeStore(ctx context.Context, id int, device string) error {
 		return fmt.Errorf("create the BlueStore data of %s: %w", name(id), err)
 	}
 	if !isPrimed(dir) {
-		prime := command.Cmd{Name: "ceph-bluestore-tool", Args: []string{"prime-osd-dir", "--dev", device, "--path", dir, "--no-mon-config"}}
-		if _, err := n.Run.Run(ctx, prime); err != nil {
+		if err := n.prime(ctx, id, device); err != nil {
 			return err
 		}
 	}
@@ -184,4 +183,11 @@ func (n *Node) primeStore(ctx context.Context, id int, device string) error {
 		return err
 	}
 	return linkDevice(dir, device)
+}
+
+// prime writes the files of a data directory from the device's label.
+func (n *Node) prime(ctx context.Context, id int, device string) error {
+	args := []string{"prime-osd-dir", "--dev", device, "--path", n.store(id), "--no-mon-config"}
+	_, err := n.Run.Run(ctx, command.Cmd{Name: "ceph-bluestore-tool", Args: args})
+	return err
 }

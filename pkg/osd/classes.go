@@ -20,7 +20,7 @@ func ParseClasses(rules []string) (c Classes, err error) {
 	for _, rule := range rules {
 		i := strings.LastIndexByte(rule, '=')
 		class := rule[i+1:]
-		if err := checkClass(class); err != nil {
+		if err := CheckClass(class); err != nil {
 			return Classes{}, err
 		}
 		if i < 0 {

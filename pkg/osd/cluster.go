@@ -245,8 +245,10 @@ type Placed struct {
 func (p Placed) LacksDB() bool { return p.Label.SeparateDB && p.DB == "" }
 
 // Own reports whether the OSD belongs to the cluster fsid. It is false if the disk does not show which OSD it is, as with one that another
-// program has encrypted.
-func (p Placed) Own(fsid string) bool { return p.Label.FSID == fsid && (p.Known || p.Label.UUID != "") }
+// program has encrypted, and for an OSD on a PersistentVolumeClaim, which does not belong to the node.
+func (p Placed) Own(fsid string) bool {
+	return p.Label.FSID == fsid && (p.Known || p.Label.UUID != "") && !p.Label.OnClaim
+}
 
 // List returns the OSDs on the given disks. For OSDs of this cluster, it includes their state in the cluster.
 func (n *Node) List(ctx context.Context, disks []storage.Disk) ([]Placed, error) {

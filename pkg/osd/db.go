@@ -171,13 +171,16 @@ func (n *Node) attachNewDB(ctx context.Context, id int, r Request) (string, erro
 // labelDB records in both labels that the devices belong together. The main device's label is written last, because its
 // entry marks the step as done.
 func (n *Node) labelDB(ctx context.Context, device, db string) error {
-	for _, set := range [][3]string{{db, signature.KeyDBOf, n.FSID}, {device, signature.KeySeparateDB, "1"}} {
-		args := []string{"set-label-key", "--dev", set[0], "--key", set[1], "--value", set[2], "--no-mon-config"}
-		if _, err := n.Run.Run(ctx, command.Cmd{Name: "ceph-bluestore-tool", Args: args}); err != nil {
-			return err
-		}
+	if err := n.setLabelKey(ctx, db, signature.KeyDBOf, n.FSID); err != nil {
+		return err
 	}
-	return nil
+	return n.setLabelKey(ctx, device, signature.KeySeparateDB, "1")
+}
+
+func (n *Node) setLabelKey(ctx context.Context, device, key, value string) error {
+	args := []string{"set-label-key", "--dev", device, "--key", key, "--value", value, "--no-mon-config"}
+	_, err := n.Run.Run(ctx, command.Cmd{Name: "ceph-bluestore-tool", Args: args})
+	return err
 }
 
 // releaseDBStep returns the step that erases the DB of a removed OSD, so that another OSD can use the space.

@@ -73,10 +73,14 @@ func (n *Node) encrypt(ctx context.Context, r Request) error {
 	if err != nil {
 		return err
 	}
+	return n.luksFormat(ctx, key, mapperName(r.UUID), n.Disks.Path(d))
+}
+
+func (n *Node) luksFormat(ctx context.Context, key storage.Secret, label, device string) error {
 	// The key is long and random, so key stretching would add nothing.
 	return n.cryptsetup(ctx, key, "luksFormat", "--type", "luks2", "--batch-mode", "--cipher", "aes-xts-plain64", "--key-size", "512",
-		"--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000", "--label", mapperName(r.UUID), "--subsystem", signature.SubsystemOfOSD+n.FSID,
-		"--key-file", "-", n.Disks.Path(d))
+		"--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000", "--label", label, "--subsystem", signature.SubsystemOfOSD+n.FSID,
+		"--key-file", "-", device)
 }
 
 func (n *Node) luksKey(ctx context.Context, uuid string) (storage.Secret, error) {

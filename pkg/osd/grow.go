@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strconv"
 	"time"
 
@@ -63,7 +61,8 @@ func (n *Node) diskOf(ctx context.Context, id int) (storage.Disk, error) {
 		return storage.Disk{}, err
 	}
 	if d, found := n.findInInventory(inventory, e.UUID); found {
-		return d, nil
+		_, err := n.ownOSD(d)
+		return d, err
 	}
 	return storage.Disk{}, fault.New(fault.NotFound, "no disk of this machine contains %s (%s)", name(id), e.UUID)
 }
@@ -94,13 +93,8 @@ func (n *Node) sizes(ctx context.Context, diskID storage.DiskID) (label storage.
 			return label, 0, err
 		}
 	}
-	f, err := os.Open(device)
-	if err != nil {
-		return label, 0, fmt.Errorf("open %s: %w", device, err)
-	}
-	defer f.Close()
-	end, err := f.Seek(0, io.SeekEnd)
-	return label, storage.Bytes(end), err
+	size, err = sizeOfDevice(device)
+	return label, size, err
 }
 
 func (n *Node) resizeEncryption(ctx context.Context, uuid string) error {
@@ -175,7 +169,11 @@ func (n *Node) expandStopped(ctx context.Context, g Growth) error {
 	if err := n.Daemons.Stop(ctx, id); err != nil {
 		return err
 	}
-	_, err = n.Run.Run(ctx, command.Cmd{
+	return n.expandStore(ctx, id)
+}
+
+func (n *Node) expandStore(ctx context.Context, id int) error {
+	_, err := n.Run.Run(ctx, command.Cmd{
 		Name: "ceph-bluestore-tool", Args: []string{"bluefs-bdev-expand", "--path", n.store(id), "--no-mon-config"},
 	})
 	return err

@@ -65,7 +65,7 @@ func (n *Node) noPGNeedsDownOSDs(ctx context.Context) (bool, error) {
 // checkStillLost returns an error if the dead device is back, or may be. The OSD's state does not show that, because an OSD cannot come up
 // while a plan is using its disk.
 func (n *Node) checkStillLost(ctx context.Context, r Removal) error {
-	if n.hasDiverged(r.ID) {
+	if n.Disks == nil || n.hasDiverged(r.ID) { // the pod of an Attached OSD keeps trying to start it
 		return nil
 	}
 	if r.Disk == "" {

@@ -38,7 +38,7 @@ type Node struct {
 	Cluster Cluster
 	Daemons Daemons
 	Run     command.Runner
-	Disks   *disk.Scanner // the scanner's Config.FSID must equal FSID
+	Disks   *disk.Scanner // the scanner's Config.FSID must equal FSID; nil for the removal of an Attached OSD
 	FSID    string        // the cluster's FSID
 	Paths   daemon.Paths  // the locations of stores, keyrings and ceph.conf
 	// Host is "" if the daemons run as processes next to the agent. Otherwise it is the node's name, which is recorded in the cluster so
@@ -87,10 +87,11 @@ func (r Request) validate() error {
 	case r.Encrypt:
 		return fault.New(fault.Unsupported, "an encrypted OSD cannot have a separate DB device, because the DB would not be encrypted")
 	}
-	return checkClass(r.Class)
+	return CheckClass(r.Class)
 }
 
-func checkClass(class string) error {
+// CheckClass returns fault.Invalid unless class is "" or a valid device class.
+func CheckClass(class string) error {
 	if class != "" && !classPattern.MatchString(class) {
 		return fault.New(fault.Invalid, "invalid device class %q: use only letters, digits, '-', '_' and '.'", class)
 	}
@@ -131,6 +132,9 @@ func (n *Node) ownOSD(d storage.Disk) (*storage.OSD, error) {
 	case osd.FSID != n.FSID:
 		return nil, fault.New(fault.Precondition, "disk %s contains %s of another cluster (%s): the disk was not changed",
 			d.ID, osdName(*osd), osd.FSID)
+	case osd.OnClaim:
+		return nil, fault.New(fault.Precondition, "disk %s is the volume of a PersistentVolumeClaim, and the operator manages its OSD: "+
+			"change spec.storage.storageClassDeviceSets instead", d.ID)
 	case osd.UUID == "":
 		return nil, fault.New(fault.Precondition, "disk %s contains an OSD of this cluster that another program, such as Rook, has set up. "+
 			"Holdfast cannot identify the OSD, and it may hold data: manage it with that program", d.ID)

@@ -139,13 +139,19 @@ type secrets struct {
 	Class string `json:"crush_device_class,omitempty"`
 }
 
-func (n *Node) register(ctx context.Context, r Request) error {
+// ensureEntry returns the request's entry in the OSD map, which it creates if necessary.
+func (n *Node) ensureEntry(ctx context.Context, r Request) (entry, error) {
 	e, err := n.byUUID(ctx, r.UUID)
 	if errors.Is(err, fault.NotFound) {
 		if err = n.newOSD(ctx, r); err == nil {
 			e, err = n.byUUID(ctx, r.UUID)
 		}
 	}
+	return e, err
+}
+
+func (n *Node) register(ctx context.Context, r Request) error {
+	e, err := n.ensureEntry(ctx, r)
 	if err == nil {
 		err = n.recordHost(ctx, e.ID)
 	}

@@ -27,7 +27,7 @@ func OSDs(scanner *disk.Scanner, fsid string) func(context.Context) ([]OSD, erro
 		}
 		for _, d := range inventory.Disks {
 			for _, c := range d.Contents {
-				if c.OSD == nil || c.OSD.FSID != fsid {
+				if c.OSD == nil || c.OSD.FSID != fsid || c.OSD.OnClaim { // a claim gets a pod of its own
 					continue
 				}
 				one := OSD{Disk: string(d.ID), Device: scanner.Path(d), DB: scanner.DBPath(inventory.Disks, c.OSD.UUID)}

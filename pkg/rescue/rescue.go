@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // Report lists the cluster data found on a node.
@@ -36,6 +37,8 @@ type Report struct {
 	// OlderRelease names a store that is too old for the installed release. Such a store may belong to a monitor that was replaced long
 	// ago.
 	OlderRelease string `json:"older_release,omitempty"`
+	// Label identifies the contents of a PersistentVolumeClaim that the user has recreated.
+	Label *storage.OSD `json:"label,omitempty"`
 }
 
 // Node is the node to inspect.
@@ -47,6 +50,8 @@ type Node struct {
 	Wishes cephd.Wishes // the OSDs that the node's agent wants to run
 	// OSDs returns the cluster's OSDs on this node.
 	OSDs func(context.Context) ([]OSD, error)
+	// Label is the value for Report.Label.
+	Label *storage.OSD
 
 	mu sync.Mutex // two programs cannot open a store at the same time
 	// storeCache caches the stores that were read, by monitor ID. Nothing writes to them while this process runs.
@@ -119,7 +124,7 @@ func serveJSON[T any](call func(*http.Request) (T, error)) http.HandlerFunc {
 
 // buildReport reports the node's cluster data. It returns fault.Busy if a monitor is running or an earlier request is still in progress.
 func (n *Node) buildReport(ctx context.Context) (Report, error) {
-	var report Report
+	report := Report{Label: n.Label}
 	if !n.mu.TryLock() {
 		return report, fault.New(fault.Busy, "the node's rescue process is still working on an earlier request")
 	}

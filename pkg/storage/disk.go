@@ -127,6 +127,7 @@ type OSD struct {
 
 	SeparateDB bool   `json:"separate_db,omitempty"` // the OSD cannot start without its DB device
 	DBOf       string `json:"db_of,omitempty"`       // the cluster's fsid, if this is the label of a separate DB device
+	OnClaim    bool   `json:"on_claim,omitempty"`    // the device is the volume of a PersistentVolumeClaim, so no agent manages the OSD
 }
 
 // ReasonCode is a machine-readable reason why a disk is not free.

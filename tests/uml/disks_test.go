@@ -71,7 +71,7 @@ func TestAnEncryptedOSD(t *testing.T) {
 		Init: l.build("guest", "./tests/uml/guest", true), Memory: 1536, Network: l.network, Address: "10.99.0.2/24", Dir: l.dir,
 		Modules: []string{"dm-mod", "dm-crypt", "loop"},
 	}
-	g, err := machine.Boot(ctx, "osd", l.argv(l.buildSuite("disksuite", "./tests/uml/disks"), "^TestAnEncryptedOSD$"), l.env())
+	g, err := machine.Boot(ctx, "osd", l.argv(l.buildSuite("disksuite", "./tests/uml/disks"), "^TestAnEncryptedOSD"), l.env())
 	if err != nil {
 		t.Fatal(err)
 	}

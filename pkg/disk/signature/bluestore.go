@@ -27,6 +27,13 @@ const (
 	KeyDBOf       = "holdfast_db_of"
 )
 
+// An OSD on a PersistentVolumeClaim has the key KeyOnClaim in its BlueStore label. If it is encrypted, its LUKS label is LabelOfClaim and
+// its UUID. Agents see the volumes that are attached to their nodes, and recognise these OSDs without the monitors.
+const (
+	KeyOnClaim   = "holdfast_on_claim"
+	LabelOfClaim = "hf-claim-"
+)
+
 // HasOSDLabel reports whether the first LabelSize bytes of a device are a BlueStore label, or the LUKS header of an encrypted OSD.
 func HasOSDLabel(head []byte) bool {
 	return bytes.HasPrefix(head, []byte(blueStoreMagic)) || bytes.HasPrefix(head, []byte("LUKS")) && fsidInSubsystem.Match(head)
@@ -125,7 +132,7 @@ func (d *decoder) label(osd *storage.OSD) map[string]string {
 		}
 	}
 	osd.FSID, osd.ID, osd.Ready = meta["ceph_fsid"], meta["whoami"], meta["ready"] == "ready"
-	osd.SeparateDB, osd.DBOf = meta[KeySeparateDB] != "", meta[KeyDBOf]
+	osd.SeparateDB, osd.DBOf, osd.OnClaim = meta[KeySeparateDB] != "", meta[KeyDBOf], meta[KeyOnClaim] != ""
 	// When the device is expanded, Ceph 16.2 leaves the size in the label unchanged and only updates the free list's size
 	// (BlueStore::expand_devices).
 	if size, err := strconv.ParseInt(meta["bfm_size"], 10, 64); err == nil && size > 0 {

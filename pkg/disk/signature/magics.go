@@ -162,6 +162,8 @@ func luks(c *storage.Content, b []byte) {
 		c.OSD = &storage.OSD{FSID: m[1], Encrypted: true}
 		if uuid, isOwn := strings.CutPrefix(c.Label, LabelOfOSD); isOwn { // Rook's label names a claim
 			c.OSD.UUID = uuid
+		} else if uuid, isOwn := strings.CutPrefix(c.Label, LabelOfClaim); isOwn {
+			c.OSD.UUID, c.OSD.OnClaim = uuid, true
 		}
 	}
 }

@@ -63,7 +63,7 @@ type OSD struct {
 	Used      storage.Bytes `json:"used_bytes,omitempty"`
 	Class     string        `json:"device_class,omitempty"`
 	Encrypted bool          `json:"encrypted,omitempty"`
-	State     string        `json:"state"` // up, down, removed (no longer in the cluster), foreign
+	State     string        `json:"state"` // up, down, removed (no longer in the cluster), foreign, claim (the operator manages it)
 	In        bool          `json:"in"`
 	Running   bool          `json:"running"`
 	FSID      string        `json:"fsid"`

@@ -1,0 +1,239 @@
+package osd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/disk"
+	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// Attached is an OSD whose devices Kubernetes has attached to this container. It needs no access to the monitors besides the OSD's own
+// key, because the operator registers and removes the OSD.
+type Attached struct {
+	ID         int
+	UUID, FSID string
+	Device     string
+	DB         string         // "" if the DB is on Device
+	Key        storage.Secret // the LUKS key; empty for an OSD without encryption
+	Paths      daemon.Paths
+	Run        command.Runner
+}
+
+// Register adds an OSD with new keys to the cluster, unless its UUID exists, and returns its ID. The request's disks are not used.
+func Register(ctx context.Context, cluster Cluster, r Request) (int, error) {
+	if err := CheckClass(r.Class); err != nil {
+		return 0, err
+	}
+	e, err := (&Node{Cluster: cluster}).ensureEntry(ctx, r)
+	return e.ID, err
+}
+
+func (a Attached) node() *Node { return &Node{Run: a.Run, FSID: a.FSID, Paths: a.Paths} }
+
+// Format creates the store of an OSD that has never run, and can be repeated after a crash. It refuses a device with other contents.
+// isFresh accepts unrecognised bytes, which a volume that a cloud has just created and encrypted may return.
+func (a Attached) Format(ctx context.Context, encrypt, isFresh bool) (err error) {
+	defer func() { err = errors.Join(err, a.Close(context.WithoutCancel(ctx))) }()
+	if err := a.Close(ctx); err != nil {
+		return err
+	}
+	for _, device := range []string{a.Device, a.DB} {
+		if err := a.checkFormattable(device, isFresh); err != nil {
+			return err
+		}
+	}
+	device := a.Device
+	if encrypt {
+		if device, err = a.ensureEncryption(ctx); err != nil {
+			return err
+		}
+	}
+	return Run(ctx, []Step{{
+		Kind: kindMkfs, What: "create the OSD's store", do: func(ctx context.Context) error { return a.mkfs(ctx, device) },
+		check: func(context.Context) (State, error) {
+			label, err := readLabel(device)
+			if label.Ready && label.OnClaim {
+				return Done, nil
+			}
+			if errors.Is(err, fault.NotFound) {
+				err = nil
+			}
+			return Todo, err
+		},
+	}}, nil)
+}
+
+func (a Attached) checkFormattable(device string, isFresh bool) error {
+	if device == "" {
+		return nil
+	}
+	d, err := disk.Inspect(device, a.FSID)
+	if err != nil || len(d.Contents) == 0 {
+		return err
+	}
+	if first := d.Contents[0]; first.OSD != nil && first.OSD.UUID == a.UUID || isFresh && first.Kind == signature.Data {
+		return nil
+	}
+	return fault.New(fault.Precondition, "the volume is not empty, so nothing was written to it: %s. Erase the volume if its data is not "+
+		"needed, or replace the claim (docs/operator-claims.md)", d.Why())
+}
+
+// ensureEncryption returns the decrypted device. An interrupted luksFormat can leave a header without a key, which is replaced.
+func (a Attached) ensureEncryption(ctx context.Context) (string, error) {
+	if a.Key.Reveal() == "" {
+		return "", errNoKey
+	}
+	if OpenEncryption(ctx, a.Run, a.Device, a.UUID, a.Key) == nil {
+		return mappedDevice(a.UUID), nil
+	}
+	if err := a.node().luksFormat(ctx, a.Key, signature.LabelOfClaim+a.UUID, a.Device); err != nil {
+		return "", err
+	}
+	return mappedDevice(a.UUID), OpenEncryption(ctx, a.Run, a.Device, a.UUID, a.Key)
+}
+
+var errNoKey = fault.New(fault.Precondition, "the OSD is encrypted, but its Secret has no LUKS key: restore that Secret")
+
+// mkfs marks the label last, so the mark also shows that the store is complete.
+func (a Attached) mkfs(ctx context.Context, device string) error {
+	if err := a.linkStore(device); err != nil {
+		return err
+	}
+	if _, err := a.Run.Run(ctx, a.Paths.OSDMkfsCommand(daemon.OSDRef(a.ID), a.UUID)); err != nil {
+		return err
+	}
+	if a.DB != "" {
+		if err := a.node().labelDB(ctx, device, a.DB); err != nil {
+			return err
+		}
+	}
+	return a.node().setLabelKey(ctx, device, signature.KeyOnClaim, "1")
+}
+
+func (a Attached) linkStore(device string) error {
+	n := a.node()
+	if err := n.freshStore(a.ID, device); err != nil || a.DB == "" {
+		return err
+	}
+	return setLink(filepath.Join(n.store(a.ID), daemon.DBLink), a.DB)
+}
+
+// Unlock checks that the device has this OSD and no other user, and returns the device with its store. The header decides whether that is
+// a decrypted device. The caller must call Close.
+func (a Attached) Unlock(ctx context.Context) (string, error) {
+	if err := a.Close(ctx); err != nil { // an earlier pod's mapping may refer to a device that was detached, or have its old size
+		return "", err
+	}
+	d, err := disk.Inspect(a.Device, a.FSID)
+	switch found := findOSDOnDisk(d); {
+	case err != nil:
+		return "", err
+	case found == nil:
+		return "", fault.New(fault.Precondition, "the volume no longer contains its OSD, and is never formatted again: restore the volume, "+
+			"or remove the OSD (docs/operator-claims.md)")
+	case found.UUID != a.UUID || found.FSID != a.FSID:
+		return "", fault.New(fault.Precondition, "the volume contains %s with the UUID %s instead of %s: bind the claim to the right volume",
+			signature.DescribeOSD(*found), found.UUID, a.UUID)
+	case !found.Encrypted:
+		return a.Device, nil
+	case a.Key.Reveal() == "":
+		return "", errNoKey
+	}
+	return mappedDevice(a.UUID), OpenEncryption(ctx, a.Run, a.Device, a.UUID, a.Key)
+}
+
+// Open creates the data directory from which the daemon starts. The caller must call Close.
+func (a Attached) Open(ctx context.Context) error {
+	device, err := a.Unlock(ctx)
+	if err != nil {
+		return err
+	}
+	label, err := readLabel(device)
+	if err != nil {
+		return err
+	}
+	if label.SeparateDB && a.DB == "" {
+		return fault.New(fault.Precondition, "the claim with the DB of %s is missing: restore it, or remove the OSD (docs/operator-claims.md)",
+			name(a.ID))
+	}
+	if err := cmp.Or(a.admitRelease(ctx, device), a.linkStore(device)); err != nil {
+		return err
+	}
+	return a.node().prime(ctx, a.ID, device)
+}
+
+// keyRelease is the key in the label with the newest Ceph release that has opened the store.
+const keyRelease = "holdfast_release"
+
+// admitRelease is cephd.AdmitRelease for an OSD that has no directory on a node.
+func (a Attached) admitRelease(ctx context.Context, device string) error {
+	installed, err := daemon.Installed(ctx, a.Run)
+	if err != nil {
+		return err
+	}
+	var labels map[string]map[string]any
+	result, err := a.Run.Run(ctx, command.Cmd{Name: "ceph-bluestore-tool", Args: []string{"show-label", "--dev", device}})
+	if err != nil || json.Unmarshal(result.Stdout, &labels) != nil { // the output can contain a key
+		return fmt.Errorf("ceph-bluestore-tool cannot read the label of %s", name(a.ID))
+	}
+	recorded, _ := strconv.Atoi(fmt.Sprint(labels[device][keyRelease])) // 0 before the first start
+	if reason := installed.WhyNotAfter(0, recorded); reason != "" {
+		return fault.New(fault.Precondition, "refusing to open the store of %s: %s", name(a.ID), reason)
+	}
+	if recorded == installed.Major {
+		return nil
+	}
+	return a.node().setLabelKey(ctx, device, keyRelease, strconv.Itoa(installed.Major))
+}
+
+// Expand extends an open OSD to its whole device, unless the OSD already fills a volume of the given size.
+func (a Attached) Expand(ctx context.Context, volume storage.Bytes) error {
+	device := a.Paths.Block(a.ID)
+	label, err := readLabel(device)
+	if err != nil {
+		return err
+	}
+	size, err := sizeOfDevice(device)
+	if err != nil || min(size, volume-encryptionHeader)-label.Size < blockSize {
+		return err
+	}
+	return a.node().expandStore(ctx, a.ID)
+}
+
+// cryptsetupInactive is the exit code of `cryptsetup close` if there is no such mapping.
+const cryptsetupInactive = 4
+
+// Close removes the decrypted device, which would keep the volume from being detached. It fails while a daemon uses the device. A mapping
+// of another container has no file in this container's /dev, so only cryptsetup can find it.
+func (a Attached) Close(ctx context.Context) error {
+	if a.Key.Reveal() == "" {
+		return nil
+	}
+	err := a.node().cryptsetup(ctx, storage.NewSecret(""), "close", mapperName(a.UUID))
+	if err == nil || command.ExitCode(err) == cryptsetupInactive {
+		return nil
+	}
+	return fmt.Errorf("close the encrypted volume: %w", err)
+}
+
+func sizeOfDevice(device string) (storage.Bytes, error) {
+	f, err := os.Open(device)
+	if err != nil {
+		return 0, fmt.Errorf("open %s: %w", device, err)
+	}
+	defer f.Close()
+	end, err := f.Seek(0, io.SeekEnd)
+	return storage.Bytes(end), err
+}
