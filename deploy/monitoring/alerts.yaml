@@ -325,19 +325,27 @@ groups:
       fix: '{{ if eq $labels.code "HF-DATA-DEGRADED" }}Ceph copies the data automatically
         when the OSDs are up and have enough space.{{ else if eq $labels.code "HF-ARRAY-DEGRADED"
         }}If the array is resyncing, wait. Otherwise reconnect the disk, or replace
-        it: `holdfast plan grow STACK --step replace:OLD=NEW`.{{ end }}'
+        it: `holdfast plan grow STACK --step replace:OLD=NEW`.{{ else if eq $labels.code
+        "HF-COPIES-SHARE-NODE" }}Add or uncordon a node, and delete the pod of one
+        of these OSDs. To prevent it, give the pools `failureDomain: zone`, or the
+        device set a required podAntiAffinity.{{ end }}'
       impact: '{{ if eq $labels.code "HF-DATA-DEGRADED" }}All data can be read and
         written. If an OSD fails now, fewer copies are left.{{ else if eq $labels.code
         "HF-ARRAY-DEGRADED" }}All data is available. The array tolerates fewer disk
-        failures; the message shows how many.{{ end }}'
+        failures; the message shows how many.{{ else if eq $labels.code "HF-COPIES-SHARE-NODE"
+        }}If that node fails, this data can be unavailable until the OSDs have moved
+        to other nodes with their volumes.{{ end }}'
       runbook_url: '{{ if eq $labels.code "HF-DATA-DEGRADED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-data-degraded{{
         else if eq $labels.code "HF-ARRAY-DEGRADED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-disk-dies{{
+        else if eq $labels.code "HF-COPIES-SHARE-NODE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-copies-share-node{{
         end }}'
       summary: '{{ if eq $labels.code "HF-DATA-DEGRADED" }}Some objects have fewer
         copies than their pool requires, or have copies that still have to move.{{
         else if eq $labels.code "HF-ARRAY-DEGRADED" }}A RAID array is missing a disk,
-        or is resyncing a disk that was missing.{{ end }}'
-    expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DATA-DEGRADED|HF-ARRAY-DEGRADED",ceph!="OBJECT_MISPLACED"})
+        or is resyncing a disk that was missing.{{ else if eq $labels.code "HF-COPIES-SHARE-NODE"
+        }}Kubernetes runs several portable OSDs on one node, and some data has a copy
+        on more than one of them.{{ end }}'
+    expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DATA-DEGRADED|HF-ARRAY-DEGRADED|HF-COPIES-SHARE-NODE",ceph!="OBJECT_MISPLACED"})
       > 0
     for: 1h
     labels:

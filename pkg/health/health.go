@@ -51,6 +51,8 @@ type Facts struct {
 	NoManager bool
 	// NoPlacement is true if the placement of the PGs could not be computed, so the pools' OnHost and the OSDs' hosts may be missing.
 	NoPlacement bool
+	// SharedNodes lists the nodes on which portable OSDs run together, if that puts several copies on one node.
+	SharedNodes []string
 }
 
 // Probe is the result of a recent small read and write.
@@ -138,6 +140,8 @@ const (
 	DataUnknown Key = "data-unknown" // arguments: disk_unknown
 	DataNone    Key = "data-none"    // there is no data yet
 	DataDamaged Key = "data-damaged" // copies differ or are missing
+	// DataSharedNode means that copies which CRUSH has put on different hosts are on one node.
+	DataSharedNode Key = "data-shared-node"
 	// DataOneCopy means that the failure of one disk loses data. Its arguments are pools, osds, disks (shared by several OSDs), pgs and
 	// of_pgs.
 	DataOneCopy  Key = "data-one-copy"

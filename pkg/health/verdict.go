@@ -112,6 +112,8 @@ func (f Facts) data() Finding {
 	}
 	copies := f.copies()
 	switch {
+	case len(f.SharedNodes) > 0:
+		return Finding{Key: DataSharedNode, Text: "present, with reduced redundancy: several copies are on " + list("node", f.SharedNodes)}
 	case f.sharesDisks():
 		return Finding{
 			Key: DataSafe, Args: Args{Disks: f.sharedDisks(), HostLoses: f.hostLoses(), HostUnknown: f.NoPlacement},

@@ -20,13 +20,23 @@ type HostSpare struct {
 // HostSpares returns the HostSpare of each pool, by pool ID. It uses the acting sets, so an OSD that is down or is still being backfilled
 // does not count as a copy. OSDs outside of any bucket count as one host.
 func (c Cluster) HostSpares() (map[int64]HostSpare, error) {
+	return c.HostSparesBy(func(osd int) string {
+		if b := c.Crush.Holder(crush.ItemID(osd)); b != nil {
+			return b.Name
+		}
+		return ""
+	})
+}
+
+// HostSparesBy is like HostSpares, for OSDs whose machines differ from their CRUSH hosts.
+func (c Cluster) HostSparesBy(machineOf func(osd int) string) (map[int64]HostSpare, error) {
 	mapper, err := osdmap.NewMapper(c.OSDs, c.Crush)
 	if err != nil {
 		return nil, err
 	}
-	hostOf := make([]*crush.Bucket, len(c.OSDs.OSDs))
+	hostOf := make([]string, len(c.OSDs.OSDs))
 	for osd := range hostOf {
-		hostOf[osd] = c.Crush.Holder(crush.ItemID(osd))
+		hostOf[osd] = machineOf(osd)
 	}
 	spares := map[int64]HostSpare{}
 	for i := range c.OSDs.Pools {
@@ -37,7 +47,7 @@ func (c Cluster) HostSpares() (map[int64]HostSpare, error) {
 			if err != nil {
 				return nil, err
 			}
-			on, copies := map[*crush.Bucket]int{}, 0
+			on, copies := map[string]int{}, 0
 			for _, osd := range pg.Acting {
 				if osd >= 0 && int(osd) < len(hostOf) {
 					on[hostOf[osd]]++

@@ -71,8 +71,8 @@ func All() []Alert {
 		{"HoldfastVolumeFull", Warning, "5m", []codes.Code{codes.VolumeFull, codes.VolumeNearFull}, ""},
 		{"HoldfastVolumeEvicted", Warning, "2m", []codes.Code{codes.VolumeEvicted}, ""},
 		// Misplaced objects do not raise this alert. They have all their copies, and a plan may spend days moving them.
-		{"HoldfastRedundancyLow", Warning, "1h", []codes.Code{codes.DataDegraded, codes.ArrayDegraded},
-			checks(`,ceph!="OBJECT_MISPLACED"`, codes.DataDegraded, codes.ArrayDegraded)},
+		{"HoldfastRedundancyLow", Warning, "1h", []codes.Code{codes.DataDegraded, codes.ArrayDegraded, codes.CopiesShareNode},
+			checks(`,ceph!="OBJECT_MISPLACED"`, codes.DataDegraded, codes.ArrayDegraded, codes.CopiesShareNode)},
 		{"HoldfastPlanStuck", Warning, "15m", []codes.Code{codes.PlanStopped, codes.PlanWaits}, ""},
 		{"HoldfastCoordinators", Warning, "10m", []codes.Code{codes.CoordinatorNoLeader, codes.CoordinatorDown, codes.BalancerOn},
 			checks("", codes.CoordinatorNoLeader, codes.BalancerOn) + "\nor " + memberDownQuery},

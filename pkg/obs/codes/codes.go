@@ -36,6 +36,7 @@ const (
 	HostFull        Code = "HF-HOST-FULL"
 	NoRedundancy    Code = "HF-NO-REDUNDANCY"
 	CopiesFew       Code = "HF-COPIES-FEW"
+	CopiesShareNode Code = "HF-COPIES-SHARE-NODE"
 	VolumeOrphans   Code = "HF-VOLUME-ORPHANS"
 	KeysNotExported Code = "HF-KEYS-NOT-EXPORTED"
 	KeysMissing     Code = "HF-KEYS-MISSING"

@@ -340,6 +340,14 @@ func storageTexts() map[Code]Text {
 			Fix:      "Run `holdfast pool raise --yes`. To keep a pool as it is instead, run `ceph osd pool set POOL nosizechange true`.",
 			Verify:   "`holdfast status` shows no HF-COPIES-FEW.",
 		},
+		CopiesShareNode: {
+			Meaning:  "Kubernetes runs several portable OSDs on one node, and some data has a copy on more than one of them.",
+			Impact:   "If that node fails, this data can be unavailable until the OSDs have moved to other nodes with their volumes.",
+			Diagnose: "`kubectl get pods --all-namespaces -o wide -l holdfast.io/kind=osd` shows the OSDs' nodes.",
+			Fix: "Add or uncordon a node, and delete the pod of one of these OSDs. To prevent it, give the pools `failureDomain: zone`, or the " +
+				"device set a required podAntiAffinity.",
+			Verify: "The CephCluster's status shows no HF-COPIES-SHARE-NODE.",
+		},
 		VolumeOrphans: {
 			Meaning: "The last search for orphans found images, subvolumes, snapshots or volume records that no volume needs, or whose creation " +
 				"or deletion was never finished.",

@@ -36,6 +36,8 @@ type Copies struct {
 	// Domains maps a host to the widest bucket, such as "zone a", that has at most one copy of any PG. It omits a host that is the only one
 	// in its bucket.
 	Domains map[string]string
+	// SharedNodes lists the nodes that run several CRUSH hosts, if that puts more copies on one node than a pool's rule allows.
+	SharedNodes []string
 
 	at    time.Time
 	epoch int
@@ -77,6 +79,9 @@ func (o *Observer) copies(ctx context.Context, c ceph.Cluster, s Snapshot) Copie
 	}
 	if found.Err == nil {
 		found.Domains, found.Err = sharedDomains(maps, found.Hosts)
+	}
+	if found.Err == nil {
+		found.Err = found.useRealNodes(ctx, c, maps)
 	}
 	if found.Err == nil {
 		found.Footprint, found.Err = maps.Footprint()

@@ -59,7 +59,7 @@ func (e Evidence) Report() Report {
 	facts := e.facts(checks)
 	verdict := health.Of(facts)
 	checks = slices.DeleteFunc(checks, func(c localapi.Check) bool { return e.Maintenance.explains(e.Snapshot, c) })
-	checks = slices.Concat(checks, e.verdictChecks(verdict), e.Effects)
+	checks = slices.Concat(checks, e.verdictChecks(verdict), e.sharedNodeChecks(), e.Effects)
 	verdict = withoutAbsentHosts(verdict, facts.OSDs, e.Absent)
 	if e.Client {
 		verdict = verdict.ForClient()
@@ -317,7 +317,7 @@ func (e Evidence) facts(checks []localapi.Check) health.Facts {
 // Facts returns the input for package health. It does not fill in the Codes field.
 func (s Snapshot) Facts(probe health.Probe) health.Facts {
 	f := health.Facts{Known: !s.Stale(), Raises: s.Copies.Raises, Probe: probe, NoManager: !s.Status.MgrMap.Available}
-	f.NoPlacement = s.Copies.Err != nil && s.Copies.OnHost == nil
+	f.NoPlacement, f.SharedNodes = s.Copies.Err != nil && s.Copies.OnHost == nil, s.Copies.SharedNodes
 	for _, osd := range s.OSDMap.OSDs {
 		disks, inspected := s.OSDDisks[osd.ID]
 		f.OSDs = append(f.OSDs, health.OSD{

@@ -90,7 +90,7 @@ func toneOfFinding(key health.Key) string {
 	switch key {
 	case health.DataSafe, health.WritesWork, health.SpareOSDs:
 		return fine
-	case health.DataDegraded, health.DataOneCopy, health.WritesRBDOnly, health.SpareNone:
+	case health.DataDegraded, health.DataOneCopy, health.DataSharedNode, health.WritesRBDOnly, health.SpareNone:
 		return careful
 	case health.DataDamaged, health.WritesRefused, health.WritesWait, health.WritesStalled:
 		return bad
