@@ -21,5 +21,5 @@ seLinuxContext: {type: RunAsAny} # monitors write to a hostPath volume as spc_t
 fsGroup: {type: RunAsAny}
 supplementalGroups: {type: RunAsAny}
 seccompProfiles: [runtime/default, unconfined]
-volumes: [configMap, downwardAPI, emptyDir, hostPath, projected, secret]
+volumes: [configMap, downwardAPI, emptyDir, hostPath, persistentVolumeClaim, projected, secret]
 groups: ["system:serviceaccounts:holdfast-system"]

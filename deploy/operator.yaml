@@ -135,6 +135,9 @@ rules:
   - apiGroups: [""]
     resources: [pods] # to read its own image, and to find pods that block a node drain
     verbs: [get, list]
+  - apiGroups: [""]
+    resources: [persistentvolumeclaims] # to annotate and expand the claims of OSDs and monitors
+    verbs: [patch]
   - apiGroups: [policy]
     resources: [poddisruptionbudgets] # so that nodes are drained one at a time
     verbs: [list, create, patch, delete]
@@ -208,7 +211,7 @@ spec:
   failurePolicy: Fail
   matchConstraints:
     resourceRules:
-      - {apiGroups: [""], apiVersions: [v1], resources: [namespaces, secrets, configmaps], operations: [DELETE]}
+      - {apiGroups: [""], apiVersions: [v1], resources: [namespaces, secrets, configmaps, persistentvolumeclaims], operations: [DELETE]}
       - {apiGroups: [holdfast.io], apiVersions: ["*"], resources: ["*"], operations: [DELETE]}
       - {apiGroups: [objectbucket.io], apiVersions: ["*"], resources: [objectbucketclaims], operations: [DELETE]}
       - {apiGroups: [apiextensions.k8s.io], apiVersions: [v1], resources: [customresourcedefinitions], operations: [DELETE]}
@@ -317,7 +320,7 @@ metadata: {name: holdfast-claims}
 spec: {policyName: holdfast-claims, validationActions: [Deny]}
 ---
 # For backups, the operator may create and delete its temporary objects and its scheduled snapshots. It may also create, but not delete,
-# restored claims and the StorageClasses that read CephFS snapshots.
+# restored claims and the StorageClasses that read CephFS snapshots. In its own namespace, it manages the claims of OSDs and monitors.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: holdfast-backup-objects}
@@ -342,9 +345,11 @@ spec:
         variables.it.metadata.name.startsWith('holdfast-run-') && variables.it.metadata.?ownerReferences.orValue([]).exists(o,
         o.apiVersion == 'holdfast.io/v1alpha1' && o.kind in ['VolumeProtection', 'VolumeRestore']) ||
         variables.kind == 'VolumeSnapshot' && 'holdfast.io/protection' in variables.it.metadata.?labels.orValue({}) ||
+        variables.kind == 'PersistentVolumeClaim' && 'holdfast.io/cluster' in variables.it.metadata.?labels.orValue({}) &&
+        request.userInfo.username == 'system:serviceaccount:' + request.namespace + ':holdfast-operator' ||
         variables.kind == 'PersistentVolumeClaim' && request.operation == 'CREATE' &&
         'holdfast.io/restored-by' in variables.it.metadata.?annotations.orValue({})
-      message: Holdfast's operator may create and delete only the objects of VolumeProtections and VolumeRestores
+      message: Holdfast's operator may create and delete only the objects of VolumeProtections and VolumeRestores, and its daemons' claims
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -54,6 +54,7 @@ type clusterReconciler struct {
 	drains         drainHistory
 	absences       reconcile.Absences
 	topology       topologyState
+	deviceSets     deviceSetState
 	moduleWarnings latestWarnings
 	configWarnings latestWarnings
 	keys           keyState
@@ -273,10 +274,11 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 		return status, err
 	}
 	status.Plans, status.Warnings = c.waiting.of(name), append(c.warnings(cluster, monitors, seen), keyWarnings...)
+	sets, unapplied := deviceSets{c, cluster.DeepCopy(), objects, id, monitors}.reconcile(ctx, status, seen)
 	// In the task text, repairs come before other changes.
-	status.Task = joinTasks(refused, nodes, cmp.Or(approval, approvalRequest(cluster, status.Plans)), under, image.holdReason, keys,
+	status.Task = joinTasks(refused, nodes, cmp.Or(approval, approvalRequest(cluster, status.Plans)), sets, under, image.holdReason, keys,
 		id.deletionWarning())
-	return status, cmp.Or(started, storage, unguarded, unrenewed, withReason(v1alpha1.ReasonConfigNotApplied, wrong),
+	return status, cmp.Or(started, storage, unapplied, unguarded, unrenewed, withReason(v1alpha1.ReasonConfigNotApplied, wrong),
 		withReason(v1alpha1.ReasonImageRefused, image.refusalErr),
 		c.maintain(name, objects.Image, seen), c.reconcileCSI(ctx, cluster, id, described, seen),
 		c.reconcileToolbox(ctx, cluster, objects, id, described))
@@ -338,7 +340,7 @@ func (c *clusterReconciler) objects(cluster *v1alpha1.CephCluster, fsid string) 
 		Image: cmp.Or(cluster.Spec.CephVersion.Image, c.Image), HostNetwork: cluster.Spec.Network.Provider == v1alpha1.HostNetwork,
 		Owner: *metav1.NewControllerRef(cluster, v1alpha1.Version.WithKind("CephCluster")), Resources: cluster.Spec.Resources,
 		Encrypt: cluster.Spec.Storage.Encrypted(), Settings: pods.SettingsOf(cluster.Spec), PullSecrets: c.pullSecrets,
-		Ranges: cluster.Spec.Network.Ranges(),
+		Ranges: cluster.Spec.Network.Ranges(), MonitorsShareNodes: cluster.Spec.Mon.AllowMultiplePerNode,
 	}
 }
 
@@ -350,6 +352,7 @@ func (c *clusterReconciler) applyMonitorsAndManagers(
 		return err
 	}
 	objects.Rebuilt = described.Rebuilt
+	unclaimed := c.claimOwner(objects).EnsureMonitorClaims(ctx, described.Monitors, cluster.Spec.Mon.ClaimTemplate) // blocks no daemon
 	var list []client.Object
 	for _, m := range described.Monitors {
 		if !objects.HostNetwork {
@@ -376,5 +379,5 @@ func (c *clusterReconciler) applyMonitorsAndManagers(
 			return fmt.Errorf("stop %s: %w", r.Name(), err)
 		}
 	}
-	return nil
+	return unclaimed
 }

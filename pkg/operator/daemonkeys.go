@@ -163,7 +163,7 @@ func (s *keyState) markPod(d, existing *appsv1.Deployment) {
 	if started > generation {
 		pod.Annotations[annotationKeyChange] = existing.Annotations[annotationKeyChange]
 	}
-	if r.Kind == daemon.OSD {
+	if r.Kind == daemon.OSD && pods.KeyringSecret(d) == "" {
 		pod.Spec.InitContainers = []corev1.Container{keyFetcher(r, pod.Spec.Containers[0])}
 	}
 }
@@ -245,7 +245,8 @@ func (k keyRenewal) replaceKey(ctx context.Context, d *appsv1.Deployment, keyTyp
 		return err
 	}
 	k.Log.Info("renewed a daemon's key", "daemon", r.Name(), "type", keyType.String())
-	if r.Kind == daemon.OSD {
+	secret := client.ObjectKey{Namespace: d.Namespace, Name: pods.KeyringSecret(d)}
+	if secret.Name == "" { // see keyFetcher
 		return nil
 	}
 	if r.Kind == daemon.Mgr {
@@ -254,5 +255,5 @@ func (k keyRenewal) replaceKey(ctx context.Context, d *appsv1.Deployment, keyTyp
 		}
 	}
 	keyring := daemon.EncodeKeyring(daemon.Entity{Name: r.Entity(), Key: key})
-	return k.addToSecret(ctx, client.ObjectKeyFromObject(d), map[string]string{"keyring": string(keyring)})
+	return k.addToSecret(ctx, secret, map[string]string{"keyring": string(keyring)})
 }

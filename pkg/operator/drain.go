@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -169,9 +171,6 @@ func (d *drainReconciler) reconcile(ctx context.Context, now time.Time) error {
 	kept := map[string]bool{}
 	for _, h := range hosts {
 		if len(daemonsOf(h)) == 0 {
-			if err := cephcluster.EnsureNoOut(ctx, d, h.Name, h.NoOutState, false); err != nil {
-				return err
-			}
 			continue
 		}
 		kept[pods.HostBudget(d.objects.Name, h.Name)] = true
@@ -181,6 +180,9 @@ func (d *drainReconciler) reconcile(ctx context.Context, now time.Time) error {
 		if err := d.reconcileHost(ctx, h, opens(h), budgets, now); err != nil {
 			return fmt.Errorf("drain of %s: %w", h.Name, err)
 		}
+	}
+	if err := d.reconcileNoOut(ctx, hosts, now); err != nil {
+		return err
 	}
 	elsewhere, err := d.reconcileStatelessBudgets(ctx, budgets, kept)
 	if err != nil {
@@ -201,16 +203,36 @@ func (d *drainReconciler) reconcile(ctx context.Context, now time.Time) error {
 	return d.reportDrains(ctx, hosts, next, now)
 }
 
-// reconcileHost allows or forbids evictions on a host, and sets noout while its OSDs are down.
+// reconcileHost allows or forbids evictions on a host.
 func (d *drainReconciler) reconcileHost(
 	ctx context.Context, h *host, opens bool, budgets map[string]*policyv1.PodDisruptionBudget, now time.Time,
 ) error {
 	h.Host = h.Turn(opens, now)
 	is := pods.Disruption{Open: opens, Since: h.Since, Stopped: h.Stopped}
-	if err := d.applyBudget(ctx, budgets, d.objects.Host(h.Name, daemonsOf(h), is)); err != nil {
+	return d.applyBudget(ctx, budgets, d.objects.Host(h.Name, daemonsOf(h), is))
+}
+
+// reconcileNoOut sets noout on the CRUSH hosts of the OSDs that a drain has stopped, and clears it on the others.
+func (d *drainReconciler) reconcileNoOut(ctx context.Context, hosts []*host, now time.Time) error {
+	osdMap, err := cephadmin.OSDDump(ctx, d)
+	if err != nil {
+		return fmt.Errorf("read the OSDs' flags: %w", err)
+	}
+	states, err := cephcluster.NoOuts(ctx, d, osdMap)
+	if err != nil {
 		return err
 	}
-	return cephcluster.EnsureNoOut(ctx, d, h.Name, h.NoOutState, h.NoOut(d.nooutTimeout, now))
+	wanted := map[string]bool{}
+	for bucket := range states {
+		wanted[bucket] = false
+	}
+	for id, bucket := range d.observed.crushHosts() {
+		wanted[bucket] = slices.ContainsFunc(hosts, func(h *host) bool { return h.Name == d.observed.Nodes[id] && h.NoOut(d.nooutTimeout, now) })
+	}
+	for _, bucket := range slices.Sorted(maps.Keys(wanted)) {
+		err = errors.Join(err, cephcluster.EnsureNoOut(ctx, d, bucket, states[bucket], wanted[bucket]))
+	}
+	return err
 }
 
 // applyBudget applies a budget unless it is unchanged.

@@ -66,6 +66,9 @@ func (c *clusterReconciler) reconcileMonitors(
 			}
 			k := &monitorReconciler{clusterReconciler: c, Cluster: reached, cluster: cluster, objects: objects, id: id, nodes: nodes}
 			k.removeVoter = k.removeCoordinator
+			if err := k.followMonitorPods(ctx, described); err != nil {
+				return err
+			}
 			described, all, waits, err := k.reconcile(ctx)
 			if all == nil {
 				return cmp.Or(err, busyError(waits))
@@ -84,10 +87,13 @@ func (c *clusterReconciler) reconcileMonitors(
 func (k *monitorReconciler) reconcile(ctx context.Context) (described cephd.Cluster, all []fleet.Monitor, waits string, err error) {
 	state, err := (&reconcile.Monitors{
 		Ceph: k.Cluster, Runtime: podMonitors{k}, Log: k.Log, FSID: k.objects.FSID, Absences: &k.absences,
-		Want: k.cluster.Spec.Mon.Count, Several: k.cluster.Spec.Mon.AllowMultiplePerNode, Nodes: k.nodes,
+		Want: k.cluster.Spec.Mon.Count, Several: k.cluster.Spec.Mon.AllowMultiplePerNode, Nodes: k.nodes, Adjust: k.leaveOtherStorage,
 	}).Run(ctx)
 	if err == nil && state.Idle {
 		err = k.removeLeftovers(ctx, state.All)
+	}
+	if err == nil && state.Idle && state.Waits == "" {
+		err = k.claimOwner(k.objects).DeleteRetiredClaims(ctx, state.List.Monitors)
 	}
 	return state.List, state.All, state.Waits, err
 }
@@ -100,8 +106,11 @@ func (p podMonitors) Rewrite(ctx context.Context, change func(*cephd.Cluster)) (
 	return p.k.updateMonitorList(ctx, change)
 }
 
-// Address uses a Service, or the node's address.
+// Address uses a Service, or the node's address. It also gives the monitor its claim.
 func (p podMonitors) Address(ctx context.Context, m *cephd.Monitor, mappedIP string) error {
+	if err := p.k.claimOwner(p.k.objects).PlaceMonitor(ctx, m, p.k.cluster.Spec.Mon.ClaimTemplate, p.k.nodes); err != nil {
+		return err
+	}
 	return p.k.ensureAddress(ctx, m, mappedIP)
 }
 
@@ -110,20 +119,25 @@ func (p podMonitors) IsLost(ctx context.Context, m cephd.Monitor) (bool, error) 
 	return p.k.isLost(ctx, m)
 }
 
-// RemoveCoordinator removes the coordinator in the monitor's pod.
+// RemoveCoordinator removes the coordinator in the monitor's pod, and retires the claim that both have used.
 func (p podMonitors) RemoveCoordinator(ctx context.Context, monitor string) error {
+	if err := p.k.retireClaim(ctx, monitor); err != nil {
+		return err
+	}
 	return p.k.removeVoter(ctx, monitor)
 }
 
 // isLost reports whether a monitor that is out of the quorum must be replaced: immediately if its node was deleted, otherwise after a
 // timeout. On a cordoned node the drain timeout applies. The timeout restarts when the node comes back.
 func (k *monitorReconciler) isLost(ctx context.Context, m cephd.Monitor) (bool, error) {
-	i := slices.IndexFunc(k.nodes, func(n fleet.Node) bool { return n.Name == m.Node })
-	if i < 0 {
+	var node fleet.Node
+	if i := slices.IndexFunc(k.nodes, func(n fleet.Node) bool { return n.Name == m.Node }); i >= 0 {
+		node = k.nodes[i]
+	} else if m.Claim == "" { // a monitor with a claim moves to another node
 		return true, nil
 	}
 	spec := k.cluster.Spec
-	timeout := reconcile.LostAfter(m, k.nodes[i], spec.HealthCheck.DaemonHealth.Mon.LostAfter(), spec.DisruptionManagement.Maintenance())
+	timeout := reconcile.LostAfter(m, node, spec.HealthCheck.DaemonHealth.Mon.LostAfter(), spec.DisruptionManagement.Maintenance())
 	out := k.absences.Since(k.objects.FSID, m.ID, time.Now())
 	var d appsv1.Deployment
 	err := k.Get(ctx, client.ObjectKey{Namespace: k.objects.Namespace, Name: k.objects.ObjectName(daemon.Ref{Kind: daemon.Mon, ID: m.ID})}, &d)
@@ -136,7 +150,7 @@ func (k *monitorReconciler) isLost(ctx context.Context, m cephd.Monitor) (bool, 
 	for _, condition := range d.Status.Conditions { // a monitor's pod is ready while it is in the quorum
 		if condition.Type == appsv1.DeploymentAvailable && condition.Status == corev1.ConditionFalse {
 			start, err := k.scheduledAt(ctx, &d)
-			since := slices.MaxFunc([]time.Time{condition.LastTransitionTime.Time, k.nodes[i].Since, start}, time.Time.Compare)
+			since := slices.MaxFunc([]time.Time{condition.LastTransitionTime.Time, node.Since, start}, time.Time.Compare)
 			return err == nil && time.Since(since) >= timeout && out >= min(timeout, reconcile.ElectionTime), err
 		}
 	}

@@ -86,7 +86,7 @@ func (c *clusterReconciler) placeNewOSDs(
 	if err := c.topology.report(hosts, held); err != nil {
 		return err
 	}
-	nodes := maps.Clone(s.observed.Nodes)                                                       // other goroutines read the observation
+	nodes := s.observed.crushHosts()
 	maps.DeleteFunc(nodes, func(osd int, _ string) bool { return slices.Contains(fresh, osd) }) // OSDs without a weight get no data
 	if err := cephcluster.FitManagerPools(ctx, s, nodes); err != nil {
 		return err
@@ -176,8 +176,16 @@ func approvePlan(ctx context.Context, api *coordinatorapi.Client, p *coordinator
 // phaseProposed is the phase of a plan that waits for approval.
 const phaseProposed = "proposed"
 
-// approveSuccessors approves the plans that the coordinators have created to replace a plan that the operator had already approved.
+// approveSuccessors approves the plans that the coordinators have created to replace a plan that the operator had already approved. It
+// also approves a plan of startPlacement, if the operator was killed between the proposal and the approval.
 func approveSuccessors(ctx context.Context, api *coordinatorapi.Client, list []*coordinatorv1.Plan) error {
+	for _, p := range list {
+		if p.GetSubject() == rebalance.Subject && p.GetProposedBy() == operatorIdentity.String() {
+			if err := approvePlan(ctx, api, p); err != nil {
+				return err
+			}
+		}
+	}
 	if !slices.ContainsFunc(list, func(p *coordinatorv1.Plan) bool {
 		return p.GetPhase() == phaseProposed && p.GetProposedBy() == fsm.Coordinator
 	}) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -82,6 +83,12 @@ func (c *clusterReconciler) clusterIDs(ctx context.Context, fsid string) (cluste
 		}
 	}
 	return ids, nil
+}
+
+// serves reports whether a StorageClass may create its volumes in the cluster.
+func (ids clusterIDs) serves(class *storagev1.StorageClass) bool {
+	id := class.Parameters["clusterID"]
+	return isOwnDriver(class.Provisioner) && (id == "" || ids[id] != "")
 }
 
 // handleOf decodes the handle of a volume or snapshot, and reports whether it belongs to the cluster. A handle of ceph-csi counts once its

@@ -66,6 +66,9 @@ func (c *clusterReconciler) ensureMonitorList(
 	if err != nil {
 		return known, err
 	}
+	if err := placeOnClaims(ctx, c.claimOwner(objects), cluster.Spec.Mon, placed, nodes); err != nil {
+		return known, err
+	}
 	missing := false
 	for _, m := range placed {
 		if m.Address == "" && objects.HostNetwork {

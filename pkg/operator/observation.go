@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -25,7 +27,8 @@ type observation struct {
 
 	Err      error // if set, explains why all other fields are empty
 	Probe    health.Probe
-	Nodes    map[int]string // each OSD's node, as the agents reported it
+	Nodes    map[int]string            // each OSD's node, as the agents or Claims report it
+	Claims   map[int]cephclaims.Record // the OSDs that are on PersistentVolumeClaims
 	Agents   agentReports
 	Versions string // the Ceph versions that the daemons run
 	// Usable and Used are the cluster's capacity and its stored data, both before replication. Zero means unknown.
@@ -47,6 +50,25 @@ func (o observation) hasQuorum() bool { return len(o.Status.Quorum) > 0 }
 
 func (o observation) totalOSDs() int { return len(o.OSDMap.OSDs) }
 
+// crushHosts returns a new map with each OSD's CRUSH host, which is its node unless the OSD is portable.
+func (o observation) crushHosts() map[int]string {
+	hosts := map[int]string{}
+	maps.Copy(hosts, o.Nodes)
+	for id, claim := range o.Claims {
+		if claim.Host != "" {
+			hosts[id] = claim.Host
+		}
+	}
+	return hosts
+}
+
+// diskNodes returns a new map with the nodes of the OSDs that agents manage.
+func (o observation) diskNodes() map[int]string {
+	nodes := maps.Clone(o.Nodes)
+	maps.DeleteFunc(nodes, func(id int, _ string) bool { return o.Claims[id].UUID != "" })
+	return nodes
+}
+
 func (o observation) isDownAndOut(osdID string) bool {
 	return slices.ContainsFunc(o.OSDMap.OSDs, func(one cephadmin.OSD) bool {
 		return strconv.Itoa(one.ID) == osdID && one.Up == 0 && one.In == 0
@@ -58,7 +80,7 @@ func (o observation) isDownAndOut(osdID string) bool {
 func (o observation) differs(other observation) bool {
 	relevant := func(o observation) []any {
 		return []any{
-			fmt.Sprint(o.Err), o.Status.Quorum, o.State(), o.totalOSDs(), o.DownOSDs(), o.Nodes, o.Agents, o.Versions,
+			fmt.Sprint(o.Err), o.Status.Quorum, o.State(), o.totalOSDs(), o.DownOSDs(), o.Nodes, o.Claims, o.Agents, o.Versions,
 			o.Usable.String(), o.Used.String(), cephcluster.Evidence{Snapshot: o.Snapshot, Probe: o.Probe}.Report(),
 		}
 	}
@@ -82,13 +104,20 @@ func observe(ctx context.Context, c ceph.Cluster, snapshots *cephcluster.Observe
 		return observation{}, err
 	}
 	o.Nodes, o.Agents, o.Versions = map[int]string{}, parseAgentReports(stored), running.String()
+	o.Claims = cephclaims.ParseRecords(stored, o.OSDMap.OSDs)
 	for _, one := range o.OSDMap.OSDs {
-		if node := stored[osd.HostsPrefix+strconv.Itoa(one.ID)]; node != "" {
+		node := stored[osd.HostsPrefix+strconv.Itoa(one.ID)]
+		if claim, isOnClaim := o.Claims[one.ID]; isOnClaim {
+			if node = claim.Node; one.Up == 1 && !cephcluster.IsClaimHost(o.Copies.Hosts[one.ID]) { // the record may lag behind a move
+				node = cmp.Or(o.Copies.Hosts[one.ID], node)
+			}
+		}
+		if node != "" {
 			o.Nodes[one.ID] = node
 		}
 	}
 	if o.Copies.Footprint != nil {
-		o.Usable, o.Used = capacity(o.Copies.Footprint, slices.Clone(o.Pools), o.Usage, o.Nodes)
+		o.Usable, o.Used = capacity(o.Copies.Footprint, slices.Clone(o.Pools), o.Usage, o.crushHosts())
 	}
 	return o, nil
 }

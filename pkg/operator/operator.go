@@ -88,7 +88,7 @@ func Run(ctx context.Context, c Config) error {
 		// Secrets are read individually and never cached.
 		Client: client.Options{Cache: &client.CacheOptions{DisableFor: []client.Object{
 			&corev1.Secret{}, &corev1.ConfigMap{}, &corev1.Pod{}, &corev1.Event{}, &corev1.Namespace{}, &policyv1.PodDisruptionBudget{},
-			&storagev1.VolumeAttachment{}, &storagev1.StorageClass{},
+			&storagev1.VolumeAttachment{}, &storagev1.StorageClass{}, &corev1.PersistentVolumeClaim{},
 		}}},
 	})
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/crushlabels"
 )
 
 // losesDataWithReadAffinity matches the Ceph version in which reads from replicas can lose data (https://tracker.ceph.com/issues/73997).
@@ -42,7 +43,7 @@ func (c *clusterReconciler) readLocations(ctx context.Context, spec v1alpha1.Cep
 		for i := range nodes.Items {
 			n := &nodes.Items[i]
 			locations[n.Name] = "host:" + n.Name
-			for _, b := range locationOf(n) {
+			for _, b := range crushlabels.Location(n.Labels) {
 				locations[n.Name] += "|" + b.Type + ":" + b.Name
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
 )
@@ -23,7 +24,8 @@ import (
 // rebuild builds a monitor's store from the OSDs, when no store is left. Each node in turn adds the data from its OSDs to the database, and
 // the last node builds the store. Each node records that it has finished, so an interrupted rebuild resumes.
 func (r *rescuer) rebuild(ctx context.Context, found foundStores) error {
-	if found.osds == len(found.lockedDisks) {
+	claims := r.osdSites(func(o *cephclaims.OSD) bool { return o.UUID != "" })
+	if found.osds+len(claims) == len(found.lockedDisks) {
 		return fault.New(fault.Precondition, "no node has a monitor store or a readable OSD of the cluster %s%s",
 			r.objects.FSID, reasons(append(found.storeProblems(), found.lockedDisks...), found.unresponsive))
 	}
@@ -31,19 +33,31 @@ func (r *rescuer) rebuild(ctx context.Context, found foundStores) error {
 	if err != nil {
 		return err
 	}
-	order := fleet.CollectOver(slices.Collect(maps.Keys(found.nodes)), nodes)
+	order := r.collectionOrder(found, nodes)
+	if len(order) == 0 {
+		return fault.New(fault.Precondition, "no node and no monitor's claim responds, so the new store has no place")
+	}
+	sites := slices.Concat(claims, order)
 	known, err := r.readMonitorList(ctx, client.ObjectKeyFromObject(r.cluster))
 	if err != nil {
 		return err
 	}
 	// The approval of an earlier rebuild must not apply if the monitors are lost again.
-	token, err := tokenOf([]any{r.objects.FSID, "rebuild", order, found.unresponsive, r.cluster.UID, known.Last})
+	token, err := tokenOf([]any{r.objects.FSID, "rebuild", sites, found.unresponsive, r.cluster.UID, known.Last})
 	if err != nil {
 		return err
 	}
 	if !r.approved(token) {
-		return fault.New(fault.Precondition, "your approval: %s. %s", r.describeRebuild(order, found), approvalCommand(r.cluster, token))
+		return fault.New(fault.Precondition, "your approval: %s. %s", r.describeRebuild(sites, found), approvalCommand(r.cluster, token))
 	}
+	if claims, err = r.openOSDClaims(ctx, claims, found, token); err != nil {
+		return err
+	}
+	return r.buildStore(ctx, found, slices.Concat(claims, order), token)
+}
+
+// buildStore reads the OSDs of the sites in the given order, and creates the store on the last one.
+func (r *rescuer) buildStore(ctx context.Context, found foundStores, order []string, token string) error {
 	exists, err := r.identity(ctx, found)
 	if err != nil {
 		return err
@@ -168,6 +182,9 @@ func (r *rescuer) describeRebuild(order []string, found foundStores) string {
 	}
 	text += ". Data that was stored only on the monitors will be lost: settings from `ceph config`, Ceph users that Holdfast did not " +
 		"create, and the keys of encrypted OSDs"
+	if len(r.claims.OSDs) > 0 {
+		text += ", unless such an OSD is on a claim and its Secret exists"
+	}
 	if len(found.lockedDisks) > 0 {
 		text += " (without these keys, the data on " + strings.Join(found.lockedDisks, ", ") + " is lost)"
 	}

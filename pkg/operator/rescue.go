@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -17,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
 )
@@ -41,6 +43,7 @@ type rescuer struct {
 
 	cluster *v1alpha1.CephCluster
 	objects pods.Cluster
+	claims  cephclaims.Claims // as of the start of the run
 	// dial connects to a node's rescue pod.
 	dial func(address string, as *certs.Store) rescueClient
 }
@@ -51,14 +54,7 @@ func (r *rescuer) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := r.stopMonitors(ctx, nodes); err != nil {
-		return err
-	}
-	as, err := r.startRescuePods(ctx, nodes)
-	if err != nil {
-		return err
-	}
-	found, err := r.queryNodes(ctx, nodes, as)
+	found, err := r.search(ctx, nodes)
 	if err != nil {
 		return err
 	}
@@ -105,6 +101,26 @@ func (r *rescuer) run(ctx context.Context) error {
 		}
 	}
 	return r.publishMonitor(ctx, plan.From, found, token)
+}
+
+// search stops the remaining monitors, so that their stores can be opened, and queries all sites. Without a quorum, the monitors serve
+// nothing anyway.
+func (r *rescuer) search(ctx context.Context, nodes []string) (found foundStores, err error) {
+	isMonitor := func(labels map[string]string) bool { return labels[pods.LabelKind] == string(daemon.Mon) }
+	if err := r.stopDaemons(ctx, nodes, isMonitor); err != nil {
+		return found, err
+	}
+	claims, err := r.claimSites(ctx)
+	if err != nil {
+		return found, err
+	}
+	sites := slices.Concat(nodes, claims)
+	as, err := r.startRescuePods(ctx, sites)
+	if err != nil {
+		return found, err
+	}
+	found, err = r.queryNodes(ctx, sites, as)
+	return found, cmp.Or(r.identifyClaims(ctx, found), err)
 }
 
 func (r *rescuer) approved(token string) bool {
@@ -215,6 +231,9 @@ func (r *rescuer) publishMonitor(ctx context.Context, from fleet.Store, found fo
 		clusterReconciler: r.clusterReconciler, cluster: r.cluster, objects: r.objects, id: identity{fsid: r.objects.FSID}, nodes: nodes,
 	}
 	m := cephd.Monitor{ID: from.ID, Node: from.Node, Restored: restore}
+	if claim, is := claimOfSite(from.Node); is { // the volume's own affinity keeps the monitor in its zone
+		m.Claim, m.Node = claim, found.podNodes[from.Node]
+	}
 	if err := k.ensureAddress(ctx, &m, ""); err != nil {
 		return err
 	}

@@ -18,11 +18,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // rescueClient is the API of a node's rescue pod.
@@ -55,26 +55,27 @@ func (r *rescuer) readyNodes(ctx context.Context) (names []string, err error) {
 	return names, nil
 }
 
-// stopMonitors stops the remaining monitors, so that their stores can be opened. Without a quorum they serve nothing anyway.
-func (r *rescuer) stopMonitors(ctx context.Context, nodes []string) error {
-	ours := []client.ListOption{
-		client.InNamespace(r.objects.Namespace), client.MatchingLabels{pods.LabelCluster: r.objects.Name, pods.LabelKind: string(daemon.Mon)},
-	}
+// stopDaemons stops the daemons whose pods' labels match. It returns fault.Busy while one still runs on the given nodes.
+func (r *rescuer) stopDaemons(ctx context.Context, nodes []string, matches func(labels map[string]string) bool) error {
+	ours := []client.ListOption{client.InNamespace(r.objects.Namespace), client.MatchingLabels{pods.LabelCluster: r.objects.Name}}
 	var deployments appsv1.DeploymentList
 	if err := r.List(ctx, &deployments, ours...); err != nil {
-		return fmt.Errorf("list the monitors: %w", err)
+		return fmt.Errorf("list the daemons: %w", err)
 	}
-	for i := range deployments.Items {
-		if err := r.Delete(ctx, &deployments.Items[i]); client.IgnoreNotFound(err) != nil {
-			return fmt.Errorf("end %s: %w", deployments.Items[i].Name, err)
+	for _, d := range deployments.Items {
+		if !matches(d.Spec.Template.Labels) {
+			continue
+		}
+		if err := r.Delete(ctx, &d); client.IgnoreNotFound(err) != nil {
+			return fmt.Errorf("stop %s: %w", d.Name, err)
 		}
 	}
 	var list corev1.PodList
 	if err := r.List(ctx, &list, ours...); err != nil {
-		return fmt.Errorf("list the monitors' pods: %w", err)
+		return fmt.Errorf("list the daemons' pods: %w", err)
 	}
 	for _, p := range list.Items {
-		if slices.Contains(nodes, p.Spec.NodeName) {
+		if matches(p.Labels) && slices.Contains(nodes, p.Spec.NodeName) {
 			return fault.New(fault.Busy, "the pod of %s on %s is still terminating", p.Labels[pods.LabelDaemon], p.Spec.NodeName)
 		}
 	}
@@ -104,7 +105,7 @@ func (r *rescuer) startRescuePods(ctx context.Context, nodes []string) (*certs.S
 		return nil, err
 	}
 	for _, node := range nodes {
-		if err := r.apply(ctx, r.objects.Rescue(node, r.devicesOf(node))); err != nil {
+		if err := r.apply(ctx, r.podFor(node)); err != nil {
 			return nil, err
 		}
 	}
@@ -120,7 +121,9 @@ func (r *rescuer) startRescuePods(ctx context.Context, nodes []string) (*certs.S
 	var secret corev1.Secret
 	err := r.Get(ctx, name, &secret)
 	if apierrors.IsNotFound(err) {
-		created, makeErr := rescueSecret(name, r.objects.FSID, &looking.Items[0])
+		// The Deployment for a claim may be removed before the rescue is finished.
+		onNode := slices.IndexFunc(looking.Items, func(d appsv1.Deployment) bool { return pods.NodeOf(&d) != "" })
+		created, makeErr := rescueSecret(name, r.objects.FSID, &looking.Items[max(onNode, 0)])
 		if makeErr != nil {
 			return nil, makeErr
 		}
@@ -166,6 +169,8 @@ type foundStores struct {
 	nodesWithKeys []string                // the nodes that have a copy of the cluster's keys
 	osds          int                     // the total number of OSDs
 	lockedDisks   []string                // disks with encrypted OSDs that are not open
+	labels        map[string]storage.OSD  // the contents of the claims that must be identified, by site
+	podNodes      map[string]string       // the node of each site's pod
 	// newer and older explain why a node's stores are too new or too old for the Ceph release in the image. See rescue.Report.
 	newer, older string
 }
@@ -185,6 +190,9 @@ func (r foundStores) checkRelease() error {
 // add records the parts of a node's report other than its stores.
 func (r *foundStores) add(node string, report rescue.Report) {
 	r.osds += report.OSDs
+	if report.Label != nil {
+		r.labels = withEntry(r.labels, node, *report.Label)
+	}
 	for _, disk := range report.Closed {
 		r.lockedDisks = append(r.lockedDisks, disk+" on "+node)
 	}
@@ -231,7 +239,8 @@ func (r *rescuer) queryNodes(ctx context.Context, nodes []string, as *certs.Stor
 	}
 	var waits, short error
 	for _, node := range nodes {
-		at, from, report, err := r.queryNode(ctx, node, list.Items, as)
+		pod := r.runningPod(node, list.Items)
+		at, from, report, err := r.queryNode(ctx, pod, as)
 		if err != nil {
 			late, lateErr := r.isOverdue(ctx, node)
 			if lateErr != nil {
@@ -258,7 +267,7 @@ func (r *rescuer) queryNodes(ctx context.Context, nodes []string, as *certs.Stor
 				ID: s.ID, Node: node, Version: s.Version, Members: s.Members, Rebuilt: s.Rebuilt, Wrong: s.Wrong,
 			})
 		}
-		found.nodes[node], found.at[node] = from, at
+		found.nodes[node], found.at[node], found.podNodes = from, at, withEntry(found.podNodes, node, pod.Spec.NodeName)
 		found.add(node, report)
 	}
 	slices.Sort(found.unresponsive)
@@ -268,17 +277,24 @@ func (r *rescuer) queryNodes(ctx context.Context, nodes []string, as *certs.Stor
 	return found, cmp.Or(waits, found.checkRelease())
 }
 
+// runningPod returns the pod that searches a site, or nil.
+func (r *rescuer) runningPod(site string, list []corev1.Pod) *corev1.Pod {
+	key := r.podFor(site).Spec.Template.Labels[pods.AnnotationNode]
+	for _, p := range list {
+		if p.Labels[pods.AnnotationNode] == key && p.DeletionTimestamp.IsZero() && p.Status.PodIP != "" && p.Status.Phase == corev1.PodRunning {
+			return &p
+		}
+	}
+	return nil
+}
+
 func (r *rescuer) queryNode(
-	ctx context.Context, node string, list []corev1.Pod, as *certs.Store,
+	ctx context.Context, pod *corev1.Pod, as *certs.Store,
 ) (at string, from rescueClient, report rescue.Report, err error) {
-	i := slices.IndexFunc(list, func(p corev1.Pod) bool {
-		return p.Labels[pods.AnnotationNode] == pods.NodeKey(node) && p.DeletionTimestamp.IsZero() && p.Status.PodIP != "" &&
-			p.Status.Phase == corev1.PodRunning
-	})
-	if i < 0 {
+	if pod == nil {
 		return "", nil, report, fault.New(fault.Unavailable, "the pod is starting")
 	}
-	at = net.JoinHostPort(list[i].Status.PodIP, strconv.Itoa(pods.RescuePort))
+	at = net.JoinHostPort(pod.Status.PodIP, strconv.Itoa(pods.RescuePort))
 	from = r.dial(at, as)
 	report, err = from.Report(ctx)
 	return at, from, report, err
@@ -287,7 +303,7 @@ func (r *rescuer) queryNode(
 // isOverdue reports whether a node's response timeout has passed.
 func (r *rescuer) isOverdue(ctx context.Context, node string) (bool, error) {
 	var d appsv1.Deployment
-	if err := r.Get(ctx, client.ObjectKeyFromObject(r.objects.Rescue(node, r.devicesOf(node))), &d); err != nil {
+	if err := r.Get(ctx, client.ObjectKeyFromObject(r.podFor(node)), &d); err != nil {
 		return false, fmt.Errorf("check how long the rescue has been waiting for node %s: %w", node, err)
 	}
 	return time.Since(d.CreationTimestamp.Time) > nodeResponseTimeout, nil

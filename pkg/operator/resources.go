@@ -269,10 +269,13 @@ func (c *clusterReconciler) connect(ctx context.Context, namespace string) (*cep
 		return nil, err
 	}
 	s := &cephConnection{
-		objects: c.objects(cluster, id.fsid), observed: seen, clusterPolicy: cluster.Spec.Policy, approved: approvedBy(cluster.Annotations),
+		objects: c.objects(cluster, id.fsid), observed: seen, approved: approvedBy(cluster.Annotations),
 		id: id, monitors: known.Endpoints(), removesOSDs: cluster.Spec.RemoveOSDsIfOutAndSafeToRemove,
 	}
 	s.objects.Rebuilt, s.objects.Image = known.Rebuilt, cmp.Or(known.Images.Name, s.objects.Image)
+	if s.clusterPolicy, err = policyWithClaims(ctx, c.Client, cluster, s.objects, seen, steady); err != nil {
+		return nil, err
+	}
 	s.placementStatus = func(ctx context.Context) (string, error) {
 		api, err := dialCoordinators(id, known.Monitors)
 		if err != nil {

@@ -221,10 +221,14 @@ func (c *clusterReconciler) daemons(
 }
 
 func daemonOf(seen observation, d *appsv1.Deployment) fleet.Daemon {
+	node := pods.NodeOf(d)
+	if id, err := strconv.Atoi(refOf(d).ID); err == nil && node == "" && refOf(d).Kind == daemon.OSD { // a portable OSD
+		node = cmp.Or(seen.Nodes[id], d.Name)
+	}
 	return fleet.Daemon{
-		Kind: fleet.Kind(d.Labels[pods.LabelKind]), Name: d.Name, ID: refOf(d).ID, Image: imageOf(d), Host: pods.NodeOf(d),
+		Kind: fleet.Kind(d.Labels[pods.LabelKind]), Name: d.Name, ID: refOf(d).ID, Image: imageOf(d), Host: node,
 		Ready: d.Status.AvailableReplicas > 0 && d.Status.ObservedGeneration >= d.Generation, Missed: isDown(seen, d),
-		Domain: seen.Copies.Domains[pods.NodeOf(d)],
+		Domain: seen.Copies.Domains[node],
 	}
 }
 

@@ -71,6 +71,8 @@ func whyNoOSDs(cluster *v1alpha1.CephCluster, left []v1alpha1.DiskLeft, approval
 	switch {
 	case approval != "":
 		return readiness{v1alpha1.ReasonDisksAwaitApproval, none + ": " + approval}
+	case slices.ContainsFunc(storage.DeviceSets, func(s v1alpha1.DeviceSet) bool { return s.Count > 0 }):
+		return readiness{v1alpha1.ReasonOSDsPending, none + " yet"}
 	case storage.Match+storage.DeviceFilter+storage.DevicePathFilter == "" && !storage.UseAllDevices &&
 		len(storage.Devices)+len(storage.Nodes) == 0:
 		return readiness{

@@ -18,21 +18,22 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 )
 
 // reconcileStorage runs an agent on each node, which creates OSDs on the selected disks. It runs each OSD's pod on the node that the agent
-// has reported.
+// has reported, or with its claim.
 func (c *clusterReconciler) reconcileStorage(
 	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, described cephd.Cluster, seen observation,
 ) error {
-	nodes := seen.Nodes
-	var osds []*appsv1.Deployment
-	for _, number := range slices.Sorted(maps.Keys(nodes)) {
-		osds = append(osds, objects.OSD(number, nodes[number]))
+	claims, err := cephclaims.List(ctx, c.Client, objects)
+	if err != nil {
+		return err
 	}
+	osds := osdDeployments(objects, cluster.Spec.Storage.DeviceSets, claims, seen)
 	if err := c.chooseRestartBatch(ctx, client.ObjectKeyFromObject(cluster), seen, osds); err != nil {
 		return err
 	}
@@ -45,6 +46,25 @@ func (c *clusterReconciler) reconcileStorage(
 		return failed
 	}
 	return cmp.Or(failed, c.reconcileAgents(ctx, cluster, objects, id, described, seen))
+}
+
+func osdDeployments(
+	objects pods.Cluster, sets []v1alpha1.DeviceSet, claims cephclaims.Claims, seen observation,
+) (all []*appsv1.Deployment) {
+	nodes := seen.diskNodes()
+	claims.Match(seen.OSDMap.OSDs, seen.Claims)
+	for _, o := range claims.OSDs {
+		if id, exists := o.ID(); exists { // the node of an earlier OSD with this ID may still be recorded
+			delete(nodes, id)
+		}
+		if d := o.Deployment(objects, sets); d != nil {
+			all = append(all, d)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(nodes)) {
+		all = append(all, objects.OSD(id, nodes[id]))
+	}
+	return all
 }
 
 // reconcileAgents runs the nodes' agents, and removes those of deleted nodes.
@@ -125,7 +145,7 @@ func (c *clusterReconciler) agentNodes(
 	if nodes, err = c.nodesFor(ctx, cluster.Spec, daemon.OSD); err != nil {
 		return nil, nil, err
 	}
-	needed := slices.Collect(maps.Values(seen.Nodes))
+	needed := slices.Collect(maps.Values(seen.diskNodes()))
 	for i := range have.Items {
 		node := pods.NodeOfPod(&have.Items[i].Spec.Template)
 		if needed = append(needed, node); node != "" && !slices.ContainsFunc(nodes, func(n fleet.Node) bool { return n.Name == node }) {
@@ -139,7 +159,7 @@ func (c *clusterReconciler) agentNodes(
 
 // removeOSDDeployments deletes the Deployments of OSDs that the cluster no longer has.
 func (c *clusterReconciler) removeOSDDeployments(ctx context.Context, objects pods.Cluster, seen observation) error {
-	if seen.totalOSDs() == 0 {
+	if seen.At.IsZero() && seen.totalOSDs() == 0 {
 		return nil
 	}
 	var list appsv1.DeploymentList
@@ -149,6 +169,9 @@ func (c *clusterReconciler) removeOSDDeployments(ctx context.Context, objects po
 	}
 	for i := range list.Items {
 		d := &list.Items[i]
+		if seen.totalOSDs() == 0 && d.Spec.Template.Labels[pods.LabelOSDUUID] == "" { // a pod would keep its claim from being deleted
+			continue
+		}
 		if slices.ContainsFunc(seen.OSDMap.OSDs, func(o cephadmin.OSD) bool { return daemon.OSDRef(o.ID).Name() == d.Labels[pods.LabelDaemon] }) {
 			continue
 		}
@@ -169,7 +192,7 @@ func (c *clusterReconciler) skippedNodes(
 	var names []string
 	for _, n := range nodes {
 		names = append(names, n.Name)
-		if n.Excluded && someMatch && len(spec.Storage.Nodes) == 0 && !slices.Contains(slices.Collect(maps.Values(seen.Nodes)), n.Name) {
+		if n.Excluded && someMatch && len(spec.Storage.Nodes) == 0 && !slices.Contains(slices.Collect(maps.Values(seen.diskNodes())), n.Name) {
 			continue
 		}
 		if n.Not != "" && diskSelectionOf(spec.Storage, n.Name, nil).any() {

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,10 +13,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/crushlabels"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
-	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
@@ -32,44 +30,25 @@ type topologyState struct {
 
 // moveEstimate is the result of a dry run of the moves that wait for approval.
 type moveEstimate struct {
-	token, text string
-	refused     bool
-	expires     time.Time
+	planEstimate
+
+	token string
 }
 
-// estimateTTL is how long a successful dry run stays valid. Planning takes minutes in a large cluster.
-const estimateTTL = time.Hour
-
-// labelOf returns the node label for a CRUSH type. The labels are the same as in Rook.
-func labelOf(kind string) string {
-	if kind == "zone" || kind == "region" {
-		return "topology.kubernetes.io/" + kind
-	}
-	return "topology.rook.io/" + kind
-}
-
-// locationOf returns the CRUSH buckets that a node's labels name, from the narrowest.
-func locationOf(n *corev1.Node) (location []cephcluster.Bucket) {
-	for _, kind := range cephcluster.FailureDomains() {
-		if name := n.Labels[labelOf(kind)]; name != "" && cephcluster.Wider(kind, "host") {
-			location = append(location, cephcluster.Bucket{Type: kind, Name: name})
-		}
-	}
-	return location
-}
-
-// locations returns the locations of the nodes that have OSDs and topology labels.
+// locations returns the locations of the nodes that have OSDs and topology labels, and the recorded locations of portable OSDs.
 func (c *clusterReconciler) locations(ctx context.Context, seen observation) (cephcluster.Locations, error) {
 	var list corev1.NodeList
 	if err := c.List(ctx, &list); err != nil {
 		return nil, fmt.Errorf("list the nodes: %w", err)
 	}
 	hasOSD, wanted := map[string]bool{}, cephcluster.Locations{}
-	for _, node := range seen.Nodes {
-		hasOSD[node] = true
+	for id, host := range seen.crushHosts() {
+		if hasOSD[host] = true; len(seen.Claims[id].Topology) > 0 {
+			wanted[host] = crushlabels.Location(seen.Claims[id].Topology)
+		}
 	}
 	for i := range list.Items {
-		if location := locationOf(&list.Items[i]); location != nil && hasOSD[list.Items[i].Name] {
+		if location := crushlabels.Location(list.Items[i].Labels); location != nil && hasOSD[list.Items[i].Name] {
 			wanted[list.Items[i].Name] = location
 		}
 	}
@@ -91,7 +70,7 @@ func (c *clusterReconciler) placeHosts(ctx context.Context, s *cephConnection) (
 	}
 	inUse := slices.ContainsFunc(pools, func(p ceph.PoolInfo) bool { return p.Name == daemon.PoolRecords || p.Stored > maxUnapprovedCopy })
 	left, err := cephcluster.EnsureTopology(ctx, s, wanted, !inUse)
-	left.Conflicts = append(left.Conflicts, missingLabels(wanted, slices.Collect(maps.Values(s.observed.Nodes)))...)
+	left.Conflicts = append(left.Conflicts, missingLabels(wanted, slices.Collect(maps.Values(s.observed.crushHosts())))...)
 	return left, err
 }
 
@@ -104,7 +83,7 @@ func missingLabels(wanted cephcluster.Locations, hosts []string) (warnings []str
 		})
 		if len(without) > 0 && len(without) < len(hosts) {
 			warnings = append(warnings, fmt.Sprintf("the label %s is missing on %s with OSDs, such as %s. A pool can use the failure domain %s "+
-				"only if all nodes with OSDs have that label", labelOf(kind), plural.Count(len(without), "node"), without[0], kind))
+				"only if all nodes with OSDs have that label", crushlabels.Key(kind), plural.Count(len(without), "node"), without[0], kind))
 		}
 	}
 	return warnings
@@ -154,16 +133,17 @@ func (c *clusterReconciler) moveHosts(
 	}
 	e := &c.topology.estimate
 	if e.token != token || time.Now().After(e.expires) {
-		if *e, err = estimateMoves(ctx, api, request, token); err != nil {
-			return err
+		if e.planEstimate, err = estimatePlan(ctx, api, request.GetChanges()); err != nil {
+			return fmt.Errorf("plan the move of hosts in the CRUSH map: %w", err)
 		}
+		e.token = token
 	}
 	text := describeMoves(left.Moves)
 	switch {
-	case e.refused:
-		text += ", which is not possible now: " + e.text
+	case e.refusal != nil:
+		text += ", which is not possible now: " + e.refusal.Error()
 	case !slices.Contains(approvedBy(cluster.Annotations), token):
-		text += fmt.Sprintf(" (%s). To approve: %s", e.text, approvalCommand(cluster, token))
+		text += fmt.Sprintf(" (%s). To approve: %s", describeCost(e.plan), approvalCommand(cluster, token))
 	default:
 		*e = moveEstimate{} // reset, so that the next dry run finds the reason if planning fails
 		c.topology.moves.set(topologyWarning, []string{text})
@@ -171,27 +151,6 @@ func (c *clusterReconciler) moveHosts(
 	}
 	c.topology.moves.set(topologyWarning, []string{text})
 	return nil
-}
-
-func estimateMoves(
-	ctx context.Context, api *coordinatorapi.Client, request *coordinatorv1.PlanRebalanceRequest, token string,
-) (moveEstimate, error) {
-	started := time.Now()
-	e := moveEstimate{token: token, expires: started.Add(estimateTTL)}
-	dry, err := planRebalance(ctx, api, &coordinatorv1.PlanRebalanceRequest{Changes: request.GetChanges(), DryRun: true})
-	if errors.Is(err, fault.Precondition) || errors.Is(err, fault.Invalid) { // older coordinators
-		e.text, e.refused, e.expires = err.Error(), true, time.Now().Add(20*time.Since(started))
-		return e, nil
-	}
-	if err != nil {
-		return moveEstimate{}, fmt.Errorf("plan the move of hosts in the CRUSH map: %w", err)
-	}
-	body, err := plan.Parse(dry.GetPlan())
-	if err != nil {
-		return moveEstimate{}, fmt.Errorf("read the plan that moves hosts in the CRUSH map: %w", err)
-	}
-	e.text = describeCost(describePlan(dry, body))
-	return e, nil
 }
 
 // describeMoves names the first moves, and counts the others.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uibackend"
@@ -102,7 +103,7 @@ func (s *uiSources) dial(_ context.Context, user string) (*coordinatorapi.Client
 	return coordinatorapi.New(store, pods.CoordinatorAddresses(cluster.monitors.Monitors)), nil
 }
 
-// readNodes returns every node that has an agent, whether or not the agent reports.
+// readNodes returns every node that has an agent, whether or not the agent reports, or an OSD on a claim.
 func (s *uiSources) readNodes(ctx context.Context) ([]overview.Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, uiReportsTimeout)
 	defer cancel()
@@ -133,7 +134,9 @@ func (s *uiSources) readNodes(ctx context.Context) ([]overview.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.mergeReports(names, response.GetReports(), time.Now()), nil
+	claims, err := cephclaims.List(ctx, s.Client, s.current().objects)
+	seen, _ := s.observer.last(client.ObjectKeyFromObject(cluster))
+	return withClaims(s.mergeReports(names, response.GetReports(), time.Now()), claims, seen), err
 }
 
 // mergeReports marks a node as silent unless it has a current report. If this operator has never seen a report from the node, the node

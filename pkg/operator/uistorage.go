@@ -129,7 +129,7 @@ func (s *uiSources) listClasses(ctx context.Context, ids clusterIDs) (names []st
 	}
 	for _, driver := range []storage.Driver{storage.RBD, storage.CephFS} {
 		for _, class := range classes.Items {
-			if id := class.Parameters["clusterID"]; class.Provisioner == string(driver) && (id == "" || ids[id] != "") {
+			if class.Provisioner == string(driver) && ids.serves(&class) {
 				names = append(names, class.Name)
 			}
 		}

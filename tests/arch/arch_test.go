@@ -34,7 +34,7 @@ var layers = [][]string{
 		"pkg/internal/backups/backupjob", "pkg/internal/backups/claimbackup", "pkg/internal/disks/osdfile",
 		"pkg/internal/supervisor/child", "pkg/internal/supervisor/gateway", "pkg/internal/supervisor/listen", "pkg/internal/supervisor/members",
 		"pkg/internal/supervisor/mounts", "pkg/internal/supervisor/page", "pkg/internal/machines/sizing", "pkg/internal/machines/bench",
-		"pkg/internal/supervisor/rotation"},
+		"pkg/internal/supervisor/rotation", "pkg/internal/kube/cephclaims", "pkg/internal/kube/crushlabels"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
@@ -101,6 +101,7 @@ var neighbours = map[string][]string{
 	"pkg/process":               {"deploy", "csi/attach/keeper", "pkg/replaced", "pkg/rpc/localapi", "pkg/internal/machines/datadir"},
 	"pkg/cephd": { // for the list of monitors, and the daemons' stores and sockets
 		"pkg/operator/pods", "pkg/rescue", "pkg/internal/admin/reconcile", "pkg/internal/machines/roster", "pkg/internal/supervisor/members",
+		"pkg/internal/kube/cephclaims",
 	},
 	"pkg/internal/machines/roster":        {"pkg/internal/supervisor/members", "pkg/internal/supervisor/rotation"},
 	"pkg/internal/admin/reconcile":        {"pkg/internal/supervisor/members"},
@@ -129,13 +130,15 @@ var neighbours = map[string][]string{
 	"pkg/internal/machines/peer": {"pkg/internal/machines/machineapi"},
 	"pkg/smart":                  {"pkg/internal/webui/overview"},
 	"pkg/internal/admin/cluster": {"pkg/internal/webui/uibackend", "pkg/internal/admin/reconcile", "pkg/internal/supervisor/members",
-		"pkg/internal/supervisor/rotation"},
+		"pkg/internal/supervisor/rotation",
+		"pkg/internal/kube/crushlabels", "pkg/internal/kube/cephclaims"},
 
 	"pkg/internal/machines/sizing": {"pkg/cephd", "pkg/osd", "pkg/preflight", "pkg/internal/supervisor/child"},
 
-	"pkg/kubejoin":   {"pkg/internal/machines/clientfile"},
-	"pkg/ledger":     {"pkg/cephd", "pkg/internal/support", "pkg/machine"},
-	"pkg/osd":        {"pkg/internal/admin/cluster", "pkg/internal/webui/uibackend", "pkg/machine"},
+	"pkg/kubejoin": {"pkg/internal/machines/clientfile"},
+	"pkg/ledger":   {"pkg/cephd", "pkg/internal/support", "pkg/machine"},
+	"pkg/osd": {"pkg/internal/admin/cluster", "pkg/internal/webui/uibackend", "pkg/machine",
+		"pkg/rescue", "pkg/internal/kube/cephclaims"},
 	"pkg/stack/live": {"pkg/machine"},
 
 	"pkg/partition/edit": {"pkg/vdisk/inside"},
@@ -145,18 +148,20 @@ var neighbours = map[string][]string{
 	"pkg/vdisk/vdi":      {"pkg/vdisk"},
 	"pkg/vdisk/vmdk":     {"pkg/vdisk"},
 
-	"pkg/vdisk/internal/blob":   {"*"}, // Go limits internal packages to pkg/vdisk
-	"pkg/vdisk/internal/osfile": {"*"},
-	"pkg/vdisk/internal/unpack": {"pkg/vdisk"},
-	"pkg/vdisk/internal/vhd":    {"pkg/vdisk"},
-	"pkg/obs/codes":             {"pkg/health", "pkg/obs/alerts"},
-	"pkg/crush":                 {"pkg/placement", "pkg/placement/osdmap"},
-	"pkg/placement":             {"pkg/health"},
-	"pkg/placement/osdmap":      {"pkg/placement"},
-	"pkg/partition":             {"pkg/disk/signature"},
-	"pkg/layout":                {"pkg/stack"},
-	"pkg/plan":                  {"pkg/coordinator/fsm", "pkg/executor", "pkg/stack"},
-	"pkg/executor":              {"pkg/coordinator/fsm"},
+	"pkg/vdisk/internal/blob":       {"*"}, // Go limits internal packages to pkg/vdisk
+	"pkg/vdisk/internal/osfile":     {"*"},
+	"pkg/vdisk/internal/unpack":     {"pkg/vdisk"},
+	"pkg/vdisk/internal/vhd":        {"pkg/vdisk"},
+	"pkg/obs/codes":                 {"pkg/health", "pkg/obs/alerts"},
+	"pkg/crush":                     {"pkg/placement", "pkg/placement/osdmap"},
+	"pkg/placement":                 {"pkg/health"},
+	"pkg/placement/osdmap":          {"pkg/placement"},
+	"pkg/partition":                 {"pkg/disk/signature"},
+	"pkg/layout":                    {"pkg/stack"},
+	"pkg/plan":                      {"pkg/coordinator/fsm", "pkg/executor", "pkg/stack"},
+	"pkg/executor":                  {"pkg/coordinator/fsm"},
+	"pkg/internal/kube/crushlabels": {"pkg/internal/kube/cephclaims"},
+	"pkg/operator/pods":             {"pkg/internal/kube/cephclaims"},
 }
 
 // outside lists, for each external module, the only packages that may import it.
@@ -165,17 +170,19 @@ var outside = map[string][]string{
 	"github.com/spf13/cobra":              {"cmd/holdfast", "cmd/holdfastd", "pkg/cli", "pkg/manual"},
 	"github.com/prometheus/client_golang": {"csi/server", "pkg/agent", "pkg/coordinator", "pkg/metrics"},
 	"os/exec":                             {"pkg/command", "csi/attach/keeper", "pkg/preflight", "pkg/cli"},
-	"sigs.k8s.io/controller-runtime":      {"cmd/holdfast-operator", "pkg/operator", "pkg/internal/backups/claimbackup"},
-	"k8s.io/client-go":                    {"pkg/operator", "pkg/internal/backups/claimbackup"},
-	"github.com/nicksnyder/go-i18n":       {"pkg/internal/webui/web"},
-	"C":                                   {"pkg/ceph/native"},
-	"github.com/hashicorp/raft":           {"pkg/coordinator/raftnode"},
-	"github.com/hashicorp/raft-boltdb":    {"pkg/coordinator/raftnode"},
-	"golang.org/x/crypto/acme":            {"pkg/internal/certificates/acmedns"},
-	"github.com/wneessen/go-mail":         {"pkg/internal/notify"},
-	"github.com/google/cel-go":            {"pkg/internal/kube/rookconvert"},
-	"github.com/hashicorp/vault":          {"csi/kms"},
-	"github.com/ulikunitz/xz":             {"pkg/vdisk/internal/unpack"},
+	"sigs.k8s.io/controller-runtime": {
+		"cmd/holdfast-operator", "pkg/operator", "pkg/internal/backups/claimbackup", "pkg/internal/kube/cephclaims",
+	},
+	"k8s.io/client-go":                 {"pkg/operator", "pkg/internal/backups/claimbackup"},
+	"github.com/nicksnyder/go-i18n":    {"pkg/internal/webui/web"},
+	"C":                                {"pkg/ceph/native"},
+	"github.com/hashicorp/raft":        {"pkg/coordinator/raftnode"},
+	"github.com/hashicorp/raft-boltdb": {"pkg/coordinator/raftnode"},
+	"golang.org/x/crypto/acme":         {"pkg/internal/certificates/acmedns"},
+	"github.com/wneessen/go-mail":      {"pkg/internal/notify"},
+	"github.com/google/cel-go":         {"pkg/internal/kube/rookconvert"},
+	"github.com/hashicorp/vault":       {"csi/kms"},
+	"github.com/ulikunitz/xz":          {"pkg/vdisk/internal/unpack"},
 }
 
 // impure lists the imports that pure packages must not have.

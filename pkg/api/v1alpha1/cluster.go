@@ -47,6 +47,7 @@ type CephClusterList struct {
 // CephClusterSpec is the desired state of a cluster.
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.mon) || !has(self.mon.allowMultiplePerNode) || !self.mon.allowMultiplePerNode || self.mon.count == 1 || !has(self.network) || self.network.provider != 'host'",message="spec.mon.allowMultiplePerNode: with spec.network.provider host, a node has only one address, so it can run only one monitor: leave it out"
+// +kubebuilder:validation:XValidation:rule="!has(self.mon) || !has(self.mon.volumeClaimTemplate) || !has(self.network) || self.network.provider != 'host'",message="spec.mon.volumeClaimTemplate: with spec.network.provider host, a monitor has its node's address and cannot follow a claim: remove one of the two"
 type CephClusterSpec struct {
 	// +optional
 	CephVersion CephVersion `json:"cephVersion,omitempty"`
@@ -191,6 +192,13 @@ type StorageSpec struct {
 	// +listMapKey=name
 	// +kubebuilder:validation:MaxItems=500
 	Nodes []StorageNode `json:"nodes,omitempty"`
+	// DeviceSets creates OSDs on PersistentVolumeClaims. The other fields of spec.storage that select or configure disks do not apply to them.
+	//
+	// +optional
+	// +listType=map
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=100
+	DeviceSets []DeviceSet `json:"storageClassDeviceSets,omitempty"`
 
 	RefusedOfStorage  `json:",inline"`
 	RookStorageFields `json:",inline"`
@@ -248,6 +256,11 @@ type MonSpec struct {
 	//
 	// +optional
 	AllowMultiplePerNode bool `json:"allowMultiplePerNode,omitempty"`
+	// ClaimTemplate puts each monitor's store on a PersistentVolumeClaim, of 10 GiB by default. Adding or removing it replaces the monitors.
+	//
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="!has(self.spec.volumeMode) || self.spec.volumeMode == 'Filesystem'",message="spec.mon.volumeClaimTemplate: a monitor needs a file system: leave out spec.volumeMode"
+	ClaimTemplate *ClaimTemplate `json:"volumeClaimTemplate,omitempty"`
 
 	RookMonFields `json:",inline"`
 }

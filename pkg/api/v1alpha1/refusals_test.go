@@ -23,7 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 )
 
-// mostOfACRD is the size limit of a client-side `kubectl apply`, which stores a copy of the manifest in an annotation.
+// mostOfACRD is the size limit of a client-side `kubectl apply`, which stores the manifest as JSON in an annotation.
 const mostOfACRD = 256 << 10
 
 // server validates objects of one kind with the API server's own code.
@@ -46,8 +46,8 @@ func servers(t *testing.T) map[string]server {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(data) > mostOfACRD {
-			t.Errorf("%s has %d bytes: kubectl apply takes %d", file, len(data), mostOfACRD)
+		if stored, err := yaml.YAMLToJSON(data); err != nil || len(stored) > mostOfACRD {
+			t.Errorf("%s has %d bytes as JSON, and kubectl apply takes %d: %v", file, len(stored), mostOfACRD, err)
 		}
 		var written apiextensionsv1.CustomResourceDefinition
 		if err := yaml.UnmarshalStrict(data, &written); err != nil {
@@ -130,6 +130,14 @@ const (
 	long  = "012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890"
 )
 
+func deviceSet(fields, templates string) string {
+	return "storage: {storageClassDeviceSets: [{name: set1, count: 3, volumeClaimTemplates: [" + templates + "], " + fields + "}]}"
+}
+
+func claim(metadata, spec string) string {
+	return "{metadata: {" + metadata + "}, spec: {volumeMode: Block, resources: {requests: {storage: 1Gi}}, " + spec + "}}"
+}
+
 // wrong lists invalid specs by kind, each with a part of the API server's error.
 var wrong = map[string][][2]string{
 	"CephCluster": {
@@ -145,7 +153,8 @@ var wrong = map[string][][2]string{
 		{"placement: {prepareosd: {}}", "spec.placement: Holdfast runs no other kinds of pods"},
 		{"labels: {all: {holdfast.io/kind: x}}", "the operator finds its pods by"},
 		{"annotations: {mon: {holdfast.io/cluster-id: x}}", "is reserved for the operator"},
-		{"mon: {volumeClaimTemplate: {spec: {}}}", "spec.mon.volumeClaimTemplate: monitors keep their stores"},
+		{"mon: {volumeClaimTemplate: {spec: {volumeMode: Block}}}", "a monitor needs a file system"},
+		{"mon: {volumeClaimTemplate: {spec: {}}}, network: {provider: host}", "cannot follow a claim"},
 		{"mgr: {modules: [{name: rook, enabled: true}]}", "spec.mgr.modules: the module rook only works"},
 		{"ui: {url: 'http://example.org/'}", "spec.ui.url: want https://"},
 		{"mgr: {modules: [{name: dashboard, enabled: true}]}", "spec.mgr.modules: Ceph's dashboard is not supported"},
@@ -180,7 +189,17 @@ var wrong = map[string][][2]string{
 		{"storage: {nodes: [{devices: [{name: /dev/disk/by-id/wwn-1}]}]}", "spec.storage.nodes[0].name: Required"},
 		{"storage: {nodes: [{name: n1, match: 'count=2'}]}", "spec.storage.nodes.match: want size="},
 		{"storage: {nodes: [{name: n1, config: {deviceClass: ssd, osdsPerDevice: '2'}}]}", "spec.storage.nodes.config: only deviceClass"},
-		{"storage: {storageClassDeviceSets: [{name: set1, count: 3}]}", "spec.storage.storageClassDeviceSets: OSDs use the nodes' disks"},
+		{"storage: {storageClassDeviceSets: [{name: set1, count: 3}]}", "volumeClaimTemplates: Required"},
+		{deviceSet("", "{spec: {resources: {requests: {storage: 1Gi}}}}"), "an OSD needs a raw device"},
+		{deviceSet("", "{spec: {volumeMode: Block}}"), "set the size"},
+		{deviceSet("", claim("name: data", "accessModes: [ReadWriteMany]")), "want ReadWriteOnce"},
+		{deviceSet("", claim("name: data", "dataSource: {name: a}")), "dataSource: a new daemon"},
+		{deviceSet("", claim("name: data", "dataSourceRef: {name: a}")), "dataSourceRef: a new daemon"},
+		{deviceSet("", claim("name: data", "volumeName: a")), "the template is for several claims"},
+		{deviceSet("", claim("annotations: {crushInitialWeight: '1'}", "")), "plans set the weights"},
+		{deviceSet("", claim("name: data", "")+", "+claim("name: wal", "")), "want one template named data"},
+		{deviceSet("encrypted: true", claim("name: data", "")+", "+claim("name: metadata", "")), "cannot have a metadata claim"},
+		{deviceSet("config: {a: b}", claim("", "")), "a device set has no such settings"},
 		{"storage: {config: {osdsPerDevice: '2'}}", "spec.storage.config.osdsPerDevice: Holdfast creates exactly one OSD"},
 		{"storage: {config: {walSizeMB: '1024'}}", "spec.storage.config.walSizeMB"},
 		{"storage: {config: {encryptedDevice: 'yes'}}", "spec.storage.config.encryptedDevice: want 'true' or 'false'"},

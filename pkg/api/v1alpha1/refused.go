@@ -72,10 +72,8 @@ type RefusedOfStorage struct {
 	// +kubebuilder:validation:MaxLength=1000
 	// +kubebuilder:validation:XValidation:rule="''.matches(self) == ''.matches(self)",message="spec.storage.devicePathFilter: want a regular expression"
 	DevicePathFilter string `json:"devicePathFilter,omitempty"`
-	// +optional
-	// +kubebuilder:validation:MaxItems=10000
-	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.storage.storageClassDeviceSets: OSDs use the nodes' disks, not PersistentVolumes: select disks with spec.storage.match"
-	StorageClassDeviceSets []Refused `json:"storageClassDeviceSets,omitempty"`
+	// StorageClassDeviceSets is not used. StorageSpec.DeviceSets has the field spec.storage.storageClassDeviceSets.
+	StorageClassDeviceSets []Refused `json:"-"`
 	// +optional
 	Config *StorageConfig `json:"config,omitempty"`
 }

@@ -44,9 +44,8 @@ type RookVersionFields struct {
 
 // RookMonFields has Rook's unsupported fields of spec.mon.
 type RookMonFields struct {
-	// +optional
-	// +kubebuilder:validation:XValidation:rule="false",message="spec.mon.volumeClaimTemplate: monitors keep their stores in spec.dataDirHostPath: leave it out"
-	VolumeClaimTemplate *Refused `json:"volumeClaimTemplate,omitempty"`
+	// VolumeClaimTemplate is not used. MonSpec.ClaimTemplate has the field spec.mon.volumeClaimTemplate.
+	VolumeClaimTemplate *Refused `json:"-"`
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="false",message="spec.mon.stretchCluster: stretch mode is not supported: leave it out"
 	StretchCluster *Refused `json:"stretchCluster,omitempty"`
@@ -144,7 +143,7 @@ type RookStorageFields struct {
 	// +kubebuilder:validation:XValidation:rule="false",message="spec.storage.migration: existing OSDs are not rebuilt: leave it out"
 	Migration *Refused `json:"migration,omitempty"`
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.storage.volumeClaimTemplates: OSDs use the nodes' disks, not volumes: leave it out"
+	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.storage.volumeClaimTemplates: only device sets have OSDs on claims: use spec.storage.storageClassDeviceSets"
 	VolumeClaimTemplates *[]Refused `json:"volumeClaimTemplates,omitempty"`
 }
 
@@ -154,7 +153,7 @@ type RookNodeFields struct {
 	// +kubebuilder:validation:XValidation:rule="false",message="spec.storage.nodes.resources: all OSDs have the same resources: set spec.resources.osd"
 	Resources *Refused `json:"resources,omitempty"`
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.storage.nodes.volumeClaimTemplates: OSDs use the nodes' disks, not volumes: leave it out"
+	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.storage.nodes.volumeClaimTemplates: only device sets have OSDs on claims: use spec.storage.storageClassDeviceSets"
 	VolumeClaimTemplates *[]Refused `json:"volumeClaimTemplates,omitempty"`
 }
 

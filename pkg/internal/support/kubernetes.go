@@ -88,6 +88,7 @@ func (k cluster) objectItems() Group {
 		p.item("kubernetes/pods.json", "get pods --output=json"),
 		p.item("kubernetes/workloads.txt", "get pods,deployments,daemonsets,services,poddisruptionbudgets,leases --output=wide"),
 		p.item("kubernetes/monitors.json", "get configmaps --selector=holdfast.io/cluster --output=json"),
+		p.item("kubernetes/claims.json", "get persistentvolumeclaims --selector=holdfast.io/cluster --output=json"),
 		p.item("kubernetes/events.json", "get events --output=json"),
 		p.item("kubernetes/nodes.txt", "get nodes --output=wide"),
 		p.item("kubernetes/volumes.txt", "get storageclasses,persistentvolumes,volumeattachments"),

@@ -24,7 +24,7 @@ const (
 	identityDir = "/etc/holdfast/identity"
 )
 
-// Monitor returns the Deployment that runs a monitor and a coordinator on the node that has the monitor's store.
+// Monitor returns the Deployment that runs a monitor and a coordinator on the node or the claim that has the monitor's store.
 func (c Cluster) Monitor(m cephd.Monitor) *appsv1.Deployment {
 	r := daemon.Ref{Kind: daemon.Mon, ID: m.ID}
 	d := c.daemon(r, IdentityName(c.Name))
@@ -75,6 +75,9 @@ func (c Cluster) Monitor(m cephd.Monitor) *appsv1.Deployment {
 	}
 	// SELinux forbids an ordinary container to write to a hostPath volume.
 	spec.SecurityContext.SELinuxOptions = &corev1.SELinuxOptions{Type: "spc_t"}
+	if m.Claim != "" {
+		c.moveToClaim(&d.Spec.Template, m)
+	}
 	c.customize(&d.Spec.Template, string(r.Kind))
 	return d
 }
@@ -122,17 +125,26 @@ func (c Cluster) scheduleAnywhere(r daemon.Ref) *appsv1.Deployment {
 		d.Spec.Template.Annotations[AnnotationRebuilt] = c.Rebuilt
 	}
 	d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelOSStable: "linux"}
-	d.Spec.Template.Spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{
-		PreferredDuringSchedulingIgnoredDuringExecution: []corev1.WeightedPodAffinityTerm{{Weight: 100, PodAffinityTerm: corev1.PodAffinityTerm{
-			TopologyKey:   corev1.LabelHostname,
-			LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{LabelCluster: c.Name, LabelKind: string(r.Kind)}},
-		}}},
-	}}
+	d.Spec.Template.Spec.Affinity = c.preferApart(r.Kind)
 	c.customize(&d.Spec.Template, string(r.Kind))
 	c.place(&d.Spec.Template.Spec, string(r.Kind))
 	// The first toleration that matches a taint applies, so append the default tolerations after the user's.
 	d.Spec.Template.Spec.Tolerations = append(d.Spec.Template.Spec.Tolerations, rescheduleQuickly()...)
 	return d
+}
+
+// preferApart returns the affinity that prefers a node without another daemon of a kind.
+func (c Cluster) preferApart(kind daemon.Kind) *corev1.Affinity {
+	return &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{
+		PreferredDuringSchedulingIgnoredDuringExecution: []corev1.WeightedPodAffinityTerm{{Weight: 100, PodAffinityTerm: c.sameNodeAs(kind)}},
+	}}
+}
+
+func (c Cluster) sameNodeAs(kind daemon.Kind) corev1.PodAffinityTerm {
+	return corev1.PodAffinityTerm{
+		TopologyKey:   corev1.LabelHostname,
+		LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{LabelCluster: c.Name, LabelKind: string(kind)}},
+	}
 }
 
 // daemon returns the common part of all daemons' Deployments. Each runs exactly one pod, even during an update.

@@ -52,6 +52,8 @@ type Cluster struct {
 	Settings        map[string]Settings                    // see SettingsOf
 	PullSecrets     []corev1.LocalObjectReference
 	Ranges          v1alpha1.AddressRanges // only with HostNetwork
+	// MonitorsShareNodes lets the scheduler put several monitors with claims on one node.
+	MonitorsShareNodes bool
 }
 
 // hostDir returns the cluster's directory on a node. It includes the FSID, so a new cluster on the same nodes starts empty.

@@ -1,11 +1,14 @@
 package pods
 
 import (
+	"slices"
 	"strconv"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 )
 
 // RescueKind is the kind label of the pods that search the nodes for monitor stores and OSDs after a cluster has lost its monitors.
@@ -82,5 +85,42 @@ func (c Cluster) Rescue(node string, devices []string) *appsv1.Deployment {
 		},
 	}
 	c.customize(&d.Spec.Template, agentKind)
+	return d
+}
+
+// RescueMonitorClaim returns the Deployment that searches a claim for monitor stores and the cluster's keys.
+func (c Cluster) RescueMonitorClaim(claim string) *appsv1.Deployment {
+	return c.rescueClaim(claim, claimVolume("data", claim))
+}
+
+// RescueOSDClaim returns the Deployment that reads the stopped OSD on a claim. Without a UUID, it only identifies the OSD.
+func (c Cluster) RescueOSDClaim(devices ClaimDevices) *appsv1.Deployment {
+	d := c.rescueClaim(devices.Data, corev1.Volume{Name: "data", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
+	pod := &d.Spec.Template.Spec
+	devices.attach(pod)
+	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: "keys", VolumeSource: corev1.VolumeSource{
+		Secret: &corev1.SecretVolumeSource{SecretName: devices.Data, DefaultMode: new(int32(0o400)), Optional: new(true)},
+	}})
+	mounts := &pod.Containers[0].VolumeMounts
+	*mounts = append(*mounts, corev1.VolumeMount{Name: "keys", MountPath: keysDir, ReadOnly: true})
+	return d
+}
+
+// rescueClaim returns a rescue pod that has the given volume instead of the directories and disks of a node.
+func (c Cluster) rescueClaim(claim string, data corev1.Volume) *appsv1.Deployment {
+	c.HostNetwork = false // several of these pods may run on a node
+	d := c.Rescue("claim."+claim, nil)
+	pod := &d.Spec.Template.Spec
+	pod.Affinity, pod.NodeSelector = nil, map[string]string{corev1.LabelOSStable: "linux"}
+	pod.Tolerations = slices.Concat(c.Settings[string(daemon.Mon)].Tolerations, []corev1.Toleration{
+		{Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule}, // a dead node also has a NoExecute taint
+	})
+	pod.Volumes = append(slices.DeleteFunc(pod.Volumes, func(v corev1.Volume) bool { return v.HostPath != nil }), data)
+	container := &pod.Containers[0]
+	container.Args = append(container.Args, "--no-disks")
+	container.SecurityContext = &corev1.SecurityContext{RunAsUser: new(int64(0))}
+	container.VolumeMounts = []corev1.VolumeMount{
+		{Name: data.Name, MountPath: c.HostDir}, {Name: "tmp", MountPath: "/tmp"}, {Name: "certs", MountPath: rescueCerts, ReadOnly: true},
+	}
 	return d
 }

@@ -198,10 +198,7 @@ func (c Cluster) OSD(id int, node string) *appsv1.Deployment {
 	spec.SecurityContext, spec.Tolerations = nil, tolerateUnreachable() // the OSD opens the disk, as root
 	spec.Volumes = []corev1.Volume{existingHostPath("dev", "/dev"), hostPath("data", c.HostDir), hostPath("run", c.desiredOSDsDir())}
 	o := &spec.Containers[0]
-	if limits := c.Resources[string(r.Kind)].Limits; !limits.Memory().IsZero() { // the OSD sizes its caches from this limit
-		o.Env = append(o.Env, memoryLimit("POD_MEMORY_LIMIT"))
-	}
-	o.Env = append(o.Env, memoryLimit(cephd.MemoryLimitVariable))
+	c.addOSDMemoryLimits(o)
 	o.Args = append(o.Args, "--dir="+c.hostDir(), "--osd-wishes="+c.desiredOSDsDir())
 	o.SecurityContext = &corev1.SecurityContext{Privileged: new(true)}
 	// The agent sees the disks below /host.
@@ -216,6 +213,13 @@ func (c Cluster) OSD(id int, node string) *appsv1.Deployment {
 	return d
 }
 
+func (c Cluster) addOSDMemoryLimits(o *corev1.Container) {
+	if limits := c.Resources[string(daemon.OSD)].Limits; !limits.Memory().IsZero() { // the OSD sizes its caches from this limit
+		o.Env = append(o.Env, memoryLimit("POD_MEMORY_LIMIT"))
+	}
+	o.Env = append(o.Env, memoryLimit(cephd.MemoryLimitVariable))
+}
+
 // NodeOf returns the node that a daemon is bound to by its store; "" for a stateless daemon.
 func NodeOf(d *appsv1.Deployment) string { return NodeOfPod(&d.Spec.Template) }
 
@@ -223,6 +227,9 @@ func NodeOf(d *appsv1.Deployment) string { return NodeOfPod(&d.Spec.Template) }
 func NodeOfPod(pod *corev1.PodTemplateSpec) string {
 	switch daemon.Kind(pod.Labels[LabelKind]) {
 	case daemon.Mgr, daemon.MDS, daemon.RGW: // the node affinity of these daemons comes from the user
+		return ""
+	}
+	if pod.Labels[labelMovable] != "" {
 		return ""
 	}
 	affinity := pod.Spec.Affinity

@@ -1,0 +1,208 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	storagev1 "k8s.io/api/storage/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+)
+
+// deviceSetState has what the last pass over the device sets has found.
+type deviceSetState struct {
+	mu     sync.Mutex
+	spec   string // identifies the generation of the CephCluster that result belongs to
+	result cephclaims.Result
+
+	estimates map[string]planEstimate // only the job uses it
+}
+
+func specVersion(cluster *v1alpha1.CephCluster) string {
+	return fmt.Sprint(cluster.UID, " ", cluster.Generation)
+}
+
+// resultFor returns the last result, unless it is for an earlier spec.
+func (s *deviceSetState) resultFor(cluster *v1alpha1.CephCluster) cephclaims.Result {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.spec == specVersion(cluster):
+		return s.result
+	case len(cluster.Spec.Storage.DeviceSets) > 0:
+		return cephclaims.Result{Creating: "the device sets have not been checked yet"}
+	}
+	return cephclaims.Result{}
+}
+
+func (s *deviceSetState) store(cluster *v1alpha1.CephCluster, result cephclaims.Result) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.spec, s.result = specVersion(cluster), result
+}
+
+// claimOwner returns the cluster as package cephclaims needs it.
+func (c *clusterReconciler) claimOwner(objects pods.Cluster) cephclaims.Owner {
+	return cephclaims.Owner{
+		API: client.WithFieldOwner(c.Client, string(fieldOwner)), Objects: objects,
+		IsOwnClass: func(ctx context.Context, class *storagev1.StorageClass) (bool, error) {
+			ids, err := c.clusterIDs(ctx, objects.FSID)
+			return ids.serves(class), err
+		},
+	}
+}
+
+// deviceSets connects the controller of OSDs on claims to one reconcile of a cluster.
+type deviceSets struct {
+	*clusterReconciler
+
+	cluster  *v1alpha1.CephCluster
+	objects  pods.Cluster
+	id       identity
+	monitors []cephd.Monitor
+}
+
+// reconcile runs the controller in the background, adds the plans and warnings of its last pass to the status, and returns its task.
+func (d deviceSets) reconcile(ctx context.Context, status *v1alpha1.CephClusterStatus, seen observation) (string, error) {
+	claims, err := cephclaims.List(ctx, d.Client, d.objects)
+	if err != nil {
+		return "", err
+	}
+	name, spec := client.ObjectKeyFromObject(d.cluster), d.cluster.Spec.Storage
+	var failed error
+	if len(spec.DeviceSets)+len(claims.OSDs)+len(claims.Foreign)+len(seen.Claims) == 0 {
+		d.deviceSets.store(d.cluster, cephclaims.Result{})
+	} else if seen.hasQuorum() {
+		version := fmt.Sprint(specVersion(d.cluster), approvedBy(d.cluster.Annotations), seen.OSDMap.Epoch)
+		failed = d.jobs.do(d.lifetime, "device sets of "+name.Name, version, d.run, func() { d.observer.notify(d.lifetime, name) })
+	}
+	result := d.deviceSets.resultFor(d.cluster)
+	tasks := append([]string{result.Creating}, result.Tasks...)
+	if failed != nil && !errors.Is(failed, errSetsInProgress) {
+		tasks = append(tasks, failed.Error())
+	}
+	if len(seen.DownOSDs()) > 0 || len(seen.Status.Quorum) < len(d.monitors) {
+		var stuck string
+		stuck, err = d.describeStuck(ctx, claims)
+		tasks = append(tasks, stuck)
+	}
+	status.Plans = slices.Concat(status.Plans, result.Plans)
+	status.Warnings = append(status.Warnings, claims.MonitorWarnings(d.monitors)...)
+	const field = "spec.storage.storageClassDeviceSets: "
+	for _, text := range result.Warnings {
+		status.Warnings = append(status.Warnings, field+text)
+	}
+	if spec.Encrypted() && slices.ContainsFunc(spec.DeviceSets, func(s v1alpha1.DeviceSet) bool { return !s.Encrypted }) {
+		status.Warnings = append(status.Warnings, field+"config.encryptedDevice applies only to the nodes' disks: set encrypted in each set")
+	}
+	return joinTasks(tasks...), cmp.Or(result.Refusal, err)
+}
+
+func (d deviceSets) describeStuck(ctx context.Context, claims cephclaims.Claims) (string, error) {
+	nodes, err := d.nodes(ctx)
+	if err != nil {
+		return "", err
+	}
+	return claims.DescribeStuck(ctx, d.Client, nodes)
+}
+
+// errSetsInProgress causes an early retry of the job.
+var errSetsInProgress = errors.New("the device sets are changing")
+
+func (d deviceSets) run(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*planningTimeout)
+	defer cancel()
+	reached, err := d.observer.dial(ctx, client.ObjectKeyFromObject(d.cluster))
+	if err != nil {
+		return err
+	}
+	api, err := dialCoordinators(d.id, d.monitors)
+	if err != nil {
+		return err
+	}
+	defer api.Close()
+	result, err := (&cephclaims.Controller{
+		Owner: d.claimOwner(d.objects), Ceph: reached, Planner: claimPlanner{d.clusterReconciler, api}, Sets: d.cluster.Spec.Storage.DeviceSets,
+		Approved: approvedBy(d.cluster.Annotations), Log: d.Log, Token: tokenOf,
+	}).Reconcile(ctx)
+	d.deviceSets.store(d.cluster, result)
+	if err == nil && (result.Creating != "" || len(result.Tasks) > 0) {
+		return errSetsInProgress
+	}
+	return err
+}
+
+// claimPlanner is the cephclaims.Planner of the coordinators.
+type claimPlanner struct {
+	c   *clusterReconciler
+	api *coordinatorapi.Client
+}
+
+// Estimate reuses a recent dry run.
+func (p claimPlanner) Estimate(ctx context.Context, changes []*coordinatorv1.OSDChange) (_ v1alpha1.ProposedPlan, err error) {
+	state, key := &p.c.deviceSets, fmt.Sprint(changes)
+	maps.DeleteFunc(state.estimates, func(_ string, e planEstimate) bool { return time.Now().After(e.expires) })
+	e, isKnown := state.estimates[key]
+	if !isKnown {
+		if e, err = estimatePlan(ctx, p.api, changes); err != nil {
+			return e.plan, err
+		}
+		state.estimates = withEntry(state.estimates, key, e)
+	}
+	return e.plan, e.refusal
+}
+
+// IsBusy also drops the estimates, which another plan makes outdated.
+func (p claimPlanner) IsBusy(ctx context.Context) (bool, error) {
+	list, err := listPlans(ctx, p.api)
+	if err != nil {
+		return false, err
+	}
+	progress, err := placementProgress(ctx, p.api, p.c.Namespace, list)
+	p.c.deviceSets.estimates = nil
+	return progress != "", err
+}
+
+// Start returns fault.Busy with the plan's description, which becomes the task.
+func (p claimPlanner) Start(ctx context.Context, changes []*coordinatorv1.OSDChange) error {
+	return p.c.startPlacement(ctx, p.api, &coordinatorv1.PlanRebalanceRequest{Changes: changes}, "a changed device set")
+}
+
+// minZonesForDefault is the number of zones that three copies need.
+const minZonesForDefault = 3
+
+// policyWithClaims returns the cluster's default policy for pools, and waits for the OSDs of new device sets. With portable OSDs, the
+// default failure domain is the zone, because the scheduler may put several of their CRUSH hosts on one node.
+func policyWithClaims(
+	ctx context.Context, api client.Reader, cluster *v1alpha1.CephCluster, objects pods.Cluster, seen observation, steady time.Duration,
+) (*v1alpha1.PolicySpec, error) {
+	policy, sets := cluster.Spec.Policy, cluster.Spec.Storage.DeviceSets
+	if len(sets)+len(seen.Claims) == 0 {
+		return policy, nil
+	}
+	claims, err := cephclaims.List(ctx, api, objects)
+	if err != nil {
+		return nil, err
+	}
+	if claims.Match(seen.OSDMap.OSDs, seen.Claims); steady < nodeReportTimeout && claims.Missing(sets) > 0 {
+		return nil, fault.New(fault.Precondition, "OSDs of CephCluster %s are still being created", cluster.Name)
+	}
+	if claims.PortableZones() >= minZonesForDefault {
+		policy = cmp.Or(policy.DeepCopy(), &v1alpha1.PolicySpec{})
+		policy.FailureDomain = cmp.Or(policy.FailureDomain, "zone")
+	}
+	return policy, nil
+}

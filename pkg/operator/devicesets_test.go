@@ -1,0 +1,53 @@
+package operator
+
+import (
+	"cmp"
+	"fmt"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+func TestPoolsDefaultToZonesWithPortableOSDsInThreeZones(t *testing.T) {
+	c := bed(t)
+	cluster := theCluster(t, c)
+	cluster.Spec.Storage.DeviceSets = []v1alpha1.DeviceSet{{Name: "main", Count: 3}}
+	domain := func() string {
+		policy, err := policyWithClaims(t.Context(), c.Client, cluster, c.objects(cluster, "fsid"), observation{}, nodeReportTimeout)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return cmp.Or(policy, &v1alpha1.PolicySpec{}).FailureDomain
+	}
+	for i, want := range []string{"", "", "zone"} {
+		if err := c.Create(t.Context(), &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+			Namespace: name.Namespace, Name: fmt.Sprint("c", i),
+			Labels:      map[string]string{pods.LabelCluster: name.Name, pods.LabelDeviceSet: "main"},
+			Annotations: map[string]string{"holdfast.io/topology": fmt.Sprint(corev1.LabelTopologyZone, "=z", i)},
+		}}); err != nil {
+			t.Fatal(err)
+		}
+		if got := domain(); got != want {
+			t.Errorf("%d zones: the failure domain is %q", i+1, got)
+		}
+	}
+	if cluster.Spec.Policy = (&v1alpha1.PolicySpec{FailureDomain: "rack"}); domain() != "rack" {
+		t.Error("the user's failure domain was replaced")
+	}
+}
+
+func TestAMonitorOnAClaimOutlivesItsNode(t *testing.T) {
+	c := bed(t)
+	k := &monitorReconciler{clusterReconciler: c, cluster: theCluster(t, c)}
+	k.objects = c.objects(k.cluster, "fsid")
+	for claim, want := range map[string]bool{"": true, "ceph-mon-a": false} {
+		if lost, err := k.isLost(t.Context(), cephd.Monitor{ID: "a", Node: "deleted", Claim: claim}); err != nil || lost != want {
+			t.Errorf("claim %q: lost is %t: %v", claim, lost, err)
+		}
+	}
+}
