@@ -40,6 +40,7 @@ func (c *conversion) convertCluster(o *object) {
 	c.convertConfig(spec)
 	c.convertClusterPlacement(spec)
 	c.convertStorage(spec.ensure("storage"))
+	c.convertClaims(spec)
 	c.addMonitoringLabels(spec.get("labels").take("monitoring"))
 	for _, field := range []string{"placement", "resources", "labels", "annotations", "priorityClassNames"} {
 		for _, key := range spec.get(field).keys() {

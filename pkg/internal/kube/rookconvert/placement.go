@@ -31,6 +31,9 @@ func (c *conversion) convertClusterPlacement(spec *node) {
 		c.convertPlacement(placement.get(kind))
 	}
 	for _, kind := range []string{"mon", "osd"} {
+		if kind == "mon" && spec.get("mon", "volumeClaimTemplate") != nil { // the scheduler places these monitors
+			continue
+		}
 		for _, field := range []string{"podAffinity", "podAntiAffinity", "topologySpreadConstraints"} {
 			c.warn(placement.get(kind, field), "it has no effect: monitors are spread over zones and nodes, and OSDs run where their disks are")
 		}
@@ -153,6 +156,7 @@ func (c *conversion) convertPodSelector(selector *node) (changed bool) {
 		label, values := e.get("key").str(), newList(e.at)
 		for _, value := range e.get("values").list() {
 			if kind := kindOf(label, value.str()); kind != "" {
+				values.filter(func(earlier *node) bool { return earlier.str() != kind })
 				values.items = append(values.items, newScalar(value.at, kind))
 			} else if !strings.HasPrefix(value.str(), "rook-ceph-") { // another application's pods
 				values = nil

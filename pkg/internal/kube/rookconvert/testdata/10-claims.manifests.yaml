@@ -1,0 +1,73 @@
+apiVersion: holdfast.io/v1alpha1
+kind: CephCluster
+metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
+  name: ceph
+  namespace: holdfast-system
+spec:
+  dashboard:
+    enabled: true
+  disruptionManagement:
+    managePodBudgets: true
+    osdMaintenanceTimeout: 30
+  mgr:
+    count: 1
+  mon:
+    count: 3
+    volumeClaimTemplate:
+      spec:
+        resources:
+          requests:
+            storage: 10Gi
+        storageClassName: local
+  priorityClassNames:
+    mgr: system-cluster-critical
+    mon: system-node-critical
+    osd: system-node-critical
+  storage:
+    storageClassDeviceSets:
+    - count: 3
+      encrypted: false
+      name: main
+      placement:
+        topologySpreadConstraints:
+        - labelSelector:
+            matchExpressions:
+            - key: holdfast.io/kind
+              operator: In
+              values:
+              - osd
+          maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+      portable: false
+      preparePlacement:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchExpressions:
+                - key: holdfast.io/kind
+                  operator: In
+                  values:
+                  - osd
+                - key: holdfast.io/kind
+                  operator: In
+                  values:
+                  - osd
+              topologyKey: kubernetes.io/hostname
+            weight: 100
+      volumeClaimTemplates:
+      - metadata:
+          name: data
+        spec:
+          accessModes:
+          - ReadWriteOnce
+          resources:
+            requests:
+              storage: 10Gi
+          storageClassName: local
+          volumeMode: Block
