@@ -222,6 +222,7 @@ func longParts() []part {
 			run: []command{
 				test("-timeout 2h -skip TestCephOnKubernetes$|TestGrowthOnKubernetes$|TestReleasedOperator$|TestPodsUnderAdministratorsRules$|"+
 					"TestZonesClassesAndNetworks$|TestIPv6OnFourNodes$|Helm$|TestGrowthOfAClusterInUse$|TestUpgrade$|"+variantTests+"|"+
+					"^TestClaims|"+
 					"TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$|TestTheOnlyDiskOfANodeIsReplaced$|TestKernelNames$",
 					"./tests/kube/operator"),
 			},
@@ -238,6 +239,16 @@ func longParts() []part {
 			name: "operator-devices", minutes: 5, cores: 1, holds: "kubernetes",
 			shows: "Ceph on Kubernetes with a partition and a DB device that are selected by their kernel names",
 			run:   []command{test("-timeout 1h -run TestKernelNames$", "./tests/kube/operator")},
+		},
+		{
+			name: "claims-growth", minutes: 30, cores: 1, holds: "kubernetes",
+			shows: "OSDs on local volumes are expanded, added, removed and replaced; the loss of all monitors, and of Kubernetes",
+			run:   []command{test("-timeout 90m -run TestClaimsGrowAndRecover$", "./tests/kube/operator")},
+		},
+		{
+			name: "claims-portable", minutes: 20, cores: 1.5, holds: "kubernetes",
+			shows: "OSDs and monitors on RBD volumes of another cluster follow their claims after a drain and a node's death",
+			run:   []command{test("-timeout 90m -run TestClaimsMove$", "./tests/kube/operator")},
 		},
 		{
 			name: "operator-variants", minutes: 29, cores: 1, holds: "kubernetes",

@@ -26,6 +26,10 @@ func systemParts() []part {
 			run:   []command{test("-timeout 40m -run TestGrowthOnKubernetes$", "./tests/kube/operator")},
 		},
 		{
+			name: "kube-claims", shows: "OSDs and monitors on PersistentVolumeClaims", minutes: 8, cores: 1.2, holds: "kubernetes",
+			run: []command{test("-timeout 40m -run TestClaims$", "./tests/kube/operator")},
+		},
+		{
 			name: "uml", shows: "krbd, kernel CephFS, disks, stacks, the agent and disk images under kernels of their own", minutes: 7.5, cores: 1.1,
 			run: []command{test("-timeout 60m", "./tests/uml")},
 		},
