@@ -268,5 +268,17 @@ func weightFor(c placement.Cluster, osd crush.ItemID, size storage.Bytes) (crush
 	return crush.WeightOf(size), nil
 }
 
+// largerDisks returns the requested sizes of the OSDs in use whose disks are still smaller.
+func largerDisks(c placement.Cluster, changes []*coordinatorv1.OSDChange) map[crush.ItemID]int64 {
+	sizes := map[crush.ItemID]int64{}
+	for _, change := range changes {
+		osd, size := crush.ItemID(change.GetOsd()), int64(change.GetBytes())
+		if now := c.Disks[osd].Size; now > 0 && size > now && weightOf(c.Crush, osd) > 0 {
+			sizes[osd] = size
+		}
+	}
+	return sizes
+}
+
 // joinChanges joins changes into one line.
 func joinChanges(lines []string) string { return strings.Join(lines, "; ") }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
@@ -57,6 +58,8 @@ type Options struct {
 	Edits []Edit
 
 	why string // the plan's first note
+	// largerDisks has the sizes that a dry run assumes for disks that are about to grow.
+	largerDisks map[crush.ItemID]int64
 }
 
 // ErrNothing means that no plan is needed.
@@ -68,6 +71,12 @@ func Plan(now placement.Cluster, state State, o Options) (plan.Plan, error) {
 	path, err := applyEdits(now, o.Edits)
 	if err != nil {
 		return plan.Plan{}, err
+	}
+	for _, state := range []*placement.Cluster{&path.During, &path.After} {
+		state.Disks = maps.Clone(state.Disks)
+		for osd, size := range o.largerDisks {
+			state.Disks[osd] = placement.Disk{Size: size, Used: state.Disks[osd].Used}
+		}
 	}
 	change, err := placement.PlanChange(path.Before, path.After, cmp.Or(o.Prefer, placement.PreferBytes))
 	if err != nil {

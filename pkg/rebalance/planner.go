@@ -53,6 +53,11 @@ func (p *Planner) Rebalance(ctx context.Context, r *coordinatorv1.PlanRebalanceR
 	if o.Edits, err = editsOf(now, r.GetChanges()); err != nil {
 		return plan.Plan{}, nil, err
 	}
+	if r.GetDryRun() {
+		if o.largerDisks = largerDisks(now, r.GetChanges()); len(o.largerDisks) > 0 {
+			o.why = "this estimate assumes that the disks have grown to the given sizes"
+		}
+	}
 	created, err := Plan(now, state, o)
 	if err != nil {
 		return plan.Plan{}, nil, err

@@ -331,3 +331,15 @@ func TestNothingMovesWhileCommitsAreSlow(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyADryRunAssumesThatDisksHaveGrown(t *testing.T) {
+	for _, dry := range []bool{true, false} {
+		r := &coordinatorv1.PlanRebalanceRequest{DryRun: dry}
+		for id := range int32(6) {
+			r.Changes = append(r.Changes, &coordinatorv1.OSDChange{Verb: coordinatorv1.OSDChange_VERB_PLACE, Osd: osd(id), Bytes: 20 << 40})
+		}
+		if p := planned(t, newFake(t), r); (p.After > 2*p.Before) != dry {
+			t.Errorf("dry run is %t: %s, then %s", dry, p.Before, p.After)
+		}
+	}
+}
