@@ -1,22 +1,26 @@
 package rookconvert
 
+import (
+	"slices"
+	"strings"
+)
+
 // convertClaims converts the device sets and the monitors' claims, whose fields have the same meaning in Holdfast.
 func (c *conversion) convertClaims(spec *node) {
 	sets := spec.get("storage", "storageClassDeviceSets")
 	templates := []*node{spec.get("mon", "volumeClaimTemplate")}
 	for _, set := range sets.list() {
 		for _, key := range []string{"placement", "preparePlacement"} {
-			set.get(key).walk(func(n *node) {
-				if n.str() == "rook-ceph-osd-prepare" { // the pod that formats a claim has the labels of an OSD
-					n.value, n.text = "rook-ceph-osd", "rook-ceph-osd"
-				}
-			})
+			set.get(key).walk(func(term *node) { c.convertClaimSelector(term.get("labelSelector")) })
 			c.convertPlacement(set.get(key))
 		}
 		for _, key := range []string{"tuneDeviceClass", "tuneFastDeviceClass"} {
 			if tune := set.take(key); tune.isTrue() {
 				c.warn(tune, "this field is dropped, so Ceph's defaults apply: if the OSDs need other options, set them in spec.cephConfig")
 			}
+		}
+		if encrypt := spec.get("storage", "config", "encryptedDevice"); encrypt.str() == "true" && !set.get("encrypted").isTrue() {
+			c.warn(set, "this set is not encrypted, because config.encryptedDevice applies only to the nodes' disks: set encrypted: true")
 		}
 		templates = append(templates, set.get("volumeClaimTemplates").list()...)
 	}
@@ -26,5 +30,46 @@ func (c *conversion) convertClaims(spec *node) {
 	}
 	if len(sets.list()) > 0 {
 		c.warn(sets, "Holdfast creates new claims and does not use Rook's: their StorageClasses must exist, and provide new or empty volumes")
+	}
+}
+
+func (c *conversion) hasPortableOSDs() bool {
+	cluster := c.find("CephCluster", "")
+	return cluster != nil && slices.ContainsFunc(cluster.body.get("storage", "storageClassDeviceSets").list(), func(set *node) bool {
+		return set.get("portable").isTrue()
+	})
+}
+
+// The labels of the pods of OSDs on claims.
+const (
+	setLabel, rookSetLabel, rookClaimLabel = "holdfast.io/device-set", "ceph.rook.io/DeviceSet", "ceph.rook.io/pvc"
+	rookOSD, rookPreparation               = "rook-ceph-osd", "rook-ceph-osd-prepare"
+)
+
+// convertClaimSelector rewrites the labels that only the pods of Rook's device sets have.
+func (c *conversion) convertClaimSelector(selector *node) {
+	labels := selector.get("matchLabels")
+	if set := labels.take(rookSetLabel); set != nil {
+		c.note(labels.set(setLabel, set.str()), Changed, "it replaces "+rookSetLabel)
+	}
+	keys, apps := labels.keys(), []*node{labels.get("app")}
+	for _, e := range selector.get("matchExpressions").list() {
+		key, values := e.get("key").str(), e.get("values").list()
+		if key == rookSetLabel || key == rookClaimLabel && len(values) == 0 {
+			c.note(e.set("key", setLabel), Changed, "it becomes "+setLabel)
+		}
+		if keys = append(keys, e.get("key").str()); len(values) == 1 {
+			apps = append(apps, values[0])
+		}
+	}
+	for _, app := range apps {
+		if app.str() == rookPreparation {
+			c.warn(app, "this now also selects the running OSDs, whose labels the formatting pods have: with a required anti-affinity, "+
+				"each node or zone gets only one OSD")
+			app.value, app.text = rookOSD, rookOSD
+		}
+	}
+	if i := slices.IndexFunc(keys, func(key string) bool { return strings.HasPrefix(key, "ceph.rook.io/") }); i >= 0 {
+		c.warn(selector, "no Holdfast pod has the label %s: select OSDs by "+setLabel, keys[i])
 	}
 }

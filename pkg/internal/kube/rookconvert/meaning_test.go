@@ -9,13 +9,30 @@ func namedPool(name, spec string) string {
 	return strings.Replace(resource("CephBlockPool", spec), "name: one", "name: "+name, 1)
 }
 
+func deviceSetWith(storage, fields string) string {
+	return clusterWith("storage: {storageClassDeviceSets: [{name: a, count: 1, volumeClaimTemplates: [{spec: {volumeMode: Block, " +
+		"resources: {requests: {storage: 9Gi}}}}], " + fields + "}], " + storage + "}")
+}
+
+func spreadBy(selector string) string {
+	return deviceSetWith("", "placement: {topologySpreadConstraints: [{maxSkew: 1, topologyKey: rack, whenUnsatisfiable: DoNotSchedule, "+
+		"labelSelector: {"+selector+"}}]}")
+}
+
 func TestNothingDiffersFromRookWithoutALine(t *testing.T) {
 	const disks = "storage: {useAllNodes: true, useAllDevices: true}"
 	store := resource("CephObjectStore", "gateway: {port: 8080}")
 	for name, c := range map[string]struct{ input, output, note string }{
 		"a device cannot turn encryption off": {disksWith("config: {encryptedDevice: 'true'}, devices: [{name: a, config: {encryptedDevice: " +
 			"'false'}}]"), "config:{encryptedDevice:true}", "Rook encrypts this disk"},
-		"an unknown false": {resource("CephObjectStore", "auth: {keystone: {a: false}}"), "", "warning: spec.auth: Holdfast has no"},
+		"portable OSDs as hosts": {deviceSetWith("", "portable: true") + resource("CephBlockPool", "replicated: {size: 3}"), "portable:true",
+			"copies can share a node"},
+		"a set and config":     {deviceSetWith("config: {encryptedDevice: 'true'}", ""), "name:a", "this set is not encrypted"},
+		"the label of claims":  {spreadBy("matchExpressions: [{key: ceph.rook.io/pvc, operator: Exists}]"), "key:holdfast.io/device-set", ""},
+		"the label of a set":   {spreadBy("matchLabels: {ceph.rook.io/DeviceSet: a}"), "{holdfast.io/device-set:a}", ""},
+		"one of Rook's claims": {spreadBy("matchLabels: {ceph.rook.io/pvc: a}"), "name:a", "no Holdfast pod has the label"},
+		"preparing pods":       {spreadBy("matchLabels: {app: rook-ceph-osd-prepare}"), "holdfast.io/kind:osd", "selects the running OSDs"},
+		"an unknown false":     {resource("CephObjectStore", "auth: {keystone: {a: false}}"), "", "warning: spec.auth: Holdfast has no"},
 		"gateways of a cluster on the host network": {clusterWith("network: {provider: host}") + store, "gateway:{hostPort:8080,port:8080}",
 			"listen on the nodes"},
 		"gateways that leave the host network": {clusterWith("network: {provider: host}") +

@@ -135,6 +135,9 @@ func (c *conversion) convertPool(pool *node, name, kind string) {
 		c.note(pool.set("failureDomain", "host"), Added,
 			"Rook's default failure domain is host, while Holdfast's default depends on the number of nodes")
 	}
+	if domain := pool.get("failureDomain"); domain.str() == "host" && c.hasPortableOSDs() {
+		c.warn(domain, "each portable OSD is a host of its own, so copies can share a node: with enough zones, set zone")
+	}
 	if domain := pool.get("failureDomain"); domain.str() == "osd" {
 		c.osdDomain = domain
 	}
