@@ -140,7 +140,7 @@ func (a Attached) Unlock(ctx context.Context) (string, error) {
 	switch found := findOSDOnDisk(d); {
 	case err != nil:
 		return "", err
-	case found == nil:
+	case found == nil || d.Contents[0].Offset > 0: // only a backup copy of the label is left
 		return "", fault.New(fault.Precondition, "the volume no longer contains its OSD, and is never formatted again: restore the volume, "+
 			"or remove the OSD (docs/operator-claims.md)")
 	case found.UUID != a.UUID || found.FSID != a.FSID:
