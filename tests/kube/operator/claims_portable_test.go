@@ -37,6 +37,7 @@ kind: CephCluster
 metadata: {name: ceph, namespace: holdfast-system}
 spec:
   toolbox: {enabled: true}
+  cephConfig: {osd: {osd_mclock_skip_benchmark: "true"}} # its writes take minutes on volumes of a cluster that shares the processors
   mon:
     volumeClaimTemplate: {spec: {storageClassName: cloud, resources: {requests: {storage: 2Gi}}}}
   storage:
