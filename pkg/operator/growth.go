@@ -181,7 +181,8 @@ const phaseProposed = "proposed"
 func approveSuccessors(ctx context.Context, api *coordinatorapi.Client, list []*coordinatorv1.Plan) error {
 	for _, p := range list {
 		if p.GetSubject() == rebalance.Subject && p.GetProposedBy() == operatorIdentity.String() {
-			if err := approvePlan(ctx, api, p); err != nil {
+			// A plan that cannot run now appears in status.plans.
+			if err := approvePlan(ctx, api, p); err != nil && !errors.Is(err, fault.Precondition) && !errors.Is(err, fault.Busy) {
 				return err
 			}
 		}

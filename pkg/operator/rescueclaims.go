@@ -56,7 +56,7 @@ func (r *rescuer) osdAt(site string) *cephclaims.OSD {
 // podFor returns the Deployment that searches a site.
 func (r *rescuer) podFor(site string) *appsv1.Deployment {
 	if o := r.osdAt(site); o != nil {
-		return r.objects.RescueOSDClaim(o.Devices())
+		return r.objects.RescueOSDClaim(o.Devices(), o.Settings(r.cluster.Spec.Storage.DeviceSets))
 	}
 	if claim, is := claimOfSite(site); is {
 		return r.objects.RescueMonitorClaim(claim)

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 )
 
@@ -90,12 +91,13 @@ func (c Cluster) Rescue(node string, devices []string) *appsv1.Deployment {
 
 // RescueMonitorClaim returns the Deployment that searches a claim for monitor stores and the cluster's keys.
 func (c Cluster) RescueMonitorClaim(claim string) *appsv1.Deployment {
-	return c.rescueClaim(claim, claimVolume("data", claim))
+	return c.rescueClaim(daemon.Mon, claim, claimVolume("data", claim))
 }
 
 // RescueOSDClaim returns the Deployment that reads the stopped OSD on a claim. Without a UUID, it only identifies the OSD.
-func (c Cluster) RescueOSDClaim(devices ClaimDevices) *appsv1.Deployment {
-	d := c.rescueClaim(devices.Data, corev1.Volume{Name: "data", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
+func (c Cluster) RescueOSDClaim(devices ClaimDevices, set v1alpha1.DeviceSet) *appsv1.Deployment {
+	d := c.forDeviceSet(ClaimOSD{Set: set}).rescueClaim(daemon.OSD, devices.Data,
+		corev1.Volume{Name: "data", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
 	pod := &d.Spec.Template.Spec
 	devices.attach(pod)
 	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: "keys", VolumeSource: corev1.VolumeSource{
@@ -107,14 +109,14 @@ func (c Cluster) RescueOSDClaim(devices ClaimDevices) *appsv1.Deployment {
 }
 
 // rescueClaim returns a rescue pod that has the given volume instead of the directories and disks of a node.
-func (c Cluster) rescueClaim(claim string, data corev1.Volume) *appsv1.Deployment {
+func (c Cluster) rescueClaim(kind daemon.Kind, claim string, data corev1.Volume) *appsv1.Deployment {
 	c.HostNetwork = false // several of these pods may run on a node
 	d := c.Rescue("claim."+claim, nil)
 	pod := &d.Spec.Template.Spec
 	pod.Affinity, pod.NodeSelector = nil, map[string]string{corev1.LabelOSStable: "linux"}
-	pod.Tolerations = slices.Concat(c.Settings[string(daemon.Mon)].Tolerations, []corev1.Toleration{
-		{Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule}, // a dead node also has a NoExecute taint
-	})
+	// With a toleration for all taints, the scheduler could choose a dead node.
+	pod.Tolerations = append(slices.Clone(c.Settings[string(kind)].Tolerations),
+		corev1.Toleration{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists})
 	pod.Volumes = append(slices.DeleteFunc(pod.Volumes, func(v corev1.Volume) bool { return v.HostPath != nil }), data)
 	container := &pod.Containers[0]
 	container.Args = append(container.Args, "--no-disks")

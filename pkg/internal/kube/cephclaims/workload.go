@@ -25,16 +25,21 @@ func (o *OSD) Deployment(objects pods.Cluster, sets []v1alpha1.DeviceSet) *appsv
 	if o.entry == nil || o.Data == nil || host == "" && !o.IsNew() && o.state() != stateStopped {
 		return nil
 	}
+	set, r := o.Settings(sets), o.resize()
+	return objects.OSDOnClaim(pods.ClaimOSD{
+		ClaimDevices: o.Devices(), ID: o.entry.ID, Set: set, Format: o.IsNew(), Fresh: o.state() == stateFresh, Host: host,
+		Portable: o.isPortable(), Topology: o.topology(), ExpandTo: r.ExpandTo, Stopped: o.state() == stateStopped || r.Phase == phaseOffline,
+	})
+}
+
+// Settings returns the OSD's set. For a set that has left the spec, it returns the last settings of its pods.
+func (o *OSD) Settings(sets []v1alpha1.DeviceSet) v1alpha1.DeviceSet {
 	set, exists := findSet(sets, o.Set)
 	if !exists {
 		_ = json.Unmarshal([]byte(o.annotation(annotationSettings)), &set) // without them, the cluster's settings apply
 		set.Name = o.Set
 	}
-	r := o.resize()
-	return objects.OSDOnClaim(pods.ClaimOSD{
-		ClaimDevices: o.Devices(), ID: o.entry.ID, Set: set, Format: o.IsNew(), Fresh: o.state() == stateFresh, Host: host,
-		Portable: o.isPortable(), Topology: o.topology(), ExpandTo: r.ExpandTo, Stopped: o.state() == stateStopped || r.Phase == phaseOffline,
-	})
+	return set
 }
 
 func findSet(sets []v1alpha1.DeviceSet, name string) (v1alpha1.DeviceSet, bool) {
