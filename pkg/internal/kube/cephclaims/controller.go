@@ -199,10 +199,11 @@ func (p *pass) bucketsOf(o *OSD) (buckets []cephcluster.Bucket) {
 	return buckets
 }
 
-// domainOf returns an OSD's zone, or else its CRUSH host.
+// domainOf returns an OSD's zone if there are several, or else its CRUSH host.
 func (p *pass) domainOf(o *OSD) (name string) {
 	for _, b := range p.bucketsOf(o) {
-		if b.Type == "host" || b.Type == "zone" {
+		isOtherZone := func(n cephadmin.TreeNode) bool { return n.Type == "zone" && n.Name != b.Name }
+		if b.Type == "host" || b.Type == "zone" && slices.ContainsFunc(p.tree.Nodes, isOtherZone) {
 			name = b.Name
 		}
 	}

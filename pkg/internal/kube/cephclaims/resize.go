@@ -139,12 +139,9 @@ func (p *pass) advanceResizes(ctx context.Context) (failed error) {
 			now = usage[i]
 		}
 		next, wait := o.nextResize(storage.Bytes(now.KB)*storage.KiB, storage.Bytes(now.UsedKB)*storage.KiB)
-		var err error
-		if next.Phase == phaseVolume {
+		err := p.storeResize(ctx, o, next) // first, because the resizer changes the claim at once
+		if err == nil && next.Phase != phaseApproved {
 			err = p.enlarge(ctx, o.Data, next.Size)
-		}
-		if err == nil {
-			err = p.storeResize(ctx, o, next)
 		}
 		failed, waits = cmp.Or(failed, err), append(waits, o.String()+" "+wait)
 	}
