@@ -33,7 +33,7 @@ func TestConvertPrintsOnlyManifestsToStandardOutput(t *testing.T) {
 
 func TestConvertPrintsNoManifestsAfterARefusal(t *testing.T) {
 	const sample = rookSamples + "6-what-cannot-be-converted.yaml"
-	if out, report, code := runConvertWith("", "-f", sample); code != 1 || out != "" || strings.Count(report, ": refused: ") != 4 {
+	if out, report, code := runConvertWith("", "-f", sample); code != 1 || out != "" || strings.Count(report, ": refused: ") != 5 {
 		t.Errorf("exit %d\n%s\n%s", code, out, report)
 	}
 	out, report, code := runConvertWith("", "-f", sample, "-o", "json")

@@ -53,6 +53,8 @@ type Facts struct {
 	NoPlacement bool
 	// SharedNodes lists the nodes on which portable OSDs run together, if that puts several copies on one node.
 	SharedNodes []string
+	// Portable is true if the cluster has had portable OSDs when its CRUSH map was last read.
+	Portable bool
 }
 
 // Probe is the result of a recent small read and write.

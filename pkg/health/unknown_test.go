@@ -17,10 +17,11 @@ type world struct {
 	size         int
 	down         bool // osd.0 is down
 	hidden       []int
+	portable     bool
 }
 
 func randomWorld(r *rand.Rand) world {
-	w := world{size: 1 + r.IntN(4), down: r.IntN(4) == 0}
+	w := world{size: 1 + r.IntN(4), down: r.IntN(4) == 0, portable: r.IntN(4) == 0}
 	hosts := 1 + r.IntN(4)
 	for range w.size + r.IntN(2) {
 		host := fmt.Sprint("h", r.IntN(hosts))
@@ -52,6 +53,9 @@ func (w world) facts() health.Facts {
 	if w.down {
 		f.PGs[0].State = "active+undersized+degraded"
 	}
+	if f.Portable = w.portable; w.portable && p.OnHost > 1 {
+		f.SharedNodes = w.hosts[:1]
+	}
 	f.Pools = []health.Pool{p}
 	return f
 }
@@ -65,15 +69,15 @@ type loss struct {
 func losses() []loss {
 	return []loss{
 		{[]string{"OSD.Disk", "OSD.DiskUnknown", "Pool.OnDisk"}, func(*health.Facts) {}}, // see world.hidden
-		{[]string{"Facts.Known", "Facts.Codes", "Facts.OSDs", "Facts.Pools"}, func(f *health.Facts) { *f = health.Facts{} }},
+		{[]string{"Facts.Known", "Facts.Codes", "Facts.OSDs", "Facts.Pools", "Facts.Portable"}, func(f *health.Facts) { *f = health.Facts{} }},
 		{[]string{"Facts.Probe"}, func(f *health.Facts) { f.Probe = health.ProbeMissing }},
 		{[]string{"Facts.NoManager"}, func(f *health.Facts) { f.NoManager = true }},
 		{[]string{"Facts.PGs"}, func(f *health.Facts) { f.PGs = nil }},
 		{[]string{"PGs.State", "PGs.Count"}, func(f *health.Facts) { f.PGs = []health.PGs{{State: "unknown", Count: 8}} }},
 		{
-			[]string{"Facts.NoPlacement", "Facts.Raises", "OSD.Host", "OSD.Weightless", "Pool.OnHost", "Pool.HostSpare"},
+			[]string{"Facts.NoPlacement", "Facts.Raises", "Facts.SharedNodes", "OSD.Host", "OSD.Weightless", "Pool.OnHost", "Pool.HostSpare"},
 			func(f *health.Facts) {
-				f.NoPlacement, f.Raises = true, nil
+				f.NoPlacement, f.Raises, f.SharedNodes = true, nil, nil
 				for i := range f.OSDs {
 					f.OSDs[i].Host, f.OSDs[i].Weightless = "", false
 				}

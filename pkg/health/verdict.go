@@ -112,6 +112,8 @@ func (f Facts) data() Finding {
 	}
 	copies := f.copies()
 	switch {
+	case f.Portable && f.NoPlacement:
+		return Finding{Key: DataUnknown, Text: "unknown: the nodes of the portable OSDs' copies could not be determined"}
 	case len(f.SharedNodes) > 0:
 		return Finding{Key: DataSharedNode, Text: "present, with reduced redundancy: several copies are on " + list("node", f.SharedNodes)}
 	case f.sharesDisks():

@@ -135,6 +135,7 @@ func alertCases() []alertCase {
 		{"a volume has no inodes", "HoldfastVolumeFull", codes.VolumeFull, volumeHas(csiclient.Space{Total: 1000, Free: 900, Inodes: 50})},
 		{"a volume has a tenth left", "", "", volumeHas(csiclient.Space{Total: 1000, Free: 100})},
 		{"PGs lack copies", "HoldfastRedundancyLow", codes.DataDegraded, cephSays("PG_DEGRADED")},
+		{"copies share a node", "HoldfastRedundancyLow", codes.CopiesShareNode, func(c *scene) { c.seen.Copies.SharedNodes = []string{"n1"} }},
 		{"an array is rebuilt", "HoldfastRedundancyLow", codes.ArrayDegraded, func(c *scene) {
 			c.sight.Arrays = []agent.ArraySight{
 				{Stack: "media", Name: "a", Runs: true, Array: md.Array{Disks: 3, Degraded: 1, Action: "recover", Done: 1, Total: 4}},

@@ -26,7 +26,7 @@ func IsClaimHost(host string) bool { return strings.HasPrefix(host, claimHostPre
 
 // useRealNodes recounts the copies by the nodes on which the portable OSDs have last started. CRUSH cannot keep their copies apart.
 func (found *Copies) useRealNodes(ctx context.Context, c cephadmin.Conn, now placement.Cluster) error {
-	if !slices.ContainsFunc(slices.Collect(maps.Values(found.Hosts)), IsClaimHost) {
+	if !found.portable {
 		return nil
 	}
 	byCRUSH, crushHosts := found.OnHost, maps.Clone(found.Hosts)

@@ -38,6 +38,7 @@ type Copies struct {
 	Domains map[string]string
 	// SharedNodes lists the nodes that run several CRUSH hosts, if that puts more copies on one node than a pool's rule allows.
 	SharedNodes []string
+	portable    bool // see health.Facts
 
 	at    time.Time
 	epoch int
@@ -52,12 +53,12 @@ func (o *Observer) copies(ctx context.Context, c ceph.Cluster, s Snapshot) Copie
 	}
 	maps, err := dumps.Maps(ctx, c)
 	if err != nil {
-		return Copies{Err: err}
+		return Copies{Err: err, portable: last.portable}
 	}
 	found := Copies{at: time.Now(), epoch: s.OSDMap.Epoch, Hosts: map[int]string{}}
 	for osd := range maps.OSDs.OSDs {
 		if host := maps.Crush.Holder(crush.ItemID(osd)); host != nil {
-			found.Hosts[osd] = host.Name
+			found.Hosts[osd], found.portable = host.Name, found.portable || IsClaimHost(host.Name)
 		}
 	}
 	for _, osd := range maps.Weightless() {

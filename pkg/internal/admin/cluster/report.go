@@ -317,7 +317,8 @@ func (e Evidence) facts(checks []localapi.Check) health.Facts {
 // Facts returns the input for package health. It does not fill in the Codes field.
 func (s Snapshot) Facts(probe health.Probe) health.Facts {
 	f := health.Facts{Known: !s.Stale(), Raises: s.Copies.Raises, Probe: probe, NoManager: !s.Status.MgrMap.Available}
-	f.NoPlacement, f.SharedNodes = s.Copies.Err != nil && s.Copies.OnHost == nil, s.Copies.SharedNodes
+	f.NoPlacement = s.Copies.Err != nil && (s.Copies.OnHost == nil || s.Copies.portable)
+	f.Portable, f.SharedNodes = s.Copies.portable, s.Copies.SharedNodes
 	for _, osd := range s.OSDMap.OSDs {
 		disks, inspected := s.OSDDisks[osd.ID]
 		f.OSDs = append(f.OSDs, health.OSD{
