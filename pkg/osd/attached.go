@@ -3,13 +3,11 @@ package osd
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"strconv"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
@@ -172,30 +170,6 @@ func (a Attached) Open(ctx context.Context) error {
 		return err
 	}
 	return a.node().prime(ctx, a.ID, device)
-}
-
-// keyRelease is the key in the label with the newest Ceph release that has opened the store.
-const keyRelease = "holdfast_release"
-
-// admitRelease is cephd.AdmitRelease for an OSD that has no directory on a node.
-func (a Attached) admitRelease(ctx context.Context, device string) error {
-	installed, err := daemon.Installed(ctx, a.Run)
-	if err != nil {
-		return err
-	}
-	var labels map[string]map[string]any
-	result, err := a.Run.Run(ctx, command.Cmd{Name: "ceph-bluestore-tool", Args: []string{"show-label", "--dev", device}})
-	if err != nil || json.Unmarshal(result.Stdout, &labels) != nil { // the output can contain a key
-		return fmt.Errorf("ceph-bluestore-tool cannot read the label of %s", name(a.ID))
-	}
-	recorded, _ := strconv.Atoi(fmt.Sprint(labels[device][keyRelease])) // 0 before the first start
-	if reason := installed.WhyNotAfter(0, recorded); reason != "" {
-		return fault.New(fault.Precondition, "refusing to open the store of %s: %s", name(a.ID), reason)
-	}
-	if recorded == installed.Major {
-		return nil
-	}
-	return a.node().setLabelKey(ctx, device, keyRelease, strconv.Itoa(installed.Major))
 }
 
 // Expand extends an open OSD to its whole device, unless the OSD already fills a volume of the given size.

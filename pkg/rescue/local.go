@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
 )
 
 // The methods in this file are for a caller on the node itself, because a single-machine cluster has no operator.
@@ -31,8 +32,8 @@ func (n *Node) Gather(ctx context.Context, list []OSD) (database string, failed 
 
 // WhyNotOpen returns why the installed release of Ceph must not open an OSD's store, or "".
 func (n *Node) WhyNotOpen(ctx context.Context, o OSD, installed daemon.Version) string {
-	required := n.requiredRelease(ctx, o)
-	return installed.WhyNotAfter(required, required)
+	label, _ := osd.ReadReleases(ctx, n.Runner, o.Device) // no tool opens a store without a label
+	return label.WhyNot(installed)
 }
 
 // Prime creates an OSD's data directory from the label of its device, and links it to o.Device.

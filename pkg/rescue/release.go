@@ -1,16 +1,13 @@
 package rescue
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
-	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
 )
 
 // errRelease aborts a collection if the installed Ceph release must not open an OSD's store. Skipping that OSD would be wrong, because an
@@ -67,23 +64,10 @@ func (n *Node) checkOSDRelease(ctx context.Context, o OSD, id int) error {
 	if err != nil {
 		return err
 	}
-	required := n.requiredRelease(ctx, o)
-	if reason := installed.WhyNotAfter(cmp.Or(required, recorded), max(required, recorded)); reason != "" {
+	label, _ := osd.ReadReleases(ctx, n.Runner, o.Device) // the label survives the loss of the node's directories
+	label.Opened = max(label.Opened, recorded)
+	if reason := label.WhyNot(installed); reason != "" {
 		return fmt.Errorf("%w. The store of %s was not opened: %s", errRelease, r.Name(), reason)
 	}
 	return cephd.AdmitRelease(ctx, n.Runner, n.Paths, r)
-}
-
-// requiredRelease reads require_osd_release from a disk's label, which survives the loss of the node's directories. It returns 0 if the
-// release is unknown.
-func (n *Node) requiredRelease(ctx context.Context, o OSD) (release int) {
-	var labels map[string]struct {
-		Release string `json:"require_osd_release"`
-	}
-	// The output contains the OSD's key, so it must never be included in an error.
-	result, err := n.Runner.Run(ctx, command.Cmd{Name: "ceph-bluestore-tool", Args: []string{"show-label", "--dev", o.Device}})
-	if err == nil && json.Unmarshal(result.Stdout, &labels) == nil {
-		release, _ = strconv.Atoi(labels[o.Device].Release) // an OSD that has never run has no recorded release
-	}
-	return release
 }

@@ -19,6 +19,7 @@ import (
 type tools struct {
 	release int
 	label   string
+	newest  string // in the label of an OSD on a claim
 	opened  bool
 }
 
@@ -27,7 +28,7 @@ func (c *tools) Run(_ context.Context, cmd command.Cmd) (command.Result, error) 
 	case "--version":
 		return command.Result{Stdout: fmt.Appendf(nil, "ceph version %d.2.1", c.release)}, nil
 	case "show-label":
-		return command.Result{Stdout: fmt.Appendf(nil, `{"disk": {"require_osd_release": %q}}`, c.label)}, nil
+		return command.Result{Stdout: fmt.Appendf(nil, `{"disk": {"require_osd_release": %q, "holdfast_release": %q}}`, c.label, c.newest)}, nil
 	case "prime-osd-dir":
 		return command.Result{}, os.WriteFile(filepath.Join(cmd.Args[slices.Index(cmd.Args, "--path")+1], "whoami"), []byte("0"), 0o600)
 	}
@@ -81,5 +82,12 @@ func TestAWrongReleaseOpensNoOSD(t *testing.T) {
 		if !errors.Is(err, test.want) || ceph.opened != (test.want == nil) {
 			t.Errorf("%+v: opened %v, %+v, %v", test, ceph.opened, done, err)
 		}
+	}
+}
+
+func TestAnOlderReleaseDoesNotOpenAClaimDuringAnUpgrade(t *testing.T) {
+	ceph := &tools{release: 18, label: "18", newest: "20"}
+	if _, err := nodeWith(t, ceph, "other", "").collect(t.Context(), Collection{Name: "c"}); !errors.Is(err, errRelease) || ceph.opened {
+		t.Errorf("opened %v, %v", ceph.opened, err)
 	}
 }
