@@ -125,7 +125,7 @@ func (n *Node) stop(ctx context.Context, id int) error {
 	})
 }
 
-// purge removes the OSD from the cluster. The command goes through the manager, which checks once more that removing the OSD is safe.
+// purge removes the OSD from the cluster. It checks again that this is safe, now that the OSD has stopped.
 func (n *Node) purge(ctx context.Context, r Removal) error {
 	if r.Lost {
 		return n.giveUp(ctx, r)

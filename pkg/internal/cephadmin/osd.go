@@ -149,7 +149,8 @@ func OSDOut(ctx context.Context, c Conn, id int) error { return mon(ctx, c, "osd
 // OSDDown marks an OSD down. An OSD that is running marks itself up again, and all its PGs peer.
 func OSDDown(ctx context.Context, c Conn, id int) error { return mon(ctx, c, "osd down", oneOSD(id)) }
 
-// OSDPurge removes an OSD from the cluster. It goes through the manager, which checks again that this is safe.
+// OSDPurge removes an OSD from the cluster. The caller must have checked that it is safe to destroy: the manager treats
+// yes_i_really_mean_it as force.
 func OSDPurge(ctx context.Context, c Conn, id int) error {
 	return mgr(ctx, c, "osd purge", args{"id": id, "yes_i_really_mean_it": true})
 }
@@ -159,8 +160,8 @@ func OSDDestroy(ctx context.Context, c Conn, id int) error {
 	return mgr(ctx, c, "osd destroy", args{"id": id, "yes_i_really_mean_it": true})
 }
 
-// OSDGiveUp is like OSDDestroy if keepID is set, and otherwise like OSDPurge. It skips the manager's check, which fails while any PG lacks
-// the OSD's copy. The monitors still refuse an OSD that is up.
+// OSDGiveUp is OSDDestroy if keepID is set, and otherwise OSDPurge, for an OSD whose copies may not have been restored. The monitors
+// refuse an OSD that is up.
 func OSDGiveUp(ctx context.Context, c Conn, id int, keepID bool) error {
 	prefix := "osd purge"
 	if keepID {
