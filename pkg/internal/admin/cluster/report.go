@@ -283,8 +283,17 @@ func (e Evidence) verdictChecks(v health.Verdict) []localapi.Check {
 		return []localapi.Check{
 			{Code: string(codes.DataUnknown), Severity: string(health.Warn), Message: "the state of the data is " + v.Data.Text},
 		}
+	case !e.Starting && e.Snapshot.hasOnlyNewOSDs():
+		return []localapi.Check{{
+			Code: string(codes.OSDDown), Severity: string(health.Warn), Action: e.action(codes.OSDDown), Message: "no OSD has started yet",
+		}}
 	}
 	return nil
+}
+
+// hasOnlyNewOSDs reports whether there are OSDs, and none has ever run. Ceph does not report such OSDs as down.
+func (s Snapshot) hasOnlyNewOSDs() bool {
+	return len(s.OSDMap.OSDs) > 0 && !slices.ContainsFunc(s.OSDMap.OSDs, func(o cephadmin.OSD) bool { return o.Up == 1 || o.UpFrom > 0 })
 }
 
 // infoChecks returns the informational checks, which do not affect the health level.

@@ -4,8 +4,11 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -62,5 +65,17 @@ func TestASelfClearingWarningHidesNoOtherNextStep(t *testing.T) {
 		if got := nextStep(checks); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestAClusterWhoseOSDsHaveNeverStartedIsNotHealthy(t *testing.T) {
+	e := Evidence{Snapshot: Snapshot{At: time.Now()}}
+	e.Snapshot.OSDMap.OSDs = []cephadmin.OSD{{In: 1}, {ID: 1, In: 1}}
+	if got := e.Report(); got.Health != health.Warn || got.Checks[0].Code != string(codes.OSDDown) {
+		t.Errorf("got %+v", got)
+	}
+	e.Snapshot.OSDMap.OSDs[0].Up = 1
+	if got := e.Report(); got.Health != health.OK {
+		t.Errorf("with one OSD up: %+v", got)
 	}
 }
