@@ -206,7 +206,7 @@ func TestASelectionThatIsTakenBackReachesTheAgentsAndRemovesNoOSD(t *testing.T) 
 	}
 }
 
-func TestWhatWasSeenLastHoldsWhileTheMonitorsDoNotAnswer(t *testing.T) {
+func TestTheCapacityRemainsButTheOSDsAreUnknownWithoutMonitors(t *testing.T) {
 	cluster, status := &v1alpha1.CephCluster{}, &v1alpha1.CephClusterStatus{}
 	seen := observed("a").withOSDs("n1", "n2")
 	seen.Usable = 95 * storage.GiB
@@ -214,7 +214,7 @@ func TestWhatWasSeenLastHoldsWhileTheMonitorsDoNotAnswer(t *testing.T) {
 	for _, s := range []observation{{Err: errors.New("the monitors do not answer")}, {}} {
 		setDaemonStatus(status, cluster, 1, s, nil, "")
 		setHealthStatus(status, cluster, evaluateHealth(cluster, s, nil))
-		if status.Usable != "95 GiB" || status.OSDs != "2/2" || status.Mons != "0/1" || status.Health != "HEALTH_UNKNOWN" {
+		if status.Usable != "95 GiB" || status.OSDs != "?/2" || status.Mons != "0/1" || status.Health != "HEALTH_UNKNOWN" {
 			t.Errorf("after %+v the status is %+v", s, status)
 		}
 	}

@@ -137,7 +137,7 @@ func (c *clusterReconciler) reconcileRescue(cluster *v1alpha1.CephCluster, objec
 			defer cancel()
 			return r.run(ctx)
 		}, func() { c.observer.notify(c.lifetime, name) })
-	status.Task, status.Mons = "the monitors are being restored", ""
+	status.Task, status.Mons, status.OSDs = "the monitors are being restored", "", withUnknownUp(status.OSDs)
 	waits := status.Task
 	if err != nil {
 		waits = err.Error()

@@ -31,6 +31,7 @@ func setDaemonStatus(
 	}
 	quorum := len(seen.Status.Quorum)
 	status.Mons = fmt.Sprintf("%d/%d", quorum, monitors)
+	status.OSDs = withUnknownUp(status.OSDs)
 	if !seen.At.IsZero() { // otherwise keep the previous figures
 		status.OSDs, status.Ceph = fmt.Sprintf("%d/%d", seen.UpOSDs(), seen.totalOSDs()), seen.Versions
 		status.DisksLeft, status.Usable, status.Used = slices.Concat(markAwaitingApproval(cluster, seen.Agents), skipped), "", ""
@@ -63,6 +64,14 @@ func setDaemonStatus(
 		r = whyNoOSDs(cluster, status.DisksLeft, approval)
 	}
 	setReady(&status.Conditions, cluster.Generation, r)
+}
+
+// withUnknownUp turns "3/3" into "?/3". Only the monitors know which OSDs are up.
+func withUnknownUp(osds string) string {
+	if _, total, _ := strings.Cut(osds, "/"); total != "" && total != "0" {
+		return "?/" + total
+	}
+	return osds
 }
 
 func whyNoOSDs(cluster *v1alpha1.CephCluster, left []v1alpha1.DiskLeft, approval string) readiness {
