@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -72,6 +71,6 @@ func deadNodeStep(node fleet.Member) string {
 	if node.Taken {
 		return step
 	}
-	return fmt.Sprintf("%s. If it is powered off and its pods must move, run `kubectl taint nodes %s %s`, and remove the taint "+
-		"when it is back", step, shell.Quote(node.Name), shell.Quote(corev1.TaintNodeOutOfService+"=nodeshutdown:NoExecute"))
+	return fmt.Sprintf("%s. If it is powered off and its pods must move, run `%s`, and remove the taint when it is back",
+		step, cephclaims.OutOfServiceCommand(node.Name))
 }

@@ -397,12 +397,15 @@ func Note(from, to Copies) string {
 
 // MostOnHost returns, by pool ID, the highest number of copies or shards that any PG has on a single host.
 func (c Cluster) MostOnHost() (map[int64]int, error) {
-	return c.MostTogether(func(osd int) string {
-		if b := c.Crush.Holder(crush.ItemID(osd)); b != nil {
-			return b.Name
-		}
-		return "no host"
-	})
+	return c.MostTogether(c.hostName)
+}
+
+// hostName returns the bucket that contains an OSD. OSDs outside of any bucket share a name that no bucket can have.
+func (c Cluster) hostName(osd int) string {
+	if b := c.Crush.Holder(crush.ItemID(osd)); b != nil {
+		return b.Name
+	}
+	return "no host"
 }
 
 // MostTogether returns, by pool, the highest number of copies that any PG has in a single group of OSDs. An OSD whose group is "" forms a

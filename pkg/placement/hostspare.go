@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
@@ -20,12 +19,7 @@ type HostSpare struct {
 // HostSpares returns the HostSpare of each pool, by pool ID. It uses the acting sets, so an OSD that is down or is still being backfilled
 // does not count as a copy. OSDs outside of any bucket count as one host.
 func (c Cluster) HostSpares() (map[int64]HostSpare, error) {
-	return c.HostSparesBy(func(osd int) string {
-		if b := c.Crush.Holder(crush.ItemID(osd)); b != nil {
-			return b.Name
-		}
-		return ""
-	})
+	return c.HostSparesBy(c.hostName)
 }
 
 // HostSparesBy is like HostSpares, for OSDs whose machines differ from their CRUSH hosts.

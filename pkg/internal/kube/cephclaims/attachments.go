@@ -39,8 +39,12 @@ func (c *Claims) DescribeStuck(ctx context.Context, api client.Reader, nodes []f
 		if i < 0 {
 			return text + "That node was deleted: make sure that it is powered off. Kubernetes detaches the volume within about 7 minutes", nil
 		}
-		return text + fmt.Sprintf("That node is not ready: bring it back, or power it off and then run `kubectl taint nodes %s %s`",
-			shell.Quote(node), shell.Quote(corev1.TaintNodeOutOfService+"=nodeshutdown:NoExecute")), nil
+		return text + "That node is not ready: bring it back, or power it off and then run `" + OutOfServiceCommand(node) + "`", nil
 	}
 	return "", nil
+}
+
+// OutOfServiceCommand returns the command that makes Kubernetes detach the volumes of a dead node.
+func OutOfServiceCommand(node string) string {
+	return "kubectl taint nodes " + shell.Quote(node) + " " + shell.Quote(corev1.TaintNodeOutOfService+"=nodeshutdown:NoExecute")
 }

@@ -149,7 +149,7 @@ func (w Owner) findClass(ctx context.Context, name *string) (found *storagev1.St
 	switch {
 	case found != nil:
 	case name == nil: // the claim would get a default class that appears later, which may be this cluster's own
-		err = fault.New(fault.Precondition, "there is no default StorageClass: set storageClassName")
+		err = fault.New(fault.Precondition, "Kubernetes has no default StorageClass: set storageClassName")
 	case *name != "":
 		err = fault.New(fault.Precondition, "the StorageClass %s does not exist: create it, or correct storageClassName", *name)
 	}
