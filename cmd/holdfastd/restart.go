@@ -59,8 +59,8 @@ func (r restarter) run(ctx context.Context) error {
 	left, err := replaced.Find(r.program)
 	for _, p := range left {
 		what := "restart it when you can"
-		if p.Role() == "attach" {
-			what = "not restarted, because it serves attached volumes; `holdfast down` or a reboot stops it"
+		if serves := map[string]string{"attach": "attached volumes", "shares": "the shares"}[p.Role()]; serves != "" {
+			what = "not restarted, because it serves " + serves + "; `holdfast down` or a reboot stops it"
 		}
 		fmt.Fprintf(r.out, "still running the old binary: holdfastd %s (PID %d): %s\n", p.Role(), p.PID, what)
 	}

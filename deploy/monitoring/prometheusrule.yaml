@@ -127,19 +127,23 @@ spec:
           "HF-MGR-DOWN" }}The supervisor restarts the manager within seconds. If the
           manager keeps exiting, its log names the reason.{{ else if eq $labels.code
           "HF-ADDRESS-LOST" }}Give the machine its old address again, or move the
-          cluster: `holdfast down`, then `holdfast up --ceph-addr NEWADDRESS`.{{ end
-          }}'
+          cluster: `holdfast down`, then `holdfast up --ceph-addr NEWADDRESS`.{{ else
+          if eq $labels.code "HF-SHARE-DOWN" }}Fix the cause in the message; the servers
+          are restarted automatically. If their machine is down, start it, or let
+          another one take over with `holdfast share address`.{{ end }}'
         impact: '{{ if eq $labels.code "HF-MDS-DOWN" }}CephFS volumes hang until a
           server is active again. RBD volumes work.{{ else if eq $labels.code "HF-CSI-DOWN"
           }}Volumes cannot be created, mounted or unmounted. Mounted volumes work.{{
           else if eq $labels.code "HF-MGR-DOWN" }}Reads and writes work. CephFS volumes
           cannot be created or deleted, and statistics do not change.{{ else if eq
           $labels.code "HF-ADDRESS-LOST" }}Volumes and buckets do not work. The stored
-          data is unchanged.{{ end }}'
+          data is unchanged.{{ else if eq $labels.code "HF-SHARE-DOWN" }}The share''s
+          clients wait or get errors. The volume''s data is unchanged.{{ end }}'
         runbook_url: '{{ if eq $labels.code "HF-MDS-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mds-down{{
           else if eq $labels.code "HF-CSI-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-csi-down{{
           else if eq $labels.code "HF-MGR-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mgr-down{{
           else if eq $labels.code "HF-ADDRESS-LOST" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-address-lost{{
+          else if eq $labels.code "HF-SHARE-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-share-down{{
           end }}'
         summary: '{{ if eq $labels.code "HF-MDS-DOWN" }}The metadata server of CephFS
           is not active, the file system is damaged or missing, or it has fewer servers
@@ -147,8 +151,10 @@ spec:
           should be running, but its socket does not respond.{{ else if eq $labels.code
           "HF-MGR-DOWN" }}No manager daemon is active.{{ else if eq $labels.code "HF-ADDRESS-LOST"
           }}The machine no longer has the IP address on which the cluster of `holdfast
-          up` listens.{{ end }}'
-      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-MDS-DOWN|HF-CSI-DOWN|HF-MGR-DOWN|HF-ADDRESS-LOST"})
+          up` listens.{{ else if eq $labels.code "HF-SHARE-DOWN" }}The server of an
+          SMB or NFS share does not respond, is starting, or cannot be checked.{{
+          end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-MDS-DOWN|HF-CSI-DOWN|HF-MGR-DOWN|HF-ADDRESS-LOST|HF-SHARE-DOWN"})
         > 0
       for: 5m
       labels:

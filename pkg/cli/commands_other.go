@@ -46,6 +46,7 @@ func coordinatorCommand() *cobra.Command { return linuxOnly("coordinator") }
 func notifyCommand() *cobra.Command      { return linuxOnly("notify") }
 func supportCommand() *cobra.Command     { return linuxOnly("support") }
 func backupCommand() *cobra.Command      { return linuxOnly("backup", "backups") }
+func shareCommand() *cobra.Command       { return linuxOnly("share", "shares") }
 func bucketCommand() *cobra.Command      { return linuxOnly("bucket") }
 func disksCommand() *cobra.Command       { return linuxOnly("disks") }
 func osdCommand() *cobra.Command         { return linuxOnly("osd") }

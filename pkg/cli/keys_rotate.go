@@ -85,6 +85,7 @@ func keptSecrets(holdfast string) (list []keptSecret) {
 			"that matter to new encrypted volumes"},
 		{"the LUKS keys of encrypted OSDs", "replace one OSD after another: `{} osd remove ID`, then `{} osd prepare DISK --encrypt`"},
 		{"the keys of S3 users", "run `{} bucket user rotate NAME` for each user of `{} bucket user list`"},
+		{"the passwords of SMB users", "run `{} share user password NAME` for each"},
 		{"the passwords and logins of backup targets", "change the logins at the provider, and run `{} backup target add` for a new repository"},
 		{"the secrets of notification targets", "revoke them at the provider, and run `{} notify add` again"},
 		{"the logins of the web page", "run `{} ui logout --all`"},

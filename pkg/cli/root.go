@@ -97,7 +97,8 @@ func New(streams Streams, version string) *cobra.Command {
 		addGroup(root, groupCluster, clusterOnly(tool))
 	}
 	addGroup(root, groupCluster, notifyCommand(), supportCommand())
-	addGroup(root, groupVolumes, volumeCommand(), clusterOnly(backupCommand()), clusterOnly(bucketCommand()), imageCommand())
+	addGroup(root, groupVolumes, volumeCommand(), clusterOnly(shareCommand()), clusterOnly(backupCommand()), clusterOnly(bucketCommand()),
+		imageCommand())
 	addGroup(root, groupDisks, disksCommand(), clusterOnly(osdCommand()), agentCommand())
 	addGroup(root, groupPlans, addPlanNamespaceFlag(planCommand()), clusterOnly(policyCommand()))
 	addGroup(root, groupCalculators, layoutCommand(), placementCommand(), crushCommand(), convertCommand())

@@ -38,6 +38,9 @@ func volumeUnpublish() *cobra.Command {
 				if err != nil {
 					return cmp.Or(volumeapi.Incomplete(inventory.Problems), err)
 				}
+				if err := requireUnshared(cmd, r.Name, node.ID); err != nil { // this command cannot fence a share's servers
+					return err
+				}
 				out := cmd.ErrOrStderr()
 				fmt.Fprintf(out, "~ volume %s: detach from node %s (attached since %s)\n",
 					r.Name, node.ID, node.Since.Format("2006-01-02 15:04"))

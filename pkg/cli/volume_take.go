@@ -180,8 +180,8 @@ func memberVolumeTable(list []csiclient.Volume, member string) *Table {
 
 // requireUnattached refuses a volume that any node has attached.
 func requireUnattached(ctx context.Context, cmd *cobra.Command, c *csiclient.Client, v csiclient.Volume) error {
-	if len(v.Nodes) == 0 {
-		return nil
+	if err := requireUnshared(cmd, v.Name, v.Nodes...); err != nil || len(v.Nodes) == 0 {
+		return err
 	}
 	words := volumeWords(ctx, c, v)
 	if others, _ := c.OtherNodes(ctx, v); len(others) > 0 { // without this node's ID, the general message applies

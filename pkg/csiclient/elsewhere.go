@@ -7,6 +7,9 @@ import (
 	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
+
+	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 var (
@@ -53,4 +56,14 @@ func MachineNames(nodes ...string) []string {
 		}
 	}
 	return names
+}
+
+// PublishTo publishes a file system volume to a user that does not mount it through a node service, so that the volume counts as in use.
+// It returns the volume's path if that differs from the path in its context.
+func (c *Client) PublishTo(ctx context.Context, v Volume, node storage.NodeID) (moved string, err error) {
+	published, err := c.controller(v.Driver).ControllerPublishVolume(ctx, &csi.ControllerPublishVolumeRequest{
+		VolumeId: v.ID, NodeId: string(node), VolumeCapability: capability(v.Driver, false, "", false), VolumeContext: v.Context,
+		Secrets: c.secrets["ControllerPublishVolumeSecret"],
+	})
+	return published.GetPublishContext()[volumeid.PublishPath], wrapRPCError("publish volume "+v.Name, err)
 }

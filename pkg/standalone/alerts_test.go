@@ -151,6 +151,7 @@ func alertCases() []alertCase {
 		{"the balancer is on", "HoldfastCoordinators", codes.BalancerOn, func(c *scene) { c.member.balancer = "on" }},
 		{"a certificate ends", "HoldfastCertificateExpires", codes.CertificateExpires, func(c *scene) { c.agent.Expires = time.Now }},
 		{"a backup fails", "HoldfastBackup", codes.BackupFailed, backupsHave(codes.BackupFailed)},
+		{"a share is down", "HoldfastServiceDown", codes.ShareDown, func(c *scene) { c.s.shares = stoppedShares{c.s.shares} }},
 		{"a backup is late", "HoldfastBackup", codes.BackupLate, backupsHave(codes.BackupLate)},
 		{"the test of a backup fails", "HoldfastBackup", codes.BackupTestFailed, backupsHave(codes.BackupTestFailed)},
 		{"a volume was wiped", "HoldfastBackup", codes.BackupEmpty, backupsHave(codes.BackupEmpty)},
@@ -168,6 +169,12 @@ type troubledBackups struct {
 func (b troubledBackups) Status() ([]localapi.Protected, []localapi.Check) {
 	return []localapi.Protected{{Volume: "data", Type: "rbd", Target: "usb"}},
 		[]localapi.Check{{Code: string(b.code), Severity: localapi.HealthWarn}}
+}
+
+type stoppedShares struct{ fileShares }
+
+func (stoppedShares) Checks() []localapi.Check {
+	return []localapi.Check{{Code: string(codes.ShareDown), Severity: localapi.HealthWarn}}
 }
 
 func backupsHave(code codes.Code) func(*scene) {

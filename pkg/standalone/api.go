@@ -99,6 +99,7 @@ func (s *Supervisor) localHandler() http.Handler {
 	s.registerClients(mux)
 	s.registerMachines(mux)
 	s.protection.Register(mux)
+	s.shares.Register(mux)
 	mux.HandleFunc("POST "+localapi.PathYieldAgent, s.processes.handleYieldAgent)
 	mux.Handle("POST "+overview.PathSettings, overview.Handle(s.ui.Change))
 	mux.Handle("POST "+localapi.PathGateway, s.s3)

@@ -84,6 +84,9 @@ func (s *Supervisor) stopAll(ctx context.Context, request localapi.DownRequest) 
 		}
 		s.life.hub().publish(end)
 	}()
+	if err := s.shares.Pause(ctx); err != nil {
+		return fmt.Errorf("stop the shares: %w", err)
+	}
 	for _, group := range s.processes.stopOrder() {
 		if s.isMember() && !request.All && !s.wasRemoved() && isMonitor(group[0].name) {
 			s.follower.awaitTakeover(ctx)
@@ -143,6 +146,9 @@ func (ps *processes) stopOrder() [][]program {
 	}
 	// Stop the agent first, because it starts OSDs.
 	order := append([][]program{{{child.Agent, ps.agentCommand()}}, coordinators}, volumes...)
+	if ps.children.HasRecord(child.Shares) {
+		order = append(order, []program{{child.Shares, ps.sharesCommand()}})
+	}
 	if settings, _ := overview.ReadPageSettings(ps.dir); settings.Listen != "" || ps.children.HasRecord(child.UI) {
 		order = append(order, []program{{child.UI, ps.pageConfig().Command(settings)}})
 	}

@@ -138,11 +138,11 @@ func (ps *processes) stopUnlisted(ctx context.Context, r *roster.Roster, me rost
 	return err
 }
 
-// pause stops Ceph's daemons and the agent. The volumes, the web page and the S3 gateway keep working with the other machines. The
+// pause stops Ceph's daemons and the agent. The volumes, shares, web page and S3 gateway keep working with the other machines. The
 // coordinator keeps running, because the maintenance could otherwise not be ended after another machine has failed.
 func (f *rosterFollower) pause(ctx context.Context) error {
 	isDaemon := func(name string) bool {
-		return !slices.Contains([]string{child.CSI, child.Attach, child.UI, gateway.Ref().Name()}, name) &&
+		return !slices.Contains([]string{child.CSI, child.Attach, child.UI, child.Shares, gateway.Ref().Name()}, name) &&
 			!strings.HasPrefix(name, "coordinator.")
 	}
 	if !f.own.paused.Load() {

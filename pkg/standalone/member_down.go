@@ -141,12 +141,15 @@ func (s *Supervisor) stopOnRequest(ctx context.Context, request stopRequest) (re
 		return response, s.checkMountsForStop(ctx, request.DownRequest)
 	case stageVolumes:
 		s.protection.Interrupt(ctx, backupPause)
+		if err := s.shares.Pause(context.WithoutCancel(ctx)); err != nil {
+			return response, err
+		}
 		if u, err := s.attachments.mountHost().Usage(); err != nil || !u.InUse() {
 			return response, err
 		}
 		return response, s.attachments.stopAndRelease(context.WithoutCancel(ctx), s.processes, request.DownRequest)
 	case stageAbort:
-		if s.state.CSI {
+		if s.shares.Resume(); s.state.CSI {
 			err = s.processes.startCSI(ctx)
 		}
 		return response, err

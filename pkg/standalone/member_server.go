@@ -64,6 +64,7 @@ func (s *Supervisor) peerHandler() http.Handler {
 	machineapi.WipeDisk.Handle(mux, s.wipeOwnDisk)
 	s.rotator.ServePeers(mux)
 	s.network.ServePeers(mux)
+	s.shares.ServePeers(mux)
 	mux.Handle(peerAgentPath+"/", http.StripPrefix(peerAgentPath, s.agentProxy()))
 	return s.member.Serve(mux)
 }

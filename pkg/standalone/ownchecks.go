@@ -49,26 +49,6 @@ func (f facts) deadDiskAction(d deadDisk) string {
 	return fmt.Sprintf("replace %s: %s", d.label, replace)
 }
 
-// fullVolumeChecks reports the mounted volumes whose file systems are running out of space or inodes.
-func (f facts) fullVolumeChecks() (list []localapi.Check) {
-	for _, m := range f.mounts {
-		space := m.Volume.Space
-		if space == nil || !space.IsNearFull() || m.State != csiclient.MountWorks {
-			continue
-		}
-		code, state := codes.VolumeNearFull, "nearly full"
-		if space.IsFull() {
-			code, state = codes.VolumeFull, "full"
-		}
-		list = append(list, localapi.Check{
-			Code: string(code), Severity: localapi.HealthWarn,
-			Message: fmt.Sprintf("volume %q at %s is %s: %s", m.Volume.Name, strings.Join(m.Targets, ", "), state, space),
-			Action:  fmt.Sprintf("delete files, or run `%s`", f.command("volume", "expand", m.Volume.Name, "NEWSIZE")),
-		})
-	}
-	return list
-}
-
 func (f facts) mountChecks() (list []localapi.Check) {
 	for _, m := range f.mounts {
 		check := localapi.Check{Code: string(codes.VolumeDown), Severity: localapi.HealthErr, Message: m.Message()}
@@ -230,3 +210,27 @@ func (f facts) osdDownAction() string {
 
 // command returns a CLI command line that addresses this cluster.
 func (f facts) command(words ...string) string { return datadir.Command(f.dir, words...) }
+
+// fullVolumeChecks reports the mounted volumes whose file systems are running out of space or inodes.
+func (f facts) fullVolumeChecks() (list []localapi.Check) {
+	for _, m := range f.mounts {
+		if m.State == csiclient.MountWorks {
+			list = append(list, f.spaceChecks(m.Volume, "at "+strings.Join(m.Targets, ", "))...)
+		}
+	}
+	return list
+}
+
+func (f facts) spaceChecks(v csiclient.Volume, where string) []localapi.Check {
+	if v.Space == nil || !v.Space.IsNearFull() {
+		return nil
+	}
+	code, state := codes.VolumeNearFull, "nearly full"
+	if v.Space.IsFull() {
+		code, state = codes.VolumeFull, "full"
+	}
+	return []localapi.Check{{
+		Code: string(code), Severity: localapi.HealthWarn, Message: fmt.Sprintf("volume %q %s is %s: %s", v.Name, where, state, v.Space),
+		Action: fmt.Sprintf("delete files, or run `%s`", f.command("volume", "expand", v.Name, "NEWSIZE")),
+	}}
+}

@@ -34,7 +34,7 @@ func (in *installation) secretFiles() rotation.Files {
 func (s *Supervisor) newRotator() *rotation.Rotator {
 	host := &rotationHost{
 		installation: s.installation, life: s.life, processes: s.processes, attachments: s.attachments, access: s.access, s3: s.s3,
-		protection: s.protection, mounts: s.mounts,
+		protection: s.protection, mounts: s.mounts, shares: s.shares,
 	}
 	r := &rotation.Rotator{
 		Files: s.secretFiles(), Name: s.state.NodeName, Address: s.state.Address, FSID: s.state.FSID, Machine: host, Ceph: host, Log: s.tools.Log,
@@ -75,6 +75,7 @@ type rotationHost struct {
 	s3          *gateway.Gateway
 	protection  protection
 	mounts      *mounts.Watch
+	shares      fileShares
 }
 
 func (h *rotationHost) IsUp() bool { return h.life.isUp() }
@@ -125,6 +126,9 @@ func (h *rotationHost) checkNoUpgrade(ctx context.Context) error {
 
 func (h *rotationHost) Pause(ctx context.Context, remount bool) error {
 	h.protection.Interrupt(ctx, backupPause)
+	if err := h.shares.Pause(ctx); err != nil {
+		return err
+	}
 	if err := h.attachments.stopAndRelease(ctx, h.processes, localapi.DownRequest{Force: remount}); err != nil {
 		return err
 	}

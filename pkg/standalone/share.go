@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/floating"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/process"
@@ -162,6 +163,9 @@ func networkAddress(v6 bool) (address, name string, err error) {
 		for _, a := range addresses {
 			prefix, err := netip.ParsePrefix(a.String())
 			if ip := prefix.Addr(); err != nil || i.Flags&net.FlagUp == 0 || !ip.IsGlobalUnicast() || ip.Is6() != v6 {
+				continue
+			}
+			if floating.IsOneOf(prefix, addresses) {
 				continue
 			}
 			if address, name = prefix.Addr().String(), i.Name; bytes.Contains(routes, []byte("\n"+i.Name+"\t00000000\t")) {

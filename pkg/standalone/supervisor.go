@@ -51,6 +51,7 @@ type Supervisor struct {
 	ui          *page.Page
 	notifier    *notify.Notifier
 	protection  protection
+	shares      fileShares
 	rotator     *rotation.Rotator
 
 	// Only a member uses these parts.
@@ -188,7 +189,7 @@ func (s *Supervisor) loops() []func(context.Context) {
 	} else { // among members, the leader does the repairs
 		list = append(list, s.observer.repair)
 	}
-	list = append(list, s.caches.run, s.removeBenchVolumes, s.rotator.Run)
+	list = append(list, s.caches.run, s.removeBenchVolumes, s.rotator.Run, s.shares.Run)
 	return append(list, s.renew, s.s3.Run, s.ui.Run, s.watchHangs, s.watchCertificates, s.protection.Run, s.watchLockedVolumes)
 }
 

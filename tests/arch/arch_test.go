@@ -34,7 +34,8 @@ var layers = [][]string{
 		"pkg/internal/backups/backupjob", "pkg/internal/backups/claimbackup", "pkg/internal/disks/osdfile",
 		"pkg/internal/supervisor/child", "pkg/internal/supervisor/gateway", "pkg/internal/supervisor/listen", "pkg/internal/supervisor/members",
 		"pkg/internal/supervisor/mounts", "pkg/internal/supervisor/page", "pkg/internal/machines/sizing", "pkg/internal/machines/bench",
-		"pkg/internal/supervisor/rotation", "pkg/internal/kube/cephclaims", "pkg/internal/kube/crushlabels"},
+		"pkg/internal/supervisor/rotation", "pkg/internal/kube/cephclaims", "pkg/internal/kube/crushlabels",
+		"pkg/internal/supervisor/shares", "pkg/internal/shares/shareserver"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
@@ -50,12 +51,12 @@ var layers = [][]string{
 		"pkg/internal/certificates/revoked", "pkg/internal/machines/machineapi",
 		"pkg/internal/kube/progress", "pkg/internal/backups/restic", "pkg/internal/disks/osdhold",
 		"pkg/internal/files/filelock", "pkg/internal/files/pathid", "pkg/internal/machines/datadir", "pkg/internal/keys/keyexport",
-		"pkg/internal/supervisor/wait"},
+		"pkg/internal/supervisor/wait", "pkg/internal/shares/shareapi", "pkg/internal/shares/floating"},
 	// Pure: no files, no network, no clock, no randomness.
 	{"csi/capability", "csi/parameter", "csi/topology", "csi/volumeid", "pkg/coordinator/fsm", "pkg/crush", "pkg/disk/signature",
 		"pkg/executor", "pkg/fleet", "pkg/flight", "pkg/health", "pkg/keylock", "pkg/layout", "pkg/obs/alerts", "pkg/obs/codes", "pkg/partition",
 		"pkg/placement", "pkg/placement/osdmap", "pkg/plan", "pkg/poll", "pkg/stack", "pkg/vdisk/content", "pkg/internal/admin/cephjson",
-		"pkg/internal/text/sizes", "pkg/internal/backups/retention", "pkg/internal/admin/cephconf"},
+		"pkg/internal/text/sizes", "pkg/internal/backups/retention", "pkg/internal/admin/cephconf", "pkg/internal/shares/share"},
 	// The domain.
 	{"pkg/fault", "pkg/internal/admin/pgstate", "pkg/internal/text/plural", "pkg/internal/text/shell", "pkg/storage"},
 }
@@ -101,17 +102,25 @@ var neighbours = map[string][]string{
 	"pkg/process":               {"deploy", "csi/attach/keeper", "pkg/replaced", "pkg/rpc/localapi", "pkg/internal/machines/datadir"},
 	"pkg/cephd": { // for the list of monitors, and the daemons' stores and sockets
 		"pkg/operator/pods", "pkg/rescue", "pkg/internal/admin/reconcile", "pkg/internal/machines/roster", "pkg/internal/supervisor/members",
-		"pkg/internal/kube/cephclaims",
+		"pkg/internal/kube/cephclaims", "pkg/internal/shares/shareserver",
 	},
-	"pkg/internal/machines/roster":        {"pkg/internal/supervisor/members", "pkg/internal/supervisor/rotation"},
+	"pkg/internal/machines/roster": {
+		"pkg/internal/supervisor/members", "pkg/internal/supervisor/rotation", "pkg/internal/supervisor/shares",
+	},
+	"pkg/internal/shares/shareserver":     {"pkg/internal/supervisor/shares"},
+	"pkg/internal/supervisor/mounts":      {"pkg/internal/supervisor/shares"},
 	"pkg/internal/admin/reconcile":        {"pkg/internal/supervisor/members"},
 	"pkg/internal/certificates/certstore": {"pkg/internal/supervisor/gateway", "pkg/internal/supervisor/page"},
 	"pkg/internal/webui/uibackend":        {"pkg/internal/supervisor/page"},
 	"pkg/internal/machines/clientfile":    {"pkg/internal/supervisor/mounts"},
-	"pkg/internal/supervisor/child":       {"pkg/internal/supervisor/gateway", "pkg/internal/supervisor/page"},
-	"pkg/internal/supervisor/listen":      {"pkg/internal/supervisor/gateway", "pkg/internal/supervisor/page"},
-	"pkg/internal/supervisor/gateway":     {"pkg/internal/supervisor/members"}, // for the name of its daemon
-	"pkg/rescue":                          {"pkg/operator/pods"},
+	"pkg/internal/supervisor/child": {
+		"pkg/internal/supervisor/gateway", "pkg/internal/supervisor/page", "pkg/internal/supervisor/shares",
+	},
+	"pkg/internal/supervisor/listen": {
+		"pkg/internal/supervisor/gateway", "pkg/internal/supervisor/page", "pkg/internal/shares/shareserver",
+	},
+	"pkg/internal/supervisor/gateway": {"pkg/internal/supervisor/members"}, // for the name of its daemon
+	"pkg/rescue":                      {"pkg/operator/pods"},
 	"pkg/certs": {
 		"pkg/coordinator/raftnode", "pkg/metrics", "pkg/rpc/coordinatorapi", "pkg/internal/certificates/revoked",
 	},
@@ -120,6 +129,7 @@ var neighbours = map[string][]string{
 	"pkg/rpc/coordinatorapi/coordinatorv1": {"pkg/rpc/coordinatorapi"},
 	"pkg/preflight": { // to check free space, ports and packages
 		"pkg/cephd", "pkg/internal/disks/osdfile", "pkg/internal/supervisor/gateway", "pkg/internal/supervisor/listen",
+		"pkg/internal/shares/shareserver",
 	},
 	"pkg/rpc/unixhttp": {
 		"csi/server", "pkg/metrics", "pkg/rpc/agentapi", "pkg/rpc/localapi", "pkg/rpc/volumeapi", "pkg/internal/webui/overview",
@@ -127,10 +137,10 @@ var neighbours = map[string][]string{
 
 	"pkg/rpc/volumeapi":          {"pkg/csiclient", "pkg/rpc/agentapi", "pkg/internal/webui/overview", "pkg/internal/keys/keyexport"},
 	"pkg/rpc/localapi":           {"pkg/internal/webui/overview", "pkg/internal/machines/machineapi"},
-	"pkg/internal/machines/peer": {"pkg/internal/machines/machineapi"},
+	"pkg/internal/machines/peer": {"pkg/internal/machines/machineapi", "pkg/internal/shares/shareapi"},
 	"pkg/smart":                  {"pkg/internal/webui/overview"},
 	"pkg/internal/admin/cluster": {"pkg/internal/webui/uibackend", "pkg/internal/admin/reconcile", "pkg/internal/supervisor/members",
-		"pkg/internal/supervisor/rotation",
+		"pkg/internal/supervisor/rotation", "pkg/internal/supervisor/shares",
 		"pkg/internal/kube/crushlabels", "pkg/internal/kube/cephclaims"},
 
 	"pkg/internal/machines/sizing": {"pkg/cephd", "pkg/osd", "pkg/preflight", "pkg/internal/supervisor/child"},
@@ -182,6 +192,7 @@ var outside = map[string][]string{
 	"github.com/wneessen/go-mail":      {"pkg/internal/notify"},
 	"github.com/google/cel-go":         {"pkg/internal/kube/rookconvert"},
 	"github.com/hashicorp/vault":       {"csi/kms"},
+	"github.com/brutella/dnssd":        {"pkg/internal/shares/shareserver"},
 	"github.com/ulikunitz/xz":          {"pkg/vdisk/internal/unpack"},
 }
 

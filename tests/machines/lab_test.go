@@ -21,7 +21,7 @@ import (
 // lab is a set of machines on one network switch. Its namespaces have no names, so any number of labs can run concurrently.
 // Methods that fail the test must be called from the goroutine of the test that created the lab.
 type lab struct {
-	t        *testing.T
+	t        testing.TB
 	dir      string // contains one directory for each machine, and the files of the disks
 	self     string // the test binary
 	programs string // the directory of holdfast and holdfastd
@@ -33,7 +33,7 @@ type lab struct {
 }
 
 // newLab boots the machines m1 to mN at 10.77.0.1 to 10.77.0.N, and removes them when the test finishes.
-func newLab(t *testing.T, n int) *lab {
+func newLab(t testing.TB, n int) *lab {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		realceph.Missing(t, "needs root")

@@ -35,6 +35,8 @@ func TestMain(m *testing.M) {
 		err = acceptConnections(os.Args[1])
 	case "capture":
 		err = capturePackets(os.Args[1])
+	case "discoverer":
+		err = discoverShares()
 	case "webhook":
 		err = receiveWebhooks(os.Args[1])
 	default:

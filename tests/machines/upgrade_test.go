@@ -18,7 +18,7 @@ import (
 )
 
 // nextRelease returns the newest release to which the installed Ceph can be upgraded.
-func nextRelease(t *testing.T) int {
+func nextRelease(t testing.TB) int {
 	t.Helper()
 	installed, err := daemon.Installed(t.Context(), command.System{})
 	if err != nil {

@@ -196,6 +196,7 @@ func longParts() []part {
 		onMachines("outages", 36, "-run "+outageTests, "several machines: each one fails, cold boots, second failures, new addresses"),
 		onMachines("departures", 27, "-run "+departureTests, "several machines: they leave, are replaced or reinstalled, or are rescued"),
 		onMachines("keys", 25, "-run "+keyTests, "several machines: power cuts at each stage of `holdfast keys rotate`"),
+		onMachines("shares", 12, "-run "+shareFailoverTests, "the shares also move after a dead supervisor and a shutdown"),
 		onMachines("upgrades", 19, "-run "+upgradeTests, "several machines: upgrades of Ceph under writes; a released cluster grows"),
 		{
 			name: "kept-operator", shows: "a cluster of the released operator, taken over by today's while pods write", minutes: 25, cores: 1,
@@ -228,7 +229,9 @@ func longParts() []part {
 			},
 		},
 		onMachines("machines", 20,
-			"-skip "+strings.Join([]string{outageTests, departureTests, upgradeTests, keptMemberTests, backupTests, randomTests, keyTests}, "|"),
+			"-skip "+strings.Join([]string{
+				outageTests, departureTests, upgradeTests, keptMemberTests, backupTests, randomTests, keyTests, allShareTests,
+			}, "|"),
 			"several machines: joining, the tutorial, commands, mounts and the status on each machine"),
 		{
 			name: "operator-disk", minutes: 14, cores: 1, holds: "kubernetes",

@@ -2,6 +2,9 @@ package main
 
 const incidentTests, randomTests, keyTests = "^TestIncident", "^TestRandom", "^Test(Keys|NetworkEncryption)"
 
+// The tests of SMB and NFS on one machine, on several, and both.
+const shareTests, shareFailoverTests, allShareTests = "^TestShares(Over|With)", "^TestSharesMove", "^TestShares"
+
 // systemParts returns the parts of `make test-system`, which tests every feature of Holdfast once against real systems. Tests that involve
 // repetition, sampling or waiting are in long.go. When CPUs are free, parts start in list order, which is chosen to leave few CPUs idle.
 // They all start after the part that withPrograms adds.
@@ -76,7 +79,15 @@ func systemParts() []part {
 		},
 		{
 			name: "machines", shows: "several machines in namespaces, with power cuts and network faults; backups", minutes: 5, cores: 0.6,
-			run: []command{test("-timeout 30m -skip "+randomTests+"|"+keyTests, "./tests/machines")},
+			run: []command{test("-timeout 30m -skip "+randomTests+"|"+keyTests+"|"+allShareTests, "./tests/machines")},
+		},
+		{
+			name: "shares", shows: "SMB and NFS on one machine, with Samba's and the kernel's clients", minutes: 8, cores: 0.5,
+			run: []command{test("-timeout 30m -run "+shareTests, "./tests/machines")},
+		},
+		{
+			name: "shares-failover", shows: "the shares move to another machine while clients write", minutes: 7, cores: 0.8,
+			run: []command{test("-timeout 30m -run "+shareFailoverTests, "./tests/machines")},
 		},
 		{
 			name: "keys", shows: "new keys after a machine was stolen; the encryption of the network, with a packet capture", minutes: 7, cores: 1,

@@ -3,6 +3,7 @@
 package uml
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -49,6 +50,8 @@ func Missing() string {
 type Network struct {
 	Name string // of the namespace
 	Host string // the host's address in the namespace
+	// Path replaces Name for a namespace that the caller has created. It must have the tap device tap0.
+	Path string
 }
 
 // tap is the tap device's name. It can be constant because each network has its own namespace.
@@ -81,7 +84,7 @@ func (n *Network) Close() error {
 
 // Command returns a command that runs within the namespace.
 func (n *Network) Command(ctx context.Context, name string, args ...string) *exec.Cmd {
-	return exec.CommandContext(ctx, "nsenter", append([]string{"--net=/run/netns/" + n.Name, "--", name}, args...)...)
+	return exec.CommandContext(ctx, "nsenter", append([]string{"--net=" + cmp.Or(n.Path, "/run/netns/"+n.Name), "--", name}, args...)...)
 }
 
 func run(ctx context.Context, argv []string) error {

@@ -61,7 +61,9 @@ func All() []Alert {
 			checks("", codes.DataDamaged, codes.VolumeLost) + "\nor " + volumeLostQuery},
 		{"HoldfastFull", Critical, "1m", []codes.Code{codes.PoolFull, codes.HostFull}, ""},
 		{"HoldfastStorageDown", Critical, "2m", []codes.Code{codes.StackDown, codes.ArrayDown, codes.VolumeDown}, ""},
-		{"HoldfastServiceDown", Critical, "5m", []codes.Code{codes.MDSDown, codes.CSIDown, codes.MgrDown, codes.AddressLost}, ""},
+		{"HoldfastServiceDown", Critical, "5m", []codes.Code{
+			codes.MDSDown, codes.CSIDown, codes.MgrDown, codes.AddressLost, codes.ShareDown,
+		}, ""},
 		{"HoldfastBlind", Critical, "5m", []codes.Code{codes.MonUnreachable, codes.MetricsSilent}, unreachableQuery},
 		{"HoldfastDiskFailing", Warning, "5m", []codes.Code{codes.DiskFailing, codes.DiskGone, codes.OSDDiskDead}, ""},
 		{"HoldfastOSDDown", Warning, "15m", []codes.Code{

@@ -81,6 +81,8 @@ const (
 	BackupTestFailed Code = "HF-BACKUP-TEST-FAILED"
 	BackupEmpty      Code = "HF-BACKUP-EMPTY"
 	BackupLocal      Code = "HF-BACKUP-LOCAL"
+
+	ShareDown Code = "HF-SHARE-DOWN"
 )
 
 // Text explains a code to users.

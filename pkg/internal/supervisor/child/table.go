@@ -25,6 +25,7 @@ const (
 	Agent  = "agent"
 	Attach = "attach"
 	CSI    = "csi"
+	Shares = "shares"
 	UI     = "ui"
 )
 

@@ -34,6 +34,13 @@ func (d *DurableReplies) Ensure(ctx context.Context, connect Connector) error {
 	if sources, err := fuseSources(); len(sources) == 0 {
 		return err
 	}
+	err := TurnOffEarlyReplies(ctx, connect)
+	d.done.Store(err == nil)
+	return err
+}
+
+// TurnOffEarlyReplies sets the option, unless an administrator has chosen a value.
+func TurnOffEarlyReplies(ctx context.Context, connect Connector) error {
 	c, err := connect(ctx)
 	if err != nil {
 		return err
@@ -45,6 +52,5 @@ func (d *DurableReplies) Ensure(ctx context.Context, connect Connector) error {
 	if err != nil {
 		return fmt.Errorf("turn %s off: %w", earlyReply, err)
 	}
-	d.done.Store(true)
 	return nil
 }

@@ -24,8 +24,9 @@ import (
 // staysOnMembers reports whether only the cluster's own machines use an entity. Its key can then have the newest type.
 func staysOnMembers(entity string) bool {
 	user, isUser := strings.CutPrefix(entity, "client.")
+	own := []string{"rgw.", "bootstrap-", "osd-lockbox.", "hf-share-"}
 	return !isUser || entity == daemon.Admin || entity == daemon.Coordinator ||
-		slices.ContainsFunc([]string{"rgw.", "bootstrap-", "osd-lockbox."}, func(prefix string) bool { return strings.HasPrefix(user, prefix) })
+		slices.ContainsFunc(own, func(prefix string) bool { return strings.HasPrefix(user, prefix) })
 }
 
 func (r *Rotator) describe(

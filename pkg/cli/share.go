@@ -1,0 +1,140 @@
+//go:build linux
+
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+)
+
+const (
+	shareDryRunUsage = "only check the request, and show what would change"
+	shareForceUsage  = "continue although clients are connected"
+)
+
+func shareCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "share", Aliases: []string{"shares"}, Short: "Share cephfs volumes with Windows, macOS and Linux, over SMB or NFS",
+		Example: "  holdfast share user add ann\n  holdfast share add photos --smb --write ann --size 100GiB\n  holdfast share list",
+	}
+	cmd.AddCommand(shareAdd(), shareList(), shareRemove(), shareAddress(), shareUserCommand())
+	return cmd
+}
+
+func completeShares(cmd *cobra.Command, _ []string, _ string) (names []string, _ cobra.ShellCompDirective) {
+	o, _ := callSupervisor(cmd, shareapi.List, peer.None{}) // a completion shows no error
+	for _, e := range o.Shares {
+		names = append(names, e.Name)
+	}
+	return slices.Compact(names), cobra.ShellCompDirectiveNoFileComp
+}
+
+func shareList() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "list [NAME]", Aliases: []string{"ls", "show"}, Short: "List the shares and their clients; with a name, show how to connect",
+		Example: "  holdfast share list\n  holdfast share list photos",
+		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: completeFirst(completeShares),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o, err := callSupervisor(cmd, shareapi.List, peer.None{})
+			if err != nil {
+				return err
+			}
+			defer printShareNotes(cmd, &o)
+			if len(args) == 0 {
+				return emit(cmd, o, shareTable(o), nil)
+			}
+			if o.Shares = o.Of(args[0], ""); len(o.Shares) == 0 {
+				return fault.New(fault.NotFound, "there is no share %q: `%s share list` shows the shares", args[0], self(cmd))
+			}
+			return emit(cmd, o, nil, func(w io.Writer) { printShares(w, o) })
+		},
+	}
+	addOutputFlag(cmd)
+	return cmd
+}
+
+func shareRemove() *cobra.Command {
+	var request shareapi.RemoveRequest
+	var smb, nfs bool
+	cmd := &cobra.Command{
+		Use: "remove NAME", Aliases: []string{"rm", "delete"}, Short: "Stop sharing a volume; the volume and its files remain",
+		Example: "  holdfast share remove photos\n  holdfast share remove photos --nfs",
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeFirst(completeShares),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			what := "share " + args[0]
+			if request.Name = args[0]; smb != nfs {
+				request.Protocol = map[bool]share.Protocol{true: share.SMB, false: share.NFS}[smb]
+				what += " over " + string(request.Protocol)
+			}
+			return changeShares(cmd, shareapi.Remove, request, "- "+what+"; its volume remains")
+		},
+	}
+	cmd.Flags().BoolVar(&smb, "smb", false, "remove only SMB")
+	cmd.Flags().BoolVar(&nfs, "nfs", false, "remove only NFS")
+	cmd.Flags().BoolVar(&request.Force, "force", false, shareForceUsage)
+	cmd.Flags().BoolVar(&request.DryRun, "dry-run", false, shareDryRunUsage)
+	return cmd
+}
+
+func shareAddress() *cobra.Command {
+	var request shareapi.AddressRequest
+	cmd := &cobra.Command{
+		Use: "address IP/PREFIX|none", Short: "Give the shares an address of their own, which moves to another machine after a failure",
+		Long: "Choose an unused IPv4 address in the machines' network, outside of the DHCP range. The servers restart and listen only " +
+			"there, so another Samba can keep the machine's own address. With none, one machine serves the shares on all its addresses again.",
+		Example: "  holdfast share address 192.168.1.50/24\n  holdfast share address none",
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if args[0] != "none" {
+				if request.Address, err = share.ParseAddress(args[0]); err != nil {
+					return err
+				}
+			}
+			return changeShares(cmd, shareapi.SetAddress, request, "~ the shares' own address: "+args[0])
+		},
+	}
+	cmd.Flags().BoolVar(&request.Force, "force", false, shareForceUsage)
+	cmd.Flags().BoolVar(&request.DryRun, "dry-run", false, shareDryRunUsage)
+	return cmd
+}
+
+// changeShares makes a call, and prints the change unless it was refused.
+func changeShares[Request any](cmd *cobra.Command, method peer.Method[Request, shareapi.Overview], request Request, change string) error {
+	o, err := callSupervisor(cmd, method, request)
+	if err != nil {
+		return err
+	}
+	if dryRun, _ := cmd.Flags().GetBool("dry-run"); dryRun {
+		fmt.Fprintln(cmd.ErrOrStderr(), change, "(dry run: nothing was changed)")
+		return nil
+	}
+	fmt.Fprintln(cmd.ErrOrStderr(), change)
+	printShareNotes(cmd, &o)
+	return requireApplied(cmd, o)
+}
+
+func requireApplied(cmd *cobra.Command, o shareapi.Overview) error {
+	if o.IsCurrent {
+		return nil
+	}
+	return fault.New(fault.Unavailable, "the change is stored, but the servers may still use the earlier settings: see `%s share list`",
+		self(cmd))
+}
+
+// requireUnshared refuses a volume that is published for a share.
+func requireUnshared(cmd *cobra.Command, volume string, nodes ...string) error {
+	if !slices.Contains(nodes, share.Node) {
+		return nil
+	}
+	return fault.New(fault.Busy, "volume %s is shared over the network: run `%s share remove %s` first",
+		volume, self(cmd), shell.Quote(volume))
+}

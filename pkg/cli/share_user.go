@@ -1,0 +1,110 @@
+//go:build linux
+
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+func shareUserCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "user", Aliases: []string{"users"}, Short: "Manage the users of SMB shares; they need no system accounts"}
+	add := sharePasswordCommand(true, "+ user ", &cobra.Command{
+		Use: "add NAME", Aliases: []string{"create"}, Short: "Add a user", Example: "  holdfast share user add ann",
+	})
+	password := sharePasswordCommand(false, "~ the password of user ", &cobra.Command{
+		Use: "password NAME", Aliases: []string{"passwd"}, Short: "Change a user's password, and disconnect the user",
+		Example: "  holdfast share user password ann",
+	})
+	cmd.AddCommand(add, password, shareUserList(), shareUserRemove())
+	return cmd
+}
+
+func sharePasswordCommand(isNew bool, change string, cmd *cobra.Command) *cobra.Command {
+	request := shareapi.PasswordRequest{IsNew: isNew}
+	cmd.Long = "On a terminal, the command asks for the password. Otherwise it reads one line from standard input."
+	cmd.Args, cmd.ValidArgsFunction = cobra.ExactArgs(1), cobra.NoFileCompletions
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if request.Name = args[0]; !request.DryRun {
+			trial := request
+			trial.DryRun = true
+			if _, err := callSupervisor(cmd, shareapi.SetPassword, trial); err != nil { // before the user types a password
+				return err
+			}
+			hash, err := readSharePassword(cmd)
+			if err != nil {
+				return err
+			}
+			request.Hash = hash.Reveal()
+		}
+		return changeShares(cmd, shareapi.SetPassword, request, change+request.Name)
+	}
+	cmd.Flags().BoolVar(&request.DryRun, "dry-run", false, shareDryRunUsage)
+	return cmd
+}
+
+// readSharePassword returns the password's hash.
+func readSharePassword(cmd *cobra.Command) (hash storage.Secret, err error) {
+	typed, err := readHidden(cmd, cmd.InOrStdin(), "Password: ")
+	if err != nil {
+		return hash, fmt.Errorf("read the password: %w", err)
+	}
+	hash, err = share.HashPassword(storage.NewSecret(strings.TrimRight(string(typed), "\r\n")))
+	if file, ok := cmd.InOrStdin().(*os.File); err != nil || !ok || !term.IsTerminal(int(file.Fd())) {
+		return hash, err
+	}
+	again, err := readHidden(cmd, cmd.InOrStdin(), "Repeat it: ")
+	if err == nil && !bytes.Equal(typed, again) {
+		err = fault.New(fault.Invalid, "the passwords do not match; nothing was changed")
+	}
+	return hash, err
+}
+
+func shareUserList() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "list", Aliases: []string{"ls"}, Short: "List the users and their shares", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			users, err := callSupervisor(cmd, shareapi.ListUsers, peer.None{})
+			if err != nil {
+				return err
+			}
+			t := &Table{Header: []string{"NAME", "UID", "WRITE", "READ"}}
+			for _, u := range users {
+				if t.Rows = append(t.Rows, []string{u.Name, strconv.Itoa(u.UID), joinOrDash(u.Write), joinOrDash(u.Read)}); !u.HasPassword {
+					fmt.Fprintf(cmd.ErrOrStderr(), "! %s has no password: run `%s share user password %s`\n", u.Name, self(cmd), shell.Quote(u.Name))
+				}
+			}
+			return emit(cmd, users, t, nil)
+		},
+	}
+	addOutputFlag(cmd)
+	return cmd
+}
+
+func shareUserRemove() *cobra.Command {
+	var request shareapi.UserRequest
+	cmd := &cobra.Command{
+		Use: "remove NAME", Aliases: []string{"rm", "delete"}, Short: "Disconnect and remove a user; the user's files remain",
+		Example: "  holdfast share user remove ann",
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			request.Name = args[0]
+			return changeShares(cmd, shareapi.RemoveUser, request, "- user "+request.Name)
+		},
+	}
+	cmd.Flags().BoolVar(&request.DryRun, "dry-run", false, shareDryRunUsage)
+	return cmd
+}

@@ -1,0 +1,159 @@
+// Package share describes SMB and NFS shares of CephFS volumes, and their users.
+//
+// Invariant: no text in a Config that passes Check has a special meaning in the configuration of Samba, NFS-Ganesha or Ceph.
+//
+// It reads no files and uses no network.
+package share
+
+import (
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+)
+
+// Node is the ID under which a shared volume is published, whichever machine serves it. No machine can have this name.
+const Node = "hf1:(share)"
+
+// Protocol is SMB or NFS.
+type Protocol string
+
+// The protocols.
+const (
+	SMB Protocol = "SMB"
+	NFS Protocol = "NFS"
+)
+
+// ID identifies a share. It is part of NFS file handles, so it never changes and is never reused.
+type ID uint16
+
+// AllShares is the ID of no share. It marks a Ceph client that works for all.
+const AllShares ID = 1<<16 - 1
+
+// Share offers a volume by one protocol or both. A share without a protocol is being removed.
+type Share struct {
+	ID     ID         `json:"id"`
+	Name   string     `json:"name"`
+	Volume Volume     `json:"volume"`
+	SMB    *SMBAccess `json:"smb,omitempty"`
+	NFS    *NFSAccess `json:"nfs,omitempty"`
+}
+
+// Volume locates a share's files.
+type Volume struct {
+	ID         string `json:"id"`
+	Name       string `json:"name"`
+	Filesystem string `json:"filesystem"`
+	Path       string `json:"path"`
+}
+
+// SMBAccess names the users of a share.
+type SMBAccess struct {
+	Write       []string `json:"write,omitempty"`
+	Read        []string `json:"read,omitempty"`
+	TimeMachine bool     `json:"time_machine,omitempty"`
+}
+
+// NFSAccess names the networks that may mount a share.
+type NFSAccess struct {
+	Allow        []netip.Prefix `json:"allow"`
+	ReadOnly     bool           `json:"read_only,omitempty"`
+	NoRootSquash bool           `json:"no_root_squash,omitempty"`
+}
+
+// Users returns the writers and the readers.
+func (a SMBAccess) Users() []string { return slices.Concat(a.Write, a.Read) }
+
+// Allows reports whether a client is in one of the networks.
+func (a NFSAccess) Allows(client netip.Addr) bool {
+	return slices.ContainsFunc(a.Allow, func(p netip.Prefix) bool { return p.Contains(client) })
+}
+
+// Protocols returns the protocols of the share.
+func (s Share) Protocols() (list []Protocol) {
+	if s.SMB != nil {
+		list = append(list, SMB)
+	}
+	if s.NFS != nil {
+		list = append(list, NFS)
+	}
+	return list
+}
+
+// IsLeaving reports whether the share is being removed.
+func (s Share) IsLeaving() bool { return s.SMB == nil && s.NFS == nil }
+
+// MountUser returns the Ceph user that mounts the volume for Samba.
+func (s Share) MountUser() string { return fmt.Sprintf("client.hf-share-%d", s.ID) }
+
+// NFSUser returns the Ceph user of the share's export.
+func (s Share) NFSUser() string { return s.MountUser() + "-nfs" }
+
+// RecoveryUser is the Ceph user with which NFS-Ganesha stores its list of clients, in RecoveryNamespace.
+const (
+	RecoveryUser      = "client.hf-share-recovery"
+	RecoveryNamespace = "nfs"
+)
+
+var (
+	shareName = regexp.MustCompile(`^[\pL\pN]([\pL\pM\pN._-]{0,38}[\pL\pM\pN])?$`)
+	cephPath  = regexp.MustCompile(`^(/[\w.-]+)+$`)
+)
+
+// CheckName returns fault.Invalid unless a share may have the name.
+func CheckName(name string) error {
+	if !shareName.MatchString(name) {
+		return fault.New(fault.Invalid, "%q cannot name a share: use up to 40 letters and digits, with . _ or - between them", name)
+	}
+	for _, section := range []string{"global", "globals", "homes", "printers"} {
+		if strings.ToUpper(name) == strings.ToUpper(section) { //nolint:staticcheck // as Samba compares; EqualFold differs for a dotless i
+			return fault.New(fault.Invalid, "the name %q has a special meaning for Samba: choose another one", name)
+		}
+	}
+	return nil
+}
+
+func (s Share) check() error {
+	switch {
+	case !cephPath.MatchString(s.Volume.Path) || !cephPath.MatchString("/"+s.Volume.Filesystem):
+		return fault.New(fault.Invalid, "volume %q cannot be shared, because its path %q or its file system %q has special characters",
+			s.Volume.Name, s.Volume.Path, s.Volume.Filesystem)
+	case s.NFS != nil && (len(s.NFS.Allow) == 0 || slices.ContainsFunc(s.NFS.Allow, func(p netip.Prefix) bool { return !p.IsValid() })):
+		return fault.New(fault.Invalid, "an NFS share needs the networks that may use it, such as --allow 192.168.1.0/24")
+	case s.SMB != nil && s.NFS != nil && len(s.SMB.Write) > 0 && !s.NFS.ReadOnly:
+		return fault.New(fault.Invalid, "only one protocol may write to share %s, because SMB and NFS do not see each other's locks: "+
+			"use --nfs with --read-only, or --smb with --read instead of --write", s.Name)
+	}
+	return CheckName(s.Name)
+}
+
+// ParseNetwork parses a network or a single address.
+func ParseNetwork(text string) (netip.Prefix, error) {
+	if a, err := netip.ParseAddr(text); err == nil && a.Zone() == "" {
+		return netip.PrefixFrom(a.Unmap(), a.Unmap().BitLen()), nil
+	}
+	p, err := netip.ParsePrefix(text)
+	switch {
+	case err != nil || p.Addr().Is4In6():
+		return p, fault.New(fault.Invalid, "%q is neither an IP address nor a network such as 192.168.1.0/24", text)
+	case p.Bits() == 0:
+		return p, fault.New(fault.Invalid, "%s allows every machine, and NFS has no passwords: name your network, such as 192.168.1.0/24", p)
+	case p.Bits() > 99 && !p.IsSingleIP():
+		return p, fault.New(fault.Invalid, "NFS-Ganesha does not accept the prefix length of %s: use at most /99, or single addresses", p)
+	case p != p.Masked():
+		return p, fault.New(fault.Invalid, "%s is ambiguous: write %s for the network, or %s for one machine", p, p.Masked(), p.Addr())
+	}
+	return p, nil
+}
+
+// ParseAddress parses the shares' own address, with the length of its network's prefix.
+func ParseAddress(text string) (netip.Prefix, error) {
+	p, err := netip.ParsePrefix(text)
+	if err != nil || !p.Addr().Is4() || !p.Addr().IsGlobalUnicast() || p == p.Masked() || !p.Contains(p.Addr().Next()) {
+		return p, fault.New(fault.Invalid, "%q is not the IPv4 address of a host with its prefix length, such as 192.168.1.50/24", text)
+	}
+	return p, nil
+}

@@ -1,0 +1,25 @@
+package share
+
+// State tells whether clients can use a share.
+type State string
+
+// The states.
+const (
+	Available   State = "available"
+	Recovering  State = "recovering" // NFS's grace period: earlier clients continue, and others wait
+	Starting    State = "starting"
+	Unavailable State = "unavailable"
+	Unknown     State = "unknown"
+)
+
+// Status describes one protocol of a share.
+type Status struct {
+	State  State  `json:"state"`
+	Reason string `json:"reason,omitempty"`
+	// Clients are "USER@ADDRESS" for SMB. For NFS they are the connected machines that may use the share, because a client has one
+	// connection for all exports. They are nil if unknown.
+	Clients []string `json:"clients"`
+}
+
+// Responds reports whether the share's server responds.
+func (s Status) Responds() bool { return s.State == Available || s.State == Recovering }

@@ -1,0 +1,112 @@
+package shareserver
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+const (
+	cephConf    = privateDir + "/ceph.conf"
+	cephKeyring = privateDir + "/keyring"
+)
+
+// cephOptions differ from those of the attach daemon: a request never times out, because the shares' clients prefer a pause to an error.
+//
+// The page cache is off because ceph-fuse cannot keep it coherent with other clients, and Samba does not map files. The short pings find
+// another monitor before a new MDS evicts the client.
+const cephOptions = `keyring = ` + cephKeyring + `
+admin socket = ` + privateDir + `/$name.$cctid.asok
+log file =
+log to stderr = false
+err to stderr = true
+client mount timeout = 60
+client oc size = 67108864
+client oc max dirty = 33554432
+client try dentry invalidate = true
+client die on failed dentry invalidate = false
+client die on failed remount = false
+fuse disable pagecache = true
+mon client ping interval = 3
+mon client ping timeout = 9
+objecter timeout = 2
+objecter tick interval = 2
+`
+
+func writeCephFiles(spec Spec) error {
+	var users []daemon.Entity
+	for _, name := range slices.Sorted(maps.Keys(spec.Keys)) {
+		users = append(users, daemon.Entity{Name: name, Key: storage.NewSecret(spec.Keys[name])})
+	}
+	conf := fmt.Appendf(nil, "[global]\nfsid = %s\nmon host = %s\n%s", spec.FSID, strings.Join(spec.Monitors, ","), cephOptions)
+	return errors.Join(datadir.WriteIfChanged(cephConf, conf, 0o600),
+		datadir.WriteIfChanged(cephKeyring, daemon.EncodeKeyring(users...), 0o600))
+}
+
+func cephID(user string) string { return strings.TrimPrefix(user, "client.") }
+
+// cephClient observes a CephFS client of ceph-fuse or NFS-Ganesha through its admin socket.
+type cephClient struct {
+	user    string
+	address ceph.ClientAddress // it stays known while the socket does not respond
+	isOpen  bool               // the client has a session with an MDS
+	closed  streak
+}
+
+func (c *cephClient) sockets() []string {
+	list, _ := filepath.Glob(filepath.Join(privateDir, c.user+".*.asok")) // fails only for a bad pattern
+	return list
+}
+
+// forget must be called when the client's process has exited.
+func (c *cephClient) forget() {
+	for _, socket := range c.sockets() {
+		os.Remove(socket)
+	}
+	*c = cephClient{user: c.user}
+}
+
+// check updates the fields. It returns an error if only a new client can use the volume again.
+func (c *cephClient) check(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var state struct {
+		Address     string `json:"addr_str"`
+		Blocklisted bool   `json:"blocklisted"`
+		Sessions    []struct {
+			State string `json:"state"`
+		} `json:"sessions"`
+	}
+	for _, socket := range c.sockets() {
+		for _, prefix := range []string{"status", "mds_sessions"} {
+			if response, err := cephd.Ask(ctx, socket, prefix); err == nil {
+				_ = json.Unmarshal(response, &state) // a client that is starting does not know the commands yet
+			}
+		}
+	}
+	if address, err := ceph.ParseClient(state.Address); err == nil {
+		c.address = address
+	}
+	c.isOpen = false
+	for _, session := range state.Sessions {
+		if session.State == "open" {
+			c.isOpen, c.closed = true, streak{}
+		}
+	}
+	if state.Blocklisted || !c.isOpen && c.closed.extend() {
+		return errors.New("the volume's CephFS client was evicted or has lost its session, and is being replaced")
+	}
+	return nil
+}

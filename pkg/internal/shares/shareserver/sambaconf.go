@@ -1,0 +1,108 @@
+package shareserver
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+)
+
+const (
+	sambaDir       = "/run/samba"
+	sambaConf      = publicDir + "/smb.conf"
+	passwdFile     = publicDir + "/passwd"
+	groupFile      = publicDir + "/group"
+	sambaPasswords = privateDir + "/smbpasswd"
+)
+
+// sambaOptions apply to all shares.
+//
+// "sync always": unlike NFS, SMB cannot tell a client that a restart has lost its earlier writes. Linux then opens the file again, and its
+// next fsync succeeds. So each write must be stored before it is confirmed. The module commit does the same for server-side copies.
+//
+// The mount has no ACLs, so all users share one group, and the share's lists decide who may write. Without the execute bit, a client that
+// requests all rights cannot open a file.
+const sambaOptions = `server role = standalone server
+server string = Holdfast
+smb ports = 445
+disable netbios = yes
+multicast dns register = no
+server min protocol = SMB3_00
+server smb encrypt = required
+server multi channel support = no
+map to guest = never
+restrict anonymous = 2
+access based share enum = yes
+usershare max shares = 0
+load printers = no
+disable spoolss = yes
+log level = 0 auth_audit:2
+passdb backend = smbpasswd:` + sambaPasswords + `
+check password script = /bin/false
+private dir = ` + sambaDir + `/private
+lock directory = ` + sambaDir + `
+state directory = ` + sambaDir + `
+cache directory = ` + sambaDir + `
+pid directory = ` + sambaDir + `
+ncalrpc dir = ` + sambaDir + `/ncalrpc
+vfs objects = catia fruit streams_xattr ceph_snapshots commit
+commit:dthresh = 1
+fruit:nfs_aces = no
+fruit:veto_appledouble = no
+strict sync = yes
+sync always = yes
+map archive = no
+create mask = 0775
+force create mode = 0770
+directory mask = 0775
+force directory mode = 0770
+`
+
+// sambaConfig returns smb.conf. Each share must have a user, because Samba admits everybody if the list is empty.
+func sambaConfig(spec Spec, served []share.Share) []byte {
+	conf := fmt.Appendf(nil, "[global]\nnetbios name = %s\n%s", HostName(spec.FSID), sambaOptions)
+	if spec.Address.IsValid() {
+		conf = fmt.Appendf(conf, "interfaces = %s\nbind interfaces only = yes\n", spec.Address)
+	}
+	for _, s := range served {
+		conf = fmt.Appendf(conf, "\n[%s]\npath = %s\nread only = no\nvalid users = %s\nread list = %s\nfruit:time machine = %t\n",
+			s.Name, mountPoint(s.ID), strings.Join(s.SMB.Users(), " "), strings.Join(s.SMB.Read, " "), s.SMB.TimeMachine)
+	}
+	return conf
+}
+
+// passwordsOf returns the hashes of the users that can log in.
+func passwordsOf(spec Spec) map[share.User]string {
+	all := map[share.User]string{}
+	for _, u := range spec.Users {
+		if hash := spec.Hashes[u.UID]; share.IsHash(hash) {
+			all[u] = hash
+		}
+	}
+	return all
+}
+
+// writeUsers writes the files from which nss_wrapper and Samba read the users; see smbpasswd(5).
+func writeUsers(spec Spec) error {
+	passwd := []byte("root:x:0:0::/:/bin/false\nnobody:x:65534:65534::/:/bin/false\n")
+	group := fmt.Appendf(nil, "root:x:0:\nnogroup:x:65534:\n%s:x:%d:\n", share.Group, share.GID)
+	var hashes []byte
+	passwords := passwordsOf(spec)
+	for _, u := range spec.Users {
+		if passwd = fmt.Appendf(passwd, "%s:x:%d:%d::/:/bin/false\n", u.Name, u.UID, share.GID); passwords[u] != "" {
+			hashes = fmt.Appendf(hashes, "%s:%d:%s:%s:[UX         ]:LCT-60000000:\n", u.Name, u.UID, strings.Repeat("X", 32), passwords[u])
+		}
+	}
+	return errors.Join(datadir.WriteIfChanged(passwdFile, passwd, 0o644), datadir.WriteIfChanged(groupFile, group, 0o644),
+		datadir.WriteIfChanged(sambaPasswords, hashes, 0o600))
+}
+
+func sambaCommand(name string, args ...string) command.Cmd {
+	return command.Cmd{
+		Name: name, Args: append([]string{"--configfile=" + sambaConf}, args...),
+		Env: []string{"LD_PRELOAD=libnss_wrapper.so", "NSS_WRAPPER_PASSWD=" + passwdFile, "NSS_WRAPPER_GROUP=" + groupFile, "LC_ALL=C.UTF-8"},
+	}
+}

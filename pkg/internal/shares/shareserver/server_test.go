@@ -1,0 +1,63 @@
+package shareserver
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
+)
+
+func TestAMissingPackageIsNamed(t *testing.T) {
+	has := func(file string) bool { return !strings.Contains(file, "nss_wrapper") && file != "smbd" }
+	if err := checkPackages(has, []share.Protocol{share.SMB}); err == nil || !strings.HasSuffix(err.Error(), " libnss-wrapper samba`") {
+		t.Errorf("SMB: %v", err)
+	}
+	if err := checkPackages(has, []share.Protocol{share.NFS}); err != nil {
+		t.Errorf("NFS: %v", err)
+	}
+}
+
+func TestAMountIsServedOnlyWhileItWorksAndCanBeFenced(t *testing.T) {
+	recorded := []ceph.ClientAddress{"10.0.0.1:0/7"}
+	m := &mount{client: cephClient{address: recorded[0]}}
+	check := func(what string, recorded []ceph.ClientAddress, want share.State) {
+		if got := m.status(recorded); got.State != want {
+			t.Errorf("%s: %+v", what, got)
+		}
+	}
+	check("not mounted", recorded, share.Starting)
+	m.responded = time.Now()
+	check("not recorded", nil, share.Starting)
+	check("recorded", recorded, share.Available)
+	m.responded, m.probing = time.Now().Add(-time.Minute), make(chan measurement)
+	check("hung", recorded, share.Unavailable)
+	if got := measureMount(t.TempDir()); !errors.Is(got.err, errNotMounted) {
+		t.Errorf("an empty mount point: %+v", got)
+	}
+}
+
+func TestNoProcessIsKilledOutsideOfTheSandbox(t *testing.T) {
+	killProcesses(func(path string) bool {
+		t.Errorf("%s was considered", path)
+		return false
+	})
+}
+
+func TestTimeWithoutChecksDoesNotCountAsAHang(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var s streak
+		s.extend()
+		time.Sleep(time.Hour)
+		started := time.Now()
+		for !s.extend() {
+			time.Sleep(time.Second)
+		}
+		if took := time.Since(started); took != hangTimeout+time.Second {
+			t.Errorf("the program hangs after %s", took)
+		}
+	})
+}

@@ -1,0 +1,126 @@
+package shares
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// requireUnused refuses to disconnect the clients of some endpoints.
+func requireUnused(list []shareapi.Endpoint) error {
+	for _, e := range list {
+		switch {
+		case len(e.Clients) > 0:
+			return fault.New(fault.Busy, "share %s may be in use by %s over %s: disconnect the clients, or add --force, which loses their "+
+				"unsaved changes", e.Name, plural.List(e.Clients, 3), e.Protocol)
+		case e.Clients == nil:
+			return fault.New(fault.Busy, "the clients of share %s are unknown: see `holdfast share list`, or add --force", e.Name)
+		}
+	}
+	return nil
+}
+
+func (s *Service) remove(ctx context.Context, r shareapi.RemoveRequest) (o shareapi.Overview, err error) {
+	v, err := s.observe(ctx, !r.Force)
+	if err != nil {
+		return o, err
+	}
+	old, o := v.Share(r.Name), v.overview()
+	switch {
+	case old == nil:
+		return o, s.releaseLeftover(ctx, v.Config, r)
+	case r.Protocol != "" && !old.IsLeaving() && !slices.Contains(old.Protocols(), r.Protocol):
+		return o, fault.New(fault.NotFound, "share %s does not use %s", old.Name, r.Protocol)
+	case !r.Force:
+		err = requireUnused(o.Of(old.Name, r.Protocol))
+	}
+	if err != nil || r.DryRun {
+		return o, err
+	}
+	now, err := s.store().configure(ctx, func(now *state) error {
+		one := cmp.Or(now.Share(old.Name), &share.Share{})
+		if r.Protocol != share.NFS {
+			one.SMB = nil
+		}
+		if r.Protocol != share.SMB {
+			one.NFS = nil
+		}
+		return nil
+	})
+	if one := now.Share(old.Name); err == nil && one != nil && one.IsLeaving() {
+		err = s.finishRemoval(ctx, *one)
+	}
+	if err != nil {
+		return o, err
+	}
+	return s.settle(ctx)
+}
+
+// finishRemoval releases the volume once no server can write to it. It can be repeated.
+func (s *Service) finishRemoval(ctx context.Context, one share.Share) error {
+	clientsIn := func(now state) map[ceph.ClientAddress]cephClient {
+		all := maps.Clone(now.Clients)
+		maps.DeleteFunc(all, func(_ ceph.ClientAddress, c cephClient) bool { return c.Share != one.ID })
+		return all
+	}
+	s.await(ctx, func(v view) bool {
+		return errors.Is(v.silence, peer.ErrNoResponse) || v.overview().IsCurrent && len(clientsIn(v.state)) == 0
+	})
+	if err := s.store().removeCephUsers(ctx, one); err != nil {
+		return err
+	}
+	_, err := s.store().update(ctx, func(now *state) error {
+		if current := now.Share(one.Name); current == nil || current.ID != one.ID {
+			return errUnchanged
+		}
+		if err := s.store().fence(ctx, clientsIn(*now), ""); err != nil {
+			return err
+		}
+		now.Shares = slices.DeleteFunc(now.Shares, func(other share.Share) bool { return other.ID == one.ID })
+		return s.unpublish(ctx, one.Volume.ID)
+	})
+	return err
+}
+
+func (s *Service) unpublish(ctx context.Context, volumeID string) error {
+	request := volumeapi.UnpublishRequest{ID: volumeID, Driver: storage.CephFS, Node: share.Node}
+	if err := volumeapi.NewClient(volumeapi.Socket(s.Dir)).Unpublish(ctx, request); err != nil {
+		return fmt.Errorf("release the share's volume: %w", err)
+	}
+	return nil
+}
+
+// releaseLeftover handles a name that no share has. It may name the volume of an interrupted add.
+func (s *Service) releaseLeftover(ctx context.Context, config share.Config, r shareapi.RemoveRequest) error {
+	client, err := csiclient.Open(s.Dir)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	switch v, err := client.Find(ctx, r.Name, storage.CephFS); {
+	case err != nil && !errors.Is(err, fault.NotFound):
+		return err
+	case !slices.Contains(v.Nodes, share.Node):
+		return fault.New(fault.NotFound, "there is no share %q: `holdfast share list` shows the shares", r.Name)
+	case config.ShareOf(v.ID) != nil:
+		return fault.New(fault.NotFound, "the share of volume %q is named %s: repeat the command with that name",
+			v.Name, config.ShareOf(v.ID).Name)
+	case r.DryRun:
+		return nil
+	default:
+		return s.unpublish(ctx, v.ID)
+	}
+}

@@ -1,0 +1,166 @@
+package shares
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// view is this machine's last knowledge of the shares.
+type view struct {
+	state
+	read       time.Time // when the read of the state began
+	unreadable error     // of the last attempt
+	noAddress  error     // why the address could not be added or removed
+
+	report   report
+	reported time.Time
+	silence  error // why the holder has sent no report
+	failures failures
+}
+
+func (v view) hasLease(machine string) bool {
+	return v.isHeldBy(machine) && time.Since(v.read) <= leaseTime
+}
+
+func (v view) statusOf(s share.Share, p share.Protocol) share.Status {
+	status, isKnown := v.report.Status[p][s.ID]
+	switch {
+	case time.Since(v.read) > leaseTime || time.Since(v.reported) > callTimeout:
+		return share.Status{State: share.Unknown, Reason: "Ceph or the shares' server does not respond"}
+	case v.silence != nil:
+		return share.Status{State: share.Unknown, Reason: v.silence.Error()}
+	case v.report.Problem != "":
+		return share.Status{State: share.Unavailable, Reason: v.report.Problem}
+	case !isKnown:
+		status = share.Status{State: share.Starting, Reason: "the server has not started yet"}
+	}
+	if connected, isKnown := v.report.Connected[p]; isKnown {
+		status.Clients = append([]string{}, slices.Compact(slices.Sorted(slices.Values(connected[s.ID])))...)
+	}
+	return status
+}
+
+// hasFault reports whether another machine might serve the shares better.
+func (v view) hasFault() bool { return v.silence != nil || v.report.IsUnfit }
+
+func (v view) overview() shareapi.Overview {
+	o := shareapi.Overview{Address: v.Address, Shares: []shareapi.Endpoint{}, IsCurrent: true}
+	if len(v.Shares) > 0 {
+		o.Machine, o.Host, o.Notes, o.IsCurrent = v.Holder, v.report.Host, slices.Clone(v.report.Notes), v.report.Revision >= v.Revision
+	}
+	if v.Address.IsValid() {
+		o.Host = v.Address.Addr().String()
+	}
+	for _, s := range v.Shares {
+		if s.IsLeaving() {
+			o.Notes = append(o.Notes, fmt.Sprintf("the removal of share %s is not finished: run `holdfast share remove %s`",
+				s.Name, shell.Quote(s.Name)))
+		}
+		for _, p := range s.Protocols() {
+			e := shareapi.Endpoint{Name: s.Name, Volume: s.Volume.Name, Protocol: p, SMB: s.SMB, Status: v.statusOf(s, p)}
+			if p == share.NFS {
+				e.SMB, e.NFS = nil, s.NFS
+			}
+			o.Shares = append(o.Shares, e)
+		}
+	}
+	return o
+}
+
+// Checks returns a health check for each reason that keeps shares from their clients.
+func (s *Service) Checks() (list []localapi.Check) {
+	v := s.current()
+	action := fmt.Sprintf("see `%s`, and log/shares.out in the data directory of the shares' machine", datadir.Command(s.Dir, "share", "list"))
+	check := localapi.Check{Code: string(codes.ShareDown), Severity: localapi.HealthWarn, Action: action}
+	if errors.Is(v.unreadable, fault.Unsupported) {
+		check.Message = v.unreadable.Error()
+		return []localapi.Check{check}
+	}
+	names := map[string][]string{}
+	for _, e := range v.overview().Shares {
+		if problem := string(e.State) + ": " + e.Reason; !e.Responds() {
+			names[problem] = append(names[problem], fmt.Sprintf("%s (%s)", e.Name, e.Protocol))
+		}
+	}
+	for _, problem := range slices.Sorted(maps.Keys(names)) {
+		check.Message = "share " + plural.List(names[problem], 3) + ": " + problem
+		list = append(list, check)
+	}
+	return list
+}
+
+// Volumes returns the shared volumes whose free space is known. Only ID, Name and Space are set.
+func (s *Service) Volumes() (list []csiclient.Volume) {
+	v := s.current()
+	for _, one := range v.Shares {
+		if space, isKnown := v.report.Space[one.ID]; isKnown {
+			list = append(list, csiclient.Volume{ID: one.Volume.ID, Name: one.Volume.Name, Space: &space})
+		}
+	}
+	return list
+}
+
+// observe returns a new view.
+func (s *Service) observe(ctx context.Context, withClients bool) (v view, err error) {
+	reading, cancel := context.WithTimeout(ctx, leaseTime)
+	defer cancel()
+	if v.state, err = s.store().read(reading); err == nil && len(v.Shares) > 0 {
+		v.report, v.silence = s.askHolder(ctx, v.state, withClients)
+	}
+	v.read, v.reported = time.Now(), time.Now()
+	return v, err
+}
+
+func (s *Service) list(ctx context.Context, _ peer.None) (shareapi.Overview, error) {
+	v, err := s.observe(ctx, true)
+	o := v.overview()
+	if len(v.Shares) > 0 {
+		standbys, notes := s.findStandbys(ctx, v.state)
+		o.Standbys, o.Notes = standbys, append(o.Notes, notes...)
+	}
+	return o, err
+}
+
+// applyTimeout is how long a command waits for the servers.
+const applyTimeout = time.Minute
+
+// await waits until a view satisfies a condition, or for applyTimeout.
+func (s *Service) await(ctx context.Context, isDone func(view) bool) {
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
+	defer cancel()
+	_ = wait.Poll(ctx, time.Second/2, func(ctx context.Context) (bool, error) { // the caller reports the state
+		wake(s.wakeLease)
+		v, err := s.observe(ctx, false)
+		return err == nil && isDone(v), err
+	})
+}
+
+// awaitServers gives the servers some time to load the stored settings and to start.
+func (s *Service) awaitServers(ctx context.Context) {
+	s.await(ctx, func(v view) bool {
+		o := v.overview()
+		return o.IsCurrent && !slices.ContainsFunc(o.Shares, func(e shareapi.Endpoint) bool { return e.State == share.Starting })
+	})
+}
+
+// settle returns the response to a change.
+func (s *Service) settle(ctx context.Context) (shareapi.Overview, error) {
+	s.awaitServers(ctx)
+	return s.list(ctx, peer.None{})
+}
