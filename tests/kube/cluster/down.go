@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/node"
 )
 
-// Down removes all recorded resources: first the nodes, while Ceph still responds, then the control plane, Ceph, cgroups and networks, and
+// Down removes all recorded resources: first the nodes, while Ceph still responds, then the control plane, cgroups, Ceph and networks, and
 // finally the state. It is idempotent and safe at any time, even after a crash. Logs are kept until the next Up.
 func (c *Cluster) Down(ctx context.Context) error {
 	processes := c.state.snapshot().Processes
@@ -25,11 +25,12 @@ func (c *Cluster) Down(ctx context.Context) error {
 		}
 		failures = append(failures, c.forget(p))
 	}
+	failures = append(failures, c.removeCgroups(ctx, ""))
 	// A killed node could not detach its loop devices.
 	for _, n := range allNodes {
 		failures = append(failures, node.DetachRecorded(node.RecordFile(c.nodeDir(n.name))), c.unmountDataDir(n.name))
 	}
-	failures = append(failures, c.stopCeph(ctx), c.removeCgroups(ctx, ""), c.networkDown(ctx), c.removeDisks(ctx))
+	failures = append(failures, c.stopCeph(ctx), c.networkDown(ctx), c.removeDisks(ctx))
 	if err := errors.Join(failures...); err != nil {
 		return fmt.Errorf("take the test cluster down: %w", err)
 	}

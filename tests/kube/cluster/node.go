@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -156,6 +157,7 @@ func (c *Cluster) removeCgroups(ctx context.Context, node string) error {
 		// A cgroup stays busy for a while after its last process exits.
 		limited, cancel := context.WithTimeout(ctx, 10*time.Second)
 		err := poll(limited, "cgroup "+cgroup+" to empty", 100*time.Millisecond, func(context.Context) (bool, error) {
+			killTree(cgroup)
 			return removeTree(cgroup), nil
 		})
 		cancel()
@@ -169,6 +171,23 @@ func (c *Cluster) removeCgroups(ctx context.Context, node string) error {
 		}
 	}
 	return nil
+}
+
+// killTree kills the processes of a stopped node. The kernel does so only when all threads of the node's init have exited, but one may be
+// unmounting a volume whose attacher waits for the OSDs of nodes that have stopped.
+func killTree(cgroup string) {
+	_ = filepath.WalkDir(cgroup, func(path string, _ os.DirEntry, _ error) error {
+		if filepath.Base(path) != "cgroup.procs" {
+			return nil
+		}
+		pids, _ := os.ReadFile(path) // the cgroup may be gone
+		for word := range strings.FieldsSeq(string(pids)) {
+			if pid, _ := strconv.Atoi(word); pid > 1 {
+				_ = syscall.Kill(pid, syscall.SIGKILL)
+			}
+		}
+		return nil
+	})
 }
 
 // removeTree removes a cgroup and its descendants, deepest first. It returns false if some are still in use.
