@@ -24,7 +24,7 @@ const (
 func shareCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "share", Aliases: []string{"shares"}, Short: "Share cephfs volumes with Windows, macOS and Linux, over SMB or NFS",
-		Example: "  holdfast share user add ann\n  holdfast share add photos --smb --write ann --size 100GiB\n  holdfast share list",
+		Long: "For SMB, add a user with `holdfast share user add` first. `holdfast share add` then prints how to connect.",
 	}
 	cmd.AddCommand(shareAdd(), shareList(), shareRemove(), shareAddress(), shareUserCommand())
 	return cmd
