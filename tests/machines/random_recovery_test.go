@@ -79,6 +79,7 @@ func (r *randomRun) recover() {
 	for _, p := range slices.Clone(r.mounts) {
 		r.read(p)
 	}
+	r.checkShare(r.m(1))
 }
 
 func cleanPGsOfDegradedCluster(s localapi.Status) int {
@@ -162,7 +163,7 @@ func (r *randomRun) follow(m *machine, advice string, stillApplies func() bool) 
 const leftoverScript = `
 grep -F " $0/" /proc/mounts | grep -vF " $0/usb "
 grep -hF "$0/" /sys/block/loop*/loop/backing_file 2> /dev/null
-ps -e -o args= | grep -E '^[^ ]*(fuse|rbd-nbd|qemu-storage-daemon|restic)'
+ps -e -o args= | grep -E '^[^ ]*(fuse|rbd-nbd|qemu-storage-daemon|restic|smbd|ganesha)'
 holdfast volume list -o name 2>&1 | grep -v '^[Nn]o '
 true`
 
@@ -182,6 +183,7 @@ done`
 // deleteEverything checks the backups, checks and deletes all volumes and snapshots, stops the cluster, and searches for leftovers.
 func (r *randomRun) deleteEverything() {
 	first := r.m(1)
+	r.deleteShare(first)
 	for _, s := range slices.Concat(r.snapshots, r.backups) {
 		r.checkCopy(s, first)
 	}

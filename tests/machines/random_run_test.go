@@ -46,6 +46,7 @@ type randomRun struct {
 	volumes             []*volume
 	snapshots, backups  []*savedCopy
 	mounts              []*mountPoint
+	sharedFiles         []string
 	fault               *fault
 	spareDisks          map[*machine]*spareDisk
 	slowHeartbeatsUntil time.Duration // until when Ceph may report the heartbeats that a fault has delayed

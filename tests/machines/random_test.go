@@ -73,6 +73,7 @@ func TestRandomStepsFindADamagedFile(t *testing.T) {
 const rareSteps = `create v1 m2 cephfs
 create v2 m1 ext4
 bench m2 kill=3s
+share m3 kill=1s
 cut-cable m3 20s
 recover
 encrypt m2 on kill=5s
