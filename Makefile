@@ -129,6 +129,8 @@ bench: build ## ratios to bare librbd and the manager, of disk images to cp and 
 	go test -run '^$$' -bench ThousandOSDs -benchtime 1x ./pkg/internal/webui/web
 	go test -run '^$$' -bench Up -benchtime 3x ./tests/bench/start
 	go test -run '^$$' -bench . -benchtime 1x -timeout 1h ./tests/bench/settings
+	@tests/deps.sh test
+	go test -run '^$$' -bench Shares -benchtime 1x -timeout 30m ./tests/machines
 	@tests/bench.sh
 	@tests/bench.sh -parts growth
 	@tests/idle.sh

@@ -196,7 +196,7 @@ func longParts() []part {
 		onMachines("outages", 36, "-run "+outageTests, "several machines: each one fails, cold boots, second failures, new addresses"),
 		onMachines("departures", 27, "-run "+departureTests, "several machines: they leave, are replaced or reinstalled, or are rescued"),
 		onMachines("keys", 25, "-run "+keyTests, "several machines: power cuts at each stage of `holdfast keys rotate`"),
-		onMachines("shares", 12, "-run "+shareFailoverTests, "the shares also move after a dead supervisor and a shutdown"),
+		onMachines("shares", 7, "-run "+shareFailoverTests, "the shares also move after a dead supervisor and a shutdown"),
 		onMachines("upgrades", 19, "-run "+upgradeTests, "several machines: upgrades of Ceph under writes; a released cluster grows"),
 		{
 			name: "kept-operator", shows: "a cluster of the released operator, taken over by today's while pods write", minutes: 25, cores: 1,

@@ -86,7 +86,7 @@ func systemParts() []part {
 			run: []command{test("-timeout 30m -run "+shareTests, "./tests/machines")},
 		},
 		{
-			name: "shares-failover", shows: "the shares move to another machine while clients write", minutes: 7, cores: 0.8,
+			name: "shares-failover", shows: "the shares move to another machine while clients write", minutes: 5, cores: 0.8,
 			run: []command{test("-timeout 30m -run "+shareFailoverTests, "./tests/machines")},
 		},
 		{
