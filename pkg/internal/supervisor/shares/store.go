@@ -26,7 +26,7 @@ import (
 const (
 	namespace      = "shares"
 	stateObject    = "state"
-	passwordPrefix = "holdfast-shares/password/" //nolint:gosec // followed by the UID
+	passwordPrefix = "holdfast-shares/password/" // followed by the UID
 
 	format = 1
 	// The object is padded to a multiple of granule, because a full pool accepts only writes that do not grow it.
