@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
@@ -17,7 +18,7 @@ import (
 func CountLostVolumes(ctx context.Context, c ceph.Cluster) (n int, err error) {
 	notes := c.Notes(daemon.PoolRecords, daemon.NamespaceLost)
 	names, err := notes.List(ctx)
-	if errors.Is(err, fault.NotFound) { // the cluster has no pool for volumes yet
+	if IsMissingRecord(ctx, c, err) {
 		return 0, nil
 	}
 	for _, name := range names {
@@ -34,6 +35,15 @@ func CountLostVolumes(ctx context.Context, c ceph.Cluster) (n int, err error) {
 		return n, fmt.Errorf("read the list of lost volumes: %w", err)
 	}
 	return n, nil
+}
+
+// IsMissingRecord reports whether a read has failed because its object does not exist, or because the cluster has no pool for records yet.
+func IsMissingRecord(ctx context.Context, c ceph.Cluster, err error) bool {
+	if !errors.Is(err, fault.Precondition) {
+		return errors.Is(err, fault.NotFound)
+	}
+	pools, err := c.Pools(ctx)
+	return err == nil && !slices.ContainsFunc(pools, func(p ceph.PoolInfo) bool { return p.Name == daemon.PoolRecords })
 }
 
 // LostVolumeChecks reports volumes and snapshots whose data is missing. The action is the command that names them.
