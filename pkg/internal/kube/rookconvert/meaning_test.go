@@ -27,6 +27,11 @@ func TestNothingDiffersFromRookWithoutALine(t *testing.T) {
 			"'false'}}]"), "config:{encryptedDevice:true}", "Rook encrypts this disk"},
 		"portable OSDs as hosts": {deviceSetWith("", "portable: true") + resource("CephBlockPool", "replicated: {size: 3}"), "portable:true",
 			"copies can share a node"},
+		"an NFS server":     {store + resource("CephNFS", "server: {active: 1}"), "kind:CephObjectStore", "create a Share"},
+		"NFS with Kerberos": {store + resource("CephNFS", "security: {kerberos: {}}"), "", "a Share has neither Kerberos"},
+		"the pool of NFS":   {store + namedPool("nfs", "name: .nfs"), "", "the pool .nfs belongs to Ceph"},
+		"a class of NFS": {store + "\n---\n{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: n}, " +
+			"provisioner: rook-ceph.nfs.csi.ceph.com}", "", "no CSI driver for NFS"},
 		"a set and config":     {deviceSetWith("config: {encryptedDevice: 'true'}", ""), "name:a", "this set is not encrypted"},
 		"the label of claims":  {spreadBy("matchExpressions: [{key: ceph.rook.io/pvc, operator: Exists}]"), "key:holdfast.io/device-set", ""},
 		"the label of a set":   {spreadBy("matchLabels: {ceph.rook.io/DeviceSet: a}"), "{holdfast.io/device-set:a}", ""},

@@ -12,7 +12,8 @@ import (
 
 // isBuiltInPool reports whether an object configures one of the pools that Ceph creates for itself.
 func (c *conversion) isBuiltInPool(o *object) bool {
-	if o.kind != "CephBlockPool" || !slices.Contains([]string{".mgr", "device_health_metrics", ".rgw.root"}, o.body.get("name").str()) {
+	names := []string{".mgr", "device_health_metrics", ".rgw.root", ".nfs"}
+	if o.kind != "CephBlockPool" || !slices.Contains(names, o.body.get("name").str()) {
 		return false
 	}
 	c.note(o.source, Dropped, "the pool %s belongs to Ceph, and Holdfast manages it", o.body.get("name").str())

@@ -81,6 +81,11 @@ func (c *conversion) classify(document *node, in *inputs) {
 			"below a key of that name", clusterChart)
 	case group == "ceph.rook.io" && slices.Contains(kinds, kind):
 		c.addResource(kind, document)
+	case group == "ceph.rook.io" && kind == "CephNFS":
+		c.explainNFS(document)
+	case kind == "StorageClass" && strings.HasSuffix(document.get("provisioner").str(), "nfs.csi.ceph.com"):
+		c.note(document, Warning, "the StorageClass %s is not converted, because Holdfast has no CSI driver for NFS: use a CephFS class, "+
+			"and create a Share for each claim that other machines mount", name)
 	case group == "ceph.rook.io":
 		c.refuse(document, "Holdfast has no %s: remove it from the input if you do not need it", kind)
 	case slices.Contains(kinds, kind) && group != "holdfast.io":
