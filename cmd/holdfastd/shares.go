@@ -1,31 +1,32 @@
 package main
 
 import (
-	"os"
-
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/standalone"
 )
 
 func sharesCommand() *cobra.Command {
-	var socket string
+	var socket, address, certsDir string
 	cmd := &cobra.Command{
 		Use: "shares", Short: "Run Samba and NFS-Ganesha for the shares of a cluster",
 		Long: "The supervisor starts this process on the machine that serves the shares of `holdfast share add`, and configures it through " +
-			"the socket.",
+			"the socket. On Kubernetes, it is the pod of a Share, which the operator configures through --listen.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			format, _ := cmd.Flags().GetString("log-format")
-			level, _ := cmd.Flags().GetString("log-level")
-			log, err := obs.NewLogger(os.Stderr, format, level)
+			log, err := loggerOf(cmd)
 			if err != nil {
 				return err
+			}
+			if address != "" {
+				return standalone.ServeSharesInPod(cmd.Context(), address, certsDir, log)
 			}
 			return standalone.ServeShares(cmd.Context(), socket, log)
 		},
 	}
 	cmd.Flags().StringVar(&socket, "socket", "/run/holdfast/shares.sock", "unix socket for the supervisor; only root can open it")
+	cmd.Flags().StringVar(&address, "listen", "", "`HOST:PORT` for the operator, with mutual TLS, instead of the socket")
+	cmd.Flags().StringVar(&certsDir, "certs", "", "`DIR` with the certificate for --listen")
+	cmd.MarkFlagsRequiredTogether("listen", "certs")
 	return cmd
 }

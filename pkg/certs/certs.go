@@ -33,6 +33,7 @@ const (
 	CSI         Role = "csi"      // the CSI services, which serve metrics and may not call any API
 	UI          Role = "ui"       // the web page on Kubernetes, which may call only the operator
 	Member      Role = "member"   // the supervisor of a machine in a cluster of several machines
+	Share       Role = "share"    // the server of a Share on Kubernetes, which may not call any API
 )
 
 // Viewers lists the roles that may read cluster-wide data. Agents see only their own nodes.
@@ -57,7 +58,7 @@ func (i Identity) url() *url.URL {
 // check refuses identities that would change when written to a certificate and read back.
 func (i Identity) check() error {
 	switch i.Role {
-	case Coordinator, Agent, Operator, Admin, Viewer, CSI, UI, Member:
+	case Coordinator, Agent, Operator, Admin, Viewer, CSI, UI, Member, Share:
 	default:
 		return fault.New(fault.Invalid, "unknown role %q", i.Role)
 	}

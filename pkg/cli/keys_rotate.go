@@ -223,8 +223,8 @@ func printRotationPlan(w io.Writer, plan machineapi.RotationPlan) {
 		return
 	}
 	fmt.Fprintln(w, "~ replace the CA, its certificates, and the keys of all of Ceph's daemons and users; cancel open invitations")
-	fmt.Fprintf(w, "~ restart the daemons of %s together: volumes, S3 and the web page are unavailable for about a minute, and running "+
-		"backups are interrupted\n", strings.Join(plan.Machines, ", "))
+	fmt.Fprintf(w, "~ restart the daemons of %s together: volumes, shares, S3 and the web page are unavailable for about a minute, and "+
+		"running backups are interrupted\n", strings.Join(plan.Machines, ", "))
 	for _, mount := range plan.Mounted {
 		fmt.Fprintf(w, "! %s must be unmounted; --remount does that, and mounts it again\n", mount)
 	}

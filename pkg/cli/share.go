@@ -53,7 +53,7 @@ func shareList() *cobra.Command {
 				return emit(cmd, o, shareTable(o), nil)
 			}
 			if o.Shares = o.Of(args[0], ""); len(o.Shares) == 0 {
-				return fault.New(fault.NotFound, "there is no share %q: `%s share list` shows the shares", args[0], self(cmd))
+				return fault.New(fault.NotFound, "share %q does not exist: `%s share list` shows the shares", args[0], self(cmd))
 			}
 			return emit(cmd, o, nil, func(w io.Writer) { printShares(w, o) })
 		},
@@ -115,10 +115,24 @@ func changeShares[Request any](cmd *cobra.Command, method peer.Method[Request, s
 	}
 	if dryRun, _ := cmd.Flags().GetBool("dry-run"); dryRun {
 		fmt.Fprintln(cmd.ErrOrStderr(), change, "(dry run: nothing was changed)")
+		printShareNotes(cmd, &shareapi.Overview{Notes: o.Notes})
 		return nil
 	}
 	fmt.Fprintln(cmd.ErrOrStderr(), change)
 	printShareNotes(cmd, &o)
+	if string(method) == string(shareapi.SetAddress) { // it restarts all servers
+		return requireAvailable(cmd, o)
+	}
+	return requireApplied(cmd, o)
+}
+
+func requireAvailable(cmd *cobra.Command, o shareapi.Overview) error {
+	for _, e := range o.Shares {
+		if !e.Responds() {
+			return fault.New(fault.Unavailable, "the change is stored, but share %s is not available yet; Holdfast keeps trying: "+
+				"see `%s share list`", e.Name, self(cmd))
+		}
+	}
 	return requireApplied(cmd, o)
 }
 

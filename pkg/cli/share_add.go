@@ -94,7 +94,12 @@ func addShare(cmd *cobra.Command, request shareapi.AddRequest) error {
 	if progress.Stop(); err != nil {
 		return err
 	}
-	if o.Shares = o.Of(request.Name, ""); request.DryRun {
+	for _, old := range o.Earlier {
+		if now := o.Of(old.Name, old.Protocol); len(now) == 1 && accessOf(now[0]) != accessOf(old) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "- the earlier settings of share %s over %s: %s\n", old.Name, old.Protocol, accessOf(old))
+		}
+	}
+	if o.Shares, o.Earlier = o.Of(request.Name, ""), nil; request.DryRun {
 		for _, e := range o.Shares {
 			fmt.Fprintf(cmd.ErrOrStderr(), "+ share %s over %s: %s (dry run: nothing was changed)\n", e.Name, e.Protocol, accessOf(e))
 		}
@@ -105,8 +110,5 @@ func addShare(cmd *cobra.Command, request shareapi.AddRequest) error {
 		return err
 	}
 	printShareNotes(cmd, &o)
-	if slices.ContainsFunc(o.Shares, func(e shareapi.Endpoint) bool { return !e.Responds() }) {
-		return fault.New(fault.Unavailable, "the share is stored, but not available yet; Holdfast keeps trying: see `%s share list`", self(cmd))
-	}
-	return requireApplied(cmd, o)
+	return requireAvailable(cmd, o)
 }

@@ -21,7 +21,12 @@ import (
 // ServeShares runs the servers of a supervisor's SMB and NFS shares until ctx is done. It starts the program again with the same
 // arguments, so it must be the only work of its process.
 func ServeShares(ctx context.Context, socket string, log *slog.Logger) error {
-	return shareserver.Run(ctx, socket, log)
+	return shareserver.Run(ctx, shareserver.OnSocket(socket), log)
+}
+
+// ServeSharesInPod is like ServeShares, but the operator configures the servers, over mutual TLS.
+func ServeSharesInPod(ctx context.Context, address, certsDir string, log *slog.Logger) error {
+	return shareserver.Run(ctx, shareserver.OnPort(address, certsDir), log)
 }
 
 // fileShares has the methods of shares.Service that the supervisor calls.

@@ -13,6 +13,8 @@ import (
 
 // Config is everything that the administrator has chosen, except for the passwords.
 type Config struct {
+	// Server distinguishes the servers on Kubernetes, where each share has its own. It is empty on machines.
+	Server Server `json:"server,omitempty"`
 	// Revision grows with each change, also of a password.
 	Revision uint64 `json:"revision"`
 	// Address moves between the machines. Without it, one machine serves the shares on all its addresses.
@@ -25,6 +27,7 @@ type Config struct {
 
 // Check returns an error unless servers may be configured with c.
 func (c *Config) Check() (err error) {
+	err = c.Server.check()
 	for _, u := range c.Users {
 		if err = cmp.Or(err, CheckUserName(u.Name)); u.UID <= GID || u.UID >= math.MaxUint16-1 {
 			err = fault.New(fault.Invalid, "the ID %d of user %q is out of range", u.UID, u.Name)
@@ -34,7 +37,7 @@ func (c *Config) Check() (err error) {
 		err = cmp.Or(err, s.check())
 		for _, name := range cmp.Or(s.SMB, &SMBAccess{}).Users() {
 			if c.User(name) == nil {
-				err = cmp.Or(err, fault.New(fault.NotFound, "there is no user %q: run `holdfast share user add %s` first", name, shell.Quote(name)))
+				err = cmp.Or(err, fault.New(fault.NotFound, "user %q does not exist: run `holdfast share user add %s` first", name, shell.Quote(name)))
 			}
 		}
 	}

@@ -6,7 +6,6 @@
 package share
 
 import (
-	"fmt"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -25,6 +24,15 @@ type Protocol string
 const (
 	SMB Protocol = "SMB"
 	NFS Protocol = "NFS"
+)
+
+// Port returns the protocol's TCP port.
+func (p Protocol) Port() uint16 { return map[Protocol]uint16{SMB: SMBPort, NFS: NFSPort}[p] }
+
+// The ports of the protocols.
+const (
+	SMBPort = 445
+	NFSPort = 2049
 )
 
 // ID identifies a share. It is part of NFS file handles, so it never changes and is never reused.
@@ -62,6 +70,8 @@ type NFSAccess struct {
 	Allow        []netip.Prefix `json:"allow"`
 	ReadOnly     bool           `json:"read_only,omitempty"`
 	NoRootSquash bool           `json:"no_root_squash,omitempty"`
+	// Except lists parts of the allowed networks that have no access.
+	Except []netip.Prefix `json:"except,omitempty"`
 }
 
 // Users returns the writers and the readers.
@@ -69,7 +79,8 @@ func (a SMBAccess) Users() []string { return slices.Concat(a.Write, a.Read) }
 
 // Allows reports whether a client is in one of the networks.
 func (a NFSAccess) Allows(client netip.Addr) bool {
-	return slices.ContainsFunc(a.Allow, func(p netip.Prefix) bool { return p.Contains(client) })
+	hasClient := func(p netip.Prefix) bool { return p.Contains(client) }
+	return slices.ContainsFunc(a.Allow, hasClient) && !slices.ContainsFunc(a.Except, hasClient)
 }
 
 // Protocols returns the protocols of the share.
@@ -85,18 +96,6 @@ func (s Share) Protocols() (list []Protocol) {
 
 // IsLeaving reports whether the share is being removed.
 func (s Share) IsLeaving() bool { return s.SMB == nil && s.NFS == nil }
-
-// MountUser returns the Ceph user that mounts the volume for Samba.
-func (s Share) MountUser() string { return fmt.Sprintf("client.hf-share-%d", s.ID) }
-
-// NFSUser returns the Ceph user of the share's export.
-func (s Share) NFSUser() string { return s.MountUser() + "-nfs" }
-
-// RecoveryUser is the Ceph user with which NFS-Ganesha stores its list of clients, in RecoveryNamespace.
-const (
-	RecoveryUser      = "client.hf-share-recovery"
-	RecoveryNamespace = "nfs"
-)
 
 var (
 	shareName = regexp.MustCompile(`^[\pL\pN]([\pL\pM\pN._-]{0,38}[\pL\pM\pN])?$`)

@@ -1,6 +1,6 @@
 package share
 
-// State tells whether clients can use a share.
+// State describes whether clients can use a share.
 type State string
 
 // The states.

@@ -70,6 +70,9 @@ type User struct {
 
 // Overview describes all shares.
 type Overview struct {
+	// Earlier has the settings of a share before Add.
+	Earlier []Endpoint `json:"earlier,omitempty"`
+
 	Address  netip.Prefix `json:"address,omitzero"`
 	Machine  string       `json:"machine,omitempty"`  // the machine that serves the shares
 	Host     string       `json:"host,omitempty"`     // the IP address to which clients connect

@@ -62,7 +62,7 @@ type cephClient struct {
 	user    string
 	address ceph.ClientAddress // it stays known while the socket does not respond
 	isOpen  bool               // the client has a session with an MDS
-	closed  streak
+	closed  Streak
 }
 
 func (c *cephClient) sockets() []string {
@@ -102,10 +102,10 @@ func (c *cephClient) check(ctx context.Context) error {
 	c.isOpen = false
 	for _, session := range state.Sessions {
 		if session.State == "open" {
-			c.isOpen, c.closed = true, streak{}
+			c.isOpen, c.closed = true, Streak{}
 		}
 	}
-	if state.Blocklisted || !c.isOpen && c.closed.extend() {
+	if state.Blocklisted || !c.isOpen && c.closed.Extend() {
 		return errors.New("the volume's CephFS client was evicted or has lost its session, and is being replaced")
 	}
 	return nil

@@ -31,9 +31,10 @@ const exportRetry = 20 * time.Second
 // ganesha runs NFS-Ganesha.
 type ganesha struct {
 	program
+	server    share.Server
 	isCurrent bool // no process uses earlier settings
 
-	conf         []byte // the configuration that the process was told to load
+	conf         []byte // the configuration that the process has loaded, or is loading
 	reloaded     time.Time
 	exports      map[share.ID]*cephClient
 	hasRecovered bool
@@ -41,7 +42,7 @@ type ganesha struct {
 	watchers []ceph.ClientAddress
 
 	isReloading atomic.Bool // a configuration that the server rejects leaves the old exports in place
-	reloading   streak
+	reloading   Streak
 	logging     sync.WaitGroup
 }
 
@@ -62,7 +63,7 @@ func (g *ganesha) checkClients(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	err := g.checkExit()
-	if g.isReloading.Load() && g.reloading.extend() {
+	if g.isReloading.Load() && g.reloading.Extend() {
 		err = errors.New("NFS-Ganesha has not loaded its new configuration")
 	}
 	for id, c := range g.exports {
@@ -79,6 +80,7 @@ func (g *ganesha) checkClients(ctx context.Context) {
 
 // apply takes the status of each share's mount, and returns the status of the shares.
 func (g *ganesha) apply(ctx context.Context, spec Spec, volumes map[share.ID]share.Status, mayStart bool) map[share.ID]share.Status {
+	g.server = spec.Server
 	wanted, conf := spec.With(share.NFS), ganeshaConfig(spec)
 	if len(wanted) == 0 {
 		g.stop()
@@ -94,7 +96,7 @@ func (g *ganesha) apply(ctx context.Context, spec Spec, volumes map[share.ID]sha
 	status := g.status(ctx, spec.Address.Addr())
 	all, isIncomplete := map[share.ID]share.Status{}, false
 	for _, one := range wanted {
-		c := cmp.Or(g.exports[one.ID], &cephClient{user: one.NFSUser()})
+		c := cmp.Or(g.exports[one.ID], &cephClient{user: g.server.NFSUser(one.ID)})
 		if all[one.ID] = status; g.isRunning() {
 			g.exports[one.ID] = c
 		}
@@ -102,6 +104,8 @@ func (g *ganesha) apply(ctx context.Context, spec Spec, volumes map[share.ID]sha
 			all[one.ID] = worst(status, volumes[one.ID])
 		} else if !c.isOpen || !slices.Contains(spec.Recorded, c.address) {
 			all[one.ID], isIncomplete = worst(status, starting("NFS-Ganesha has not opened the volume"), volumes[one.ID]), true
+		} else if !g.canBeFenced(spec.Recorded) {
+			all[one.ID] = worst(status, starting("the Ceph client of NFS-Ganesha's recovery state is not recorded yet"))
 		}
 	}
 	isOutdated := !bytes.Equal(conf, g.conf)
@@ -109,10 +113,14 @@ func (g *ganesha) apply(ctx context.Context, spec Spec, volumes map[share.ID]sha
 	if mayReload && (isOutdated || isIncomplete && time.Since(g.reloaded) > exportRetry) {
 		g.isReloading.Store(true)
 		_ = g.process.Signal(unix.SIGHUP) // it may have exited
-		g.conf, g.reloaded, g.reloading = conf, time.Now(), streak{}
+		g.conf, g.reloaded, g.reloading = conf, time.Now(), Streak{}
 	}
 	g.isCurrent = !g.isRunning() || !isOutdated && !g.isReloading.Load()
 	return all
+}
+
+func (g *ganesha) canBeFenced(recorded []ceph.ClientAddress) bool {
+	return len(g.watchers) > 0 && !slices.ContainsFunc(g.watchers, func(a ceph.ClientAddress) bool { return !slices.Contains(recorded, a) })
 }
 
 func (g *ganesha) start(ctx context.Context, address netip.Addr) {
@@ -120,8 +128,8 @@ func (g *ganesha) start(ctx context.Context, address netip.Addr) {
 	if g.fail(cmp.Or(CheckPackages(share.NFS), CheckPort(share.NFS, address))) {
 		return
 	}
-	if _, err := run(ctx, graceCommand("member", ganeshaNode)); err != nil {
-		if _, err := run(ctx, graceCommand("add", ganeshaNode)); g.fail(err) {
+	if _, err := run(ctx, graceCommand(g.server, "member", g.server.Qualify(ganeshaNode))); err != nil {
+		if _, err := run(ctx, graceCommand(g.server, "add", g.server.Qualify(ganeshaNode))); g.fail(err) {
 			return
 		}
 	}
@@ -152,7 +160,8 @@ func (g *ganesha) followLog(log io.ReadCloser) {
 
 func (g *ganesha) findWatchers(ctx context.Context) {
 	out, _ := run(ctx, command.Cmd{Name: "rados", Args: []string{ // the next Apply tries again
-		"-c", cephConf, "--id", cephID(share.RecoveryUser), "-p", daemon.PoolRecords, "-N", share.RecoveryNamespace, "listwatchers", "grace",
+		"-c", cephConf, "--id", cephID(g.server.RecoveryUser()), "-p", daemon.PoolRecords, "-N", g.server.RecoveryNamespace(),
+		"listwatchers", "grace",
 	}})
 	for word := range strings.FieldsSeq(string(out)) {
 		if address, err := ceph.ParseClient(strings.TrimPrefix(word, "watcher=")); err == nil {
@@ -170,7 +179,7 @@ func (g *ganesha) status(ctx context.Context, address netip.Addr) share.Status {
 	if !status.Responds() || g.hasRecovered {
 		return status
 	}
-	epochs, _ := run(ctx, graceCommand("dump")) // without them, the grace period cannot end either
+	epochs, _ := run(ctx, graceCommand(g.server, "dump")) // without them, the grace period cannot end either
 	if g.hasRecovered = slices.Contains(strings.Fields(string(epochs)), "rec=0"); g.hasRecovered {
 		return status
 	}

@@ -19,7 +19,7 @@ import (
 
 // This file checks whether the machine can run a server.
 
-const smbPort, nfsPort, wsddPort = 445, 2049, 5357
+const smbPort, nfsPort, wsddPort = share.SMBPort, share.NFSPort, 5357
 
 // CheckPackages returns an error with the command that installs the missing packages of some protocols.
 func CheckPackages(protocols ...share.Protocol) error {
@@ -82,7 +82,7 @@ func Descendants(pid int) []int {
 // checkPort also reports whether one of the processes listens. A successful bind would prove nothing: two Sambas can bind the same
 // address, and then each gets a part of the clients.
 func checkPort(p share.Protocol, address netip.Addr, ownPIDs ...int) (listens bool, err error) {
-	sockets, err := socketsOn(map[share.Protocol]uint16{share.SMB: smbPort, share.NFS: nfsPort}[p], unix.BPF_TCP_LISTEN)
+	sockets, err := socketsOn(p.Port(), unix.BPF_TCP_LISTEN)
 	var own []string
 	for _, pid := range ownPIDs {
 		if server, err := procfs.NewProc(pid); err == nil {

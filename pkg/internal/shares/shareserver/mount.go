@@ -41,8 +41,8 @@ type measurement struct {
 	err   error
 }
 
-func newMount(s share.Share, log *slog.Logger) *mount {
-	return &mount{program: program{log: log.With(obs.KeyName, s.Name)}, client: cephClient{user: s.MountUser()}}
+func newMount(s share.Share, user string, log *slog.Logger) *mount {
+	return &mount{program: program{log: log.With(obs.KeyName, s.Name)}, client: cephClient{user: user}}
 }
 
 func mountPoint(id share.ID) string { return fmt.Sprintf("%s/%d", publicDir, id) }
@@ -102,7 +102,7 @@ func measureMount(dir string) measurement {
 	if err := unix.Statfs(dir, &fs); err != nil || fs.Type != unix.FUSE_SUPER_MAGIC {
 		return measurement{err: cmp.Or(err, errNotMounted)}
 	}
-	_, err := unix.Getxattr(dir, "ceph.dir.rbytes", make([]byte, 32)) // the client always asks the MDS for this one
+	_, err := unix.Getxattr(dir, "ceph.dir.rbytes", make([]byte, 32)) // the client always queries the MDS for this one
 	block := storage.Bytes(fs.Frsize)
 	return measurement{csiclient.Space{Total: storage.Bytes(fs.Blocks) * block, Free: storage.Bytes(fs.Bavail) * block}, err}
 }

@@ -22,17 +22,20 @@ const (
 	hangTimeout   = 2 * time.Minute // after this time without a response, a program is restarted
 )
 
-// streak measures how long checks have failed in a row. There are no checks while Ceph is down, and that time does not count.
-type streak struct{ first, last time.Time }
+// Streak measures how long checks have failed in a row. There are no checks while Ceph is down, and that time does not count.
+type Streak struct{ first, last time.Time }
 
-// extend records a failed check, and reports whether the streak has lasted for hangTimeout.
-func (s *streak) extend() bool {
-	if time.Since(s.last) > hangTimeout/4 {
+// Extend records a failed check, and reports whether the streak has lasted for hangTimeout.
+func (s *Streak) Extend() bool {
+	if time.Since(s.last) > hangTimeout/2 {
 		s.first = time.Now()
 	}
 	s.last = time.Now()
-	return time.Since(s.first) > hangTimeout
+	return s.Length() > hangTimeout
 }
+
+// Length returns the time between the first and the last failed check.
+func (s *Streak) Length() time.Duration { return s.last.Sub(s.first) }
 
 // program is a process that the server starts again at a later Apply.
 type program struct {
@@ -43,7 +46,7 @@ type program struct {
 	exit    string // valid once exited is closed
 
 	started, responded time.Time
-	silence            streak
+	silence            Streak
 	failure            error // why the last process has stopped; nil once its successor responds
 }
 
@@ -70,7 +73,7 @@ func (p *program) isDue() bool { return p.process == nil && time.Since(p.started
 func (p *program) launch(cmd command.Cmd) { p.launchWithOutput(cmd, os.Stderr) }
 
 func (p *program) launchWithOutput(cmd command.Cmd, output *os.File) {
-	p.name, p.started, p.responded, p.silence = cmd.Name, time.Now(), time.Time{}, streak{}
+	p.name, p.started, p.responded, p.silence = cmd.Name, time.Now(), time.Time{}, Streak{}
 	if cmd.Name == ownProgram {
 		p.name = "the mDNS responder"
 	}
@@ -146,13 +149,13 @@ func (p *program) probe(ctx context.Context, cmd command.Cmd) share.Status {
 		return available()
 	}
 	if _, err := run(ctx, cmd); err == nil {
-		p.responded, p.failure, p.silence = time.Now(), nil, streak{}
+		p.responded, p.failure, p.silence = time.Now(), nil, Streak{}
 		return available()
 	}
 	if !p.responded.IsZero() {
 		p.fail(fmt.Errorf("%s does not respond", p.name))
 	}
-	if p.silence.extend() {
+	if p.silence.Extend() {
 		_ = p.process.Kill() // the next Apply finds that it has exited
 	}
 	return p.pending(p.name + " is starting")

@@ -45,7 +45,7 @@ func (s *samba) apply(ctx context.Context, spec Spec, volumes map[share.ID]share
 	for _, one := range wanted {
 		status := volumes[one.ID]
 		if !slices.ContainsFunc(one.SMB.Users(), func(name string) bool { return passwords[*spec.User(name)] != "" }) {
-			status = unavailable(errors.New("it has no user with a password: see `holdfast share user list`"))
+			status = unavailable(errors.New("it needs a user who has a password"))
 		}
 		if all[one.ID] = status; status.Responds() || status.Reason == reasonStalled {
 			served = append(served, one)

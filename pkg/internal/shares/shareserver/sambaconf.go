@@ -20,8 +20,8 @@ const (
 
 // sambaOptions apply to all shares.
 //
-// "sync always": unlike NFS, SMB cannot tell a client that a restart has lost its earlier writes. Linux then opens the file again, and its
-// next fsync succeeds. So each write must be stored before it is confirmed. The module commit does the same for server-side copies.
+// "sync always": unlike NFS, SMB cannot notify a client that a restart has lost its earlier writes. Linux then opens the file again, and
+// its next fsync succeeds. So each write must be stored before it is confirmed. The module commit does the same for server-side copies.
 //
 // The mount has no ACLs, so all users share one group, and the share's lists decide who may write. Without the execute bit, a client that
 // requests all rights cannot open a file.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"regexp"
@@ -20,7 +19,6 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
@@ -38,13 +36,13 @@ const systemPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 // stopTimeout is below the time after which the supervisor kills a process.
 const stopTimeout = 10 * time.Second
 
-// Run serves a socket until ctx is done. It must be the only work of its process.
-func Run(ctx context.Context, socket string, log *slog.Logger) error {
+// Run serves calls until ctx is done. It must be the only work of its process.
+func Run(ctx context.Context, listen Listen, log *slog.Logger) error {
 	switch {
 	case os.Getenv(announceVariable) != "":
 		return respondToMDNS(ctx, os.Getenv(announceVariable))
 	case os.Getenv(sandboxVariable) != "" && os.Getpid() == 1:
-		return serve(ctx, socket, log)
+		return serve(ctx, listen, log)
 	}
 	return runSandbox(ctx)
 }
@@ -69,16 +67,15 @@ func runSandbox(ctx context.Context) error {
 }
 
 // serve is process 1 of the namespace.
-func serve(ctx context.Context, socket string, log *slog.Logger) error {
+func serve(ctx context.Context, listen Listen, log *slog.Logger) error {
 	unix.Umask(0o022)
-	listener, err := listen.Private(ctx, socket)
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	listener, err := listen(ctx)
 	if err != nil {
 		return err
 	}
-	if l, ok := listener.(*net.UnixListener); ok { // the path may belong to a successor by then
-		l.SetUnlinkOnClose(false)
-	}
-	if err := cmp.Or(isolateMounts(), disableCopyFileRange(), os.Setenv("PATH", systemPath)); err != nil {
+	if err := cmp.Or(isolateMounts(), disableCopyFileRange(), limitOpenFiles(), os.Setenv("PATH", systemPath)); err != nil {
 		return err
 	}
 	// The kernel does the same when this process has exited, but a thread that waits for a hung ceph-fuse would prevent that exit.
@@ -87,7 +84,10 @@ func serve(ctx context.Context, socket string, log *slog.Logger) error {
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopTimeout, killAll) })()
 	s, mux := newServer(log), http.NewServeMux()
 	defer s.stop()
-	Apply.Handle(mux, s.apply)
+	Apply.Handle(mux, func(ctx context.Context, spec Spec) (Report, error) {
+		defer time.AfterFunc(hangTimeout, stop).Stop() // kubelet cannot detect a hung server
+		return s.apply(ctx, spec)
+	})
 	ListClients.Handle(mux, s.listClients)
 	return unixhttp.Serve(ctx, listener, mux)
 }
@@ -117,6 +117,16 @@ func isolateMounts() error {
 		}
 	}
 	return errors.Join(os.Mkdir(publicDir, 0o755), os.Mkdir(privateDir, 0o700), os.Mkdir("/var/log/samba", 0o700))
+}
+
+// limitOpenFiles replaces the limit of a billion that some container runtimes set. rpcinfo may allocate memory for each possible file.
+func limitOpenFiles() error {
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
+		return fmt.Errorf("read the limit of open files: %w", err)
+	}
+	most := min(limit.Max, 1<<20)
+	return syscall.Setrlimit(unix.RLIMIT_NOFILE, &syscall.Rlimit{Cur: most, Max: most})
 }
 
 // disableCopyFileRange makes that system call fail in all processes of the sandbox; see seccomp(2). Samba would use it for server-side

@@ -1,8 +1,8 @@
-// Package shareserver is the process that runs Samba, NFS-Ganesha and their Ceph clients for the supervisor.
+// Package shareserver is the process that runs Samba, NFS-Ganesha and their Ceph clients for the supervisor or the operator.
 //
 // The process has its own namespaces for processes and mounts. Samba's detached helpers therefore exit with it, its files and keys exist
-// only in memory, and its mounts are independent of those of `holdfast volume mount`. It acts only when the supervisor calls Apply, which
-// the supervisor does only while this machine holds the shares.
+// only in memory, and its mounts are independent of those of `holdfast volume mount`. It acts only on calls of Apply, which it gets only
+// while its machine or pod holds the shares.
 //
 // Invariants: no program starts while a Ceph client of an earlier server may still write. Samba serves a mount only after its client is
 // recorded, so that a successor can fence it. Killing the process loses no write that a server has confirmed as stable.
@@ -72,6 +72,18 @@ func (r Report) Count(states ...share.State) (n int) {
 	return n
 }
 
+// StatusOf returns the status of one protocol of a share, with its clients in a response of ListClients.
+func (r Report) StatusOf(id share.ID, p share.Protocol, connected map[share.Protocol]map[share.ID][]string) share.Status {
+	status, isKnown := r.Status[p][id]
+	if !isKnown {
+		status = starting("the server has not started yet")
+	}
+	if clients, isKnown := connected[p]; isKnown {
+		status.Clients = append([]string{}, slices.Compact(slices.Sorted(slices.Values(clients[id])))...)
+	}
+	return status
+}
+
 type server struct {
 	log *slog.Logger
 
@@ -125,7 +137,10 @@ func (s *server) apply(ctx context.Context, spec Spec) (Report, error) {
 		s.loaded = spec.Revision
 	}
 	s.applyMounts(mayStart && s.samba.isCurrent) // Samba must have closed a share before a new client mounts its volume
-	r.Revision, r.Clients, r.Notes = s.loaded, s.cephClients(), s.discovery.apply(spec, s.samba.isRunning())
+	r.Revision, r.Clients = s.loaded, s.cephClients()
+	if spec.Server == share.OnMachines { // multicast does not leave a pod's network
+		r.Notes = s.discovery.apply(spec, s.samba.isRunning())
+	}
 	return r, nil
 }
 
@@ -135,7 +150,7 @@ func (s *server) checkMounts(ctx context.Context) {
 		if one.IsLeaving() {
 			continue
 		}
-		m := cmp.Or(s.mounts[one.ID], newMount(one, s.log))
+		m := cmp.Or(s.mounts[one.ID], newMount(one, s.config.Server.MountUser(one.ID), s.log))
 		m.share, s.mounts[one.ID] = one, m
 		checks.Go(func() { m.check(ctx) })
 	}

@@ -2,6 +2,9 @@ package shareserver
 
 import (
 	"errors"
+	"io"
+	"log/slog"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -49,15 +52,41 @@ func TestNoProcessIsKilledOutsideOfTheSandbox(t *testing.T) {
 
 func TestTimeWithoutChecksDoesNotCountAsAHang(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		var s streak
-		s.extend()
+		var s Streak
+		s.Extend()
 		time.Sleep(time.Hour)
 		started := time.Now()
-		for !s.extend() {
+		for !s.Extend() {
 			time.Sleep(time.Second)
 		}
 		if took := time.Since(started); took != hangTimeout+time.Second {
 			t.Errorf("the program hangs after %s", took)
+		}
+	})
+}
+
+func TestTwoNFSServersHaveNoIdentityInCommon(t *testing.T) {
+	conf := string(ganeshaConfig(Spec{Config: share.Config{Server: "abc", Shares: []share.Share{{ID: 1, NFS: &share.NFSAccess{}}}}}))
+	for _, option := range []string{"Server_Scope", "Server_Owner", "UserId", "namespace", "nodeid", "User_Id"} {
+		if !regexp.MustCompile(option + ` = "[^"]*-abc`).MatchString(conf) {
+			t.Errorf("%s does not depend on the server:\n%s", option, conf)
+		}
+	}
+}
+
+func TestAnNFSServerThatRejectsItsConfigurationIsStopped(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		for output, wantFailure := range map[string]bool{"CRIT :Error while parsing\n": true, "EVENT :Reread exports complete\n": false} {
+			g := &newServer(slog.New(slog.DiscardHandler)).ganesha
+			g.isReloading.Store(true)
+			g.followLog(io.NopCloser(strings.NewReader(output)))
+			for range 2 * hangTimeout / probeInterval {
+				g.checkClients(t.Context())
+				time.Sleep(probeInterval)
+			}
+			if (g.failure != nil) != wantFailure || g.isReloading.Load() {
+				t.Errorf("after %q, the failure is %v", output, g.failure)
+			}
 		}
 	})
 }

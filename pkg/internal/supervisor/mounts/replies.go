@@ -3,15 +3,11 @@ package mounts
 
 import (
 	"context"
-	"fmt"
-	"slices"
 	"sync/atomic"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 )
-
-const earlyReply = "mds_early_reply"
 
 // DurableReplies turns the early replies of the MDS off once a machine mounts CephFS with ceph-fuse.
 //
@@ -34,23 +30,10 @@ func (d *DurableReplies) Ensure(ctx context.Context, connect Connector) error {
 	if sources, err := fuseSources(); len(sources) == 0 {
 		return err
 	}
-	err := TurnOffEarlyReplies(ctx, connect)
+	c, err := connect(ctx)
+	if err == nil {
+		_, err = cluster.TurnOffEarlyReplies(ctx, c)
+	}
 	d.done.Store(err == nil)
 	return err
-}
-
-// TurnOffEarlyReplies sets the option, unless an administrator has chosen a value.
-func TurnOffEarlyReplies(ctx context.Context, connect Connector) error {
-	c, err := connect(ctx)
-	if err != nil {
-		return err
-	}
-	options, err := cephadmin.ConfigDump(ctx, c)
-	if err == nil && !slices.ContainsFunc(options, func(o cephadmin.Option) bool { return o.Name == earlyReply }) {
-		err = cephadmin.ConfigSet(ctx, c, "mds", earlyReply, "false")
-	}
-	if err != nil {
-		return fmt.Errorf("turn %s off: %w", earlyReply, err)
-	}
-	return nil
 }

@@ -21,7 +21,7 @@ func (s *Service) add(ctx context.Context, r shareapi.AddRequest) (o shareapi.Ov
 		return o, err
 	}
 	defer client.Close()
-	trial, err := s.store().read(ctx)
+	trial, err := s.store().Read(ctx)
 	if err = cmp.Or(share.CheckName(r.Name), err); err != nil {
 		return o, err
 	}
@@ -29,6 +29,8 @@ func (s *Service) add(ctx context.Context, r shareapi.AddRequest) (o shareapi.Ov
 	if err = cmp.Or(err, s.CheckComplete(ctx, v)); err != nil {
 		return o, err
 	}
+	earlier := (view{state: trial}).overview().Of(r.Name, "")
+	defer func() { o.Earlier = earlier }()
 	before, hasOtherOwners := trial.Protocols(), r.SMB != nil && v.ID != "" && trial.ShareOf(v.ID) == nil
 	if err = s.put(&trial, r, locate(v, "")); err == nil && !slices.Equal(before, trial.Protocols()) {
 		err = s.checkOn(ctx, trial.Holder, trial.Config) // only for a new server: a fault must not prevent a revocation
@@ -67,7 +69,7 @@ func (s *Service) storeShare(ctx context.Context, client *csiclient.Client, v cs
 	if err != nil {
 		return err
 	}
-	if _, err := s.store().configure(ctx, func(now *state) error { return s.put(now, r, locate(v, moved)) }); err != nil {
+	if _, err := s.store().Configure(ctx, func(now *state) error { return s.put(now, r, locate(v, moved)) }); err != nil {
 		return err
 	}
 	_, err = client.PublishTo(ctx, v, share.Node) // a concurrent removal may have undone the first publication
@@ -93,7 +95,7 @@ func findVolume(ctx context.Context, client *csiclient.Client, name string, size
 		case !errors.Is(err, fault.NotFound):
 			return v, err
 		case size == 0:
-			return v, fault.New(fault.NotFound, "there is no volume %q: add a size to create it, such as --size 100GiB", name)
+			return v, fault.New(fault.NotFound, "volume %q does not exist: add a size to create it, such as --size 100GiB", name)
 		}
 		return csiclient.Volume{Name: name}, nil
 	}
@@ -101,7 +103,7 @@ func findVolume(ctx context.Context, client *csiclient.Client, name string, size
 	case err != nil:
 	case v.Context["readOnly"] == "true":
 		err = fault.New(fault.Invalid, "volume %q only shows a snapshot, and cannot be shared: `holdfast volume clone` creates a copy", v.Name)
-	case size > v.Bytes || size != 0 && v.Bytes-size >= storage.MiB: // sizes are rounded up
+	case size > v.Bytes || size != 0 && v.Bytes-size >= 4*storage.MiB: // CephFS volumes are rounded up to that unit
 		err = fault.New(fault.Exists, "volume %q exists with %s: leave --size out; `holdfast volume expand` enlarges it", v.Name, v.Bytes)
 	}
 	return v, err

@@ -35,7 +35,7 @@ func (s *Service) changeAddress(ctx context.Context, r shareapi.AddressRequest) 
 	if err != nil || r.DryRun {
 		return v.overview(), err
 	}
-	_, err = s.store().configure(ctx, func(now *state) error {
+	_, err = s.store().Configure(ctx, func(now *state) error {
 		now.Address = r.Address
 		return nil
 	})

@@ -3,10 +3,12 @@ package shares
 import (
 	"context"
 	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/sharestore"
 )
 
 const (
-	// leaseTime is how long a holder keeps the address after it has begun to read a state in which it holds the shares.
+	// leaseTime is how long a holder keeps the address after it has started to read a state in which it holds the shares.
 	leaseTime = 9 * time.Second
 	// challengeTime exceeds leaseTime by more than the kernel needs to remove an expired address.
 	challengeTime = leaseTime + 2*time.Second
@@ -15,7 +17,7 @@ const (
 // election chooses the holder, without any writes while it works and without comparing the clocks of machines.
 //
 // A machine that gets no report from the holder stores a challenge. A holder that works removes it, so a wrong suspicion is harmless. No
-// lease begins while the challenge is stored. A machine that has seen the same challenge for challengeTime therefore knows that the holder
+// lease starts while the challenge is stored. A machine that has seen the same challenge for challengeTime therefore knows that the holder
 // has lost the address, and takes over.
 type election struct {
 	machine   string
@@ -30,23 +32,23 @@ type candidate struct {
 	isHolderGone   bool // the holder is not one of the other members
 }
 
-func (s *state) isHeldBy(machine string) bool { return s.Holder == machine && s.Challenge == 0 }
+func isHeldBy(s state, machine string) bool { return s.Holder == machine && s.Challenge == 0 }
 
 // release lets any machine take over at once. The holder must have removed the address.
-func (s *state) release(machine string) error {
+func release(s *state, machine string) error {
 	if s.Holder != machine || !s.Address.IsValid() {
-		return errUnchanged
+		return sharestore.ErrUnchanged
 	}
 	s.Holder, s.Challenge = "", 0
 	return nil
 }
 
 // step takes a state that was just read, and returns the state after this machine's move.
-func (e *election) step(ctx context.Context, st store, now state, c candidate) (state, error) {
+func (e *election) step(ctx context.Context, st sharestore.Store, now state, c candidate) (state, error) {
 	e.observe(now)
 	next := now
 	switch {
-	case now.isHeldBy(e.machine):
+	case isHeldBy(now, e.machine):
 		return now, nil
 	case now.Holder == e.machine, now.Holder == "":
 		next.Holder, next.Challenge = e.machine, 0
@@ -62,7 +64,7 @@ func (e *election) step(ctx context.Context, st store, now state, c candidate) (
 	if !c.canServe() {
 		return now, nil
 	}
-	next, err := st.swap(ctx, next)
+	next, err := st.Swap(ctx, next)
 	if err == nil {
 		e.observe(next)
 	}

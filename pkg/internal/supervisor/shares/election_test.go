@@ -4,28 +4,26 @@ import (
 	"context"
 	"math/rand/v2"
 	"net/netip"
-	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/sharestore"
 	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-func newStore(t *testing.T, address string) (store, *cephtest.Fake) {
+func newStore(t *testing.T, address string) sharestore.Store {
 	t.Helper()
-	f := cephtest.NewFake()
-	c := f.Connect()
-	st := store(func(context.Context) (ceph.Cluster, error) { return c, nil })
+	c := cephtest.NewFake().Connect()
+	st := sharestore.Store{Connect: func(context.Context) (ceph.Cluster, error) { return c, nil }}
 	now := state{Holder: "a"}
 	now.Address, _ = netip.ParsePrefix(address)
-	if _, err := st.swap(t.Context(), now); err != nil {
+	if _, err := st.Swap(t.Context(), now); err != nil {
 		t.Fatal(err)
 	}
-	return st, f
+	return st
 }
 
 func suspicious() candidate {
@@ -34,7 +32,7 @@ func suspicious() candidate {
 
 func TestTwoMachinesNeverHaveALease(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		st, _ := newStore(t, "10.0.0.5/24")
+		st := newStore(t, "10.0.0.5/24")
 		var mu sync.Mutex
 		var machines sync.WaitGroup
 		holder, expires, moves := "a", time.Time{}, 0
@@ -43,11 +41,11 @@ func TestTwoMachinesNeverHaveALease(t *testing.T) {
 				e, random := election{machine: name}, rand.New(rand.NewPCG(1, uint64(i)))
 				stall := func() { time.Sleep(time.Duration(random.ExpFloat64() * float64(passInterval))) }
 				for range 1000 {
-					began := time.Now()
+					started := time.Now()
 					stall()
-					now, _ := st.read(t.Context())
+					now, _ := st.Read(t.Context())
 					stall()
-					if now, err := e.step(t.Context(), st, now, suspicious()); err != nil || !now.isHeldBy(name) || time.Since(began) > leaseTime {
+					if now, err := e.step(t.Context(), st, now, suspicious()); err != nil || !isHeldBy(now, name) || time.Since(started) > leaseTime {
 						continue
 					}
 					if mu.Lock(); holder != name {
@@ -55,7 +53,7 @@ func TestTwoMachinesNeverHaveALease(t *testing.T) {
 							t.Errorf("%s has taken over %s before the lease of %s expires", name, time.Until(expires), holder)
 						}
 					}
-					holder, expires = name, began.Add(leaseTime)
+					holder, expires = name, started.Add(leaseTime)
 					mu.Unlock()
 				}
 			})
@@ -81,35 +79,19 @@ func TestWhenAnotherMachineTakesOver(t *testing.T) {
 		"the holder is removed": {"", unfit, gone, "b"},
 	} {
 		bubble.Test(t, func(t *testing.T) {
-			st, _ := newStore(t, test.address)
+			st := newStore(t, test.address)
 			a, b := election{machine: "a"}, election{machine: "b"}
 			for range 10 {
-				now, _ := st.read(t.Context())
+				now, _ := st.Read(t.Context())
 				now, _ = a.step(t.Context(), st, now, test.holder)
 				b.step(t.Context(), st, now, test.next)
 				time.Sleep(passInterval)
 			}
-			if now, err := st.read(t.Context()); now.Holder != test.want {
+			if now, err := st.Read(t.Context()); now.Holder != test.want {
 				t.Errorf("%s: the holder is %q, %v", name, now.Holder, err)
 			}
 		})
 	}
-}
-
-func TestOnlyTheHolderFencesEarlierServers(t *testing.T) {
-	st, f := newStore(t, "10.0.0.5/24")
-	record := func(machine string, own ceph.ClientAddress, wantFenced ...ceph.ClientAddress) {
-		t.Helper()
-		l := localServer{Config: Config{Machine: machine, Connect: st}}
-		if err := l.recordClients(t.Context(), map[ceph.ClientAddress]share.ID{own: 1}); err != nil || !slices.Equal(f.Fenced(), wantFenced) {
-			t.Errorf("the fenced clients are %q, %v", f.Fenced(), err)
-		}
-	}
-	record("a", "10.0.0.1:0/1")
-	record("b", "10.0.0.2:0/2")
-	st.update(t.Context(), func(now *state) error { now.Holder = "b"; return nil })
-	record("b", "10.0.0.2:0/2", "10.0.0.1:0/1")
-	record("a", "10.0.0.1:0/3", "10.0.0.1:0/1")
 }
 
 func TestAHolderThatKeepsFailingYieldsForAWhile(t *testing.T) {

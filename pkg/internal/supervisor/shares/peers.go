@@ -70,7 +70,7 @@ func (s *Service) report(ctx context.Context, request reportRequest) (report, er
 	return v.report, nil
 }
 
-func (s *Service) askHolder(ctx context.Context, now state, withClients bool) (got report, err error) {
+func (s *Service) queryHolder(ctx context.Context, now state, withClients bool) (got report, err error) {
 	limit, request := peerTimeout, reportRequest{Revision: now.Revision, Clients: withClients}
 	if withClients {
 		limit *= 4

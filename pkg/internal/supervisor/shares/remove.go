@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/sharestore"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -50,7 +51,7 @@ func (s *Service) remove(ctx context.Context, r shareapi.RemoveRequest) (o share
 	if err != nil || r.DryRun {
 		return o, err
 	}
-	now, err := s.store().configure(ctx, func(now *state) error {
+	now, err := s.store().Configure(ctx, func(now *state) error {
 		one := cmp.Or(now.Share(old.Name), &share.Share{})
 		if r.Protocol != share.NFS {
 			one.SMB = nil
@@ -71,22 +72,22 @@ func (s *Service) remove(ctx context.Context, r shareapi.RemoveRequest) (o share
 
 // finishRemoval releases the volume once no server can write to it. It can be repeated.
 func (s *Service) finishRemoval(ctx context.Context, one share.Share) error {
-	clientsIn := func(now state) map[ceph.ClientAddress]cephClient {
+	clientsIn := func(now state) map[ceph.ClientAddress]sharestore.Client {
 		all := maps.Clone(now.Clients)
-		maps.DeleteFunc(all, func(_ ceph.ClientAddress, c cephClient) bool { return c.Share != one.ID })
+		maps.DeleteFunc(all, func(_ ceph.ClientAddress, c sharestore.Client) bool { return c.Share != one.ID })
 		return all
 	}
 	s.await(ctx, func(v view) bool {
 		return errors.Is(v.silence, peer.ErrNoResponse) || v.overview().IsCurrent && len(clientsIn(v.state)) == 0
 	})
-	if err := s.store().removeCephUsers(ctx, one); err != nil {
+	if err := s.store().RemoveCephUsers(ctx, share.OnMachines.MountUser(one.ID), share.OnMachines.NFSUser(one.ID)); err != nil {
 		return err
 	}
-	_, err := s.store().update(ctx, func(now *state) error {
+	_, err := s.store().Update(ctx, func(now *state) error {
 		if current := now.Share(one.Name); current == nil || current.ID != one.ID {
-			return errUnchanged
+			return sharestore.ErrUnchanged
 		}
-		if err := s.store().fence(ctx, clientsIn(*now), ""); err != nil {
+		if err := s.store().Fence(ctx, clientsIn(*now), ""); err != nil {
 			return err
 		}
 		now.Shares = slices.DeleteFunc(now.Shares, func(other share.Share) bool { return other.ID == one.ID })
@@ -114,7 +115,7 @@ func (s *Service) releaseLeftover(ctx context.Context, config share.Config, r sh
 	case err != nil && !errors.Is(err, fault.NotFound):
 		return err
 	case !slices.Contains(v.Nodes, share.Node):
-		return fault.New(fault.NotFound, "there is no share %q: `holdfast share list` shows the shares", r.Name)
+		return fault.New(fault.NotFound, "share %q does not exist: `holdfast share list` shows the shares", r.Name)
 	case config.ShareOf(v.ID) != nil:
 		return fault.New(fault.NotFound, "the share of volume %q is named %s: repeat the command with that name",
 			v.Name, config.ShareOf(v.ID).Name)

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/floating"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/sharestore"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
@@ -52,6 +53,10 @@ type Members interface {
 	ClientOf(m roster.Machine) *http.Client
 }
 
+type state = sharestore.State
+
+func (c Config) store() sharestore.Store { return sharestore.Store{Connect: c.Connect} }
+
 func socketOf(dir string) string { return filepath.Join(daemon.Paths{Dir: dir}.Run(), "shares.sock") }
 
 // Command returns the command line of the child that runs the servers.
@@ -61,7 +66,7 @@ func Command(executable, dir string) command.Cmd {
 
 const (
 	passInterval = 2 * time.Second
-	idleInterval = 15 * time.Second // replaces passInterval while there is no share
+	idleInterval = 15 * time.Second // replaces passInterval while no share exists
 	callTimeout  = 30 * time.Second
 )
 
@@ -145,8 +150,8 @@ func (s *Service) repeat(ctx context.Context, woken <-chan struct{}, lock *sync.
 func (s *Service) renewLease(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, leaseTime)
 	defer cancel()
-	began, before := time.Now(), s.current()
-	now, err := s.store().read(ctx)
+	started, before := time.Now(), s.current()
+	now, err := s.store().Read(ctx)
 	if err == nil && len(now.Protocols()) > 0 {
 		_, isMember := s.other(now.Holder)
 		now, err = s.election.step(ctx, s.store(), now, candidate{
@@ -161,25 +166,25 @@ func (s *Service) renewLease(ctx context.Context) error {
 		s.Log.Info("the shares have a new holder", obs.KeyNode, now.Holder)
 	}
 	var address netip.Prefix
-	if now.isHeldBy(s.Machine) && len(now.Protocols()) > 0 {
+	if isHeldBy(now, s.Machine) && len(now.Protocols()) > 0 {
 		address = now.Address
 	}
 	lifetime := floating.Forever // no other machine can take over
 	if s.Members != nil {
-		lifetime = leaseTime - time.Since(began)
+		lifetime = leaseTime - time.Since(started)
 	}
 	err = s.setAddress(address, lifetime)
 	s.record(func(v *view) {
 		if v.Holder != now.Holder {
 			v.report, v.silence = report{}, nil
 		}
-		v.state, v.read, v.unreadable, v.noAddress = now, began, nil, err
+		v.state, v.read, v.unreadable, v.noAddress = now, started, nil, err
 	})
 	wake(s.wakeServer)
 	return err
 }
 
-// followLease runs the servers on the holder. Another machine stops its servers, and asks the holder for the status.
+// followLease runs the servers on the holder. Another machine stops its servers, and queries the holder for the status.
 func (s *Service) followLease(ctx context.Context) (err error) {
 	v := s.current()
 	if time.Since(v.read) > leaseTime { // Ceph does not respond, so the servers' clients wait anyway
@@ -187,7 +192,7 @@ func (s *Service) followLease(ctx context.Context) (err error) {
 	}
 	var got report
 	var silence error
-	if v.isHeldBy(s.Machine) {
+	if isHeldBy(v.state, s.Machine) {
 		got.Report, err = s.local.serve(ctx, v.state, func() bool { return s.current().hasLease(s.Machine) })
 		if got.Host = s.Host(); cmp.Or(v.noAddress, err) != nil {
 			got.Problem = cmp.Or(v.noAddress, err).Error()
@@ -195,7 +200,7 @@ func (s *Service) followLease(ctx context.Context) (err error) {
 		s.record(func(v *view) { v.failures.observe(got) })
 		got.IsUnfit = got.hasFault() && !s.canServe(v.Config)
 	} else if err = s.local.stop(ctx); len(v.Shares) > 0 {
-		got, silence = s.askHolder(ctx, v.state, false)
+		got, silence = s.queryHolder(ctx, v.state, false)
 	}
 	s.record(func(now *view) {
 		if now.Holder == v.Holder {
@@ -218,9 +223,9 @@ func (s *Service) Pause(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaseTime)
 	defer cancel()
-	err := s.local.recordClients(ctx, nil) // the next MDS would wait 45 seconds for them
+	err := s.store().RecordClients(ctx, s.Machine, nil) // the next MDS would wait 45 seconds for them
 	if err == nil {
-		_, err = s.store().update(ctx, func(now *state) error { return now.release(s.Machine) })
+		_, err = s.store().Update(ctx, func(now *state) error { return release(now, s.Machine) })
 	}
 	if err != nil { // the next holder does both
 		s.Log.Warn("could not hand over the shares", obs.KeyError, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
@@ -24,7 +25,7 @@ import (
 // view is this machine's last knowledge of the shares.
 type view struct {
 	state
-	read       time.Time // when the read of the state began
+	read       time.Time // when the read of the state started
 	unreadable error     // of the last attempt
 	noAddress  error     // why the address could not be added or removed
 
@@ -35,11 +36,10 @@ type view struct {
 }
 
 func (v view) hasLease(machine string) bool {
-	return v.isHeldBy(machine) && time.Since(v.read) <= leaseTime
+	return isHeldBy(v.state, machine) && time.Since(v.read) <= leaseTime
 }
 
 func (v view) statusOf(s share.Share, p share.Protocol) share.Status {
-	status, isKnown := v.report.Status[p][s.ID]
 	switch {
 	case time.Since(v.read) > leaseTime || time.Since(v.reported) > callTimeout:
 		return share.Status{State: share.Unknown, Reason: "Ceph or the shares' server does not respond"}
@@ -47,13 +47,8 @@ func (v view) statusOf(s share.Share, p share.Protocol) share.Status {
 		return share.Status{State: share.Unknown, Reason: v.silence.Error()}
 	case v.report.Problem != "":
 		return share.Status{State: share.Unavailable, Reason: v.report.Problem}
-	case !isKnown:
-		status = share.Status{State: share.Starting, Reason: "the server has not started yet"}
 	}
-	if connected, isKnown := v.report.Connected[p]; isKnown {
-		status.Clients = append([]string{}, slices.Compact(slices.Sorted(slices.Values(connected[s.ID])))...)
-	}
-	return status
+	return v.report.StatusOf(s.ID, p, v.report.Connected)
 }
 
 // hasFault reports whether another machine might serve the shares better.
@@ -88,7 +83,7 @@ func (s *Service) Checks() (list []localapi.Check) {
 	v := s.current()
 	action := fmt.Sprintf("see `%s`, and log/shares.out in the data directory of the shares' machine", datadir.Command(s.Dir, "share", "list"))
 	check := localapi.Check{Code: string(codes.ShareDown), Severity: localapi.HealthWarn, Action: action}
-	if errors.Is(v.unreadable, fault.Unsupported) {
+	if errors.Is(v.unreadable, fault.Unsupported) || v.unreadable != nil && v.read.IsZero() && s.Children.HasRecord(child.Shares) {
 		check.Message = v.unreadable.Error()
 		return []localapi.Check{check}
 	}
@@ -120,8 +115,8 @@ func (s *Service) Volumes() (list []csiclient.Volume) {
 func (s *Service) observe(ctx context.Context, withClients bool) (v view, err error) {
 	reading, cancel := context.WithTimeout(ctx, leaseTime)
 	defer cancel()
-	if v.state, err = s.store().read(reading); err == nil && len(v.Shares) > 0 {
-		v.report, v.silence = s.askHolder(ctx, v.state, withClients)
+	if v.state, err = s.store().Read(reading); err == nil && len(v.Shares) > 0 {
+		v.report, v.silence = s.queryHolder(ctx, v.state, withClients)
 	}
 	v.read, v.reported = time.Now(), time.Now()
 	return v, err

@@ -1,42 +1,15 @@
 package shares
 
 import (
-	"encoding/json"
-	"errors"
-	"strings"
+	"context"
 	"testing"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
-
-const storedState = `{"format":1,"serial":7,"revision":3,"address":"10.0.0.5/24","shares":[{"id":2,"name":"photos",` +
-	`"volume":{"id":"v","name":"photos","filesystem":"cephfs","path":"/volumes/a"},"smb":{"write":["ann"],"time_machine":true},` +
-	`"nfs":{"allow":["10.0.0.0/24"],"read_only":true}}],"users":[{"name":"ann","uid":20001}],"last_id":2,"last_uid":20001,` +
-	`"holder":"a","clients":{"10.0.0.1:0/1":{"machine":"a","share":2}}}`
-
-func TestTheStoredStateOpensWhole(t *testing.T) {
-	now, err := decode([]byte(storedState + "  "))
-	if again, _ := json.Marshal(now); err != nil || string(again) != storedState {
-		t.Errorf("got %s, %v", again, err)
-	}
-	for old, wrong := range map[string]string{`"format":1`: `"format":2`, `"photos"`: `"a\n[b]"`, `"uid":20001`: `"uid":0`, "}}}": ""} {
-		if _, err := decode([]byte(strings.Replace(storedState, old, wrong, 1))); !errors.Is(err, fault.Unsupported) {
-			t.Errorf("with %q: %v", wrong, err)
-		}
-	}
-}
-
-func FuzzDecode(f *testing.F) {
-	f.Add([]byte(storedState))
-	f.Fuzz(func(t *testing.T, raw []byte) {
-		if now, err := decode(raw); err == nil && len(view{state: now}.overview().Shares) > 2*len(now.Shares) {
-			t.Error("a share has more than two protocols")
-		}
-	})
-}
 
 func TestAShareIsAvailableOnlyWithRecentEvidence(t *testing.T) {
 	earlier := time.Now().Add(-time.Minute)
@@ -51,10 +24,23 @@ func TestAShareIsAvailableOnlyWithRecentEvidence(t *testing.T) {
 	} {
 		s, works := New(Config{}), map[share.ID]share.Status{2: {State: share.Available}}
 		s.view = view{read: time.Now(), reported: time.Now()}
-		s.view.state, _ = decode([]byte(storedState))
+		s.view.Shares = []share.Share{{ID: 2, Name: "photos", SMB: &share.SMBAccess{}, NFS: &share.NFSAccess{}}}
 		s.view.report.Status = map[share.Protocol]map[share.ID]share.Status{share.SMB: works, share.NFS: works}
 		if change(&s.view); len(s.Checks()) != min(len(name), 1) {
 			t.Errorf("with %q, the checks are %+v", name, s.Checks())
 		}
 	}
+}
+
+func TestAnInterruptedChangeOfAPasswordTakesEffect(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var cache passwordCache
+		for _, stored := range []string{"old", "new"} {
+			read := func(context.Context, []share.User) (map[int]string, error) { return map[int]string{1: stored}, nil }
+			if got, err := cache.get(t.Context(), share.Config{Revision: 7}, read); got[1] != stored {
+				t.Errorf("got %v, %v; want %s", got, err, stored)
+			}
+			time.Sleep(time.Minute + passInterval)
+		}
+	})
 }

@@ -4,24 +4,27 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/sharestore"
 )
 
 func errNoUser(name string) error {
-	return fault.New(fault.NotFound, "there is no user %q: `holdfast share user list` shows the users", name)
+	return fault.New(fault.NotFound, "user %q does not exist: `holdfast share user list` shows the users", name)
 }
 
 func (s *Service) listUsers(ctx context.Context, _ peer.None) ([]shareapi.User, error) {
-	now, err := s.store().read(ctx)
+	now, err := s.store().Read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	hashes, err := s.store().hashes(ctx, now.Users)
+	hashes, err := s.hashes(ctx, now.Users)
 	list := []shareapi.User{}
 	for _, u := range now.Users {
 		shown := shareapi.User{User: u, HasPassword: share.IsHash(hashes[u.UID]), Write: []string{}, Read: []string{}}
@@ -42,7 +45,7 @@ func (s *Service) setPassword(ctx context.Context, r shareapi.PasswordRequest) (
 	if !r.DryRun && !share.IsHash(r.Hash) {
 		return o, fault.New(fault.Invalid, "the request has no password")
 	}
-	now, err := s.store().update(ctx, func(now *state) error {
+	now, err := s.store().Update(ctx, func(now *state) error {
 		if r.IsNew {
 			if err := now.AddUser(r.Name); err != nil || !r.DryRun {
 				return err
@@ -51,7 +54,7 @@ func (s *Service) setPassword(ctx context.Context, r shareapi.PasswordRequest) (
 		if now.User(r.Name) == nil {
 			return errNoUser(r.Name)
 		}
-		return errUnchanged
+		return sharestore.ErrUnchanged
 	})
 	if err != nil || r.DryRun {
 		return o, err
@@ -63,7 +66,7 @@ func (s *Service) setPassword(ctx context.Context, r shareapi.PasswordRequest) (
 	if err := cephadmin.ConfigKeySet(ctx, c, passwordKey(*now.User(r.Name)), r.Hash); err != nil {
 		return o, fmt.Errorf("store the password: %w", err)
 	}
-	if _, err := s.store().configure(ctx, func(*state) error { return nil }); err != nil {
+	if _, err := s.store().Configure(ctx, func(*state) error { return nil }); err != nil {
 		return o, err
 	}
 	return s.settle(ctx)
@@ -74,12 +77,17 @@ func (s *Service) removeUser(ctx context.Context, r shareapi.UserRequest) (o sha
 	if err != nil {
 		return o, err
 	}
-	_, err = s.store().configure(ctx, func(now *state) error {
+	_, err = s.store().Configure(ctx, func(now *state) error {
 		switch u := now.User(r.Name); {
 		case u == nil:
 			return errNoUser(r.Name)
 		case r.DryRun:
-			return errUnchanged
+			for _, one := range now.With(share.SMB) {
+				if slices.Equal(one.SMB.Users(), []string{r.Name}) {
+					o.Notes = append(o.Notes, "share "+one.Name+" would have no SMB user")
+				}
+			}
+			return sharestore.ErrUnchanged
 		default:
 			key := passwordKey(*u)
 			now.RemoveUser(r.Name)
@@ -90,4 +98,47 @@ func (s *Service) removeUser(ctx context.Context, r shareapi.UserRequest) (o sha
 		return o, err
 	}
 	return s.settle(ctx)
+}
+
+// passwordPrefix is followed by the UID. The hashes are in the monitors, because the CSI controller can read the pool of the state.
+const passwordPrefix = "holdfast-shares/password/"
+
+func passwordKey(u share.User) string { return passwordPrefix + strconv.Itoa(u.UID) }
+
+// hashes returns the hashes of the users' passwords, by UID.
+func (c Config) hashes(ctx context.Context, users []share.User) (map[int]string, error) {
+	admin, err := c.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := cephadmin.ConfigKeyDump(ctx, admin, passwordPrefix)
+	if err != nil {
+		return nil, fmt.Errorf("read the passwords of the shares' users: %w", err)
+	}
+	all := map[int]string{}
+	for _, u := range users {
+		all[u.UID] = stored[passwordKey(u)]
+	}
+	return all, nil
+}
+
+// passwordCache reads the hashes after each change of the configuration, and also every minute: an interrupted command may have changed a
+// password without storing a new revision.
+type passwordCache struct {
+	hashes   map[int]string
+	revision uint64
+	read     time.Time
+}
+
+func (p *passwordCache) get(
+	ctx context.Context, config share.Config, read func(context.Context, []share.User) (map[int]string, error),
+) (map[int]string, error) {
+	if config.Revision != p.revision || time.Since(p.read) > time.Minute {
+		hashes, err := read(ctx, config.Users)
+		if err != nil {
+			return nil, err
+		}
+		*p = passwordCache{hashes, config.Revision, time.Now()}
+	}
+	return p.hashes, nil
 }

@@ -1,4 +1,4 @@
-package shares
+package sharestore
 
 import (
 	"context"
@@ -26,23 +26,23 @@ func cephUsersOf(config share.Config) (list []daemon.Entity) {
 			}}
 		}
 		if !s.IsLeaving() {
-			list = append(list, user(s.MountUser(), "allow r fsname="+fs+", "))
+			list = append(list, user(config.Server.MountUser(s.ID), "allow r fsname="+fs+", "))
 		}
 		if s.NFS != nil {
-			list = append(list, user(s.NFSUser(), ""))
+			list = append(list, user(config.Server.NFSUser(s.ID), ""))
 		}
 	}
 	if len(config.With(share.NFS)) > 0 {
-		list = append(list, daemon.Entity{Name: share.RecoveryUser, Caps: daemon.Caps{
-			"mon": "allow r", "osd": "allow rw pool=" + daemon.PoolRecords + " namespace=" + share.RecoveryNamespace,
+		list = append(list, daemon.Entity{Name: config.Server.RecoveryUser(), Caps: daemon.Caps{
+			"mon": "allow r", "osd": "allow rw pool=" + daemon.PoolRecords + " namespace=" + config.Server.RecoveryNamespace(),
 		}})
 	}
 	return list
 }
 
 // ensureCephUsers returns the keys by user.
-func (st store) ensureCephUsers(ctx context.Context, config share.Config) (map[string]string, error) {
-	c, err := st(ctx)
+func (st Store) ensureCephUsers(ctx context.Context, config share.Config) (map[string]string, error) {
+	c, err := st.Connect(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -56,12 +56,13 @@ func (st store) ensureCephUsers(ctx context.Context, config share.Config) (map[s
 	return keys, nil
 }
 
-func (st store) removeCephUsers(ctx context.Context, s share.Share) error {
-	c, err := st(ctx)
+// RemoveCephUsers removes those of the users that exist.
+func (st Store) RemoveCephUsers(ctx context.Context, names ...string) error {
+	c, err := st.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{s.MountUser(), s.NFSUser()} {
+	for _, name := range names {
 		if err := cephadmin.AuthRemove(ctx, c, name); err != nil && !errors.Is(err, fault.NotFound) {
 			return fmt.Errorf("remove the Ceph user %s: %w", name, err)
 		}
