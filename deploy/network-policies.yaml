@@ -55,6 +55,18 @@ spec:
   policyTypes: [Ingress]
   ingress: [{ports: [{port: 8443}]}]
 ---
+# The servers of Shares check their clients themselves. Only the operator configures them, with mutual TLS.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: holdfast-shares, namespace: holdfast-system}
+spec:
+  podSelector: {matchLabels: {app.kubernetes.io/name: holdfast-share}}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 445}, {port: 2049}]
+    - from: [{podSelector: {matchLabels: {app.kubernetes.io/name: holdfast-operator}}}]
+      ports: [{port: 9288}]
+---
 # The operator accepts only metrics scrapes (9286) and the web page's requests (9287), and the CSI controllers only metrics scrapes (9287).
 # All use mutual TLS.
 apiVersion: networking.k8s.io/v1

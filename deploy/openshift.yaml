@@ -8,7 +8,7 @@ metadata:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
-allowPrivilegedContainer: true # agents, OSDs and the CSI node services
+allowPrivilegedContainer: true # agents, OSDs, the CSI node services and the servers of Shares
 allowHostDirVolumePlugin: true
 allowHostNetwork: true
 allowHostPorts: true

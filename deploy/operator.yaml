@@ -43,6 +43,19 @@ rules:
     # Connection details of claimed buckets. The policy holdfast-claims denies all others. This rule gives no read access.
     resources: [secrets, configmaps]
     verbs: [create, delete]
+  - apiGroups: [holdfast.io]
+    resources: [shares]
+    verbs: [get, list, watch]
+  - apiGroups: [holdfast.io]
+    resources: [shares/status]
+    verbs: [patch]
+  - apiGroups: [""]
+    resources: [secrets] # the passwords of the Shares' users
+    resourceNames: [holdfast-share-users]
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [persistentvolumeclaims] # to keep a shared claim by a finalizer; the policy holdfast-shared-claims denies other changes
+    verbs: [patch]
   # The remaining rules are for snapshots, backups and restores of claims. The policies holdfast-backup-* limit the changes.
   - apiGroups: [holdfast.io]
     resources: [volumeprotections, volumerestores]
@@ -91,6 +104,25 @@ metadata:
 rules:
   - apiGroups: [holdfast.io]
     resources: [volumeprotections, volumerestores]
+    verbs: [get, list, watch]
+---
+# A Share gets a privileged pod and a load balancer outside of its namespace's quotas, so the roles admin and edit do not include this role.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: holdfast-shares-edit}
+rules:
+  - apiGroups: [holdfast.io]
+    resources: [shares]
+    verbs: [get, list, watch, create, update, patch, delete, deletecollection]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: holdfast-shares-view
+  labels: {rbac.authorization.k8s.io/aggregate-to-view: "true"}
+rules:
+  - apiGroups: [holdfast.io]
+    resources: [shares]
     verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -245,7 +277,7 @@ spec:
     resourceRules:
       - {apiGroups: [holdfast.io], apiVersions: ["*"], resources: ["*"], operations: [CREATE]}
     excludeResourceRules: # these belong in the namespace of their claims
-      - {apiGroups: [holdfast.io], apiVersions: ["*"], resources: [volumeprotections, volumerestores], operations: [CREATE]}
+      - {apiGroups: [holdfast.io], apiVersions: ["*"], resources: [volumeprotections, volumerestores, shares], operations: [CREATE]}
   validations:
     # The operator's namespace is the one in which its service account may watch CephClusters.
     - expression: >-
@@ -405,6 +437,32 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata: {name: holdfast-backup-volumes}
 spec: {policyName: holdfast-backup-volumes, validationActions: [Deny]}
+---
+# Outside its own namespace, the operator changes only one finalizer of claims.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: holdfast-shared-claims}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], resources: [persistentvolumeclaims], operations: [UPDATE]}
+  matchConditions:
+    - {name: operator, expression: "request.userInfo.username.matches('^system:serviceaccount:[^:]+:holdfast-operator$')"}
+    - {name: elsewhere, expression: "request.userInfo.username != 'system:serviceaccount:' + request.namespace + ':holdfast-operator'"}
+  validations:
+    - expression: >-
+        object.spec == oldObject.spec && object.metadata.?labels.orValue({}) == oldObject.metadata.?labels.orValue({}) &&
+        object.metadata.?annotations.orValue({}) == oldObject.metadata.?annotations.orValue({}) &&
+        object.metadata.?ownerReferences.orValue([]) == oldObject.metadata.?ownerReferences.orValue([]) &&
+        object.metadata.?finalizers.orValue([]).filter(f, f != 'holdfast.io/share') ==
+        oldObject.metadata.?finalizers.orValue([]).filter(f, f != 'holdfast.io/share')
+      message: Holdfast's operator may change the finalizer holdfast.io/share of a claim, and nothing else
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: holdfast-shared-claims}
+spec: {policyName: holdfast-shared-claims, validationActions: [Deny]}
 ---
 # Permission to edit an object does not include approving its plans. Adding a token to the annotation holdfast.io/approve, or enabling
 # spec.removeOSDsIfOutAndSafeToRemove (which approves removals in advance), requires the verb "approve" on the object.

@@ -88,8 +88,8 @@ func (c *clusterReconciler) apply(ctx context.Context, object client.Object) err
 	if held, err := c.holdsAgent(ctx, object); err != nil || held {
 		return err
 	}
-	// The web page may restart at any time: no data depends on it.
-	if d, ok := object.(*appsv1.Deployment); ok && d.Labels[pods.LabelUI] == "" {
+	// The web page and the servers of Shares may restart at any time: no data depends on them.
+	if d, ok := object.(*appsv1.Deployment); ok && d.Labels[pods.LabelUI] == "" && d.Labels[pods.LabelShare] == "" {
 		if waits, err := c.mustPostpone(ctx, d); err != nil || waits {
 			return err
 		}

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"time"
 
@@ -25,14 +24,7 @@ func RunBackupJob(ctx context.Context, request string, log *slog.Logger) error {
 }
 
 // setUpBackups adds the controllers of VolumeProtections and VolumeRestores. They need no CephCluster.
-func setUpBackups(manager ctrl.Manager, c Config) (*claimbackup.Controller, error) {
-	api, err := client.New(manager.GetConfig(), client.Options{
-		Scheme: manager.GetScheme(), Mapper: manager.GetRESTMapper(), HTTPClient: manager.GetHTTPClient(),
-	})
-	if err != nil {
-		return nil, fmt.Errorf("reach Kubernetes: %w", err)
-	}
-	api = client.WithFieldOwner(api, string(fieldOwner))
+func setUpBackups(manager ctrl.Manager, api client.Client, c Config) (*claimbackup.Controller, error) {
 	backups := &claimbackup.Controller{
 		Client: api, Image: c.Image, CephNamespace: c.Namespace, Log: c.Log, Now: time.Now,
 		Emit: func(ctx context.Context, regarding corev1.ObjectReference, eventType, reason, text string) {

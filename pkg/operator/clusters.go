@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/claimshare"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -61,6 +62,7 @@ type clusterReconciler struct {
 	notifiers      notifiers
 	ui             uiServer
 	backups        *claimbackup.Controller
+	shares         *claimshare.Controller
 	ownChecks      sync.Map // see lastOwnChecks
 	lostVolumes    sync.Map // the last count, by cluster
 	versions       sync.Map // Ceph versions, by image
@@ -134,7 +136,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 		failed = nil
 	}
 	own := slices.Concat(c.lostVolumeChecks(request.NamespacedName, status),
-		c.certificateChecks(ctx, &cluster), c.backups.Checks(ctx), c.reconcileNotifications(&cluster, status))
+		c.certificateChecks(ctx, &cluster), c.backups.Checks(ctx), c.shares.Checks(ctx), c.reconcileNotifications(&cluster, status))
 	c.ownChecks.Store(request.Name, own)
 	// Update the health even after a failure, so that the status does not keep an outdated verdict. Skip the update while the first
 	// observation is pending. That is safe because the observation has a time limit, and triggers a reconcile when it finishes.

@@ -38,9 +38,6 @@ func eventOn(node, kind, reason, action, text string, now time.Time) *eventsv1.E
 
 // emit creates Events about one of Holdfast's objects. The status has the same information, so a failure is only logged.
 func (c *clusterReconciler) emit(ctx context.Context, kind string, object client.Object, changes []change) {
-	if object.GetNamespace() != c.Namespace { // the operator may not create Events in the namespaces of bucket claims
-		return
-	}
 	regarding := corev1.ObjectReference{
 		APIVersion: v1alpha1.Version.String(), Kind: kind, Namespace: object.GetNamespace(), Name: object.GetName(), UID: object.GetUID(),
 	}

@@ -111,7 +111,7 @@ func Run(ctx context.Context, c Config) error {
 	clusters := &clusterReconciler{Config: c, Client: manager.GetClient(), observer: o, lifetime: life, imageByFlag: imageByFlag}
 	clusters.pullSecrets = own.ImagePullSecrets
 	defer func() { end(); o.running.Wait(); clusters.jobs.running.Wait() }()
-	if clusters.backups, err = setUpBackups(manager, c); err != nil {
+	if err := setUpTenantKinds(manager, clusters); err != nil {
 		return err
 	}
 	if err := clusters.setUp(manager); err != nil {
@@ -126,6 +126,22 @@ func Run(ctx context.Context, c Config) error {
 		}
 	}
 	return manager.Start(ctx)
+}
+
+// setUpTenantKinds adds the controllers that read claims in all namespaces, and so need a client without a cache.
+func setUpTenantKinds(manager ctrl.Manager, c *clusterReconciler) error {
+	api, err := client.New(manager.GetConfig(), client.Options{
+		Scheme: manager.GetScheme(), Mapper: manager.GetRESTMapper(), HTTPClient: manager.GetHTTPClient(),
+	})
+	if err != nil {
+		return fmt.Errorf("reach Kubernetes: %w", err)
+	}
+	api = client.WithFieldOwner(api, string(fieldOwner))
+	if c.backups, err = setUpBackups(manager, api, c.Config); err != nil {
+		return err
+	}
+	c.shares, err = setUpShares(manager, api, c)
+	return err
 }
 
 // ownPod returns the spec of the operator's own pod, which provides the image and the pull secrets. The spec is empty if an image is

@@ -175,7 +175,9 @@ func (i *resourceReconciler[T]) ensureAndReport(ctx context.Context, object T) e
 	if told := i.Status().Patch(ctx, object, client.MergeFrom(before), fieldOwner); client.IgnoreNotFound(told) != nil {
 		return fmt.Errorf("update the status of %s %s: %w", i.kind, object.GetName(), told)
 	}
-	i.emit(ctx, i.kind, object, readinessChanges(conditions, *object.Conditions()))
+	if object.GetNamespace() == i.Namespace { // emit does not know the API group of bucket claims
+		i.emit(ctx, i.kind, object, readinessChanges(conditions, *object.Conditions()))
+	}
 	return err
 }
 

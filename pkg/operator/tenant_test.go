@@ -37,6 +37,12 @@ kind: RoleBinding
 metadata: {name: backups, namespace: tenant}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: holdfast-backups-edit}
 subjects: [{kind: User, name: tenant}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: shares, namespace: tenant}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: holdfast-shares-edit}
+subjects: [{kind: User, name: tenant}]
 `
 
 // admitAnyValue makes the CRD of bucket claims as loose as Rook's.
@@ -80,6 +86,9 @@ func TestNoObjectOfATenantStopsTheOperator(t *testing.T) {
 		}},
 		{"holdfast.io", "VolumeProtection", []string{
 			"selector: {matchExpressions: [{key: '', operator: Nonsense}]}, snapshots: {daily: 1}", "selector: {}, snapshots: {daily: 1}",
+		}},
+		{"holdfast.io", "Share", []string{
+			"claimName: a, nfs: {allow: ['']}, service: {annotations: {'': ''}}", "claimName: b, smb: {write: [ann]}",
 		}},
 		{"holdfast.io", "VolumeRestore", []string{
 			fmt.Sprintf(restore, ", at: '2027-01-05t12:00:00z'", ""), fmt.Sprintf(restore, "", ", size: '1e1.5'"), fmt.Sprintf(restore, "", ""),

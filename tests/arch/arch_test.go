@@ -35,7 +35,7 @@ var layers = [][]string{
 		"pkg/internal/supervisor/child", "pkg/internal/supervisor/gateway", "pkg/internal/supervisor/listen", "pkg/internal/supervisor/members",
 		"pkg/internal/supervisor/mounts", "pkg/internal/supervisor/page", "pkg/internal/machines/sizing", "pkg/internal/machines/bench",
 		"pkg/internal/supervisor/rotation", "pkg/internal/kube/cephclaims", "pkg/internal/kube/crushlabels",
-		"pkg/internal/supervisor/shares", "pkg/internal/shares/shareserver"},
+		"pkg/internal/supervisor/shares", "pkg/internal/shares/shareserver", "pkg/internal/shares/sharestore", "pkg/internal/shares/claimshare"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
@@ -107,8 +107,10 @@ var neighbours = map[string][]string{
 	"pkg/internal/machines/roster": {
 		"pkg/internal/supervisor/members", "pkg/internal/supervisor/rotation", "pkg/internal/supervisor/shares",
 	},
-	"pkg/internal/shares/shareserver":     {"pkg/internal/supervisor/shares"},
-	"pkg/internal/supervisor/mounts":      {"pkg/internal/supervisor/shares"},
+	"pkg/internal/shares/shareserver": {
+		"pkg/internal/supervisor/shares", "pkg/internal/shares/sharestore", "pkg/internal/shares/claimshare",
+	},
+	"pkg/internal/shares/sharestore":      {"pkg/internal/supervisor/shares", "pkg/internal/shares/claimshare"},
 	"pkg/internal/admin/reconcile":        {"pkg/internal/supervisor/members"},
 	"pkg/internal/certificates/certstore": {"pkg/internal/supervisor/gateway", "pkg/internal/supervisor/page"},
 	"pkg/internal/webui/uibackend":        {"pkg/internal/supervisor/page"},
@@ -140,7 +142,7 @@ var neighbours = map[string][]string{
 	"pkg/internal/machines/peer": {"pkg/internal/machines/machineapi", "pkg/internal/shares/shareapi"},
 	"pkg/smart":                  {"pkg/internal/webui/overview"},
 	"pkg/internal/admin/cluster": {"pkg/internal/webui/uibackend", "pkg/internal/admin/reconcile", "pkg/internal/supervisor/members",
-		"pkg/internal/supervisor/rotation", "pkg/internal/supervisor/shares",
+		"pkg/internal/supervisor/rotation", "pkg/internal/supervisor/mounts", "pkg/internal/shares/sharestore",
 		"pkg/internal/kube/crushlabels", "pkg/internal/kube/cephclaims"},
 
 	"pkg/internal/machines/sizing": {"pkg/cephd", "pkg/osd", "pkg/preflight", "pkg/internal/supervisor/child"},
@@ -171,7 +173,7 @@ var neighbours = map[string][]string{
 	"pkg/plan":                      {"pkg/coordinator/fsm", "pkg/executor", "pkg/stack"},
 	"pkg/executor":                  {"pkg/coordinator/fsm"},
 	"pkg/internal/kube/crushlabels": {"pkg/internal/kube/cephclaims"},
-	"pkg/operator/pods":             {"pkg/internal/kube/cephclaims"},
+	"pkg/operator/pods":             {"pkg/internal/kube/cephclaims", "pkg/internal/shares/claimshare"},
 }
 
 // outside lists, for each external module, the only packages that may import it.
@@ -182,6 +184,7 @@ var outside = map[string][]string{
 	"os/exec":                             {"pkg/command", "csi/attach/keeper", "pkg/preflight", "pkg/cli"},
 	"sigs.k8s.io/controller-runtime": {
 		"cmd/holdfast-operator", "pkg/operator", "pkg/internal/backups/claimbackup", "pkg/internal/kube/cephclaims",
+		"pkg/internal/shares/claimshare",
 	},
 	"k8s.io/client-go":                 {"pkg/operator", "pkg/internal/backups/claimbackup"},
 	"github.com/nicksnyder/go-i18n":    {"pkg/internal/webui/web"},

@@ -33,6 +33,11 @@ func systemParts() []part {
 			run: []command{test("-timeout 40m -run TestClaims$", "./tests/kube/operator")},
 		},
 		{
+			name: "kube-shares", shows: "Shares with Samba's and Linux's clients, also when their node is cut off", minutes: 10, cores: 1.2,
+			holds: "kubernetes",
+			run:   []command{test("-timeout 40m -run TestShares$", "./tests/kube/operator")},
+		},
+		{
 			name: "uml", shows: "krbd, kernel CephFS, disks, stacks, the agent and disk images under kernels of their own", minutes: 7.5, cores: 1.1,
 			run: []command{test("-timeout 60m", "./tests/uml")},
 		},

@@ -15,7 +15,7 @@ func AddToScheme(scheme *runtime.Scheme) error {
 		&CephBlockPoolList{},
 		&CephFilesystemSubVolumeGroup{}, &CephFilesystemSubVolumeGroupList{}, &CephClient{}, &CephClientList{},
 		&CephObjectStore{}, &CephObjectStoreList{}, &CephObjectStoreUser{}, &CephObjectStoreUserList{},
-		&VolumeProtection{}, &VolumeProtectionList{}, &VolumeRestore{}, &VolumeRestoreList{})
+		&VolumeProtection{}, &VolumeProtectionList{}, &VolumeRestore{}, &VolumeRestoreList{}, &Share{}, &ShareList{})
 	metav1.AddToGroupVersion(scheme, Version)
 	return nil
 }

@@ -91,6 +91,7 @@ func (k cluster) objectItems() Group {
 		p.item("kubernetes/claims.json", "get persistentvolumeclaims --selector=holdfast.io/cluster --output=json"),
 		p.item("kubernetes/events.json", "get events --output=json"),
 		p.item("kubernetes/nodes.txt", "get nodes --output=wide"),
+		p.item("kubernetes/shares.txt", "get shares.holdfast.io --all-namespaces --output=wide"),
 		p.item("kubernetes/volumes.txt", "get storageclasses,persistentvolumes,volumeattachments"),
 	}
 }

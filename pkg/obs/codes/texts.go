@@ -31,10 +31,10 @@ func storageTexts() map[Code]Text {
 			Meaning: "The server of an SMB or NFS share does not respond, is starting, or cannot be checked.",
 			Impact:  "The share's clients wait or get errors. The volume's data is unchanged.",
 			Diagnose: "`holdfast share list -o wide` shows the reason and the machine that serves the shares. The servers' messages are in " +
-				"DIR/log/shares.out there.",
+				"DIR/log/shares.out there. On Kubernetes, run `kubectl get shares.holdfast.io --all-namespaces`.",
 			Fix: "Fix the cause in the message; the servers are restarted automatically. If their machine is down, start it, or let " +
-				"another one take over with `holdfast share address`.",
-			Verify: "`holdfast share list` shows the share as available.",
+				"another one take over with `holdfast share address`. On Kubernetes, they always move.",
+			Verify: "The same command shows the share as available.",
 		},
 		UpIncomplete: {
 			Meaning:  "The supervisor runs, but one step of starting the cluster fails. The supervisor repeats the step every 15 s.",

@@ -12,7 +12,7 @@ import (
 func defaultRequests(container string) corev1.ResourceList {
 	cpu, memory := "10m", "64Mi"
 	switch daemon.Kind(container) {
-	case daemon.OSD:
+	case daemon.OSD, shareContainer:
 		cpu, memory = "100m", "512Mi"
 	case daemon.Mon, daemon.Mgr, daemon.MDS, daemon.RGW:
 		cpu, memory = "50m", "256Mi"

@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 )
@@ -108,28 +107,7 @@ func (c Cluster) UIDeployment(ui UI) *appsv1.Deployment {
 		pod.Containers[0].VolumeMounts = append(pod.Containers[0].VolumeMounts,
 			corev1.VolumeMount{Name: secret[0], MountPath: uiDir + secret[0], ReadOnly: true})
 	}
-	for _, taint := range []string{corev1.TaintNodeNotReady, corev1.TaintNodeUnreachable} { // the page is needed most when a node has failed
-		pod.Tolerations = append(pod.Tolerations, corev1.Toleration{
-			Key: taint, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: new(int64(20)),
-		})
-	}
-	d := &appsv1.Deployment{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "apps/v1", Kind: "Deployment"},
-		ObjectMeta: c.meta(overview.DeploymentName(c.Name), withLabel(labels, LabelCluster, c.Name)),
-		Spec: appsv1.DeploymentSpec{
-			Replicas: new(int32(1)), Selector: &metav1.LabelSelector{MatchLabels: labels},
-			// The old pod stops first, so a restart revokes a session key quickly. Recreate would wait forever for a pod on a dead node.
-			Strategy: appsv1.DeploymentStrategy{
-				Type:          appsv1.RollingUpdateDeploymentStrategyType,
-				RollingUpdate: &appsv1.RollingUpdateDeployment{MaxSurge: new(intstr.FromInt32(0)), MaxUnavailable: new(intstr.FromInt32(1))},
-			},
-			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: pod},
-		},
-	}
-	c.customize(&d.Spec.Template, v1alpha1.AllDaemons)
-	d.Spec.Template.Spec.Affinity = &corev1.Affinity{NodeAffinity: c.Settings[v1alpha1.AllDaemons].NodeAffinity}
-	AddDefaultRequests(&d.Spec.Template.Spec)
-	return d
+	return c.movableDeployment(overview.DeploymentName(c.Name), labels, pod, 20) // the page is needed most when a node has failed
 }
 
 // uiDir contains one subdirectory for each Secret. Kubelet updates their files in the running pod.

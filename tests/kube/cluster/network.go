@@ -103,6 +103,20 @@ func (c *Cluster) AddNetwork(ctx context.Context, node, name, prefix string) (ad
 	return address, c.ip(ctx, n, "address add "+address+"/24 dev "+name, "link set "+name+" up")
 }
 
+// SetCable unplugs a running node's cable, or plugs it in.
+func (c *Cluster) SetCable(ctx context.Context, node string, isPlugged bool) error {
+	n, err := c.node(node)
+	if err != nil {
+		return err
+	}
+	return c.ip(ctx, control, "link set "+n.shortName()+map[bool]string{true: " master " + bridge, false: " nomaster"}[isPlugged])
+}
+
+// AddTap connects the device tap0 to the nodes' network, 10.199.0.0/24. It returns the path of the device's network namespace.
+func (c *Cluster) AddTap(ctx context.Context) (string, error) {
+	return "/run/netns/" + control.namespace, c.ip(ctx, control, "tuntap add tap0 mode tap", "link set tap0 up master "+bridge)
+}
+
 // disconnect removes a node's veth link and network namespace.
 func (c *Cluster) disconnect(ctx context.Context, n host) error {
 	if err := c.ip(ctx, control, "link delete "+n.shortName()); err != nil {

@@ -1,0 +1,143 @@
+package claimshare
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+func TestAnOperatorThatIsKilledAtAnyStepLeavesAtMostOneWriter(t *testing.T) {
+	for calls, wasKilled := 0, true; wasKilled; calls++ {
+		b := newBed(t, nil)
+		wasKilled = false
+		interrupt := func() {
+			b.callsLeft = calls
+			b.settle()
+			wasKilled = wasKilled || b.callsLeft == 0
+			if w := b.writers(); len(w) > 1 || len(w) == 1 && !b.isProtected() || b.isProtected() && !b.hasService() {
+				t.Fatalf("after %d calls, the writers are %q; finalizer: %t; Service: %t", calls, w, b.isProtected(), b.hasService())
+			}
+			b.restart()
+		}
+		for _, address := range []string{"10.0.0.1", "10.0.0.2"} {
+			pod := b.addPod(address)
+			interrupt()
+			if b.expect(v1alpha1.ReasonWorks, share.Available); !slices.Equal(b.writers(), []string{address}) {
+				t.Fatalf("the writers are %q, want %s", b.writers(), address)
+			}
+			b.must(b.api.Delete(t.Context(), pod))
+		}
+		b.must(b.api.Delete(t.Context(), b.share()))
+		interrupt()
+		if b.settle(); len(b.writers())+len(b.users) > 0 || b.isProtected() || b.hasService() {
+			t.Fatalf("after %d calls, the removal is incomplete: writers %q, users %v", calls, b.writers(), b.users)
+		}
+	}
+}
+
+func TestOnlyAnOwnWritableCephFSClaimIsShared(t *testing.T) {
+	type claim = *corev1.PersistentVolumeClaim
+	type volume = *corev1.PersistentVolume
+	for name, change := range map[string]func(claim, volume){
+		"another namespace":       func(c claim, _ volume) { c.Namespace = "other" },
+		"another claim's volume":  func(_ claim, v volume) { v.Spec.ClaimRef.UID = "2" },
+		"unbound":                 func(c claim, _ volume) { c.Spec.VolumeName = "" },
+		"for one pod":             func(c claim, _ volume) { c.Spec.AccessModes[0] = corev1.ReadWriteOncePod },
+		"RBD":                     func(_ claim, v volume) { v.Spec.CSI.Driver = string(storage.RBD) },
+		"no CSI":                  func(_ claim, v volume) { v.Spec.CSI = nil },
+		"another cluster":         func(_ claim, v volume) { v.Spec.CSI.VolumeHandle = "other" },
+		"a snapshot":              func(_ claim, v volume) { v.Spec.CSI.VolumeAttributes["readOnly"] = "true" },
+		"a volume without a path": func(_ claim, v volume) { v.Spec.CSI.VolumeAttributes = nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBed(t, change)
+			if b.expect(v1alpha1.ReasonClaimUnusable, share.Unavailable); b.hasService() {
+				t.Error("it has a Service")
+			}
+		})
+	}
+}
+
+func TestASecondPodIsNotConfigured(t *testing.T) {
+	b := newBed(t, nil)
+	b.expect(v1alpha1.ReasonDaemonsStarting, share.Starting)
+	for _, address := range []string{"10.0.0.2", "10.0.0.1"} {
+		b.addPod(address)
+		b.expect(v1alpha1.ReasonWorks, share.Available)
+	}
+	if spec := b.specs["10.0.0.2"]; len(b.specs) != 1 || spec.Revision != 1 || spec.Shares[0].Volume.Path != "/volumes/g/n/2" {
+		t.Errorf("the servers got %+v", b.specs)
+	}
+}
+
+func TestASecondShareOfAClaimWaits(t *testing.T) {
+	b := newBed(t, nil)
+	pod := b.addPod("10.0.0.1")
+	b.settle()
+	second := &v1alpha1.Share{ObjectMeta: metav1.ObjectMeta{Namespace: b.key.Namespace, Name: "album"}, Spec: b.share().Spec}
+	expect := func(reason string, err error) {
+		t.Helper()
+		b.settle()
+		b.must(cmp.Or(err, b.api.Get(t.Context(), client.ObjectKeyFromObject(second), second)))
+		if ready := second.Status.Conditions[0]; ready.Reason != reason || !b.isProtected() {
+			t.Fatalf("want %s, got %+v", reason, ready)
+		}
+	}
+	expect(v1alpha1.ReasonClaimAlreadyShared, b.api.Create(t.Context(), second))
+	expect(v1alpha1.ReasonDaemonsStarting, b.api.Delete(t.Context(), b.share()))
+	expect(v1alpha1.ReasonDaemonsStarting, b.api.Delete(t.Context(), pod))
+	b.addPod("10.0.0.2")
+	if expect(v1alpha1.ReasonWorks, nil); !slices.Equal(b.specs["10.0.0.1"].Users, b.specs["10.0.0.2"].Users) {
+		t.Errorf("the users' IDs have changed: %+v", b.specs)
+	}
+}
+
+func TestAnInvalidSpecPreventsNeitherAFailoverNorARevocation(t *testing.T) {
+	b := newBed(t, nil)
+	pod := b.addPod("10.0.0.1")
+	b.settle()
+	s := b.share()
+	s.Spec.SMB.Read = []string{"everyone"}
+	b.must(cmp.Or(b.api.Update(t.Context(), s), b.api.Delete(t.Context(), pod)))
+	b.addPod("10.0.0.2")
+	if b.expect(v1alpha1.ReasonInvalidSpec, share.Available); b.specs["10.0.0.2"].Hashes[share.GID+1] != "8846F7EAEE8FB117AD06BDD830B7586C" {
+		t.Errorf("the new server got %+v", b.specs["10.0.0.2"])
+	}
+	b.must(b.api.Delete(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: s.Name}}))
+	if b.settle(); len(b.specs["10.0.0.2"].Hashes) > 0 {
+		t.Error("the password of a deleted Secret is still valid")
+	}
+}
+
+func TestAShareIsUnknownWithoutCeph(t *testing.T) {
+	b := newBed(t, nil)
+	b.addPod("10.0.0.1")
+	if b.expect(v1alpha1.ReasonWorks, share.Available); b.share().Status.SMB.ClientCount != nil {
+		t.Error("the server has not listed its clients, but they are counted")
+	}
+	b.callsLeft = 0
+	b.expect(v1alpha1.ReasonCephUnavailable, share.Unknown)
+}
+
+func TestALoadBalancerIsClosedToTheInternetByDefault(t *testing.T) {
+	p := pass{Controller: &Controller{}}
+	for want, s := range map[string]share.Share{
+		"[10.0.0.0/8 100.64.0.0/10 172.16.0.0/12 192.168.0.0/16]": {SMB: &share.SMBAccess{}},
+
+		"[192.0.2.0/24]": {NFS: &share.NFSAccess{Allow: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}}},
+	} {
+		if got := p.buildService(s, v1alpha1.ShareService{}).Spec.LoadBalancerSourceRanges; fmt.Sprint(got) != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

@@ -1,0 +1,83 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	runnables "sigs.k8s.io/controller-runtime/pkg/manager"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/claimshare"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+// setUpShares adds the controller of Shares.
+func setUpShares(manager ctrl.Manager, api client.Client, c *clusterReconciler) (*claimshare.Controller, error) {
+	shares := &claimshare.Controller{
+		API: api, Namespace: c.Namespace, Log: c.Log, Apply: c.apply,
+		FindCluster: func(ctx context.Context) (claimshare.Cluster, error) { return clusterForShares(ctx, c) },
+		Emit: func(ctx context.Context, before, after *v1alpha1.Share) {
+			c.emit(ctx, "Share", after, readinessChanges(before.Status.Conditions, after.Status.Conditions))
+		},
+	}
+	return shares, manager.Add(runnables.RunnableFunc(func(ctx context.Context) error { return shares.Run(ctx, manager) }))
+}
+
+// clusterForShares does not wait for OSDs as connect does, because a server must move while its node's OSDs are down.
+func clusterForShares(ctx context.Context, c *clusterReconciler) (found claimshare.Cluster, err error) {
+	cluster, err := c.clusterOf(ctx, c.Namespace)
+	if errors.Is(err, fault.Precondition) {
+		return found, claimshare.ErrNoCluster
+	} else if err != nil {
+		return found, err
+	}
+	name := client.ObjectKeyFromObject(cluster)
+	known, err := c.readMonitorList(ctx, name)
+	if err != nil || known.FSID == "" {
+		return found, cmp.Or(err, claimshare.ErrNoCluster)
+	}
+	id, err := ensureIdentity(ctx, c.Client, name, c.Ceph, known.FSID)
+	if err != nil {
+		return found, err
+	}
+	to, as, err := id.admin(known.Endpoints())
+	if err != nil {
+		return found, err
+	}
+	var nodes corev1.NodeList
+	if err := c.List(ctx, &nodes); err != nil {
+		return found, fmt.Errorf("list the nodes: %w", err)
+	}
+	operator, err := id.certificate(operatorIdentity)
+	found = claimshare.Cluster{
+		Objects: c.objects(cluster, id.fsid), Monitors: known.Endpoints(), Nodes: nodes.Items,
+		IsIPv6:  slices.ContainsFunc(known.Monitors, func(m cephd.Monitor) bool { return strings.Contains(m.Address, ":") }),
+		Connect: func(ctx context.Context) (ceph.Cluster, error) { return c.Dialer.Dial(ctx, to, as) },
+		HasVolume: func(ctx context.Context, v *corev1.CSIPersistentVolumeSource) (bool, error) {
+			ids, err := c.clusterIDs(ctx, id.fsid)
+			_, isOurs := ids.handleOf(v.Driver, v.VolumeHandle)
+			return isOurs, err
+		},
+		EnsureCertificate: func(ctx context.Context, objects pods.Cluster, server certs.Identity) error {
+			return c.ensureCertificate(ctx, objects, id, server, nil)
+		},
+		Transport: func(address string, server certs.Identity) http.RoundTripper {
+			return peer.Transport(address, operator.Client(certs.HTTP, server.Role, server.Name))
+		},
+	}
+	found.Objects.Image = c.Image // spec.cephVersion.image may be too old to contain the servers
+	return found, err
+}
