@@ -50,7 +50,7 @@ Homepage: https://github.com/holdfast-storage/holdfast
 Installed-Size: $(du -sk "$root" | cut -f1)
 Depends: $libraries, $(listed 0)
 Recommends: $(listed 1)
-Suggests: ntfs-3g, samba, samba-vfs-ceph | samba-vfs-modules, libnss-wrapper, wsdd, nfs-ganesha-ceph, nfs-ganesha-rados-grace
+Suggests: ntfs-3g, samba, samba-vfs-modules, libnss-wrapper, wsdd, nfs-ganesha-ceph, nfs-ganesha-rados-grace
 Description: Ceph on the disks you have
  Holdfast starts a Ceph cluster on this machine with one command, and makes,
  mounts and grows volumes in it. It also makes OSDs and storage stacks of disks

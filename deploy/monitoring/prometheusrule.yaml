@@ -130,7 +130,8 @@ spec:
           cluster: `holdfast down`, then `holdfast up --ceph-addr NEWADDRESS`.{{ else
           if eq $labels.code "HF-SHARE-DOWN" }}Fix the cause in the message; the servers
           are restarted automatically. If their machine is down, start it, or let
-          another one take over with `holdfast share address`.{{ end }}'
+          another one take over with `holdfast share address`. On Kubernetes, they
+          always move.{{ end }}'
         impact: '{{ if eq $labels.code "HF-MDS-DOWN" }}CephFS volumes hang until a
           server is active again. RBD volumes work.{{ else if eq $labels.code "HF-CSI-DOWN"
           }}Volumes cannot be created, mounted or unmounted. Mounted volumes work.{{

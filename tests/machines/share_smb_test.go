@@ -32,13 +32,23 @@ func checkSMBFiles(nas, laptop *machine) {
 	ann, bob := laptop.smb(nas.address, "photos", "ann"), laptop.smb(nas.address, "photos", "bob")
 	ann.put("가족 Trip.txt", "first-text")
 	ann.put("deleted", "deleted-text")
+	ann.prints("mkdir gone; mkdir emptied; scopy deleted gone/file; scopy deleted emptied/file; ls gone/*", "file")
 	nas.holdfast("volume", "snapshot", "create", "photos", "monday")
+	ann.prints("del emptied/file; deltree gone; ls gone", "NT_STATUS_NO_SUCH_FILE")
+	nas.lab.eventually(settleLimit, "the snapshot is a previous version", func() (bool, string) {
+		out, _ := bob.try("", "allinfo kept")
+		return strings.Contains(out, "@GMT"), out
+	})
 	ann.put("가족 TRIP.TXT", "second-text")
 	ann.prints("del deleted; ls deleted", "NT_STATUS_NO_SUCH_FILE")
 	bob.prints(`get "가족 Trip.txt" -`, "second-text")
 	version := bob.prints(`allinfo "가족 Trip.txt"`, `@GMT\S+`)
 	bob.prints(`get "`+version+`/가족 Trip.txt" -`, "first-text")
 	bob.prints(`get `+version+`/deleted -`, "deleted-text")
+	bob.prints(`get `+version+`/emptied/file -`, "deleted-text")
+	// Samba 4.17 cannot open the files of a deleted folder by their version. TestShares does that with the image's Samba.
+	bob.prints(`ls `+version+`/gone/*`, `file\s+\w+\s+12\s`)
+	bob.prints(`get .snap/`+bob.prints("ls .snap/*", `_hf-\w+`)+`/gone/file -`, "deleted-text")
 	ann.prints("ls", `\s1048576\sblocks`)
 	nas.holdfast("volume", "expand", "photos", "2GiB")
 	ann.prints("ls", `\s2097152\sblocks`)
@@ -105,6 +115,10 @@ func checkShareRefusals(nas, _ *machine) {
 
 func checkTimeMachine(nas, laptop *machine) {
 	nas.holdfast("share", "add", "mac", "--smb", "--write", "ann", "--time-machine", "--size", "16MiB")
+	_, shown, err := nas.run("holdfast", "share", "add", "mac", "--smb", "--write", "bob", "--size", "13MiB", "--dry-run")
+	if err != nil || !strings.Contains(shown, "Time Machine") {
+		nas.lab.t.Errorf("the dry run does not show the settings that it would replace: %v\n%s", err, shown)
+	}
 	laptop.awaitAnnounced("_smb._tcp", "adVN=mac,", "A="+nas.address+"\n", "WSD="+nas.address+"\n")
 	laptop.must("truncate", "-s", "64M", "/run/large")
 	laptop.smb(nas.address, "mac", "ann").prints("put /run/large large", "NT_STATUS_DISK_FULL")

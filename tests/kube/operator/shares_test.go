@@ -54,6 +54,7 @@ func TestShares(t *testing.T) {
 	b.tell(t, []chapter{
 		{"a tenant shares two claims", f.testCreation},
 		{"users and networks get only their rights", f.testAccess},
+		{"a deleted folder is among the previous versions", f.testVersions},
 		{"wrong Shares and foreign claims are refused", f.testRefusals},
 		{"a new password and a removed protocol take effect", f.testChanges},
 		{"no confirmed write is lost with a pod or a node", f.testFailures},
@@ -141,6 +142,17 @@ func (f family) testAccess(t *testing.T, system bed) {
 	if strings.Contains(shown, "secret-of") {
 		t.Error("a password is in a log or an object")
 	}
+}
+
+func (f family) testVersions(t *testing.T, system bed) {
+	f.laptop.run(t, "cd /mnt/photos; mkdir -p gone/deep; echo old-text > gone/deep/file; sync gone/deep/file")
+	volume := f.kubectl(t, "get", "persistentvolumeclaim/photos", "--output=jsonpath={.spec.volumeName}")
+	path := strings.Split(f.kubectl(t, "get", "persistentvolume", volume, "--output=jsonpath={.spec.csi.volumeAttributes.subvolumePath}"), "/")
+	system.tools(t, "ceph fs subvolume snapshot create cephfs "+path[3]+" monday --group_name "+path[2])
+	list := smbclient("bob%secret-of-bob", "allinfo a") + " | grep ^@GMT"
+	f.laptop.await(t, "rm -rf /mnt/photos/gone; test ! -e /mnt/photos/gone; "+list)
+	version := regexp.MustCompile(`@GMT\S+`).FindString(f.laptop.run(t, list))
+	f.laptop.run(t, smbclient("bob%secret-of-bob", "get "+version+"/gone/deep/file /mnt/copy")+"; grep old-text /mnt/copy")
 }
 
 func (f family) testRefusals(t *testing.T, _ bed) {

@@ -44,6 +44,7 @@ type bed struct {
 	key   client.ObjectKey
 
 	specs     map[string]shareserver.Spec // the last one, by the pod's address
+	isSilent  bool                        // the servers do not respond
 	callsLeft int                         // at 0, the operator's changes fail
 }
 
@@ -187,6 +188,9 @@ type serverModel struct {
 }
 
 func (s serverModel) RoundTrip(r *http.Request) (*http.Response, error) {
+	if s.bed.isSilent {
+		return nil, context.DeadlineExceeded
+	}
 	mux, response, own := http.NewServeMux(), httptest.NewRecorder(), clientAt(s.address)
 	shareserver.Apply.Handle(mux, func(_ context.Context, spec shareserver.Spec) (shareserver.Report, error) {
 		s.bed.specs[s.address] = spec

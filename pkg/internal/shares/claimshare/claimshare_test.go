@@ -6,7 +6,9 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -14,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
 func TestAnOperatorThatIsKilledAtAnyStepLeavesAtMostOneWriter(t *testing.T) {
@@ -140,4 +143,35 @@ func TestALoadBalancerIsClosedToTheInternetByDefault(t *testing.T) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
+}
+
+func TestAnAllowedNetworkExcludesTheNodesUnlessTheyAreNamed(t *testing.T) {
+	nodes := []corev1.Node{{
+		Spec:   corev1.NodeSpec{PodCIDRs: []string{"10.244.1.0/24"}},
+		Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Address: "node-a"}, {Address: "10.0.0.1"}}},
+	}}
+	for allow, want := range map[string]string{"10.0.0.0/8": "[10.0.0.1/32 10.244.1.0/24]", "10.0.0.1/32": "[]", "192.168.0.0/16": "[]"} {
+		if got := networksOfNodes(nodes, []netip.Prefix{netip.MustParsePrefix(allow)}); fmt.Sprint(got) != want {
+			t.Errorf("%s excludes %s, want %s", allow, got, want)
+		}
+	}
+}
+
+func TestAPodThatStaysSilentIsReplaced(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		b := newBed(t, nil)
+		b.addPod("10.0.0.1")
+		b.isSilent = true
+		b.expect(v1alpha1.ReasonServerUnavailable, share.Unknown)
+		started := time.Now()
+		for exists := true; exists && time.Since(started) < 5*time.Minute; time.Sleep(passTimeout) {
+			var list appsv1.DeploymentList
+			_, err := b.reconcile(t.Context(), b.key)
+			b.must(cmp.Or(err, b.api.List(t.Context(), &list)))
+			exists = len(list.Items) > 0
+		}
+		if took := time.Since(started); took < 2*time.Minute || took > 4*time.Minute {
+			t.Errorf("the Deployment was kept for %s", took)
+		}
+	})
 }

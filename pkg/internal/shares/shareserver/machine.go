@@ -27,13 +27,13 @@ func CheckPackages(protocols ...share.Protocol) error {
 }
 
 func checkPackages(has func(string) bool, protocols []share.Protocol) error {
-	modules := "samba-vfs-ceph"
-	if release, _ := os.ReadFile("/etc/debian_version"); bytes.HasPrefix(release, []byte("12")) { // later releases have split the package
+	modules := "samba"
+	if release, _ := os.ReadFile("/etc/debian_version"); bytes.HasPrefix(release, []byte("12")) { // later releases have merged the packages
 		modules = "samba-vfs-modules"
 	}
 	needs := map[share.Protocol]map[string]string{
 		share.SMB: {
-			"ceph-fuse": "ceph-fuse", "smbd": "samba", "usr/lib/*/samba/vfs/ceph_snapshots.so": modules,
+			"ceph-fuse": "ceph-fuse", "smbd": "samba", "usr/lib/*/samba/vfs/shadow_copy2.so": modules,
 			"usr/lib/*/libnss_wrapper.so": "libnss-wrapper",
 		},
 		share.NFS: {

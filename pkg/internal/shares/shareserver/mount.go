@@ -32,13 +32,15 @@ type mount struct {
 	share  share.Share
 	client cephClient
 
-	probing chan measurement // nil unless a measurement is in progress
-	space   csiclient.Space
+	probing  chan measurement // nil unless a measurement is in progress
+	space    csiclient.Space
+	unlinked error // see measurement
 }
 
 type measurement struct {
-	space csiclient.Space
-	err   error
+	space    csiclient.Space
+	err      error
+	unlinked error // why Previous Versions are missing
 }
 
 func newMount(s share.Share, user string, log *slog.Logger) *mount {
@@ -74,19 +76,25 @@ func (m *mount) check(ctx context.Context) {
 	}
 }
 
-// measure reads the free space in the background, because that blocks while CephFS does.
+// measure reads the free space and the snapshots in the background, because that blocks while CephFS does.
 func (m *mount) measure() error {
 	if m.probing == nil {
 		if time.Since(m.responded) < probeInterval {
 			return nil
 		}
 		m.probing = make(chan measurement, 1)
-		go func(result chan<- measurement, dir string) { result <- measureMount(dir) }(m.probing, mountPoint(m.share.ID))
+		go func(result chan<- measurement, s share.Share) {
+			got := measureMount(mountPoint(s.ID))
+			if got.err == nil && s.SMB != nil {
+				got.unlinked = linkVersions(mountPoint(s.ID)+"/.snap", versionsDir(s.ID), snapshotTime)
+			}
+			result <- got
+		}(m.probing, m.share)
 	}
 	select {
 	case got := <-m.probing:
 		if m.probing = nil; got.err == nil {
-			m.space, m.responded, m.failure = got.space, time.Now(), nil
+			m.space, m.unlinked, m.responded, m.failure = got.space, got.unlinked, time.Now(), nil
 		} else if !errors.Is(got.err, errNotMounted) || !m.responded.IsZero() {
 			return fmt.Errorf("check the volume: %w", got.err)
 		}
@@ -104,7 +112,7 @@ func measureMount(dir string) measurement {
 	}
 	_, err := unix.Getxattr(dir, "ceph.dir.rbytes", make([]byte, 32)) // the client always queries the MDS for this one
 	block := storage.Bytes(fs.Frsize)
-	return measurement{csiclient.Space{Total: storage.Bytes(fs.Blocks) * block, Free: storage.Bytes(fs.Bavail) * block}, err}
+	return measurement{space: csiclient.Space{Total: storage.Bytes(fs.Blocks) * block, Free: storage.Bytes(fs.Bavail) * block}, err: err}
 }
 
 // reasonStalled is the reason of a mount that works again when CephFS does. Its clients keep their files open meanwhile.

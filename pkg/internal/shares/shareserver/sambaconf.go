@@ -48,7 +48,8 @@ state directory = ` + sambaDir + `
 cache directory = ` + sambaDir + `
 pid directory = ` + sambaDir + `
 ncalrpc dir = ` + sambaDir + `/ncalrpc
-vfs objects = catia fruit streams_xattr ceph_snapshots commit
+vfs objects = catia fruit streams_xattr shadow_copy2 commit
+shadow:sort = desc
 commit:dthresh = 1
 fruit:nfs_aces = no
 fruit:veto_appledouble = no
@@ -70,6 +71,7 @@ func sambaConfig(spec Spec, served []share.Share) []byte {
 	for _, s := range served {
 		conf = fmt.Appendf(conf, "\n[%s]\npath = %s\nread only = no\nvalid users = %s\nread list = %s\nfruit:time machine = %t\n",
 			s.Name, mountPoint(s.ID), strings.Join(s.SMB.Users(), " "), strings.Join(s.SMB.Read, " "), s.SMB.TimeMachine)
+		conf = fmt.Appendf(conf, "shadow:mountpoint = %s\nshadow:snapdir = %s\n", mountPoint(s.ID), versionsDir(s.ID))
 	}
 	return conf
 }

@@ -13,6 +13,7 @@ package shareserver
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -129,6 +130,9 @@ func (s *server) apply(ctx context.Context, spec Spec) (Report, error) {
 		if volumes[id] = m.status(spec.Recorded); volumes[id].Responds() {
 			r.Space[id] = m.space
 		}
+		if m.unlinked != nil {
+			r.Notes = append(r.Notes, fmt.Sprintf("share %s may lack Previous Versions: %v", m.share.Name, m.unlinked))
+		}
 	}
 	r.Status = map[share.Protocol]map[share.ID]share.Status{
 		share.SMB: s.samba.apply(ctx, spec, volumes, mayStart), share.NFS: s.ganesha.apply(ctx, spec, volumes, mayStart),
@@ -139,7 +143,7 @@ func (s *server) apply(ctx context.Context, spec Spec) (Report, error) {
 	s.applyMounts(mayStart && s.samba.isCurrent) // Samba must have closed a share before a new client mounts its volume
 	r.Revision, r.Clients = s.loaded, s.cephClients()
 	if spec.Server == share.OnMachines { // multicast does not leave a pod's network
-		r.Notes = s.discovery.apply(spec, s.samba.isRunning())
+		r.Notes = append(r.Notes, s.discovery.apply(spec, s.samba.isRunning())...)
 	}
 	return r, nil
 }

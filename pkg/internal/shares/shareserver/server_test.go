@@ -1,10 +1,14 @@
 package shareserver
 
 import (
+	"cmp"
 	"errors"
 	"io"
+	"io/fs"
 	"log/slog"
+	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -89,4 +93,19 @@ func TestAnNFSServerThatRejectsItsConfigurationIsStopped(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestEachSnapshotIsOnePreviousVersion(t *testing.T) {
+	snapshots, links := t.TempDir(), t.TempDir()
+	expect := func(err error, want ...string) {
+		t.Helper()
+		err = cmp.Or(err, linkVersions(snapshots, links, func(string) (time.Time, error) { return time.Unix(86400, 0), nil }))
+		if got, _ := fs.Glob(os.DirFS(links), "*"); err != nil || !slices.Equal(got, want) {
+			t.Errorf("got %q, %v; want %q", got, err, want)
+		}
+	}
+	const first, second = "@GMT-1970.01.02-00.00.00", "@GMT-1970.01.02-00.00.01"
+	expect(os.Mkdir(snapshots+"/a", 0o755), first)
+	expect(os.Mkdir(snapshots+"/b", 0o755), first, second)
+	expect(os.Remove(snapshots+"/a"), second)
 }
