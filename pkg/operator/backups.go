@@ -34,10 +34,5 @@ func setUpBackups(manager ctrl.Manager, api client.Client, c Config) (*claimback
 			}
 		},
 	}
-	if c.Pod != "" { // outside a pod, the port would be the machine's
-		if err := manager.Add(&metricsServer{api: api, namespace: c.Namespace, log: c.Log, read: backups.Metrics}); err != nil {
-			return nil, err
-		}
-	}
 	return backups, manager.Add(runnables.RunnableFunc(func(ctx context.Context) error { return backups.Run(ctx, manager) }))
 }

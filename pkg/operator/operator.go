@@ -34,6 +34,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -140,8 +141,13 @@ func setUpTenantKinds(manager ctrl.Manager, c *clusterReconciler) error {
 	if c.backups, err = setUpBackups(manager, api, c.Config); err != nil {
 		return err
 	}
-	c.shares, err = setUpShares(manager, api, c)
-	return err
+	if c.shares, err = setUpShares(manager, api, c); err != nil || c.Pod == "" { // outside a pod, the metrics' port would be the machine's
+		return err
+	}
+	read := func(ctx context.Context) (metrics.Families, error) {
+		return c.backups.Metrics(ctx, c.shares.Checks(ctx)...)
+	}
+	return manager.Add(&metricsServer{api: api, namespace: c.Namespace, log: c.Log, read: read})
 }
 
 // ownPod returns the spec of the operator's own pod, which provides the image and the pull secrets. The spec is empty if an image is

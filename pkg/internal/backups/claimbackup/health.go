@@ -164,9 +164,9 @@ func (c *Controller) Checks(ctx context.Context) []localapi.Check {
 	return checksOf(list)
 }
 
-// Metrics returns the metrics of each claim's backups, and the health checks from which the alerts are computed. It returns none in a
-// standby operator.
-func (c *Controller) Metrics(ctx context.Context) (metrics.Families, error) {
+// Metrics returns the metrics of each claim's backups, and the health checks from which the alerts are computed, including those of
+// the caller. It returns none in a standby operator.
+func (c *Controller) Metrics(ctx context.Context, others ...localapi.Check) (metrics.Families, error) {
 	if c.watched.Load() == nil {
 		return metrics.Families{}, nil
 	}
@@ -174,14 +174,14 @@ func (c *Controller) Metrics(ctx context.Context) (metrics.Families, error) {
 	if err != nil {
 		return nil, err
 	}
-	return metricsOf(ctx, list)
+	return metricsOf(ctx, list, others...)
 }
 
 // metricsOf uses the name of the VolumeProtection as the label target.
-func metricsOf(ctx context.Context, list []v1alpha1.VolumeProtection) (metrics.Families, error) {
+func metricsOf(ctx context.Context, list []v1alpha1.VolumeProtection, others ...localapi.Check) (metrics.Families, error) {
 	page, err := metrics.Own(func(_ context.Context, v metrics.Values) {
 		var cluster metrics.Cluster
-		for _, check := range checksOf(list) {
+		for _, check := range append(checksOf(list), others...) {
 			cluster.Checks = append(cluster.Checks, metrics.Check{Code: check.Code, Severity: check.Severity})
 		}
 		cluster.Tell(v)
