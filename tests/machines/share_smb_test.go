@@ -32,7 +32,9 @@ func checkSMBFiles(nas, laptop *machine) {
 	ann, bob := laptop.smb(nas.address, "photos", "ann"), laptop.smb(nas.address, "photos", "bob")
 	ann.put("가족 Trip.txt", "first-text")
 	ann.put("deleted", "deleted-text")
-	ann.prints("mkdir gone; mkdir emptied; scopy deleted gone/file; scopy deleted emptied/file; ls gone/*", "file")
+	ann.prints("mkdir gone; mkdir emptied; ls", "emptied")
+	ann.put("gone/file", "deleted-text")
+	ann.put("emptied/file", "deleted-text")
 	nas.holdfast("volume", "snapshot", "create", "photos", "monday")
 	ann.prints("del emptied/file; deltree gone; ls gone", "NT_STATUS_NO_SUCH_FILE")
 	nas.lab.eventually(settleLimit, "the snapshot is a previous version", func() (bool, string) {

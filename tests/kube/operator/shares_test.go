@@ -134,7 +134,8 @@ func (f family) testAccess(t *testing.T, system bed) {
 	f.laptop.run(t, "umount /mnt/view")
 	// Through the cluster IP, the laptop gets a node's address, as any pod would.
 	inside := system.kubectl(t, "get", "service", f.awaitShare(t, "photos", v1alpha1.ReasonWorks).Server, "-o=jsonpath={.spec.clusterIP}")
-	f.laptop.fails(t, "ip route add "+inside+" via 10.199.0.1; mount -t nfs4 "+inside+":/photos /mnt/view", unix.ENOENT.Error())
+	f.laptop.run(t, "ip route add "+inside+" via 10.199.0.1")
+	f.laptop.fails(t, "mount -t nfs4 "+inside+":/photos /mnt/view", unix.ENOENT.Error())
 	must(t, f.share(t, "photos", "smb: {write: [ann], read: [bob]}, nfs: {allow: [10.199.0.99], readOnly: true}"))
 	f.laptop.fails(t, "mount -t nfs4 "+f.awaitShare(t, "photos", v1alpha1.ReasonWorks).NFS.Path+" /mnt/view", unix.ENOENT.Error())
 	shown := system.kubectl(t, "logs", "--tail=-1", "--selector=app.kubernetes.io/name in (holdfast-share,holdfast-operator)") +
