@@ -19,7 +19,7 @@ func (c *Cluster) Down(ctx context.Context) error {
 	slices.Reverse(processes) // stop in reverse order: nodes before the API server
 	var failures []error
 	for _, p := range processes {
-		if err := p.stop(ctx, 30*time.Second); err != nil {
+		if err := p.stop(ctx, 30*time.Second); err != nil && c.killStuck(ctx, p) != nil {
 			failures = append(failures, err)
 			continue
 		}

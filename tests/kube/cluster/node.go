@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -173,6 +174,11 @@ func (c *Cluster) removeCgroups(ctx context.Context, node string) error {
 	return nil
 }
 
+// killStuck ends a node whose first process does not exit after SIGKILL, because it waits for another one.
+func (c *Cluster) killStuck(ctx context.Context, first process) error {
+	return errors.Join(c.removeCgroups(ctx, first.Name), first.kill(ctx))
+}
+
 // killTree kills the processes of a stopped node. The kernel does so only when all threads of the node's init have exited, but one may be
 // unmounting a volume whose attacher waits for the OSDs of nodes that have stopped.
 func killTree(cgroup string) {
@@ -184,6 +190,7 @@ func killTree(cgroup string) {
 		for word := range strings.FieldsSeq(string(pids)) {
 			if pid, _ := strconv.Atoi(word); pid > 1 {
 				_ = syscall.Kill(pid, syscall.SIGKILL)
+				abortFUSE(pid)
 			}
 		}
 		return nil

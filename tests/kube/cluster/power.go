@@ -26,7 +26,7 @@ func (c *Cluster) KillNode(ctx context.Context, name string) error {
 		return err
 	}
 	// The kernel kills all processes of a PID namespace when the first one exits.
-	if err := first.kill(ctx); err != nil {
+	if err := first.kill(ctx); err != nil && c.killStuck(ctx, first) != nil {
 		return err
 	}
 	if err := c.forget(first); err != nil {

@@ -60,8 +60,12 @@ func (m *mount) start() {
 }
 
 func (m *mount) stop(grace time.Duration) {
+	// A killed ceph-fuse cannot exit while it invalidates an entry whose user waits for its response. MNT_FORCE fails that request.
+	dir := mountPoint(m.share.ID)
+	abort := time.AfterFunc(grace+time.Second, func() { _ = unix.Unmount(dir, unix.MNT_FORCE|unix.UMOUNT_NOFOLLOW) })
 	m.terminate(grace)
-	_ = unix.Unmount(mountPoint(m.share.ID), unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW) // ceph-fuse may have done that
+	abort.Stop()
+	_ = unix.Unmount(dir, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW) // ceph-fuse may have done that
 	if m.probing != nil {
 		<-m.probing // it fails now
 	}
