@@ -54,7 +54,7 @@ rules:
     resourceNames: [holdfast-share-users]
     verbs: [get]
   - apiGroups: [""]
-    resources: [persistentvolumeclaims] # to keep a shared claim by a finalizer; the policy holdfast-shared-claims denies other changes
+    resources: [persistentvolumeclaims] # to bind and keep a shared claim; the policy holdfast-shared-claims denies other changes
     verbs: [patch]
   # The remaining rules are for snapshots, backups and restores of claims. The policies holdfast-backup-* limit the changes.
   - apiGroups: [holdfast.io]
@@ -438,7 +438,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata: {name: holdfast-backup-volumes}
 spec: {policyName: holdfast-backup-volumes, validationActions: [Deny]}
 ---
-# Outside its own namespace, the operator changes only one finalizer of claims.
+# Outside its own namespace, the operator changes only one finalizer of claims, and the annotation that makes a pending claim bind.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: holdfast-shared-claims}
@@ -450,14 +450,18 @@ spec:
   matchConditions:
     - {name: operator, expression: "request.userInfo.username.matches('^system:serviceaccount:[^:]+:holdfast-operator$')"}
     - {name: elsewhere, expression: "request.userInfo.username != 'system:serviceaccount:' + request.namespace + ':holdfast-operator'"}
+  variables:
+    - {name: was, expression: "oldObject.metadata.?annotations.orValue({})"}
+    - {name: is, expression: "object.metadata.?annotations.orValue({})"}
   validations:
     - expression: >-
         object.spec == oldObject.spec && object.metadata.?labels.orValue({}) == oldObject.metadata.?labels.orValue({}) &&
-        object.metadata.?annotations.orValue({}) == oldObject.metadata.?annotations.orValue({}) &&
+        variables.was.all(key, key in variables.is && variables.is[key] == variables.was[key]) &&
+        variables.is.all(key, key in variables.was || key == 'volume.kubernetes.io/selected-node') &&
         object.metadata.?ownerReferences.orValue([]) == oldObject.metadata.?ownerReferences.orValue([]) &&
         object.metadata.?finalizers.orValue([]).filter(f, f != 'holdfast.io/share') ==
         oldObject.metadata.?finalizers.orValue([]).filter(f, f != 'holdfast.io/share')
-      message: Holdfast's operator may change the finalizer holdfast.io/share of a claim, and nothing else
+      message: Holdfast's operator may change the finalizer holdfast.io/share of a claim and select its node, and nothing else
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -13,6 +13,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -54,7 +55,7 @@ func newBed(t *testing.T, change func(*corev1.PersistentVolumeClaim, *corev1.Per
 		specs: map[string]shareserver.Spec{}, callsLeft: -1,
 	}
 	named, scheme := metav1.ObjectMeta{Namespace: b.key.Namespace, Name: b.key.Name, UID: "1"}, runtime.NewScheme()
-	b.must(errors.Join(corev1.AddToScheme(scheme), appsv1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)))
+	b.must(errors.Join(corev1.AddToScheme(scheme), appsv1.AddToScheme(scheme), storagev1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)))
 	claim, volume := &corev1.PersistentVolumeClaim{ObjectMeta: named}, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "v"}}
 	claim.Spec.VolumeName, claim.Spec.AccessModes = volume.Name, []corev1.PersistentVolumeAccessMode{corev1.ReadWriteMany}
 	volume.Spec.ClaimRef, volume.Spec.CSI = &corev1.ObjectReference{UID: claim.UID}, &corev1.CSIPersistentVolumeSource{

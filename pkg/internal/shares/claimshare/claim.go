@@ -20,6 +20,8 @@ import (
 // claimFinalizer keeps a deleted claim, and so its volume, as Kubernetes does for the claim of a pod.
 const claimFinalizer = "holdfast.io/share"
 
+const causeNotCephFS = "is not one of Holdfast's CephFS volumes: create a claim of a CephFS class, and copy the files"
+
 func (p *pass) unusable(cause string) error {
 	return newProblem(v1alpha1.ReasonClaimUnusable, "the claim %s %s", p.claim.Name, cause)
 }
@@ -37,10 +39,12 @@ func (p *pass) readClaim(ctx context.Context) (*corev1.PersistentVolumeClaim, *c
 		err = p.unusable("does not exist in the namespace " + p.claim.Namespace)
 	case err != nil:
 		err = fmt.Errorf("read the claim and its volume: %w", err)
+	case claim.Spec.VolumeName == "":
+		err = cmp.Or(p.requestVolume(ctx, claim), p.unusable("has no volume yet: if this lasts, see its Events"))
 	case volume.Spec.ClaimRef == nil || volume.Spec.ClaimRef.UID != claim.UID: // a tenant can put any volume's name into a claim
-		err = p.unusable("is not bound to a volume: see its Events. With WaitForFirstConsumer, a pod must use it first")
+		err = p.unusable("is not bound to a volume: see its Events")
 	case source == nil || source.Driver != string(storage.CephFS):
-		err = p.unusable("is not one of Holdfast's CephFS volumes: create a claim of a CephFS class, and copy the files")
+		err = p.unusable(causeNotCephFS)
 	case source.ReadOnly || source.VolumeAttributes["readOnly"] == "true" || source.VolumeAttributes["backingSnapshot"] == "true":
 		err = p.unusable("is read-only or shows a snapshot: share a copy of it")
 	case !slices.Contains(claim.Spec.AccessModes, corev1.ReadWriteMany):

@@ -10,6 +10,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -174,4 +175,28 @@ func TestAPodThatStaysSilentIsReplaced(t *testing.T) {
 			t.Errorf("the Deployment was kept for %s", took)
 		}
 	})
+}
+
+func TestAShareIsTheFirstConsumerOfACephFSClaim(t *testing.T) {
+	for driver, want := range map[storage.Driver]string{storage.CephFS: "c", storage.RBD: ""} {
+		b := newBed(t, func(c *corev1.PersistentVolumeClaim, _ *corev1.PersistentVolume) {
+			c.Spec.VolumeName, c.Spec.StorageClassName = "", new("class")
+		})
+		b.must(b.api.Create(t.Context(), &storagev1.StorageClass{
+			ObjectMeta: metav1.ObjectMeta{Name: "class"}, Provisioner: string(driver),
+			VolumeBindingMode: new(storagev1.VolumeBindingWaitForFirstConsumer), AllowedTopologies: []corev1.TopologySelectorTerm{{
+				MatchLabelExpressions: []corev1.TopologySelectorLabelRequirement{{Key: "zone", Values: []string{"b", "c"}}},
+			}},
+		}))
+		for name, has := range map[string]storage.Driver{"a": driver, "b": "other", "c": driver} {
+			b.must(b.api.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{
+				Name: name, Labels: map[string]string{"zone": name}, Annotations: map[string]string{annotationDrivers: fmt.Sprintf(`{%q:"n"}`, has)},
+			}}))
+		}
+		b.expect(v1alpha1.ReasonClaimUnusable, share.Unavailable)
+		var claim corev1.PersistentVolumeClaim
+		if b.must(b.api.Get(t.Context(), b.key, &claim)); claim.Annotations[annotationSelectedNode] != want {
+			t.Errorf("%s: the claim has the annotations %v", driver, claim.Annotations)
+		}
+	}
 }
