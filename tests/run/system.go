@@ -33,7 +33,7 @@ func systemParts() []part {
 			run: []command{test("-timeout 40m -run TestClaims$", "./tests/kube/operator")},
 		},
 		{
-			name: "kube-shares", shows: "Shares with Samba's and Linux's clients, also when their node is cut off", minutes: 10, cores: 1.2,
+			name: "kube-shares", shows: "Shares with Samba's and Linux's clients, also when their node is cut off", minutes: 7, cores: 1.2,
 			holds: "kubernetes",
 			run:   []command{test("-timeout 40m -run TestShares$", "./tests/kube/operator")},
 		},
