@@ -110,7 +110,7 @@ func (c *Controller) Run(ctx context.Context, manager ctrl.Manager) error {
 func (c *Controller) isInstalled(ctx context.Context) bool {
 	err := c.API.List(ctx, &v1alpha1.ShareList{}, client.Limit(1))
 	if wasOff := c.isOff.Swap(err != nil); err != nil && !wasOff {
-		c.Log.Warn("Shares are ignored until this version's deploy/common.yaml and deploy/operator.yaml are applied", obs.KeyError, err)
+		c.Log.Warn("ignoring Shares until this version's deploy/common.yaml and deploy/operator.yaml are applied", obs.KeyError, err)
 	}
 	return err == nil
 }

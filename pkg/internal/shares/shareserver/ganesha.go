@@ -100,11 +100,12 @@ func (g *ganesha) apply(ctx context.Context, spec Spec, volumes map[share.ID]sha
 		if all[one.ID] = status; g.isRunning() {
 			g.exports[one.ID] = c
 		}
-		if volumes[one.ID].Reason == reasonStalled {
+		switch {
+		case volumes[one.ID].Reason == reasonStalled:
 			all[one.ID] = worst(status, volumes[one.ID])
-		} else if !c.isOpen || !slices.Contains(spec.Recorded, c.address) {
+		case !c.isOpen || !slices.Contains(spec.Recorded, c.address):
 			all[one.ID], isIncomplete = worst(status, starting("NFS-Ganesha has not opened the volume"), volumes[one.ID]), true
-		} else if !g.canBeFenced(spec.Recorded) {
+		case !g.canBeFenced(spec.Recorded):
 			all[one.ID] = worst(status, starting("the Ceph client of NFS-Ganesha's recovery state is not recorded yet"))
 		}
 	}
