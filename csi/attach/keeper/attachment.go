@@ -210,6 +210,7 @@ func (k *server) clear(ctx context.Context, r record, dead bool) error {
 			return err
 		}
 	}
+	k.abortIfHung(r)
 	if err := errors.Join(unmountAll(filepath.Join(k.dir(r.Spec.ID), "mnt")),
 		unmountAll(filepath.Join(k.dir(r.Spec.ID), "image"))); err != nil {
 		return err

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/keylock"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
+	processes "github.com/holdfast-storage/holdfast/pkg/process"
 )
 
 // Config configures the attach daemon.
@@ -106,7 +107,7 @@ func (k *server) report() {
 	}
 }
 
-// sweep logs each unexpected exit of a helper once.
+// sweep logs each unexpected exit of a helper once, and frees the programs that wait for a killed one.
 func (k *server) sweep(ctx context.Context, served chan error) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -121,12 +122,23 @@ func (k *server) sweep(ctx context.Context, served chan error) {
 		case <-ticker.C:
 		}
 		for _, r := range k.records() {
+			k.abortIfHung(r)
 			if !r.Process.alive() && !dead[r.Process] && r.Process.PID != 0 && !r.Stopping {
 				dead[r.Process] = true
 				k.cfg.Log.Error("the process that served an attached volume has died; the volume must be staged again", obs.KeyVolume, r.Spec.Volume,
 					"pid", r.Process.PID, "kind", r.Spec.Kind, "tail", tail(filepath.Join(k.dir(r.Spec.ID), "log")))
 			}
 		}
+	}
+}
+
+// abortIfHung fails the requests to a ceph-fuse that was killed, but cannot exit.
+func (k *server) abortIfHung(r record) {
+	if start, _, err := processes.State(r.Process.PID); err != nil || start != r.Process.Start || r.Process.Boot != bootID() {
+		return
+	}
+	if hung, err := processes.AbortHungFUSE(r.Process.PID, r.Device); hung {
+		k.cfg.Log.Warn("aborting the FUSE connection of a killed process that hangs", obs.KeyVolume, r.Spec.Volume, obs.KeyError, err)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/uuid"
 
+	processes "github.com/holdfast-storage/holdfast/pkg/process"
 	"github.com/holdfast-storage/holdfast/tests/kube/node"
 )
 
@@ -190,7 +191,7 @@ func killTree(cgroup string) {
 		for word := range strings.FieldsSeq(string(pids)) {
 			if pid, _ := strconv.Atoi(word); pid > 1 {
 				_ = syscall.Kill(pid, syscall.SIGKILL)
-				abortFUSE(pid)
+				_, _ = processes.AbortHungFUSE(pid, "") // the caller reports a process that stays
 			}
 		}
 		return nil
