@@ -17,9 +17,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 )
 
 func backupCommand() *cobra.Command {
@@ -114,20 +111,9 @@ func backupRun() *cobra.Command {
 }
 
 func printBackupWarnings(cmd *cobra.Command, s backupapi.Saved) {
-	out := cmd.ErrOrStderr()
-	if s.TargetDamaged {
-		fmt.Fprintf(out, "warning: damage was found on target %s, so nothing expires there: see `%s explain %s`\n",
-			s.Target, self(cmd), codes.BackupTestFailed)
-	}
-	if s.Emptied {
-		fmt.Fprintf(out, "warning: volume %s is empty, although an earlier backup has files: `%s backup list %s` shows which one\n",
-			s.Volume.Name, self(cmd), shell.Quote(s.Volume.Name))
-	}
-	for _, warning := range s.Warnings {
-		fmt.Fprintf(out, "warning: volume %s: %s\n", s.Volume.Name, warning)
-	}
+	printWarningLines(cmd, s.AllWarnings(self(cmd)))
 	if s.AppendOnly {
-		fmt.Fprintln(out, "note:", appendOnlyNote(s.Target))
+		fmt.Fprintln(cmd.ErrOrStderr(), "note:", appendOnlyNote(s.Target))
 	}
 }
 
@@ -199,14 +185,7 @@ func backupTest() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return emit(cmd, tested, nil, func(w io.Writer) {
-				if tested.Volumes == 0 {
-					fmt.Fprintf(w, "target %s can be opened, but has no backups to test\n", tested.Target)
-					return
-				}
-				fmt.Fprintf(w, "target %s passed: read %d %% of the data, and restored and compared %s of %s\n",
-					tested.Target, tested.Percent, plural.Count(tested.Files, "file"), plural.Count(tested.Volumes, "volume"))
-			})
+			return emit(cmd, tested, nil, func(w io.Writer) { fmt.Fprintln(w, tested.Summary()) })
 		},
 	}
 	cmd.Flags().BoolVar(&request.Full, "full", false, "read all data")

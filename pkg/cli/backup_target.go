@@ -19,7 +19,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 )
 
@@ -187,17 +186,8 @@ func printBackupSheet(w io.Writer, t backupapi.Added) {
 
 func printTargetAdded(cmd *cobra.Command, added backupapi.Added) {
 	out := cmd.ErrOrStderr()
-	switch {
-	case added.Created:
-		fmt.Fprintf(out, "target %s was added, with a new, empty repository\n", added.Name)
-	case added.Damaged:
-		fmt.Fprintf(out, "target %s was added; it is damaged, and only %d of its backups can be read\n", added.Name, added.Backups)
-	default:
-		fmt.Fprintf(out, "target %s was added; it has %s\n", added.Name, plural.Count(added.Backups, "backup"))
-	}
-	for _, warning := range added.Warnings {
-		fmt.Fprintln(out, "warning:", warning)
-	}
+	fmt.Fprintln(out, added.Summary())
+	printWarningLines(cmd, added.Warnings)
 	if added.Backups > 0 || added.Damaged {
 		fmt.Fprintf(out, "next: %s backup list\n", self(cmd))
 	} else {

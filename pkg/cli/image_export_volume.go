@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -39,7 +40,7 @@ func findExportSource(cmd *cobra.Command, from string) (s exportSource, err erro
 		if err := s.findVolume(ctx, c, from); err != nil || s.volume == nil {
 			return err
 		}
-		r, err := recordOf(ctx, c, "volume", s.volume.Driver, s.volume.ID)
+		r, err := volumeops.RecordOf(ctx, c, "volume", s.volume.Driver, s.volume.ID)
 		s.block, s.encrypted = r.Block, r.Encryption != ""
 		return err
 	})

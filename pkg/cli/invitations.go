@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -60,12 +59,8 @@ func cancelInvitations(cmd *cobra.Command, id string, dryRun bool) error {
 			} else {
 				fmt.Fprintf(w, "cancelled invitation %s\n", i.ID)
 			}
-			if i.UsedBy != "" {
-				fmt.Fprintf(w, "%s has already got the cluster's keys with it. To revoke its certificates, run `%s nodes remove %s`\n",
-					i.UsedBy, self(cmd), shell.Quote(i.UsedBy))
-			} else if i.Used {
-				fmt.Fprintln(w, "A machine that is no longer listed has already got the cluster's keys with it. Cancelling revokes its "+
-					"certificates, but not those keys: wipe its system disk")
+			if warning := machineapi.CancellationWarning(i, self(cmd)); warning != "" {
+				fmt.Fprintln(w, warning)
 			}
 		}
 	})

@@ -10,7 +10,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -97,26 +96,6 @@ func rescueQuorum(cmd *cobra.Command) error {
 	})
 	if err == nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "the cluster has a quorum, and will accept writes with a single copy\nnext: %s status\n", self(cmd))
-	}
-	return err
-}
-
-// stopForMaintenance requests the stop of a machine's daemons, and waits for it.
-func stopForMaintenance(cmd *cobra.Command, request machineapi.MaintainRequest) error {
-	if _, err := callSupervisor(cmd, machineapi.Maintain, request); err != nil {
-		return err
-	}
-	withdrawn := false
-	err := followMachines(cmd, func(all *localapi.Machines) bool {
-		m := all.Find(request.Machine)
-		withdrawn = m != nil && m.State == localapi.MachineUp
-		return m == nil || withdrawn || m.State == localapi.MachineMaintenance
-	})
-	if withdrawn {
-		return fault.New(fault.Aborted, "the request was withdrawn, so %s keeps running", request.Machine)
-	}
-	if err != nil && cmd.Context().Err() != nil {
-		return fmt.Errorf("%w; `%s nodes maintenance %s --end` withdraws the request", err, self(cmd), shell.Quote(request.Machine))
 	}
 	return err
 }

@@ -3,10 +3,8 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -16,9 +14,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -156,9 +156,7 @@ func nodesDrain() *cobra.Command {
 }
 
 func nodesMaintenance() *cobra.Command {
-	var reason string
-	var end, stop bool
-	var request machineapi.MaintainRequest
+	var request machineapi.Maintenance
 	cmd := &cobra.Command{
 		Use: "maintenance NODE", Short: "Put a node into maintenance, so that no plans start on it, or stop its daemons",
 		Example: "  holdfast nodes maintenance n4 --why \"new fan\"\n  holdfast nodes maintenance m2 --stop\n" +
@@ -168,50 +166,47 @@ func nodesMaintenance() *cobra.Command {
 			"In a cluster of several machines, --stop also stops the machine's Ceph daemons, as soon as the cluster can spare them. They stay " +
 			"stopped, also after a reboot, until --end. For two hours, Ceph does not copy the machine's data elsewhere.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if stop {
-				reason = cmp.Or(reason, "stopped")
-			}
-			switch request.Machine, request.End = args[0], end; {
-			case end == (reason != ""):
-				return fault.New(fault.Invalid, "use either --why with a reason, such as --why \"new fan\", or --stop, or --end")
-			case !stop && (request.Force || request.SingleCopy):
-				return fault.New(fault.Invalid, "--force and --allow-single-copy need --stop")
-			case stop && !isMemberCommand(cmd):
-				return fault.New(fault.Precondition, "--stop needs a cluster of several machines: on a single machine, use `holdfast down`; "+
-					"on Kubernetes, use `kubectl drain`")
-			case stop:
-				if err := stopForMaintenance(cmd, request); err != nil {
-					return err
-				}
-			case end && isMemberCommand(cmd):
-				if _, err := callSupervisor(cmd, machineapi.Maintain, request); err != nil && !errors.Is(err, fault.NotFound) {
-					return err
-				}
-			}
-			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
-				_, err := coordinatorapi.Call(ctx, c,
-					func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.SetMaintenanceResponse, error) {
-						return api.SetMaintenance(ctx, &v1.SetMaintenanceRequest{Node: args[0], Why: reason}, o...)
-					})
-				if err != nil {
-					return err
-				}
-				state := "is no longer in maintenance"
-				if !end {
-					state = "is in maintenance: " + reason
-				}
-				return emit(cmd, map[string]string{"name": args[0], "maintenance": reason}, nil, func(out io.Writer) {
-					fmt.Fprintf(out, "node %s %s\n", args[0], state)
-				})
-			})
+			request.Machine = args[0]
+			return runMaintenance(cmd, request)
 		},
 	}
-	cmd.Flags().StringVar(&reason, "why", "", `reason for the maintenance, shown in "holdfast nodes list"`)
-	cmd.Flags().BoolVar(&stop, "stop", false, "wait until the cluster can spare the machine's Ceph daemons, and stop them")
+	cmd.Flags().StringVar(&request.Why, "why", "", `reason for the maintenance, shown in "holdfast nodes list"`)
+	cmd.Flags().BoolVar(&request.Stop, "stop", false, "wait until the cluster can spare the machine's Ceph daemons, and stop them")
 	cmd.Flags().BoolVar(&request.SingleCopy, "allow-single-copy", false,
 		"with --stop: allow writes that reach only one copy, until the machine is back")
 	cmd.Flags().BoolVar(&request.Force, "force", false, "with --stop: stop the daemons even if volumes then have to wait")
-	cmd.Flags().BoolVar(&end, "end", false, "end the maintenance")
+	cmd.Flags().BoolVar(&request.End, "end", false, "end the maintenance")
 	addOutputFlag(cmd)
 	return cmd
+}
+
+func runMaintenance(cmd *cobra.Command, m machineapi.Maintenance) error {
+	m.IsMember = isMemberCommand(cmd)
+	m.Maintain = func(request machineapi.MaintainRequest) error {
+		_, err := callSupervisor(cmd, machineapi.Maintain, request)
+		return err
+	}
+	m.Follow = func(done func(*localapi.Machines) bool) error {
+		err := followMachines(cmd, done)
+		if err != nil && cmd.Context().Err() != nil {
+			return fmt.Errorf("%w; `%s nodes maintenance %s --end` withdraws the request", err, self(cmd), shell.Quote(m.Machine))
+		}
+		return err
+	}
+	m.Record = func(why string) error {
+		err := withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
+			return machineapi.RecordMaintenance(ctx, c, m.Machine, why)
+		})
+		if err != nil {
+			return err
+		}
+		state := "is no longer in maintenance"
+		if !m.End {
+			state = "is in maintenance: " + why
+		}
+		return emit(cmd, map[string]string{"name": m.Machine, "maintenance": why}, nil, func(out io.Writer) {
+			fmt.Fprintf(out, "node %s %s\n", m.Machine, state)
+		})
+	}
+	return m.Run()
 }

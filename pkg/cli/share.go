@@ -13,7 +13,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 )
 
 const (
@@ -121,34 +120,7 @@ func changeShares[Request any](cmd *cobra.Command, method peer.Method[Request, s
 	fmt.Fprintln(cmd.ErrOrStderr(), change)
 	printShareNotes(cmd, &o)
 	if string(method) == string(shareapi.SetAddress) { // it restarts all servers
-		return requireAvailable(cmd, o)
+		return o.RequireAvailable(self(cmd))
 	}
-	return requireApplied(cmd, o)
-}
-
-func requireAvailable(cmd *cobra.Command, o shareapi.Overview) error {
-	for _, e := range o.Shares {
-		if !e.Responds() {
-			return fault.New(fault.Unavailable, "the change is stored, but share %s is not available yet; Holdfast keeps trying: "+
-				"see `%s share list`", e.Name, self(cmd))
-		}
-	}
-	return requireApplied(cmd, o)
-}
-
-func requireApplied(cmd *cobra.Command, o shareapi.Overview) error {
-	if o.IsCurrent {
-		return nil
-	}
-	return fault.New(fault.Unavailable, "the change is stored, but the servers may still use the earlier settings: see `%s share list`",
-		self(cmd))
-}
-
-// requireUnshared refuses a volume that is published for a share.
-func requireUnshared(cmd *cobra.Command, volume string, nodes ...string) error {
-	if !slices.Contains(nodes, share.Node) {
-		return nil
-	}
-	return fault.New(fault.Busy, "volume %s is shared over the network: run `%s share remove %s` first",
-		volume, self(cmd), shell.Quote(volume))
+	return o.RequireApplied(self(cmd))
 }

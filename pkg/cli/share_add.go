@@ -95,13 +95,13 @@ func addShare(cmd *cobra.Command, request shareapi.AddRequest) error {
 		return err
 	}
 	for _, old := range o.Earlier {
-		if now := o.Of(old.Name, old.Protocol); len(now) == 1 && accessOf(now[0]) != accessOf(old) {
-			fmt.Fprintf(cmd.ErrOrStderr(), "- the earlier settings of share %s over %s: %s\n", old.Name, old.Protocol, accessOf(old))
+		if now := o.Of(old.Name, old.Protocol); len(now) == 1 && now[0].Access() != old.Access() {
+			fmt.Fprintf(cmd.ErrOrStderr(), "- the earlier settings of share %s over %s: %s\n", old.Name, old.Protocol, old.Access())
 		}
 	}
 	if o.Shares, o.Earlier = o.Of(request.Name, ""), nil; request.DryRun {
 		for _, e := range o.Shares {
-			fmt.Fprintf(cmd.ErrOrStderr(), "+ share %s over %s: %s (dry run: nothing was changed)\n", e.Name, e.Protocol, accessOf(e))
+			fmt.Fprintf(cmd.ErrOrStderr(), "+ share %s over %s: %s (dry run: nothing was changed)\n", e.Name, e.Protocol, e.Access())
 		}
 		printShareNotes(cmd, &shareapi.Overview{Notes: o.Notes})
 		return nil
@@ -110,5 +110,5 @@ func addShare(cmd *cobra.Command, request shareapi.AddRequest) error {
 		return err
 	}
 	printShareNotes(cmd, &o)
-	return requireAvailable(cmd, o)
+	return o.RequireAvailable(self(cmd))
 }

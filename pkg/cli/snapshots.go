@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -58,41 +58,9 @@ func snapshotsOf(ctx context.Context, c *csiclient.Client, driver storage.Driver
 		if r.Kind != "snapshot" || driver != "" && r.Driver != driver || volumeID != "" && (r.Origin == nil || !volume.HadID(r.Origin.ID)) {
 			continue
 		}
-		list = append(list, snapshotOf(r))
+		list = append(list, Snapshot(volumeops.SnapshotOf(r)))
 	}
 	return list, nil
-}
-
-func snapshotOf(r volumeapi.Record) Snapshot {
-	s := Snapshot{Name: r.Name, ID: r.ID, Driver: r.Driver, Bytes: r.Bytes, State: r.State, Created: r.Created, Claim: r.Claim.String()}
-	if r.Origin != nil {
-		s.Volume = r.Origin.Name
-	}
-	if c := r.Condition; c != nil && c.Lost {
-		s.State = "lost"
-	} else if c != nil && c.Abnormal {
-		s.State = "unknown"
-	}
-	return s
-}
-
-// findSnapshot returns the snapshot with the given name or ID.
-func findSnapshot(ctx context.Context, c *csiclient.Client, driver storage.Driver, name string) (Snapshot, error) {
-	found, err := c.Admin().Lookup(ctx, volumeapi.Query{Kind: "snapshot", Name: name, Driver: driver, Adopted: true})
-	if err != nil {
-		return Snapshot{}, err
-	}
-	switch len(found) {
-	case 1:
-		return snapshotOf(found[0]), nil
-	case 0:
-		if s, err := c.FindSnapshot(ctx, name); err == nil || !errors.Is(err, fault.NotFound) { // ceph-csi's snapshots are not listed
-			return Snapshot{Name: s.ID, ID: s.ID, Driver: s.Driver, Bytes: s.Bytes, State: "ready", Created: s.Created}, err
-		}
-		return Snapshot{}, fault.New(fault.NotFound, "there is no snapshot %q: `holdfast volume snapshot list` shows all snapshots", name)
-	default:
-		return Snapshot{}, fault.New(fault.Invalid, "both an rbd and a cephfs snapshot are named %q: use --type rbd or --type cephfs", name)
-	}
 }
 
 func snapshotTable(list []Snapshot) *Table {
@@ -112,12 +80,7 @@ func orDash(text string) string {
 	return text
 }
 
-func kindOf(driver storage.Driver) string {
-	if driver == storage.CephFS {
-		return "cephfs"
-	}
-	return "rbd"
-}
+func kindOf(driver storage.Driver) string { return volumeops.TypeOf(driver) }
 
 func snapshotCreate() *cobra.Command {
 	var dryRun bool
@@ -142,7 +105,7 @@ func snapshotCreate() *cobra.Command {
 				}
 				s := Snapshot{Name: args[1], ID: taken.ID, Driver: v.Driver, Volume: v.Name, Bytes: taken.Bytes, State: "ready", Created: taken.Created}
 				fmt.Fprintf(cmd.ErrOrStderr(), "next: %s volume clone --from-snapshot %s NEW-VOLUME\n",
-					self(cmd), shell.Join(unambiguous(ctx, c, "snapshot", s.Name, s.Driver)...))
+					self(cmd), shell.Join(volumeops.Arguments(ctx, c, "snapshot", s.Name, s.Driver)...))
 				return emit(cmd, s, snapshotTable([]Snapshot{s}), nil)
 			})
 		},
@@ -190,7 +153,7 @@ func snapshotDelete() *cobra.Command {
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeSnapshots,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withClient(cmd, func(ctx context.Context, c *csiclient.Client, driver storage.Driver) error {
-				s, err := findSnapshot(ctx, c, driver, args[0])
+				s, err := volumeops.FindSnapshot(ctx, c, driver, args[0])
 				if err != nil {
 					return err
 				}
@@ -240,9 +203,6 @@ func completeFirst(complete cobra.CompletionFunc) cobra.CompletionFunc {
 	}
 }
 
-const cephfsCopyLimits = "Ceph's copy of a snapshot has no extended attributes, ACLs or special files, " +
-	"and turns hard links into separate files"
-
 func volumeClone() *cobra.Command {
 	var size string
 	var fromSnapshot, dryRun bool
@@ -250,7 +210,7 @@ func volumeClone() *cobra.Command {
 		Use: "clone SOURCE NAME", Short: "Create a volume from another volume or a snapshot",
 		Long: "The new volume has the content that SOURCE has now, and does not depend on SOURCE afterwards. An rbd volume is ready at once, " +
 			"because it shares its data with SOURCE until one of the two is written to. A cephfs volume is copied, which takes longer. " +
-			cephfsCopyLimits + ". If the command is interrupted, repeat it with the same NAME to continue.",
+			volumeops.CephFSCopyLimits + ". If the command is interrupted, repeat it with the same NAME to continue.",
 		Example: "  holdfast volume clone data data-copy --size 20GiB\n  holdfast volume clone --from-snapshot before-upgrade data-old",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -262,23 +222,23 @@ func volumeClone() *cobra.Command {
 				}
 			}
 			return withClient(cmd, func(ctx context.Context, c *csiclient.Client, driver storage.Driver) error {
-				request, has, err := cloneRequest(ctx, cmd, c, driver, args[0], fromSnapshot)
+				request, err := cloneRequest(ctx, cmd, c, driver, args[0], fromSnapshot)
 				if err != nil {
 					return err
 				}
-				if bytes != 0 && bytes < has {
-					return fault.New(fault.Invalid, "--size: a clone cannot be smaller than its source %s (%s)", args[0], has)
+				if bytes != 0 && bytes < request.Bytes {
+					return fault.New(fault.Invalid, "--size: a clone cannot be smaller than its source %s (%s)", args[0], request.Bytes)
 				}
-				request.Name, request.Bytes = args[1], max(bytes, has)
+				request.Name, request.Bytes = args[1], max(bytes, request.Bytes)
 				if request.Driver == storage.CephFS {
-					fmt.Fprintln(cmd.ErrOrStderr(), "warning:", cephfsCopyLimits)
+					fmt.Fprintln(cmd.ErrOrStderr(), "warning:", volumeops.CephFSCopyLimits)
 				}
 				if dryRun {
 					fmt.Fprintf(cmd.ErrOrStderr(), "+ %s volume %q of %s from %s (dry run: nothing was created)\n",
 						request.Driver, request.Name, request.Bytes, args[0])
 					return nil
 				}
-				v, err := newVolumeCopy(c, request).await(cmd.Context(), cmd.ErrOrStderr())
+				v, err := volumeops.Clone(cmd.Context(), c, request, progressLines(cmd))
 				if errors.Is(err, fault.Exists) {
 					return fmt.Errorf("%w: choose another name", err)
 				}
@@ -305,52 +265,23 @@ func volumeClone() *cobra.Command {
 	return cmd
 }
 
-// cloneRequest builds the request for a clone of a volume or snapshot, using the source's settings. It also returns the source's size.
+// cloneRequest builds the request for a clone of a volume or snapshot, with the source's settings and size.
 func cloneRequest(
 	ctx context.Context, cmd *cobra.Command, c *csiclient.Client, driver storage.Driver, source string, snapshot bool,
-) (csiclient.Request, storage.Bytes, error) {
-	var request csiclient.Request
-	var id string
-	kind := "volume"
-	var bytes storage.Bytes
+) (csiclient.Request, error) {
 	if snapshot {
-		s, err := findSnapshot(ctx, c, driver, source)
+		s, err := volumeops.FindSnapshot(ctx, c, driver, source)
 		if err != nil {
-			return request, 0, err
+			return csiclient.Request{}, err
 		}
-		request.FromSnapshot, request.Driver, id, bytes, kind = s.ID, s.Driver, s.ID, s.Bytes, "snapshot"
-	} else {
-		v, err := c.Find(ctx, source, driver)
-		if err == nil {
-			err = requireRestored(cmd, v)
-		}
-		if err != nil {
-			return request, 0, err
-		}
-		request.FromVolume, request.Driver, id, bytes = v.ID, v.Driver, v.ID, v.Bytes
+		return s.CloneRequest(ctx, c, "")
 	}
-	r, err := recordOf(ctx, c, kind, request.Driver, id)
+	v, err := c.Find(ctx, source, driver)
+	if err == nil {
+		err = requireRestored(cmd, v)
+	}
 	if err != nil {
-		return request, 0, err
+		return csiclient.Request{}, err
 	}
-	if r.ID != "" {
-		request.Driver, request.Block = r.Driver, r.Block
-		if r.Encryption != "" {
-			request.Parameters = map[string]string{"encrypted": "true"}
-		}
-		return request, r.Bytes, nil
-	}
-	if _, err := volumeid.ParseForeign(id); err == nil {
-		return request, bytes, nil // a ceph-csi volume that has no record yet
-	}
-	return request, 0, fault.New(fault.NotFound, "%s no longer exists", source)
-}
-
-// recordOf returns the admin API's record, which has fields that CSI responses lack. It returns the zero value if there is none.
-func recordOf(ctx context.Context, c *csiclient.Client, kind string, driver storage.Driver, id string) (volumeapi.Record, error) {
-	found, err := c.Admin().Lookup(ctx, volumeapi.Query{Kind: kind, Name: id, Driver: driver})
-	if len(found) == 0 {
-		return volumeapi.Record{}, err
-	}
-	return found[0], nil
+	return volumeops.CloneRequest(ctx, c, csiclient.Request{FromVolume: v.ID, Driver: v.Driver, Bytes: v.Bytes})
 }

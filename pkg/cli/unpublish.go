@@ -38,7 +38,7 @@ func volumeUnpublish() *cobra.Command {
 				if err != nil {
 					return cmp.Or(volumeapi.Incomplete(inventory.Problems), err)
 				}
-				if err := requireUnshared(cmd, r.Name, node.ID); err != nil { // this command cannot fence a share's servers
+				if err := volumeOperations(cmd, nil).RequireUnshared(r.Name, node.ID); err != nil { // this command cannot fence a share's servers
 					return err
 				}
 				out := cmd.ErrOrStderr()

@@ -3,7 +3,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,20 +10,19 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // volumeTimeout limits one operation on a volume.
-const volumeTimeout = 2 * time.Minute
+const volumeTimeout = volumeops.Timeout
 
 var driverNames = map[string]storage.Driver{"": "", "rbd": storage.RBD, "cephfs": storage.CephFS}
 
@@ -274,7 +272,7 @@ func volumeShow() *cobra.Command {
 			return withVolume(cmd, args[0], func(ctx context.Context, c *csiclient.Client, v csiclient.Volume) error {
 				one := []csiclient.Volume{v}
 				if v.Origin != nil && v.Origin.Name == "" {
-					source, err := recordOf(ctx, c, v.Origin.Kind, v.Driver, v.Origin.ID)
+					source, err := volumeops.RecordOf(ctx, c, v.Origin.Kind, v.Driver, v.Origin.ID)
 					if err != nil {
 						return err
 					}
@@ -329,14 +327,11 @@ func volumeDelete() *cobra.Command {
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeVolumes,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withVolume(cmd, args[0], func(ctx context.Context, c *csiclient.Client, v csiclient.Volume) error {
-				if len(v.Mounts) > 0 {
-					return fmt.Errorf("volume %s is mounted at %s: run `%s volume umount %s` first",
-						v.Name, joinOrDash(v.Mounts), self(cmd), shell.Join(volumeWords(ctx, c, v)...))
-				}
-				if err := requireUnattached(ctx, cmd, c, v); err != nil {
+				warnings, err := volumeOperations(cmd, c).CheckDeletion(ctx, v)
+				if err != nil {
 					return err
 				}
-				warnOfRecoverableData(ctx, cmd, c, v)
+				printWarningLines(cmd, warnings)
 				it := destroyTarget{what: fmt.Sprintf("volume %q and its data", v.Name), promptText: v.Name, token: v.ID}
 				if dryRun {
 					fmt.Fprintf(cmd.ErrOrStderr(), "- %s volume %q of %s (dry run: nothing was deleted)\n", v.Driver, v.Name, v.Bytes)
@@ -355,21 +350,4 @@ func volumeDelete() *cobra.Command {
 	consent.addFlags(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be deleted, and print the confirmation token")
 	return cmd
-}
-
-// warnOfRecoverableData warns a user who deletes a volume whose data is missing that the data may still be recovered.
-func warnOfRecoverableData(ctx context.Context, cmd *cobra.Command, c *csiclient.Client, v csiclient.Volume) {
-	if !v.Abnormal {
-		return
-	}
-	found, err := c.Admin().Orphans(ctx)
-	i := slices.IndexFunc(found.Orphans, func(o volumeapi.Orphan) bool {
-		return o.Recovery != "" && o.Name == v.Name && o.Driver == v.Driver && strings.Contains(o.ID, "/volume/")
-	})
-	if i >= 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s. Its data may be recovered, but only until you delete the volume: %s\n",
-			found.Orphans[i].Why, found.Orphans[i].Recovery)
-	} else if err = cmp.Or(err, volumeapi.Incomplete(found.Problems)); err != nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: it is unknown whether the volume's data can be recovered: %v\n", err)
-	}
 }

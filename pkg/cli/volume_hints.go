@@ -10,23 +10,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// unambiguous returns the arguments that select a volume or snapshot in a hint: its name, plus --type unless the name is unique across
-// the drivers.
-func unambiguous(ctx context.Context, c *csiclient.Client, kind, name string, driver storage.Driver) []string {
-	records, err := c.Admin().Lookup(ctx, volumeapi.Query{Kind: kind, Name: name, Adopted: true})
-	if err != nil || slices.ContainsFunc(records, func(r volumeapi.Record) bool { return r.Driver != driver }) {
-		return []string{name, "--type", kindOf(driver)}
-	}
-	return []string{name}
-}
-
 func volumeWords(ctx context.Context, c *csiclient.Client, v csiclient.Volume) []string {
-	return unambiguous(ctx, c, "volume", v.Name, v.Driver)
+	return volumeops.Arguments(ctx, c, "volume", v.Name, v.Driver)
 }
 
 func printMountHint(ctx context.Context, cmd *cobra.Command, c *csiclient.Client, v csiclient.Volume, block bool) {
@@ -35,4 +24,18 @@ func printMountHint(ctx context.Context, cmd *cobra.Command, c *csiclient.Client
 		words = append(words, "--block")
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "next: %s volume mount %s\n", self(cmd), shell.Join(words...))
+}
+
+func volumeOperations(cmd *cobra.Command, c *csiclient.Client) volumeops.Volumes {
+	return volumeops.Volumes{Client: c, Command: self(cmd)}
+}
+
+func progressLines(cmd *cobra.Command) func(string) {
+	return func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) }
+}
+
+func printWarningLines(cmd *cobra.Command, warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
+	}
 }

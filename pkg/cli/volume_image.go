@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -145,7 +146,7 @@ func (m *volumeFromImage) find() (v csiclient.Volume, exists bool, err error) {
 func (m *volumeFromImage) isReusable(v csiclient.Volume) bool {
 	fits := false
 	_ = m.withTimeout(func(ctx context.Context) error { // on error the volume is rejected
-		r, err := recordOf(ctx, m.client, "volume", v.Driver, v.ID)
+		r, err := volumeops.RecordOf(ctx, m.client, "volume", v.Driver, v.ID)
 		fits = r.ID != "" && r.Block == m.request.Block && r.Encryption == "" && v.Bytes >= storage.Bytes(m.image.Size())
 		return err
 	})

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -57,9 +58,7 @@ func volumeMount() *cobra.Command {
 				if v.Driver == storage.CephFS && memberName(cmd) != "" {
 					reportMount(cmd, v)
 				}
-				if err := csiclient.Guard(target); err != nil {
-					fmt.Fprintf(cmd.ErrOrStderr(), "warning: while the volume is not mounted, writes to %s go to the underlying disk: %v\n", target, err)
-				}
+				printWarningLines(cmd, volumeops.GuardWarnings(target))
 				return nil
 			})
 		},

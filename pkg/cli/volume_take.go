@@ -177,19 +177,3 @@ func memberVolumeTable(list []csiclient.Volume, member string) *Table {
 	t.Header = slices.Insert(t.Header, column, "OTHER MACHINES")
 	return t
 }
-
-// requireUnattached refuses a volume that any node has attached.
-func requireUnattached(ctx context.Context, cmd *cobra.Command, c *csiclient.Client, v csiclient.Volume) error {
-	if err := requireUnshared(cmd, v.Name, v.Nodes...); err != nil || len(v.Nodes) == 0 {
-		return err
-	}
-	words := volumeWords(ctx, c, v)
-	if others, _ := c.OtherNodes(ctx, v); len(others) > 0 { // without this node's ID, the general message applies
-		names := csiclient.MachineNames(others...)
-		return fault.New(fault.Busy, "volume %s is in use on %s: run `holdfast volume umount %s` there first. If %s is lost, run "+
-			"`%s volume unpublish %s %s`",
-			v.Name, strings.Join(names, ", "), shell.Join(words...), names[0], self(cmd), shell.Join(words...), shell.Quote(names[0]))
-	}
-	return fmt.Errorf("volume %s is in use on %s: unmount it there first (on this machine: `%s volume umount %s`)",
-		v.Name, joinOrDash(v.Nodes), self(cmd), shell.Join(words...))
-}

@@ -3,9 +3,11 @@
 package machineapi
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -132,4 +134,17 @@ type UpgradeStep struct {
 	Pause     string   `json:"pause,omitempty"`     // why a restart would pause the volumes; not checked while there is an obstacle
 	// RestoresRanks names the file systems that an upgrade has reduced to one active metadata server, and not restored yet.
 	RestoresRanks []string `json:"restores_ranks,omitempty"`
+}
+
+// CancellationWarning returns "" unless a machine has used the invitation. command is the start of a command line.
+func CancellationWarning(i localapi.OpenInvitation, command string) string {
+	switch {
+	case i.UsedBy != "":
+		return fmt.Sprintf("%s has already got the cluster's keys with it. To revoke its certificates, run `%s nodes remove %s`",
+			i.UsedBy, command, shell.Quote(i.UsedBy))
+	case i.Used:
+		return "A machine that is no longer listed has already got the cluster's keys with it. Cancelling revokes its " +
+			"certificates, but not those keys: wipe its system disk"
+	}
+	return ""
 }

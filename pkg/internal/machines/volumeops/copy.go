@@ -1,12 +1,9 @@
-//go:build linux
-
-package cli
+package volumeops
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
@@ -29,21 +26,22 @@ type volumeCopy struct {
 	lookUp func(context.Context) ([]volumeapi.Record, error)
 }
 
-func newVolumeCopy(c *csiclient.Client, r csiclient.Request) volumeCopy {
+// Clone returns when the volume of a CloneRequest is ready. An interrupted call can be repeated.
+func Clone(ctx context.Context, c *csiclient.Client, r csiclient.Request, progress func(string)) (csiclient.Volume, error) {
 	return volumeCopy{
 		create: func(ctx context.Context) (csiclient.Volume, error) { return c.Create(ctx, r) },
 		lookUp: func(ctx context.Context) ([]volumeapi.Record, error) {
 			return c.Admin().Lookup(ctx, volumeapi.Query{Kind: "volume", Name: r.Name, Driver: r.Driver})
 		},
-	}
+	}.await(ctx, progress)
 }
 
 // await repeats the call for as long as Ceph reports that it is copying.
-func (c volumeCopy) await(ctx context.Context, progress io.Writer) (v csiclient.Volume, err error) {
+func (c volumeCopy) await(ctx context.Context, progress func(string)) (v csiclient.Volume, err error) {
 	started := time.Now()
 	var lastSeen time.Time
 	err = poll.Until(ctx, time.Second, func() (bool, error) {
-		limited, cancel := context.WithTimeout(ctx, volumeTimeout)
+		limited, cancel := context.WithTimeout(ctx, Timeout)
 		defer cancel()
 		if v, err = c.create(limited); !errors.Is(err, fault.Unavailable) {
 			return true, err
@@ -60,7 +58,7 @@ func (c volumeCopy) await(ctx context.Context, progress io.Writer) (v csiclient.
 		default:
 			work.What = "the state of the copy is unknown"
 		}
-		fmt.Fprintf(progress, "%s (%s so far)\n", work.What, time.Since(started).Round(time.Second))
+		progress(fmt.Sprintf("%s (%s so far)", work.What, time.Since(started).Round(time.Second)))
 		return false, nil
 	})
 	return v, err
@@ -68,7 +66,7 @@ func (c volumeCopy) await(ctx context.Context, progress io.Writer) (v csiclient.
 
 // work returns the operation in progress for the new volume, or the zero value.
 func (c volumeCopy) work(ctx context.Context) (volumeapi.Work, error) {
-	ctx, cancel := context.WithTimeout(ctx, volumeTimeout/4)
+	ctx, cancel := context.WithTimeout(ctx, Timeout/4)
 	defer cancel()
 	found, err := c.lookUp(ctx)
 	if len(found) == 0 || found[0].Work == nil {

@@ -1,6 +1,4 @@
-//go:build linux
-
-package cli
+package volumeops
 
 import (
 	"context"
@@ -50,7 +48,7 @@ func TestACloneWaitsOnlyWhileCephIsCopying(t *testing.T) {
 				},
 			}
 			var progress strings.Builder
-			v, err := c.await(t.Context(), &progress)
+			v, err := c.await(t.Context(), func(line string) { fmt.Fprintln(&progress, line) })
 			isComplete := v.Name == "copy" && strings.Count(progress.String(), "so far") == len(test.states)
 			if !strings.Contains(fmt.Sprint(err), test.want) || isComplete != (err == nil) {
 				t.Errorf("%s: got %v, %v after %q", name, v, err, &progress)
