@@ -32,6 +32,7 @@ type mountRecord struct {
 	Targets  []string `json:"targets"`
 	// Temporary is set if the mounts belong to a running command. Such mounts are not restored.
 	Temporary bool `json:"temporary,omitempty"`
+	Confined  bool `json:"confined,omitempty"`
 	// ID, Name and Driver are empty in the records of older versions.
 	ID     string         `json:"id,omitempty"`
 	Name   string         `json:"name,omitempty"`
@@ -148,6 +149,9 @@ type MountOptions struct {
 	Filesystem string
 	// Temporary means that the caller unmounts the volume before it exits. The mount is neither guarded nor restored after a reboot.
 	Temporary bool
+	// Confined mounts the file system with nosuid and nodev. All mounts of a volume on a machine have the same setting; a temporary one
+	// takes that of the others.
+	Confined bool
 }
 
 // Mount publishes the volume to this node, stages it and mounts it at the target. A repeated call with the same target changes nothing if
@@ -171,9 +175,9 @@ func (c *Client) Mount(ctx context.Context, v Volume, o MountOptions) error {
 // mount implements Mount. The caller must hold the volume's lock.
 func (c *Client) mount(ctx context.Context, v Volume, o MountOptions) error {
 	m := c.mounts(v.ID)
-	if len(m.Targets) > 0 && (m.Block != o.Block || m.ReadOnly != o.ReadOnly) {
-		return fault.New(fault.Precondition, "volume %s is mounted at %v with different options (block=%v, read-only=%v): unmount it there first",
-			v.Name, m.Targets, m.Block, m.ReadOnly)
+	o, err := m.admit(v, o)
+	if err != nil {
+		return err
 	}
 	o.Target = cmp.Or(m.find(o.Target), o.Target)
 	if err := c.recordInterruption(ctx, v); err != nil {
@@ -201,7 +205,7 @@ func (c *Client) mount(ctx context.Context, v Volume, o MountOptions) error {
 	}
 	// The record is written first, so that an unmount after a crash finds the mount.
 	before := m
-	m.Block, m.ReadOnly, m.ID, m.Name, m.Driver = o.Block, o.ReadOnly, v.ID, v.Name, v.Driver
+	m.Block, m.ReadOnly, m.Confined, m.ID, m.Name, m.Driver = o.Block, o.ReadOnly, o.Confined, v.ID, v.Name, v.Driver
 	m.Temporary = o.Temporary && (len(m.Targets) == 0 || m.Temporary)
 	if !slices.Contains(m.Targets, o.Target) {
 		m.Targets = append(slices.Clone(m.Targets), o.Target)
@@ -234,12 +238,18 @@ func (c *Client) stageAndPublish(
 	if err := os.MkdirAll(c.staging(v.ID), 0o700); err != nil && !errors.Is(err, os.ErrExist) { // a dead mount does not look like a directory
 		return fmt.Errorf("create the staging path: %w", err)
 	}
+	if o.Confined && !o.Block {
+		wanted.GetMount().MountFlags = []string{"nosuid", "nodev"}
+	}
 	_, err := c.node(v.Driver).NodeStageVolume(ctx, &csi.NodeStageVolumeRequest{
 		VolumeId: v.ID, StagingTargetPath: c.staging(v.ID), VolumeCapability: wanted, PublishContext: publishContext,
 		VolumeContext: v.Context, Secrets: c.secrets["NodeStageVolumeSecret"],
 	})
 	if err != nil {
 		return wrapRPCError("stage volume "+v.Name, err)
+	}
+	if err := requireFlags(c.staging(v.ID), wanted.GetMount().GetMountFlags()); err != nil {
+		return err
 	}
 	_, err = c.node(v.Driver).NodePublishVolume(ctx, &csi.NodePublishVolumeRequest{
 		VolumeId: v.ID, StagingTargetPath: c.staging(v.ID), TargetPath: mountPoint(o.Target), VolumeCapability: wanted,

@@ -235,7 +235,7 @@ func (c *Client) Restore(ctx context.Context, v Volume) error {
 	}
 	var errs []error
 	for _, target := range m.Targets {
-		errs = append(errs, c.mount(ctx, v, MountOptions{Target: target, Block: m.Block, ReadOnly: m.ReadOnly}))
+		errs = append(errs, c.mount(ctx, v, MountOptions{Target: target, Block: m.Block, ReadOnly: m.ReadOnly, Confined: m.Confined}))
 		if errors.Is(errs[len(errs)-1], fault.Busy) {
 			break
 		}
