@@ -120,7 +120,7 @@ func FilesystemOf(dir string) string {
 // RestoreFiles restores a volume's files into DataDir below dir, where an empty volume should be mounted. The files are on disk when it
 // returns.
 func RestoreFiles(ctx context.Context, repo restic.Repository, b Backup, dir string) error {
-	if err := repo.Restore(ctx, b.ID, "", dir); err != nil {
+	if err := repo.Restore(ctx, b.ID, "/"+DataDir, dir); err != nil { // other paths would be outside of the volume
 		return err
 	}
 	return SyncFilesystem(filepath.Join(dir, DataDir))
@@ -145,7 +145,7 @@ func PlanPath(ctx context.Context, repo restic.Repository, b Backup, name, into 
 	if err != nil {
 		return "", "", err
 	}
-	stored = path.Join(b.root(), entry.Path)
+	stored = path.Join(b.Root(), entry.Path)
 	result = filepath.Join(into, path.Base(stored))
 	if _, err := os.Lstat(result); !errors.Is(err, fs.ErrNotExist) {
 		return "", "", errors.Join(err,

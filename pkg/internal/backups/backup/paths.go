@@ -18,18 +18,18 @@ import (
 // ErrNoPath is part of the error for a path that a backup does not have.
 var ErrNoPath = errors.New("no such path")
 
-// root is the place of the volume's root in the restic snapshot.
-func (b Backup) root() string {
+// Root is the place of the volume's root in the restic snapshot.
+func (b Backup) Root() string {
 	if b.Volume.Raw {
 		return "/"
 	}
 	return "/" + DataDir
 }
 
-// entries lists a path, which starts at the volume's root. So do the entries' paths.
-func (b Backup) entries(ctx context.Context, repo restic.Repository, name string, recursive bool, each func(restic.Entry)) error {
-	return repo.Entries(ctx, b.ID, path.Join(b.root(), name), recursive, func(e restic.Entry) {
-		e.Path = path.Join("/", strings.TrimPrefix(e.Path, b.root()))
+// Entries lists a path, which starts at the volume's root. So do the entries' paths.
+func (b Backup) Entries(ctx context.Context, repo restic.Repository, name string, recursive bool, each func(restic.Entry)) error {
+	return repo.Entries(ctx, b.ID, path.Join(b.Root(), name), recursive, func(e restic.Entry) {
+		e.Path = path.Join("/", strings.TrimPrefix(e.Path, b.Root()))
 		each(e)
 	})
 }
@@ -40,7 +40,7 @@ func Lookup(ctx context.Context, repo restic.Repository, b Backup, name string) 
 	name = path.Clean("/" + name)
 	found := name == "/"
 	entry = restic.Entry{Path: name, Type: "dir"}
-	err = b.entries(ctx, repo, name, false, func(e restic.Entry) {
+	err = b.Entries(ctx, repo, name, false, func(e restic.Entry) {
 		if e.Path == name {
 			entry, found = e, true
 		} else if path.Dir(e.Path) == name {
@@ -99,15 +99,21 @@ func Printable(name string) string {
 // appearance is equal for names that a user cannot tell apart. macOS, for example, writes letters and their accents separately.
 func appearance(name string) string { return norm.NFC.String(Printable(name)) }
 
-// Find returns the entries that match a pattern as in Options.Exclude, but without regard to case and Unicode normalization.
-// It stops after limit entries, and then reports that there are more.
-func Find(ctx context.Context, repo restic.Repository, b Backup, pattern string, limit int) (found []restic.Entry, more bool, err error) {
+// Matcher compares the paths of entries with a pattern as in Options.Exclude, but without regard to case and Unicode normalization.
+func Matcher(pattern string) func(name string) bool {
 	fold := func(name string) string { return strings.ToLower(appearance(name)) }
 	pattern = fold(path.Clean(pattern))
+	return func(name string) bool { return name != "/" && matchesPath(pattern, fold(name[1:])) }
+}
+
+// Find returns the entries that match a pattern of Matcher.
+// It stops after limit entries, and then reports that there are more.
+func Find(ctx context.Context, repo restic.Repository, b Backup, pattern string, limit int) (found []restic.Entry, more bool, err error) {
+	matches := Matcher(pattern)
 	listing, stop := context.WithCancel(ctx)
 	defer stop()
-	err = b.entries(listing, repo, "/", true, func(e restic.Entry) {
-		if name := fold(e.Path[1:]); name == "" || !matchesPath(pattern, name) {
+	err = b.Entries(listing, repo, "/", true, func(e restic.Entry) {
+		if !matches(e.Path) {
 			return
 		}
 		if more = len(found) == limit; more {

@@ -80,6 +80,10 @@ type Target struct {
 	// Local is set if the target is stored in this cluster.
 	Local      bool   `json:"local,omitempty"`
 	Repository string `json:"repository"` // restic's ID; empty until the repository has been opened
+	// OnSystemDisk is set if the directory was on the machine's system disk or in memory when it was added.
+	OnSystemDisk bool `json:"on_system_disk,omitempty"`
+	// Untrusted is set if the web page has added the target.
+	Untrusted bool `json:"untrusted,omitempty"`
 	// AppendOnly is set in a list if the target refused deletions during its last backup.
 	AppendOnly bool `json:"append_only,omitempty"`
 }
@@ -105,6 +109,7 @@ type AddRequest struct {
 	Access      Access `json:"access"`
 	Create      bool   `json:"create,omitempty"` // create a missing repository although a password is given
 	ThisMachine bool   `json:"this_machine,omitempty"`
+	Untrusted   bool   `json:"untrusted,omitempty"` // see Target
 }
 
 // Added is the response to an AddRequest.
@@ -160,6 +165,8 @@ type RestoreRequest struct {
 	Path   string `json:"path,omitempty"`
 	Into   string `json:"into,omitempty"`
 	DryRun bool   `json:"dry_run,omitempty"`
+	// Untrusted is set if a user without root may have forged the backup.
+	Untrusted bool `json:"untrusted,omitempty"`
 	// PathBytes and IntoBytes replace Path and Into, because JSON strings lose the bytes that are not UTF-8.
 	PathBytes []byte `json:"path_bytes,omitempty"`
 	IntoBytes []byte `json:"into_bytes,omitempty"`

@@ -63,6 +63,7 @@ func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added 
 		return added, err
 	}
 	t := target{Target: backupapi.Target{Name: r.Name, Location: r.Location, Repository: old.Repository}, Access: r.Access}
+	t.Untrusted = r.Untrusted
 	if t.Access.Password = cmp.Or(r.Access.Password, old.Access.Password, rand.Text()); r.ThisMachine || filepath.IsAbs(t.Location) {
 		t.Machine = x.Machine
 	}
@@ -86,7 +87,7 @@ func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added 
 	if err := x.checkUnique(ctx, t.Name, id); err != nil {
 		return added, err
 	}
-	t.Repository = id
+	t.Repository, t.OnSystemDisk = id, x.isOnSystemDisk(t.Location)
 	t.Local, added.Warnings = x.assess(ctx, t)
 	if old.Machine != "" && old.Machine != t.Machine {
 		added.Warnings = append(added.Warnings, "the target no longer belongs to "+old.Machine)
@@ -154,9 +155,7 @@ func (x *session) assess(ctx context.Context, t target) (local bool, warnings []
 		warnings = append(warnings, "with http, the server's login crosses the network unencrypted: use https")
 	} else if filepath.IsAbs(t.Location) {
 		local, _ = datadir.IsOnVolume(x.DataDir, t.Location) // only a warning depends on it
-		var stat unix.Statfs_t
-		if sameFilesystem(t.Location, x.DataDir) || sameFilesystem(t.Location, "/") || unix.Statfs(t.Location, &stat) == nil &&
-			stat.Type == unix.TMPFS_MAGIC {
+		if x.isOnSystemDisk(t.Location) {
 			warnings = append(warnings, fmt.Sprintf("%s is on the system disk or in memory, and would be lost with this machine. If you meant "+
 				"another disk, it is not mounted: run `%s`, mount it, and add the target again", t.Location,
 				x.Command("backup", "target", "remove", t.Name)))
@@ -176,6 +175,12 @@ func isPlainHTTP(location string) bool {
 	}
 	address, _ := netip.ParseAddr(u.Hostname()) // a name is not loopback
 	return !address.IsLoopback() && u.Hostname() != "localhost"
+}
+
+func (s *Service) isOnSystemDisk(location string) bool {
+	var stat unix.Statfs_t
+	return filepath.IsAbs(location) && (sameFilesystem(location, s.DataDir) || sameFilesystem(location, "/") ||
+		unix.Statfs(location, &stat) == nil && stat.Type == unix.TMPFS_MAGIC)
 }
 
 func sameFilesystem(a, b string) bool {

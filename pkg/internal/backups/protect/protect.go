@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/keylock"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
@@ -67,18 +68,23 @@ type Service struct {
 	mounting sync.Mutex // keeps a new mount point from being taken for a stale one
 	// commanding is held for reading while commands run, so that a file that is in use is not taken for a stale one.
 	commanding sync.RWMutex
+	restoring  *keylock.Locks // by the volume that receives files
+
+	browsing sync.Mutex
+	browsed  map[string]*browsed // by the ID of the snapshot
 
 	mu       sync.Mutex
 	jobs     map[*job]bool
 	heldOff  time.Time // no scheduled work starts before this time
 	seen     view
+	wasRead  bool
 	failing  time.Time // since when the state cannot be read
 	lastFail error
 }
 
 // New returns a service that does nothing until it is called.
 func New(c Config) *Service {
-	return &Service{Config: c, wake: make(chan struct{}, 1), jobs: map[*job]bool{}}
+	return &Service{Config: c, wake: make(chan struct{}, 1), jobs: map[*job]bool{}, restoring: keylock.New(), browsed: map[string]*browsed{}}
 }
 
 // job is a piece of work that may have a volume mounted.
@@ -129,7 +135,12 @@ func (s *Service) Interrupt(ctx context.Context, pause time.Duration) {
 func (s *Service) Run(ctx context.Context) {
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
-	defer s.Interrupt(context.WithoutCancel(ctx), time.Hour) // the commands too
+	defer func() {
+		s.Interrupt(context.WithoutCancel(ctx), time.Hour) // the commands too
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+		defer cancel()
+		_ = s.CloseSnapshots(ctx) // the next supervisor tries again
+	}()
 	for {
 		pause := time.Second
 		if s.Ready() {
@@ -174,6 +185,9 @@ func (s *Service) pass(ctx context.Context, jobs *sync.WaitGroup) {
 	if mounts, _ := os.ReadDir(s.path("mounts")); len(v.volumes)+len(mounts)+len(s.commandFiles()) > 0 {
 		start("volumes", func(ctx context.Context, x *session) error { return x.tendVolumes(ctx, v.volumes) })
 	}
+	if len(s.browsedVolumes()) > 0 {
+		start("browsed snapshots", func(ctx context.Context, x *session) error { return x.closeSnapshots(ctx, browseIdle) })
+	}
 	for _, t := range v.targets {
 		start("target "+t.Name, func(ctx context.Context, x *session) error { return x.tendTarget(ctx, t, v) })
 	}
@@ -184,9 +198,10 @@ type session struct {
 	*Service
 	store
 
-	csi      *csiclient.Client
-	progress func(string)
-	changed  bool
+	csi       *csiclient.Client
+	progress  func(string)
+	changed   bool
+	untrusted bool // see backupapi.RestoreRequest
 }
 
 func (s *Service) withSession(ctx context.Context, do func(context.Context, *session) error) error {

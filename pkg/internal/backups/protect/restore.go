@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/browse"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -107,6 +109,11 @@ func (x *session) restoreWhole(
 	if err != nil {
 		return err
 	}
+	if x.untrusted = request.Untrusted; x.untrusted && volume.Block { // udev would examine the device
+		return fault.New(fault.Denied, "the web page cannot restore a raw block volume: use `%s`", x.Command("backup", "restore"))
+	} else if x.untrusted {
+		result.Warnings = append(result.Warnings, dropOptions(volume.Parameters)...)
+	}
 	rules, err := x.planRules(ctx, volume.Name, others, result)
 	if err != nil {
 		return err
@@ -161,6 +168,20 @@ func volumeRequest(v backup.Volume, request backupapi.RestoreRequest) (csiclient
 	maps.Copy(r.Parameters, request.Parameters)
 	maps.DeleteFunc(r.Parameters, func(_, value string) bool { return value == "" })
 	return r, nil
+}
+
+// dropOptions removes the parameters that may become options of mkfs, mount or another program that runs as root.
+func dropOptions(parameters map[string]string) (warnings []string) {
+	harmless := []string{
+		"pool", "dataPool", "fsName", "encrypted", "mounter", "imageFeatures", "imageFormat", "objectSize", "stripeCount", "stripeUnit",
+	}
+	for _, name := range slices.Sorted(maps.Keys(parameters)) {
+		if !slices.Contains(harmless, name) {
+			delete(parameters, name)
+			warnings = append(warnings, fmt.Sprintf("the parameter %q was left out; `holdfast backup restore` keeps it", name))
+		}
+	}
+	return warnings
 }
 
 func (x *session) restoreVolume(
@@ -222,6 +243,11 @@ func (x *session) fill(
 				x.say("%s: %s of %s", volume.Name, done, b.Volume.Bytes)
 			}
 		})
+	}
+	if x.untrusted {
+		if err := browse.Seal(m.path()); err != nil {
+			return err
+		}
 	}
 	restored, stop := context.WithCancel(ctx)
 	var watcher sync.WaitGroup

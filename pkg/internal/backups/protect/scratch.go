@@ -87,14 +87,9 @@ func (x *session) mountScratch(
 ) (blank bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*stepTimeout)
 	defer cancel()
-	request := csiclient.Request{
-		Name: t.scratchName(), Driver: r.Driver, Block: r.Block, FromSnapshot: snapshot.ID, Parameters: map[string]string{temporaryKey: "true"},
-	}
-	maps.Copy(request.Parameters, r.Parameters)
-	if r.Driver == storage.CephFS { // a clone would copy all files, and give them new inodes
-		request.Parameters[backingSnapshot], request.ReadOnly = "true", true
-	}
-	scratch, err := x.csi.Create(ctx, request)
+	scratch, err := x.csi.Create(ctx, temporary(csiclient.Request{
+		Name: t.scratchName(), Driver: r.Driver, Block: r.Block, FromSnapshot: snapshot.ID, Parameters: r.Parameters,
+	}))
 	if err != nil {
 		return false, err
 	}
@@ -105,6 +100,16 @@ func (x *session) mountScratch(
 		return true, x.csi.Mount(ctx, scratch, options)
 	}
 	return false, err
+}
+
+// temporary changes the request for a clone into that for a volume that only shows the snapshot for a while.
+func temporary(request csiclient.Request) csiclient.Request {
+	parameters := map[string]string{temporaryKey: "true"}
+	maps.Copy(parameters, request.Parameters)
+	if request.Parameters = parameters; request.Driver == storage.CephFS { // a clone would copy all files, and give them new inodes
+		parameters[backingSnapshot], request.ReadOnly = "true", true
+	}
+	return request
 }
 
 // removeScratch removes a target's temporary volume and snapshot, wherever they were in use.
@@ -216,10 +221,10 @@ func (x *session) removeStaleMounts(ctx context.Context) (err error) {
 	return err
 }
 
-// RemoveStaleMounts unmounts what an earlier supervisor has left, so that the cluster can stop.
+// RemoveStaleMounts unmounts what an earlier supervisor or the web page has left, so that the cluster can stop.
 func (s *Service) RemoveStaleMounts(ctx context.Context) error {
 	if entries, _ := os.ReadDir(s.path("mounts")); len(entries) == 0 {
 		return nil
 	}
-	return s.withSession(ctx, func(ctx context.Context, x *session) error { return x.removeStaleMounts(ctx) })
+	return s.withSession(ctx, func(ctx context.Context, x *session) error { return x.closeSnapshots(ctx, 0) })
 }

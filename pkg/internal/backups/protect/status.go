@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -23,7 +25,7 @@ func (s *Service) refresh(ctx context.Context) (v view, err error) {
 	defer s.mu.Unlock()
 	switch {
 	case err == nil:
-		s.seen, s.failing, s.lastFail = v, time.Time{}, nil
+		s.seen, s.failing, s.lastFail, s.wasRead = v, time.Time{}, nil, true
 	case ctx.Err() == nil:
 		s.failing, s.lastFail = cmp.Or(s.failing, time.Now()), err
 	}
@@ -175,4 +177,14 @@ func (s *Service) check(code codes.Code, problems []string) localapi.Check {
 		c.Severity = localapi.SeverityInfo
 	}
 	return c
+}
+
+// Targets returns the last known targets, and an error if they or the rows of Status may be outdated. It does not wait for the cluster.
+func (s *Service) Targets() ([]backupapi.Target, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.wasRead {
+		return nil, cmp.Or(s.lastFail, fault.New(fault.Unavailable, "the state of the backups has not been read yet"))
+	}
+	return s.seen.publicTargets(), s.lastFail
 }

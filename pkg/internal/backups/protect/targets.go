@@ -94,6 +94,9 @@ func (x *session) repository(t target) (restic.Repository, error) {
 		return repo, fault.New(fault.Precondition, "backup target %s is on %s: run the command there. To move the target, "+
 			"connect its disk here and run `%s`", t.Name, t.Machine, x.Command("backup", "target", "add", t.Name, t.Location))
 	}
+	if t.Untrusted { // restic names its cache after the repository's ID, which a forged repository can make a path
+		return repo.WithoutCache(), nil
+	}
 	for _, option := range t.Access.Options {
 		repo.Flags = append(repo.Flags, "--option="+option)
 	}
@@ -190,12 +193,16 @@ func (t target) locationWithLogin() string {
 
 func (x *session) listTargets(ctx context.Context, _ peer.None) ([]backupapi.Target, error) {
 	all, err := x.view(ctx)
+	return all.publicTargets(), err
+}
+
+func (v view) publicTargets() []backupapi.Target {
 	list := []backupapi.Target{}
-	for _, t := range all.targets {
-		t.AppendOnly = all.states[t.Name].AppendOnly
+	for _, t := range v.targets {
+		t.AppendOnly = v.states[t.Name].AppendOnly
 		list = append(list, t.Target)
 	}
-	return list, err
+	return list
 }
 
 func (x *session) password(ctx context.Context, name string) (backupapi.Added, error) {

@@ -1,0 +1,47 @@
+package claimbackup
+
+import (
+	"context"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// ForPage lists the protected claims of all namespaces for the web page.
+func (c *Controller) ForPage(ctx context.Context) ([]localapi.Protected, error) {
+	if c == nil {
+		return nil, nil
+	}
+	if why := c.whyOff.Load(); why != nil {
+		return nil, fault.New(fault.Unavailable, "%s", *why)
+	}
+	list, err := c.protections(ctx)
+	return rowsOf(list), err
+}
+
+// rowsOf uses the name of the VolumeProtection as the target. Like checksOf, it omits the texts of errors. A suspended rule is no schedule.
+func rowsOf(list []v1alpha1.VolumeProtection) (rows []localapi.Protected) {
+	for _, p := range list {
+		advice := func(failed bool) string {
+			if !failed {
+				return ""
+			}
+			return "to see the cause, run `kubectl " + shell.Join("-n", p.Namespace, "describe", "volumeprotection", p.Name) + "`"
+		}
+		if p.Spec.Suspend {
+			p.Spec.Snapshots, p.Spec.Backups = nil, nil
+		}
+		for _, claim := range p.Status.Claims {
+			rows = append(rows, localapi.Protected{
+				Volume: p.Namespace + "/" + claim.Name, Type: claim.Type, Target: p.Name,
+				Snapshots: ruleOf(p.Spec.Snapshots).String(), Backups: ruleOf(p.Spec.Backups).String(),
+				LastSnapshot: timeOf(claim.LastSnapshot), LastBackup: timeOf(claim.LastBackup), LastTest: timeOf(claim.LastTest),
+				Late: claim.BackupLate, Emptied: claim.Wiped, Error: advice(claim.BackupFailure != nil || len(stalledProblem(&p)) > 0),
+				SnapshotError: advice(claim.SnapshotError != ""), TestError: advice(p.Status.Repository.TestFailure != nil),
+			})
+		}
+	}
+	return rows
+}

@@ -1,0 +1,92 @@
+package protect
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/browse"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+)
+
+// This file gives the web page access to the files in snapshots and backups.
+
+// Source is a snapshot, or a backup on a target. Both are given by their IDs.
+type Source struct{ Snapshot, Target, Backup string }
+
+// Content is an open Source.
+type Content struct {
+	browse.Tree
+	Volume string
+	Time   time.Time
+}
+
+func (s *Service) runJob(ctx context.Context, do func(context.Context, *session) error) error {
+	_, err := quiet(serve(s, func(x *session, ctx context.Context, none peer.None) (peer.None, error) { return none, do(ctx, x) }))(
+		ctx, peer.None{})
+	return err
+}
+
+// Browse runs work on the files of a source.
+func (s *Service) Browse(ctx context.Context, from Source, work func(context.Context, Content) error) error {
+	return s.runJob(ctx, func(ctx context.Context, x *session) error {
+		if from.Snapshot != "" {
+			return x.browseSnapshot(ctx, from.Snapshot, work)
+		}
+		return x.read(ctx, backupapi.Backup{Target: from.Target}, func(repo restic.Repository) error {
+			all, err := backup.List(ctx, repo)
+			i := slices.IndexFunc(all, func(b backup.Backup) bool { return from.Backup != "" && b.HasID(from.Backup) })
+			if i < 0 {
+				return cmp.Or(err, fault.New(fault.NotFound, "target %s no longer has backup %.8s", from.Target, from.Backup))
+			}
+			return work(ctx, Content{browse.Backup{Repository: repo, Backup: all[i]}, all[i].Volume.Name, all[i].Time})
+		})
+	})
+}
+
+// Restored describes how restored files differ from the originals.
+type Restored struct {
+	Reduced int      // see browse.Restore
+	Limits  []string // of the installed restic
+}
+
+// RestoreInto restores a path into a new folder of a volume; see browse.Restore.
+func (s *Service) RestoreInto(ctx context.Context, from Source, name string, v csiclient.Volume, folder string) (r Restored, _ error) {
+	unlock, err := s.restoring.Lock(ctx, v.ID)
+	if err != nil {
+		return r, err
+	}
+	defer unlock()
+	err = s.Browse(ctx, from, func(ctx context.Context, content Content) error {
+		entry, err := content.Stat(ctx, name)
+		if b, isBackup := content.Tree.(browse.Backup); isBackup && err == nil {
+			var version restic.Version
+			version, err = b.Repository.Version(ctx)
+			r.Limits = b.Backup.Limits(version)
+		}
+		if err != nil {
+			return err
+		}
+		return s.withSession(ctx, func(ctx context.Context, x *session) error {
+			return x.withMountPoint(ctx, func(m mountPoint) (err error) {
+				if err = x.csi.Mount(ctx, v, csiclient.MountOptions{Target: m.path(), Temporary: true, Confined: true}); err == nil {
+					err = browse.Seal(m.path())
+				}
+				if err == nil {
+					r.Reduced, err = browse.Restore(ctx, content, entry, browse.Destination{Root: m.path(), Folder: folder, Worker: s.Machine})
+				}
+				return err
+			})
+		})
+	})
+	return r, err
+}
+
+// IsTemporary reports whether a volume only exists while a backup or the web page reads it.
+func IsTemporary(v csiclient.Volume) bool { return v.Context[temporaryKey] != "" }

@@ -1,0 +1,13 @@
+package protect
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestAnUntrustedBackupPassesNoOptionToAProgram(t *testing.T) {
+	parameters := map[string]string{"pool": "fast", "encrypted": "true", "mkfsOptions": "-d /etc", "fuseMountOptions": "suid", "future": "1"}
+	if warnings := dropOptions(parameters); fmt.Sprint(parameters) != "map[encrypted:true pool:fast]" || len(warnings) != 3 {
+		t.Errorf("got %v, with the warnings %q", parameters, warnings)
+	}
+}
