@@ -168,6 +168,9 @@ rules:
     resources: [pods] # to read its own image, and to find pods that block a node drain
     verbs: [get, list]
   - apiGroups: [""]
+    resources: [pods/log] # to show them on the web page
+    verbs: [get]
+  - apiGroups: [""]
     resources: [persistentvolumeclaims] # to annotate and expand the claims of OSDs and monitors
     verbs: [patch]
   - apiGroups: [policy]

@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 
@@ -30,6 +31,14 @@ func (n noCluster) Overview(context.Context) (overview.Overview, error) {
 
 func (n noCluster) Act(context.Context, overview.Action) (overview.Result, error) {
 	return overview.Result{}, n.why
+}
+
+func (n noCluster) Read(context.Context, overview.Query) (overview.Details, error) {
+	return overview.Details{}, n.why
+}
+
+func (n noCluster) Download(context.Context, overview.Query, func(overview.Attachment) io.Writer) error {
+	return n.why
 }
 
 // serveWithoutCluster serves the page from this process until it is interrupted.

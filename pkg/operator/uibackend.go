@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
@@ -52,6 +53,7 @@ func (c *clusterReconciler) uiBackendConfig(current func() *uiCluster) uibackend
 	return uibackend.Config{
 		Identity: overview.Overview{Name: objects.Name, Namespace: objects.Namespace, FSID: objects.FSID, Command: command},
 		Cluster:  s.readCluster, Nodes: s.readNodes, Storage: s.readStorage, Coordinators: s.dial, Act: s.act, Log: c.Log,
+		Logs: podLogs{c.Config, c.Client}, Measure: s.measure,
 		Load: func(ctx context.Context) ([]byte, error) {
 			var history corev1.ConfigMap
 			err := c.Get(ctx, client.ObjectKeyFromObject(objects.UIHistory(nil)), &history)
@@ -74,6 +76,7 @@ func (s *uiSources) readCluster(ctx context.Context) (c uibackend.Cluster, err e
 	c.Targets = uibackend.Targets(s.notifyTargets(ctx, cluster))
 	slices.SortStableFunc(report.Checks, func(a, b localapi.Check) int { return moreSevereFirst(a.Severity, b.Severity) })
 	c.Status, c.Snapshot = localapi.Status{Health: string(report.Health), Verdict: report.Verdict, Checks: report.Checks}, seen.Snapshot
+	c.Status.Protected, c.BackupsError = s.backups.ForPage(ctx)
 	for _, source := range s.poolPlanSources(ctx, cluster.Namespace) {
 		for _, p := range source.Plans {
 			c.Plans = append(c.Plans, overview.Plan{ID: plan.ID(p.ID), Subject: p.Subject, What: p.What, Phase: p.Phase, Approval: p.Approval})
@@ -91,6 +94,26 @@ func (s *uiSources) readCluster(ctx context.Context) (c uibackend.Cluster, err e
 	}
 	slices.SortFunc(c.Daemons, func(a, b overview.Daemon) int { return cmp.Compare(a.Name, b.Name) })
 	return c, nil
+}
+
+func (s *uiSources) connectCeph(ctx context.Context, cluster *uiCluster) (ceph.Cluster, error) {
+	to, as, err := cluster.id.admin(cluster.monitors.Endpoints())
+	if err != nil {
+		return nil, err
+	}
+	c, err := s.Dialer.Dial(ctx, to, as)
+	if err != nil {
+		return nil, fmt.Errorf("no monitor responds: %w", err)
+	}
+	return c, nil
+}
+
+func (s *uiSources) measure(ctx context.Context) (overview.Point, error) {
+	c, err := s.connectCeph(ctx, s.current())
+	if err != nil {
+		return overview.Point{}, err
+	}
+	return uibackend.Measure(ctx, c)
 }
 
 // dial connects to the coordinators with a certificate in the user's name.

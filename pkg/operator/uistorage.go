@@ -49,6 +49,9 @@ func (s *uiSources) readStorage(ctx context.Context) (all overview.Storage, err 
 		}
 	}
 	s.ui.warnings.set("spec.dashboard.enabled: ", missing)
+	if all.Shares, err = s.shares.ForPage(ctx); err != nil {
+		all.SharesError = err.Error()
+	}
 	if all.Buckets, err = s.listBuckets(ctx, cluster); err != nil {
 		all.BucketsError = err.Error()
 	}
@@ -144,13 +147,9 @@ func (s *uiSources) listBuckets(ctx context.Context, cluster *uiCluster) (list [
 	if err := s.List(ctx, &stores, client.InNamespace(cluster.object.Namespace)); err != nil || len(stores.Items) == 0 {
 		return nil, err
 	}
-	to, as, err := cluster.id.admin(cluster.monitors.Endpoints())
-	if err != nil {
-		return nil, err
-	}
 	connection := &cephConnection{objects: cluster.objects, id: cluster.id}
-	if connection.Cluster, err = s.Dialer.Dial(ctx, to, as); err != nil {
-		return nil, fmt.Errorf("no monitor responds: %w", err)
+	if connection.Cluster, err = s.connectCeph(ctx, cluster); err != nil {
+		return nil, err
 	}
 	var failures []error
 	for i := range stores.Items {

@@ -82,9 +82,8 @@ func (s *Supervisor) assemble() {
 
 	config := s.pageConfig()
 	config.Children, config.Events = s.children, s.gap.events()
-	source := &pageSource{
-		installation: s.installation, life: s.life, notifier: s.notifier, protection: s.protection, describe: s.describeForPage,
-	}
+	config.IsMember, config.Backups, config.Connect = s.isMember(), s.protection, s.access.connect
+	source := &pageSource{installation: s.installation, life: s.life, notifier: s.notifier, describe: s.describeForPage}
 	s.ui = page.New(config, source, source)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/protect"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uitasks"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -25,7 +26,8 @@ type protection interface {
 	Status() ([]localapi.Protected, []localapi.Check)
 	Interrupt(ctx context.Context, pause time.Duration)
 	RemoveStaleMounts(ctx context.Context) error
-	CheckRestored(ctx context.Context, volume backupapi.Marked) error
+	Targets() ([]backupapi.Target, error)
+	uitasks.Backups
 }
 
 func (s *Supervisor) newProtection() *protect.Service {

@@ -3,12 +3,12 @@ package standalone
 import (
 	"context"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/page"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uibackend"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uitasks"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -23,9 +23,13 @@ func (in *installation) pageConfig() page.Config {
 }
 
 func (s *Supervisor) describeForPage(ctx context.Context) (uibackend.Cluster, error) {
-	starting := s.life.isInTransition() // the status may take until after the start
+	starting := s.life.isInTransition()        // the status may take until after the start
+	targets, unknown := s.protection.Targets() // before the status, whose rows are then at least as new
 	c := uibackend.Cluster{Status: *s.Status(ctx), Targets: uibackend.Targets(s.notifyTargets(ctx))}
 	c.InTransition = starting || s.life.isInTransition()
+	if s.state.CSI {
+		c.BackupTargets, c.BackupsError = uitasks.BackupTargets(targets, s.state.NodeName), unknown
+	}
 	seen, _, _ := s.observer.snapshot()
 	c.Snapshot = seen.Snapshot
 	for _, d := range c.Status.Daemons {
@@ -37,9 +41,8 @@ func (s *Supervisor) describeForPage(ctx context.Context) (uibackend.Cluster, er
 // pageSource is the page.Cluster and the page.Storage of this machine.
 type pageSource struct {
 	*installation
-	life       *lifecycle
-	notifier   *notify.Notifier
-	protection protection
+	life     *lifecycle
+	notifier *notify.Notifier
 
 	describe func(context.Context) (uibackend.Cluster, error)
 }
@@ -49,10 +52,6 @@ func (p *pageSource) CoordinatorAddresses() []string { return p.coordinatorAddre
 
 func (p *pageSource) TestTarget(ctx context.Context, name string) error {
 	return p.notifier.Test(ctx, name)
-}
-
-func (p *pageSource) CheckRestored(ctx context.Context, volume backupapi.Marked) error {
-	return p.protection.CheckRestored(ctx, volume)
 }
 
 func (p *pageSource) Buckets(ctx context.Context) ([]objectstore.Bucket, error) {

@@ -35,7 +35,8 @@ var layers = [][]string{
 		"pkg/internal/supervisor/child", "pkg/internal/supervisor/gateway", "pkg/internal/supervisor/listen", "pkg/internal/supervisor/members",
 		"pkg/internal/supervisor/mounts", "pkg/internal/supervisor/page", "pkg/internal/machines/sizing", "pkg/internal/machines/bench",
 		"pkg/internal/supervisor/rotation", "pkg/internal/kube/cephclaims", "pkg/internal/kube/crushlabels",
-		"pkg/internal/supervisor/shares", "pkg/internal/shares/shareserver", "pkg/internal/shares/sharestore", "pkg/internal/shares/claimshare"},
+		"pkg/internal/supervisor/shares", "pkg/internal/shares/shareserver", "pkg/internal/shares/sharestore", "pkg/internal/shares/claimshare",
+		"pkg/internal/backups/browse", "pkg/internal/machines/volumeops", "pkg/internal/webui/uitasks"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
@@ -76,14 +77,14 @@ var neighbours = map[string][]string{
 	"pkg/internal/cephadmin":      {"pkg/ceph/survey", "pkg/headroom"},
 	"pkg/pools":                   {"pkg/internal/admin/cluster"},
 
-	"pkg/internal/notify": {"pkg/internal/support", "pkg/internal/webui/uibackend"}, // to remove the targets' secrets; to list the targets
+	"pkg/internal/notify": {"pkg/internal/support", "pkg/internal/webui/uibackend", "pkg/internal/webui/uitasks"},
 
 	"pkg/api/v1alpha1":            {"pkg/internal/kube/progress"},
 	"pkg/internal/admin/cephjson": {"pkg/crush", "pkg/placement", "pkg/placement/osdmap"},
 
 	"pkg/internal/backups/backup": {"pkg/internal/backups/backupapi", "pkg/internal/backups/backupjob",
-		"pkg/internal/backups/claimbackup", "pkg/internal/backups/protect"},
-	"pkg/internal/backups/backupapi": {"pkg/internal/backups/protect", "pkg/internal/supervisor/page"},
+		"pkg/internal/backups/claimbackup", "pkg/internal/backups/protect", "pkg/internal/backups/browse", "pkg/internal/webui/uitasks"},
+	"pkg/internal/backups/backupapi": {"pkg/internal/backups/protect", "pkg/internal/supervisor/page", "pkg/internal/webui/uitasks"},
 	"pkg/internal/backups/backupjob": {"pkg/internal/backups/claimbackup"},
 
 	"pkg/metrics": {"pkg/ceph/survey"},
@@ -113,7 +114,7 @@ var neighbours = map[string][]string{
 	"pkg/internal/shares/sharestore":      {"pkg/internal/supervisor/shares", "pkg/internal/shares/claimshare"},
 	"pkg/internal/admin/reconcile":        {"pkg/internal/supervisor/members"},
 	"pkg/internal/certificates/certstore": {"pkg/internal/supervisor/gateway", "pkg/internal/supervisor/page"},
-	"pkg/internal/webui/uibackend":        {"pkg/internal/supervisor/page"},
+	"pkg/internal/webui/uibackend":        {"pkg/internal/supervisor/page", "pkg/internal/webui/uitasks"},
 	"pkg/internal/machines/clientfile":    {"pkg/internal/supervisor/mounts"},
 	"pkg/internal/supervisor/child": {
 		"pkg/internal/supervisor/gateway", "pkg/internal/supervisor/page", "pkg/internal/supervisor/shares",
@@ -128,7 +129,7 @@ var neighbours = map[string][]string{
 	},
 	"pkg/internal/certificates/revoked": {"pkg/coordinator/raftnode"},
 
-	"pkg/rpc/coordinatorapi/coordinatorv1": {"pkg/rpc/coordinatorapi"},
+	"pkg/rpc/coordinatorapi/coordinatorv1": {"pkg/rpc/coordinatorapi", "pkg/internal/machines/machineapi"},
 	"pkg/preflight": { // to check free space, ports and packages
 		"pkg/cephd", "pkg/internal/disks/osdfile", "pkg/internal/supervisor/gateway", "pkg/internal/supervisor/listen",
 		"pkg/internal/shares/shareserver",
@@ -174,6 +175,14 @@ var neighbours = map[string][]string{
 	"pkg/executor":                  {"pkg/coordinator/fsm"},
 	"pkg/internal/kube/crushlabels": {"pkg/internal/kube/cephclaims"},
 	"pkg/operator/pods":             {"pkg/internal/kube/cephclaims", "pkg/internal/shares/claimshare"},
+
+	"pkg/internal/backups/browse":     {"pkg/internal/backups/protect", "pkg/internal/webui/uitasks"},
+	"pkg/internal/machines/volumeops": {"pkg/internal/backups/protect", "pkg/internal/webui/uitasks"},
+	"pkg/internal/backups/protect":    {"pkg/internal/webui/uitasks", "pkg/internal/supervisor/page"},
+	"pkg/internal/webui/uitasks":      {"pkg/internal/supervisor/page"},
+	"pkg/internal/support":            {"pkg/internal/supervisor/page"},
+	"pkg/internal/shares/shareapi":    {"pkg/internal/webui/overview"},
+	"pkg/rpc/coordinatorapi":          {"pkg/internal/machines/machineapi"},
 }
 
 // outside lists, for each external module, the only packages that may import it.

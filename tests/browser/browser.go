@@ -123,7 +123,10 @@ func (b *Browser) Await(want string) time.Duration {
 // AwaitReloading is like Await, for a page without JavaScript.
 func (b *Browser) AwaitReloading(want string) {
 	b.t.Helper()
-	url := run(b, "read the URL", chromedp.Location())
+	if text, _ := b.text(); strings.Contains(text, want) {
+		return
+	}
+	url, _, _ := strings.Cut(run(b, "read the URL", chromedp.Location()), "#") // with a fragment, the browser would only scroll
 	b.do(fmt.Sprintf("reload until %q", want), func(ctx context.Context) error {
 		return poll.Until(ctx, time.Second, func() (bool, error) {
 			err := chromedp.Do(ctx, chromedp.Navigate(url))
@@ -158,12 +161,19 @@ func (b *Browser) Press(text string) {
 	})
 }
 
-// Type replaces the text of a field by the keyboard.
+// Type replaces the text of a field by the keyboard. In a menu, it selects the entry that starts with the text.
 func (b *Browser) Type(selector, text string) {
 	b.t.Helper()
 	b.focus(selector, "")
 	Evaluate[bool](b, "(document.activeElement.value = '') === ''")
 	run(b, "type into "+selector, chromedp.KeyEvent(text))
+}
+
+// Toggle presses the space bar on a checkbox, or on the summary with a text.
+func (b *Browser) Toggle(selector, text string) {
+	b.t.Helper()
+	b.focus(selector, text)
+	run(b, "press the space bar", chromedp.KeyEvent(" "))
 }
 
 // LogIn opens a login link. Without JavaScript it pastes the link, as the page asks.

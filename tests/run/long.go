@@ -230,7 +230,7 @@ func longParts() []part {
 		},
 		onMachines("machines", 20,
 			"-skip "+strings.Join([]string{
-				outageTests, departureTests, upgradeTests, keptMemberTests, backupTests, randomTests, keyTests, allShareTests,
+				outageTests, departureTests, upgradeTests, keptMemberTests, backupTests, randomTests, keyTests, allShareTests, pageTests,
 			}, "|"),
 			"several machines: joining, the tutorial, commands, mounts and the status on each machine"),
 		{

@@ -5,6 +5,8 @@ const incidentTests, randomTests, keyTests = "^TestIncident", "^TestRandom", "^T
 // The tests of SMB and NFS on one machine, on several, and both.
 const shareTests, shareFailoverTests, allShareTests = "^TestShares(Over|With)", "^TestSharesMove", "^TestShares"
 
+const pageTests = "^TestWebPage"
+
 // systemParts returns the parts of `make test-system`, which tests every feature of Holdfast once against real systems. Tests that involve
 // repetition, sampling or waiting are in long.go. When CPUs are free, parts start in list order, which is chosen to leave few CPUs idle.
 // They all start after the part that withPrograms adds.
@@ -84,11 +86,15 @@ func systemParts() []part {
 		},
 		{
 			name: "machines", shows: "several machines in namespaces, with power cuts and network faults; backups", minutes: 5, cores: 0.6,
-			run: []command{test("-timeout 30m -skip "+randomTests+"|"+keyTests+"|"+allShareTests, "./tests/machines")},
+			run: []command{test("-timeout 30m -skip "+randomTests+"|"+keyTests+"|"+allShareTests+"|"+pageTests, "./tests/machines")},
 		},
 		{
 			name: "shares", shows: "SMB and NFS on one machine, with Samba's and the kernel's clients", minutes: 8, cores: 0.5,
 			run: []command{test("-timeout 30m -run "+shareTests, "./tests/machines")},
+		},
+		{
+			name: "web-tasks", shows: "shares, backups, restores, deletions and maintenance in Chromium", minutes: 8, cores: 1,
+			run: []command{test("-timeout 40m -run "+pageTests, "./tests/machines")},
 		},
 		{
 			name: "shares-failover", shows: "the shares move to another machine while clients write", minutes: 5, cores: 0.8,

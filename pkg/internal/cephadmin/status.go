@@ -40,6 +40,9 @@ type PGSummary struct {
 	Used    int64     `json:"bytes_used"`
 	Avail   int64     `json:"bytes_avail"`
 	Total   int64     `json:"bytes_total"`
+	// These fields are the clients' bytes a second, over the last few seconds.
+	ReadRate  int64 `json:"read_bytes_sec"`
+	WriteRate int64 `json:"write_bytes_sec"`
 	// These fields are the recovery rates, per second.
 	RecoveringObjects float64 `json:"recovering_objects_per_sec"`
 	RecoveringBytes   float64 `json:"recovering_bytes_per_sec"`

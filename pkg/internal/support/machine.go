@@ -41,18 +41,11 @@ func (m Machine) Source() (Source, error) {
 	} else if err != nil {
 		return Source{}, fmt.Errorf("read the data directory: %w", err)
 	}
-	var source Source
-	for _, path := range []string{passphrase.Path(m.Dir), passphrase.OldPath(m.Dir)} { // a user's passphrase matches no recognisable pattern
-		data, err := os.ReadFile(path)
-		if errors.Is(err, fs.ErrPermission) {
-			return Source{}, fmt.Errorf("read the passphrase, to keep it out of the archive: %w", err)
-		}
-		source.Secrets = append(source.Secrets, storage.NewSecret(string(data)))
+	secrets, err := secretsIn(m.Dir)
+	if err != nil {
+		return Source{}, err
 	}
-	targets, _ := notify.Directory{DataDir: m.Dir}.Targets(context.Background()) // a precaution: their secrets are never logged
-	for _, t := range targets {
-		source.Secrets = append(source.Secrets, t.Secrets()...)
-	}
+	source := Source{Secrets: secrets}
 	paths := daemon.Paths{Dir: m.Dir}
 	holdfast, ceph := m.program(m.Holdfast, "--data-dir="+m.Dir), m.program("ceph")
 	source.Groups = []Group{
@@ -60,7 +53,7 @@ func (m Machine) Source() (Source, error) {
 			fileItem("cluster.json", localapi.StateFile(m.Dir)),
 			fileItem("versions/kernel.txt", "/proc/version"), fileItem("versions/os-release.txt", "/etc/os-release"),
 		},
-		directoryItems("logs", paths.Log(), ".log", ".out"),
+		Logs{m.Dir}.items(),
 		directoryItems("plans", ledger.Of(m.Dir).Dir, journal.Suffix, ".plan"),
 		{holdfast.item("status.txt", "status --output=wide"), holdfast.item("status.json", "status --output=json")},
 		inventoryItems(holdfast, "inventory", "/"),
@@ -77,6 +70,21 @@ func (m Machine) Source() (Source, error) {
 		source.Groups = append(source.Groups, Group{m.program("ceph", "daemon", socket).item(name, "mon_status")})
 	}
 	return source, nil
+}
+
+func secretsIn(dir string) (secrets []storage.Secret, _ error) {
+	for _, path := range []string{passphrase.Path(dir), passphrase.OldPath(dir)} { // a user's passphrase matches no recognisable pattern
+		data, err := os.ReadFile(path)
+		if errors.Is(err, fs.ErrPermission) {
+			return nil, fmt.Errorf("read the passphrase, to keep it out of the archive: %w", err)
+		}
+		secrets = append(secrets, storage.NewSecret(string(data)))
+	}
+	targets, _ := notify.Directory{DataDir: dir}.Targets(context.Background()) // a precaution: their secrets are never logged
+	for _, t := range targets {
+		secrets = append(secrets, t.Secrets()...)
+	}
+	return secrets, nil
 }
 
 func (m Machine) program(name string, first ...string) program {

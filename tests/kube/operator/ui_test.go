@@ -129,6 +129,10 @@ func testWebPage(t *testing.T, b bed) {
 	b.awaitDisks(t, page, 2)
 	page.await(t, "", "Safe<", "Working<")
 	page.await(t, "storage", "kube-registry/kube-registry", "StorageClasses: ")
+	page.await(t, "backups", "no backup", "kind: VolumeProtection")
+	page.await(t, "shares", "No volume is shared", "kind: Share")
+	page.await(t, "logs", "ceph-mon-", `<ol class="log"`)
+	page.await(t, "graphs", "Slowest OSD")
 }
 
 func testWebPageAfterGrowth(t *testing.T, b bed) {

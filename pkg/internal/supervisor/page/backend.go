@@ -15,8 +15,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
+	"github.com/holdfast-storage/holdfast/pkg/internal/support"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uibackend"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uitasks"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -64,7 +66,14 @@ func (p *Page) backendConfig() uibackend.Config {
 	return uibackend.Config{
 		Identity: overview.Overview{Name: p.NodeName, FSID: p.FSID, Command: strings.TrimSpace(datadir.Command(p.Dir))},
 		Cluster:  p.cluster.Describe, Nodes: p.nodes, Storage: p.listStorage, Coordinators: p.dialCoordinators, Act: p.act, Log: p.Log,
-		Events: p.Events,
+		Events: p.Events, Prepare: p.tasks().Prepare, Reader: p.tasks(), Logs: support.Logs{Dir: p.Dir},
+		Measure: func(ctx context.Context) (overview.Point, error) {
+			c, err := p.Connect(ctx)
+			if err != nil {
+				return overview.Point{}, err
+			}
+			return uibackend.Measure(ctx, c)
+		},
 		OrderLocal: func(ctx context.Context, local overview.Plan, verb overview.Verb, token string) error {
 			_, err := agentapi.NewClient(p.Dir).Do(ctx, local.ID, agentapi.Verb(verb), token)
 			return err
@@ -78,6 +87,10 @@ func (p *Page) backendConfig() uibackend.Config {
 		},
 		Save: func(_ context.Context, data []byte) error { return durable.WriteFile(history, data, 0o600) },
 	}
+}
+
+func (p *Page) tasks() uitasks.Machine {
+	return uitasks.Machine{Dir: p.Dir, Executable: p.Executable, IsMember: p.IsMember, Backups: p.Backups, Coordinators: p.dialCoordinators}
 }
 
 func (p *Page) agent() overview.Client {

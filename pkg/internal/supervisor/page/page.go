@@ -19,14 +19,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uibackend"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uitasks"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 )
 
@@ -38,7 +39,7 @@ const (
 	defaultPort  = 8470
 	// nobody is the UID of the account "nobody". That account cannot enter DIR/ui, so the page's process changes to its working
 	// directory before it drops root.
-	nobody        = 65534
+	nobody        = overview.PageUser
 	checkInterval = 5 * time.Second
 )
 
@@ -47,6 +48,9 @@ type Config struct {
 	Dir, CADir      string // the data directory, and that of the cluster's CA
 	FSID, NodeName  string
 	HasCSI, NoAgent bool
+	IsMember        bool
+	Backups         uitasks.Backups
+	Connect         func(context.Context) (ceph.Cluster, error)
 	Executable      string           // holdfastd
 	Events          []overview.Event // what happened while no supervisor ran
 	Children        *child.Table
@@ -69,8 +73,6 @@ type Cluster interface {
 type Storage interface {
 	// Buckets lists the buckets of the S3 gateway, if there is one.
 	Buckets(ctx context.Context) ([]objectstore.Bucket, error)
-	// CheckRestored returns an error while the restore of a volume is incomplete.
-	CheckRestored(ctx context.Context, volume backupapi.Marked) error
 }
 
 // Page runs the web page of one machine.

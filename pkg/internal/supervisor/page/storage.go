@@ -2,22 +2,27 @@ package page
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/protect"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uitasks"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// listStorage lists volumes, snapshots and buckets for the page.
+// listStorage lists volumes, snapshots, shares and buckets for the page.
 func (p *Page) listStorage(ctx context.Context) (all overview.Storage, err error) {
 	if p.HasCSI {
 		if all, err = p.listVolumes(ctx); err != nil {
 			return all, err
 		}
+		p.tasks().AddShares(ctx, &all)
 	}
 	buckets, err := p.storage.Buckets(ctx)
 	for _, b := range buckets {
@@ -39,7 +44,7 @@ func (p *Page) listVolumes(ctx context.Context) (all overview.Storage, err error
 	if err != nil {
 		return all, err
 	}
-	for _, v := range volumes {
+	for _, v := range slices.DeleteFunc(volumes, protect.IsTemporary) {
 		all.Volumes = append(all.Volumes, describeVolume(ctx, client, v))
 	}
 	inventory, err := client.Admin().Records(ctx)
@@ -48,7 +53,9 @@ func (p *Page) listVolumes(ctx context.Context) (all overview.Storage, err error
 	}
 	for _, r := range inventory.Records {
 		if r.Kind == "snapshot" && r.State == "ready" && r.Origin != nil {
-			all.Snapshots = append(all.Snapshots, overview.Snapshot{Name: r.Name, Volume: r.Origin.Name, Size: r.Bytes, Created: r.Created})
+			all.Snapshots = append(all.Snapshots, overview.Snapshot{
+				ID: r.ID, Shared: r.Driver == storage.CephFS, Name: r.Name, Volume: r.Origin.Name, Size: r.Bytes, Created: r.Created,
+			})
 		}
 	}
 	return all, err
@@ -56,8 +63,8 @@ func (p *Page) listVolumes(ctx context.Context) (all overview.Storage, err error
 
 func describeVolume(ctx context.Context, client *csiclient.Client, v csiclient.Volume) overview.Volume {
 	shown := overview.Volume{ID: v.ID, Name: v.Name, Claim: v.Claim, Shared: v.Driver == storage.CephFS, Size: v.Bytes, Mounts: v.Mounts}
-	if len(v.Mounts) == 0 {
-		shown.Mounts = v.Nodes
+	if shown.PageMount = uitasks.PageMount(v); len(v.Mounts) == 0 {
+		shown.Mounts = csiclient.MachineNames(slices.DeleteFunc(v.Nodes, func(node string) bool { return node == share.Node })...)
 	} else {
 		ctx, cancel := context.WithTimeout(ctx, statsTimeout)
 		defer cancel()
@@ -96,7 +103,7 @@ func (p *Page) changeVolume(ctx context.Context, a overview.Action) error {
 	}
 	v, err := client.Find(ctx, a.Volume, "")
 	if err == nil {
-		err = p.storage.CheckRestored(ctx, backupapi.MarkOf(v.Name, v.Driver, v.Context))
+		err = p.Backups.CheckRestored(ctx, backupapi.MarkOf(v.Name, v.Driver, v.Context))
 	}
 	switch {
 	case err != nil:

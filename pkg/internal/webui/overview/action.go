@@ -9,13 +9,14 @@ import (
 
 // Backend provides all the operations that the web page can perform on a cluster.
 type Backend interface {
+	Reader
 	// Overview returns within a few seconds. A part that cannot be read in time is marked in the Sources.
 	Overview(ctx context.Context) (Overview, error)
 	// Act performs an action. An error is a message for the user.
 	Act(ctx context.Context, a Action) (Result, error)
 }
 
-// Verb is a kind of action. No verb deletes anything; only an approved plan can overwrite a disk.
+// Verb is a kind of action. Only an approved plan can overwrite a disk, and a verb that deletes data needs a Confirmation.
 type Verb string
 
 // The verbs, with the fields of Action that they use.
@@ -63,6 +64,15 @@ type Action struct {
 	Size      storage.Bytes          `json:"size_bytes,omitempty"`
 	Shared    bool                   `json:"shared,omitempty"`
 	Browser   Browser                `json:"browser,omitzero"`
+
+	Confirmation string      `json:"confirmation,omitempty"` // see Loss
+	From         Place       `json:"from,omitzero"`
+	Schedule     Schedule    `json:"schedule,omitzero"`
+	Server       Server      `json:"server,omitzero"`
+	Share        ShareAccess `json:"share,omitzero"`
+	Password     Secret      `json:"password,omitempty"` // of a user, or of an existing repository
+	Force        bool        `json:"force,omitempty"`
+	Stop         bool        `json:"stop,omitempty"`
 }
 
 // Result is the outcome of a successful action.
@@ -71,4 +81,11 @@ type Result struct {
 	Plan plan.ID `json:"plan,omitempty"`
 	// Located names the method by which the disk's location is shown (see package bay).
 	Located string `json:"located,omitempty"`
+	// Started means that the action continues as a Job.
+	Started  bool     `json:"started,omitempty"`
+	Summary  string   `json:"summary,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
+	// Password and Location belong to a new repository.
+	Password Secret `json:"password,omitempty"`
+	Location string `json:"location,omitempty"`
 }

@@ -6,6 +6,7 @@
 package overview
 
 import (
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -42,8 +43,14 @@ type Overview struct {
 	Daemons    []Daemon `json:"daemons"`
 	// Machines is only set on a member of a cluster of several machines.
 	Machines *localapi.Machines `json:"machines,omitempty"`
-	// Protected lists the volumes that have a schedule or a backup, without Kubernetes.
-	Protected []localapi.Protected `json:"protected,omitempty"`
+	// Protected lists the volumes that have a schedule or a backup. On Kubernetes, their names are those of their claims.
+	Protected     []localapi.Protected `json:"protected,omitempty"`
+	BackupTargets []BackupTarget       `json:"backup_targets,omitempty"`
+	// BackupsError explains why those two lists are missing or outdated.
+	BackupsError string `json:"backups_error,omitempty"`
+	Jobs         []Job  `json:"jobs,omitempty"`
+	// Maintenance lists the nodes, without Kubernetes.
+	Maintenance []Maintenance `json:"maintenance,omitempty"`
 
 	Nodes   []Node   `json:"nodes"`
 	Plans   []Plan   `json:"plans"`
@@ -162,7 +169,10 @@ type Storage struct {
 	Snapshots []Snapshot `json:"snapshots"`
 	Buckets   []Bucket   `json:"buckets"`
 	// BucketsError explains why the buckets could not be listed.
-	BucketsError string `json:"buckets_error,omitempty"`
+	BucketsError string   `json:"buckets_error,omitempty"`
+	Shares       []Share  `json:"shares,omitempty"`
+	SharesError  string   `json:"shares_error,omitempty"`
+	ShareNotes   []string `json:"share_notes,omitempty"`
 	// Classes are the StorageClasses of the cluster on Kubernetes.
 	Classes []string `json:"classes,omitempty"`
 }
@@ -177,6 +187,13 @@ type Volume struct {
 	Used   storage.Bytes `json:"used_bytes,omitempty"` // 0 if unknown
 	Mounts []string      `json:"mounts,omitempty"`     // mount points or nodes
 	Fault  string        `json:"fault,omitempty"`
+	// PageMount is the mount point below MountRoot at which the volume is or should be mounted.
+	PageMount string `json:"page_mount,omitempty"`
+}
+
+// CanMount reports whether the volume is not mounted on this machine, or its mount below MountRoot needs a repair.
+func (v Volume) CanMount() bool {
+	return !slices.ContainsFunc(v.Mounts, path.IsAbs) || v.PageMount != "" && v.Fault != ""
 }
 
 // FitsAt reports whether the cluster's free space is enough to fill the volume at the given size.
@@ -184,6 +201,8 @@ func (v Volume) FitsAt(size, free storage.Bytes) bool { return size-v.Used <= fr
 
 // Snapshot is a snapshot of a volume.
 type Snapshot struct {
+	ID      string        `json:"id,omitempty"` // "" on Kubernetes
+	Shared  bool          `json:"shared,omitempty"`
 	Name    string        `json:"name"`
 	Volume  string        `json:"volume"` // the name or claim of the source volume
 	Size    storage.Bytes `json:"size_bytes"`

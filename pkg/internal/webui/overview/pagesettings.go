@@ -20,6 +20,9 @@ type PageSettings struct {
 	Proxies []string `json:"trusted_proxies,omitempty"`
 }
 
+// PageUser is the user and group ID of the page's process.
+const PageUser = 65534
+
 // PageDirName is the subdirectory of a data directory that holds the files of its web page.
 const PageDirName = "ui"
 

@@ -16,6 +16,8 @@ import (
 const (
 	PathOverview = "/v1/overview" // served by a Backend: returns an Overview
 	PathAct      = "/v1/actions"  // served by a Backend or an agent: takes an Action, returns a Result
+	PathRead     = "/v1/details"  // served by a Backend: takes a Query, returns Details
+	PathDownload = "/v1/download" // served by a Backend: takes a Query, returns a file
 	PathNode     = "/v1/node"     // served by an agent: returns a Node
 	PathSettings = "/v1/ui"       // served by the supervisor: takes a SettingsChange, returns an Address
 )
@@ -50,21 +52,29 @@ const requestLimit = 1 << 20
 // Handle serves a function over HTTP. Errors keep their class and text.
 func Handle[In, Out any](fn func(context.Context, In) (Out, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		var in In
-		var out any
-		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, requestLimit)).Decode(&in)
-		if err != nil {
-			err = fault.New(fault.Invalid, "the request is not valid JSON: %w", err)
-		} else {
+		var out Out
+		in, err := readRequest[In](w, r)
+		if err == nil {
 			out, err = fn(r.Context(), in)
 		}
-		w.Header().Set("Content-Type", "application/json")
-		if err != nil {
-			w.WriteHeader(http.StatusConflict)
-			out = volumeapi.FailureOf(err)
-		}
-		_ = json.NewEncoder(w).Encode(out) // fails only if the client has disconnected
+		respond(w, out, err)
 	}
+}
+
+func readRequest[In any](w http.ResponseWriter, r *http.Request) (in In, _ error) {
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, requestLimit)).Decode(&in); err != nil {
+		return in, fault.New(fault.Invalid, "the request is not valid JSON: %w", err)
+	}
+	return in, nil
+}
+
+func respond(w http.ResponseWriter, out any, err error) {
+	w.Header().Set("Content-Type", "application/json")
+	if err != nil {
+		w.WriteHeader(http.StatusConflict)
+		out = volumeapi.FailureOf(err)
+	}
+	_ = json.NewEncoder(w).Encode(out) // fails only if the client has disconnected
 }
 
 // Handler serves a Backend.
@@ -72,6 +82,8 @@ func Handler(b Backend) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+PathOverview, Handle(func(ctx context.Context, _ struct{}) (Overview, error) { return b.Overview(ctx) }))
 	mux.Handle("POST "+PathAct, Handle(b.Act))
+	mux.Handle("POST "+PathRead, Handle(b.Read))
+	mux.Handle("POST "+PathDownload, handleDownload(b))
 	return mux
 }
 
@@ -92,34 +104,50 @@ func (c Client) Act(ctx context.Context, a Action) (Result, error) {
 	return Call[Result](ctx, c, PathAct, a)
 }
 
+// Read implements Reader.
+func (c Client) Read(ctx context.Context, q Query) (Details, error) {
+	return Call[Details](ctx, c, PathRead, q)
+}
+
 // Call sends one request. It returns fault.Unavailable if the server does not respond.
 func Call[Out any](ctx context.Context, c Client, path string, in any) (out Out, err error) {
+	response, err := c.post(ctx, path, in)
+	if err != nil {
+		return out, err
+	}
+	defer response.Body.Close()
+	if err := json.NewDecoder(response.Body).Decode(&out); err != nil {
+		return out, fault.New(fault.Unavailable, "read the response of %s: %w", c.Peer, err)
+	}
+	return out, nil
+}
+
+// post returns a successful response, whose body the caller must close.
+func (c Client) post(ctx context.Context, path string, in any) (*http.Response, error) {
 	body, err := json.Marshal(in)
 	if err != nil {
-		return out, fmt.Errorf("encode request: %w", err)
+		return nil, fmt.Errorf("encode request: %w", err)
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.URL+path, bytes.NewReader(body))
 	if err != nil {
-		return out, fmt.Errorf("create request: %w", err)
+		return nil, fmt.Errorf("create request: %w", err)
 	}
 	response, err := c.HTTP.Do(request)
 	if err != nil {
-		return out, fault.New(fault.Unavailable, "%s does not respond (%w)", c.Peer, cause(err))
+		return nil, fault.New(fault.Unavailable, "%s does not respond (%w)", c.Peer, cause(err))
+	}
+	if response.StatusCode == http.StatusOK {
+		return response, nil
 	}
 	defer response.Body.Close()
 	var failure volumeapi.Failure
-	switch decoder := json.NewDecoder(response.Body); {
+	switch {
 	case response.StatusCode == http.StatusNotFound:
-		return out, fault.New(fault.Unsupported, "%s runs an older version of Holdfast: restart it", c.Peer)
-	case response.StatusCode == http.StatusOK:
-		if err := decoder.Decode(&out); err != nil {
-			return out, fault.New(fault.Unavailable, "read the response of %s: %w", c.Peer, err)
-		}
-		return out, nil
-	case decoder.Decode(&failure) != nil:
-		return out, fmt.Errorf("%s returned %s", c.Peer, response.Status)
+		return nil, fault.New(fault.Unsupported, "%s runs an older version of Holdfast: restart it", c.Peer)
+	case json.NewDecoder(response.Body).Decode(&failure) != nil:
+		return nil, fmt.Errorf("%s returned %s", c.Peer, response.Status)
 	}
-	return out, failure.Err()
+	return nil, failure.Err()
 }
 
 // cause returns the innermost error, because URLs and socket paths mean nothing to the user.

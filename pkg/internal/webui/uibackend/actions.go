@@ -1,8 +1,10 @@
 package uibackend
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -46,16 +48,32 @@ func (b *Backend) Act(ctx context.Context, a overview.Action) (result overview.R
 	case overview.Label:
 		err = b.label(ctx, &before, a)
 	default:
-		result, err = b.config.Act(ctx, a)
+		result, err = b.delegate(ctx, a)
 	}
 	if text := describe(&before, a); err == nil && text != "" {
-		b.history.record(ctx, overview.Event{At: time.Now(), Kind: overview.EventUser, Who: a.User, Text: text})
+		b.recordAction(ctx, a.User, text)
 	}
 	b.invalidate()
 	if err == nil && result.Plan != "" {
 		err = b.awaitProposal(ctx, result.Plan)
+	} else if err == nil && !a.Verb.IsBasic() { // the next page's forms depend on the result
+		wait, cancel := context.WithTimeout(ctx, proposalWait)
+		defer cancel()
+		b.cluster.await(wait)
+		b.storage.await(wait)
 	}
 	return result, err
+}
+
+func (b *Backend) delegate(ctx context.Context, a overview.Action) (overview.Result, error) {
+	task, err := b.prepare(ctx, a)
+	switch {
+	case errors.Is(err, ErrNoTask):
+		return b.config.Act(ctx, a)
+	case err != nil:
+		return overview.Result{}, err
+	}
+	return b.runTask(ctx, task, a)
 }
 
 func (b *Backend) invalidate() {
@@ -94,6 +112,14 @@ func describe(o *overview.Overview, a overview.Action) string {
 		return fmt.Sprintf("expanded volume %s to %s", volume, a.Size)
 	case overview.SnapshotVolume:
 		return fmt.Sprintf("created snapshot %s of volume %s", a.Name, volume)
+	case overview.Locate:
+		return fmt.Sprintf("located disk %s", cmp.Or(a.Disks...))
+	case overview.Label:
+		return fmt.Sprintf("named disk %s %q", cmp.Or(a.Disks...), a.Name)
+	case overview.PlanStack, overview.PlanAdd, overview.PlanReplace, overview.PlanOSD:
+		return fmt.Sprintf("proposed a plan for the disks %s", a.Disks)
+	case overview.TestTarget:
+		return "sent a test message to " + a.Name
 	case overview.EndSessions:
 		return "logged out all users"
 	}

@@ -9,9 +9,11 @@ package uibackend
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -23,11 +25,13 @@ import (
 
 // Cluster holds the part of an Overview that also appears in the cluster's status.
 type Cluster struct {
-	Status   localapi.Status // only Health, Verdict and Checks are used
-	Snapshot cluster.Snapshot
-	Daemons  []overview.Daemon
-	Targets  []overview.Target
-	Plans    []overview.Plan // proposals that are not stored by a coordinator or an agent
+	Status        localapi.Status // only Health, Verdict, Checks, Machines and Protected are used
+	Snapshot      cluster.Snapshot
+	Daemons       []overview.Daemon
+	Targets       []overview.Target
+	Plans         []overview.Plan // proposals that are not stored by a coordinator or an agent
+	BackupTargets []overview.BackupTarget
+	BackupsError  error // why Status.Protected and BackupTargets are unknown
 	// InTransition is true during an ordinary start or stop. Daemons are expected to be down then, so checks cause no events.
 	InTransition bool
 }
@@ -44,6 +48,13 @@ type Config struct {
 	Coordinators func(ctx context.Context, user string) (*coordinatorapi.Client, error)
 	// Act performs the actions that concern a node, a volume, a notification target, the sessions, or a Local plan.
 	Act func(context.Context, overview.Action) (overview.Result, error)
+	// Prepare checks an action, and changes nothing. Prepare and Reader are nil on Kubernetes.
+	Prepare func(context.Context, overview.Action) (Task, error)
+	// Reader serves the topics about backups, files, the shares' users and the support archive.
+	Reader overview.Reader
+	Logs   Logs
+	// Measure calls the function of that name. If it is nil, the graphs stay empty.
+	Measure func(context.Context) (overview.Point, error)
 	// OrderLocal applies a verb to a Local plan. It may be nil if all agents have coordinators.
 	OrderLocal func(ctx context.Context, p overview.Plan, verb overview.Verb, token string) error
 	// Events are added to the history, unless it already has them.
@@ -61,6 +72,9 @@ type Backend struct {
 	inUse   sync.RWMutex // calls hold it for reading, and Close for writing
 	closed  bool
 	readers sync.WaitGroup
+	start   func(func(context.Context)) // runs a function in the background, until Close
+	reads   atomic.Int32
+	jobs    jobList
 	cluster *source[Cluster]
 	nodes   *source[[]overview.Node]
 	storage *source[overview.Storage]
@@ -80,12 +94,15 @@ func New(ctx context.Context, c Config) *Backend {
 	b := &Backend{config: c, history: history{initial: c.Events, load: c.Load, save: c.Save, log: c.Log}}
 	ctx, b.stop = context.WithCancel(ctx)
 	start := func(read func(context.Context)) { b.readers.Go(func() { read(ctx) }) }
-	b.history.start = start
+	b.start, b.history.start = start, start
 	b.cluster = &source[Cluster]{kind: overview.FromCeph, read: c.Cluster, pause: minPause, start: start}
 	b.nodes = &source[[]overview.Node]{kind: overview.FromAgents, read: c.Nodes, pause: minPause, start: start}
 	b.storage = &source[overview.Storage]{kind: overview.FromVolumes, read: c.Storage, pause: storagePause, start: start}
-	plans := &planReader{dial: c.Coordinators}
+	plans := &planReader{dial: c.Coordinators, withNodes: c.Prepare != nil}
 	b.plans = &source[coordinated]{kind: overview.FromCoordinators, read: plans.read, pause: plansPause, start: start}
+	if c.Measure != nil {
+		start(b.measure)
+	}
 	return b
 }
 
@@ -130,10 +147,13 @@ func (b *Backend) overview(ctx context.Context) overview.Overview {
 			fromCeph.Error = "the monitors do not respond"
 		}
 	} else {
-		ceph.Status = unknownStatus()
+		ceph.Status, ceph.BackupsError = unknownStatus(), errors.New("the state of the cluster is unknown")
 	}
 	o.Sources = []overview.Source{fromCeph, fromAgents, fromCoordinators, fromVolumes}
 	o.Daemons, o.Targets, o.Storage, o.Plans = ceph.Daemons, ceph.Targets, stored, slices.Concat(plans.plans, ceph.Plans)
+	if o.BackupTargets, o.Jobs, o.Maintenance = ceph.BackupTargets, b.jobs.list(), plans.nodes; ceph.BackupsError != nil {
+		o.BackupsError = ceph.BackupsError.Error()
+	}
 	addSnapshot(&o, ceph.Snapshot)
 	addNodes(&o, nodes, ceph.Status)
 	restrictApprovals(&o)

@@ -37,8 +37,8 @@ type machine struct {
 	tokens   []string
 }
 
-func (m *machine) start(t *testing.T) *Backend {
-	b := New(t.Context(), Config{
+func (m *machine) start(t *testing.T, changes ...func(*Config)) *Backend {
+	c := Config{
 		Cluster: func(ctx context.Context) (c Cluster, _ error) {
 			m.mu.Lock()
 			hung, stored := m.hung, m.stored
@@ -68,7 +68,11 @@ func (m *machine) start(t *testing.T) *Backend {
 		Load:   func(context.Context) ([]byte, error) { return m.history, nil },
 		Save:   func(_ context.Context, data []byte) error { m.history = data; return nil },
 		Log:    slog.New(slog.DiscardHandler),
-	})
+	}
+	for _, change := range changes {
+		change(&c)
+	}
+	b := New(t.Context(), c)
 	t.Cleanup(b.Close)
 	return b
 }

@@ -20,6 +20,7 @@ import (
 const (
 	historyVersion = 1
 	maxEvents      = 300
+	maxEventText   = 250 // in bytes
 	day            = 24 * time.Hour
 	usageDays      = 30      // the forecast uses this many daily samples
 	minUsageSpan   = 3 * day // a shorter series gives no forecast
@@ -30,12 +31,13 @@ const (
 
 // stored is the form in which the history is saved.
 type stored struct {
-	Version  int                `json:"version"`
-	Events   []overview.Event   `json:"events"`  // the oldest first
-	Failing  map[string]string  `json:"failing"` // the message of each health code that is raised
-	Usage    []sample           `json:"usage"`
-	Labels   map[string]string  `json:"labels"` // keyed by the result of labelKey
-	Browsers []overview.Browser `json:"browsers,omitempty"`
+	Version  int                         `json:"version"`
+	Events   []overview.Event            `json:"events"`  // the oldest first
+	Failing  map[string]string           `json:"failing"` // the message of each health code that is raised
+	Usage    []sample                    `json:"usage"`
+	Labels   map[string]string           `json:"labels"` // keyed by the result of labelKey
+	Browsers []overview.Browser          `json:"browsers,omitempty"`
+	Graphs   map[string][]overview.Point `json:"graphs,omitempty"` // by period
 }
 
 type sample struct {
@@ -43,8 +45,8 @@ type sample struct {
 	Stored storage.Bytes `json:"stored_bytes"`
 }
 
-// history holds the data that no other component stores: changes of health, users' actions, daily usage, the names of disks, and
-// remembered browsers.
+// history holds the data that no other component stores: changes of health, users' actions, daily usage, the names of disks,
+// remembered browsers, and the graphs.
 type history struct {
 	load func(context.Context) ([]byte, error)
 	save func(context.Context, []byte) error

@@ -23,12 +23,14 @@ import (
 type coordinated struct {
 	plans  []overview.Plan
 	events []overview.Event
+	nodes  []overview.Maintenance
 }
 
 // planReader reads plans and history from the coordinators. Plans never change, so it fetches each body once.
 type planReader struct {
-	dial   func(ctx context.Context, user string) (*coordinatorapi.Client, error)
-	bodies map[string]*plan.Plan
+	dial      func(ctx context.Context, user string) (*coordinatorapi.Client, error)
+	bodies    map[string]*plan.Plan
+	withNodes bool
 }
 
 const (
@@ -69,6 +71,13 @@ func (r *planReader) read(ctx context.Context) (all coordinated, err error) {
 			text = e.GetOn() + ": " + text
 		}
 		all.events = append(all.events, overview.Event{At: e.GetAt().AsTime(), Kind: overview.EventPlan, Who: e.GetWho(), Text: text})
+	}
+	if err != nil || !r.withNodes {
+		return all, err
+	}
+	nodes, err := call(ctx, client, api.ListNodes, &v1.ListNodesRequest{PageSize: pageSize})
+	for _, n := range nodes.GetNodes() {
+		all.nodes = append(all.nodes, overview.Maintenance{Node: n.GetName(), Why: n.GetMaintenance()})
 	}
 	return all, err
 }

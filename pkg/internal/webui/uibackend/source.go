@@ -81,6 +81,22 @@ func (s *source[T]) invalidate() {
 	s.due, s.again = time.Time{}, !s.started.IsZero()
 }
 
+// await waits for a read that has started after the last invalidation.
+func (s *source[T]) await(ctx context.Context) {
+	for again := true; again; {
+		s.refresh()
+		s.mu.Lock()
+		done := s.done
+		again = s.again
+		s.mu.Unlock()
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 // last returns the latest successful result, which the caller must not change.
 func (s *source[T]) last() (T, overview.Source) {
 	s.mu.Lock()

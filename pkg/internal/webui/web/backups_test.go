@@ -1,10 +1,14 @@
 package web
 
 import (
+	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -15,16 +19,68 @@ func protectedCluster(t testing.TB) overview.Overview {
 	kind := map[bool]string{true: "cephfs", false: "rbd"}[first.Shared]
 	o.Protected = []localapi.Protected{
 		{Volume: first.Name, Type: kind, Target: "usb", LastBackup: last, Error: "check that its disk is mounted"},
-		{Volume: "mail", Type: "rbd", Target: "usb", LastBackup: last, LastTest: last.Add(time.Minute)},
+		{Volume: "photos", Type: "cephfs", Target: "usb", Backups: "daily=30", LastBackup: last, LastTest: last.Add(time.Minute)},
 		{Volume: hostileName, Type: "rbd", Target: "usb", Late: true},
 	}
+	o.BackupTargets = []overview.BackupTarget{{Name: "usb", Location: "/mnt/usb/holdfast"}}
+	o.Jobs = []overview.Job{
+		{Title: "backup of volume photos to usb", User: "admin", Started: last, Progress: "photos: 212 GiB of 780 GiB"},
+		{Title: "restore of /" + hostileName, User: "admin", Started: last, Finished: last, Error: "the volume is full"},
+	}
+	o.Storage.Shares = []overview.Share{{Host: "192.168.1.50", Endpoint: shareapi.Endpoint{
+		Name: "photos", Volume: "photos", Protocol: share.SMB, SMB: &share.SMBAccess{Write: []string{"ann"}},
+		Status: share.Status{State: share.Available, Clients: []string{"ann@192.168.1.7"}},
+	}}}
 	return o
+}
+
+// crowdedCluster is a machine with 10,000 volumes, whose names and IDs are long.
+func crowdedCluster(t testing.TB) overview.Overview {
+	o := protectedCluster(t)
+	for i := range 10_000 {
+		id, name, shared := fmt.Sprintf("%0128d", i), fmt.Sprint(strings.Repeat("사", 30), i), o.Storage.Shares[0]
+		o.Storage.Volumes = append(o.Storage.Volumes, overview.Volume{ID: id, Name: name, Shared: true, Mounts: []string{"/mnt/" + name}})
+		o.Storage.Snapshots = append(o.Storage.Snapshots, overview.Snapshot{ID: id, Name: name, Volume: "postgres"})
+		if shared.Name, shared.Volume = name, name; i%2 == 0 {
+			o.Storage.Shares = append(o.Storage.Shares, shared)
+			o.Protected = append(o.Protected, localapi.Protected{Volume: name, Type: "cephfs", Target: "usb", LastBackup: time.Now()})
+		}
+	}
+	return o
+}
+
+func TestOnlyScheduledBackupsAreGreen(t *testing.T) {
+	o := protectedCluster(t)
+	o.Protected[0].Error, o.Protected[0].Backups = "", "none"
+	s := newSite(t, example{Overview: o})
+	cookie := s.logIn(Viewer)
+	wantResponse(t, s.request("./", nil, "Cookie", cookie), http.StatusOK,
+		"1 volume has no backup", ">vm-images<", "1 volume has a backup, but no schedule", "1 volume is backed up on schedule")
+	wantResponse(t, s.request("volume?id=v1", nil, "Cookie", cookie), http.StatusOK, "Not scheduled", `!class="badge fine"`)
 }
 
 func TestThePagesShowBackups(t *testing.T) {
 	e := example{name: "protected", Overview: protectedCluster(t)}
 	s := newSite(t, e)
 	cookie := s.logIn(Viewer)
-	wantResponse(t, s.request(e.urls()["storage"], nil, "Cookie", cookie), http.StatusOK, "Backed up", "Overdue", "2027-01-05 03:01")
+	wantResponse(t, s.request("backups", nil, "Cookie", cookie), http.StatusOK, "Backed up", "Overdue", "2027-01-05 03:01")
 	wantResponse(t, s.request(e.urls()["volume"], nil, "Cookie", cookie), http.StatusOK, "Failed", "its disk is mounted", "2027-01-05 03:00")
+}
+
+func TestDoubtfulBackupsNeedAttention(t *testing.T) {
+	for reason, change := range map[string]func(*overview.Overview){
+		"links are missing": func(o *overview.Overview) { o.Protected[1].Warning = "links are missing" },
+		"system disk":       func(o *overview.Overview) { o.BackupTargets[0].Local = true },
+		"No backup": func(o *overview.Overview) {
+			o.Protected[2] = localapi.Protected{Volume: "photos", Type: "cephfs", Target: "cloud", Backups: "daily=7"}
+			o.Protected[1].Backups = "none"
+		},
+	} {
+		o := protectedCluster(t)
+		change(&o)
+		s := newSite(t, example{Overview: o})
+		cookie := s.logIn(Viewer)
+		wantResponse(t, s.request("./", nil, "Cookie", cookie), http.StatusOK, "1 volume need attention", "!on schedule")
+		wantResponse(t, s.request("volume?id=v2", nil, "Cookie", cookie), http.StatusOK, reason, "!Backed up")
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"html/template"
 	"net/url"
+	"path"
 	"strings"
 	"time"
 
@@ -15,7 +16,7 @@ func (l *language) functions() template.FuncMap {
 	return template.FuncMap{
 		"t": l.text, "tOr": l.textOr, "duration": l.duration, "time": timeElement, "prose": prose, "link": link, "join": strings.Join,
 		"percent": percent, "add": func(a, b int) int { return a + b }, "tone": func(tone, word string) badge { return badge{tone, word} },
-		"list": func(items ...any) []any { return items },
+		"list": func(items ...any) []any { return items }, "base": path.Base,
 	}
 }
 

@@ -30,7 +30,7 @@ func loadLanguages() (map[string]*language, error) {
 			return nil, fmt.Errorf("load the texts: %w", err)
 		}
 		l := &language{code: code, localizer: i18n.NewLocalizer(bundle, code), templates: map[string]*template.Template{}}
-		shared, err := parseTemplates(template.New("").Funcs(l.functions()), "layout", "parts", "pictures")
+		shared, err := parseTemplates(template.New("").Funcs(l.functions()), sharedTemplates()...)
 		if err != nil {
 			return nil, err
 		}
@@ -46,6 +46,8 @@ func loadLanguages() (map[string]*language, error) {
 	}
 	return all, nil
 }
+
+func sharedTemplates() []string { return []string{"layout", "parts", "pictures", "forms", "tables"} }
 
 var indentation = regexp.MustCompile(`\n\s+`)
 

@@ -140,6 +140,7 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) {
 		refuse(http.StatusForbidden, reason)
 		return
 	}
+	link.FullUntil = now.Add(link.Life).UnixMilli()
 	if _, err := s.startSession(w, link); err != nil {
 		s.fail(w, err)
 		return

@@ -3,6 +3,7 @@ package web
 import (
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -15,6 +16,8 @@ func memberCluster(t testing.TB) overview.Overview {
 		{Name: "m2", Address: "10.0.0.2", State: localapi.MachineDown},
 		{Name: hostileName, Address: "10.0.0.3", State: localapi.MachineJoining},
 	}}
+	o.Machines.Invitations = []localapi.OpenInvitation{{ID: "3f9a1c", By: "m1", Expires: time.Now().Add(time.Hour)}}
+	o.Maintenance = []overview.Maintenance{{Node: "m1"}, {Node: "m2", Why: "new fan"}}
 	return o
 }
 

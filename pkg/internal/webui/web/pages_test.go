@@ -34,7 +34,11 @@ func TestEveryPageRendersInEveryStateLanguageAndRole(t *testing.T) {
 			for name, target := range e.urls() {
 				w := s.request(target, nil, "Cookie", cookie, "Accept-Language", variant.language)
 				html, at := w.Body.String(), fmt.Sprint(e.name, " ", name, " ", variant)
-				if w.Code != http.StatusOK || !strings.Contains(html, `<html lang="`+variant.language[:2]) || strings.Count(html, "<h1") != 1 {
+				status := http.StatusOK
+				if variant.role == Viewer && slices.Contains([]string{"files", "logs", "backup-list", "confirm"}, name) {
+					status = http.StatusForbidden
+				}
+				if w.Code != status || !strings.Contains(html, `<html lang="`+variant.language[:2]) || strings.Count(html, "<h1") != 1 {
 					t.Errorf("%s: status %d:\n%s", at, w.Code, html)
 				}
 				if found := broken.FindString(html); found != "" {
@@ -74,7 +78,7 @@ func TestBothLanguagesHaveTheSameTextsAndATitleForEachHealthCode(t *testing.T) {
 			t.Errorf("add the text code.%s to both files in locales", code)
 		}
 	}
-	for _, name := range append(pageNames(), loginPage, "layout", "parts", "pictures") {
+	for _, name := range slices.Concat(pageNames(), sharedTemplates(), []string{loginPage}) {
 		text, _ := files.ReadFile("templates/" + name + ".html")
 		for _, use := range regexp.MustCompile(`[{(]t "([^"]+)"`).FindAllStringSubmatch(string(text), -1) {
 			if !slices.Contains(slices.Collect(maps.Keys(texts)), use[1]) {
@@ -96,6 +100,8 @@ func TestOldDataIsNeverShownAsHealthy(t *testing.T) {
 		{example{Overview: fineCluster(t), lost: true}, "./", []string{"state of your storage is unknown", `!class="badge fine"`}},
 		{example{Overview: fineCluster(t), lost: true}, "cluster", []string{"does not respond", `!class="badge fine"`}},
 		{example{Overview: withGrowth(t, executor.Running), lost: true}, "plans", []string{`!class="badge busy"`, "!Expected end"}},
+		{example{Overview: protectedCluster(t), lost: true}, "shares", []string{"photos", `!class="badge fine"`}},
+		{example{Overview: protectedCluster(t), lost: true}, "backups", []string{"!Backed up", "!Running", "!no backup"}},
 		{example{Overview: silent}, "./", []string{"state of some disks is unknown", "!Your storage is healthy"}},
 		{example{Overview: silent}, "disks", []string{"No report since", `!class="badge fine"`}},
 	} {
@@ -178,13 +184,14 @@ func TestBrowsersShareOneOverview(t *testing.T) {
 
 func FuzzQueriesAndPastedLinksNeverBreakAPage(f *testing.F) {
 	f.Add("have=4000000000000&add=8000000000000&tolerance=2")
+	f.Add("path=%ff<i>/..&after=x&volumes=-1&snapshots=99&period=<i>&name=<i>")
 	f.Add("have=0&add=500000000000&id=<i>&node=%zz&q=`&code=HF-")
 	f.Add("have=500000000000&have=1000000000000&add=500000000000&tolerance=2")
 	s := newSite(f, example{Overview: failingCluster(f)})
 	cookie := s.logIn(Admin)
 	f.Fuzz(func(t *testing.T, text string) {
 		query, _ := url.ParseQuery(text)
-		for _, page := range []string{"what-if", "disk", "events", "storage", "help"} {
+		for _, page := range []string{"what-if", "disk", "events", "storage", "help", "files", "logs", "shares", "backups", "graphs"} {
 			wantResponse(t, s.request(pageURL(page, query), nil, "Cookie", cookie), http.StatusOK, "!<i>")
 		}
 		if _, ok := verify([]byte(s.secret), forLink, text); ok {

@@ -25,6 +25,7 @@ type site struct {
 	example example
 	calls   int
 	actions []overview.Action
+	queries []overview.Query
 	refusal error
 	secret  string
 	ahead   time.Duration

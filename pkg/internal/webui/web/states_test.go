@@ -57,6 +57,7 @@ func examples(t testing.TB) []example {
 		{name: "empty", Overview: empty},
 		{name: "absent", Overview: overview.Overview{Command: "holdfast", Absent: true, Health: localapi.HealthUnknown}},
 		{name: "large", Overview: largeCluster(t, 1000)},
+		{name: "crowded", Overview: crowdedCluster(t)},
 	}
 }
 
@@ -239,6 +240,8 @@ func (e example) urls() map[string]string {
 		all[name] = link(name)
 	}
 	all["volume"] = link("volume", "id", "v1")
+	all["share"], all["confirm"] = link("share", "name", "photos"), link("confirm", "verb", "delete-volume", "id", "v1")
+	all["files"], all["backup-list"] = link("files", "snapshot", "s1"), link("backup-list", "target", "usb")
 	if len(e.Nodes) > 0 {
 		all["disk"] = link("disk", "node", e.Nodes[0].Name, "id", e.Nodes[0].Disks[0].ID)
 		all["node"], all["host"] = link("disks", "node", e.Nodes[0].Name), link("cluster", "host", e.Nodes[0].Name)

@@ -4,21 +4,14 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"net/url"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-const (
-	actionTimeout = 150 * time.Second
-	typedPrefix   = "typed:" // followed by a disk's ID
-)
+const actionTimeout = 150 * time.Second
 
 // submit performs the action of a form. Forms are posted to their own page, which shows an error next to the values that were entered.
 func (s *Server) submit(w http.ResponseWriter, r *http.Request, v *view) {
@@ -34,6 +27,8 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, v *view) {
 	switch {
 	case v.Session.Role != Admin:
 		status, err = http.StatusForbidden, errors.New(v.language.text("error.viewer"))
+	case !action.Verb.IsBasic() && !v.HasFullAccess():
+		status, err = http.StatusForbidden, errors.New(v.whyLimited())
 	case err == nil:
 		result, err = s.Backend.Act(ctx, action)
 	}
@@ -41,50 +36,46 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, v *view) {
 	if err != nil {
 		s.Log.Warn("action failed", "verb", action.Verb, obs.KeyName, action.User, obs.KeyError, err)
 		v.Form, v.Error = r.PostForm, err.Error()
+		s.readDetails(r.Context(), v)
 		s.render(w, status, v)
 		return
 	}
 	s.Log.Info("action done", "verb", action.Verb, obs.KeyName, action.User)
-	notice, target := string(action.Verb), v.Here()
-	if result.Located != "" {
-		notice += "-" + result.Located
-	}
-	if result.Plan != "" {
-		notice, target = "proposed", link("plan", "id", result.Plan)
+	notice, target := v.nextPage(action, result)
+	if result.Summary != "" || len(result.Warnings) > 0 { // a redirect would need a place to store them, and a new password
+		v.Notice, v.Outcome = v.language.textOr("done."+notice, ""), result
+		s.readDetails(r.Context(), v)
+		s.render(w, http.StatusOK, v)
+		return
 	}
 	s.setCookie(w, "notice", notice, time.Minute)
+	if !action.Verb.IsBasic() {
+		target += "#" // the browser would keep the fragment of the form's URL, and scroll past the notice
+	}
 	redirect(w, target)
 }
 
-func (v *view) parseAction(form url.Values) (overview.Action, error) {
-	a := overview.Action{
-		Verb: overview.Verb(form.Get("verb")), User: v.Session.Name, Plan: plan.ID(form.Get("plan")), Node: form.Get("node"),
-		Old: form.Get("old"), Name: strings.TrimSpace(form.Get("name")), Volume: form.Get("volume"), Shared: form.Get("type") == "cephfs",
-		Typed: map[plan.DiskID]string{},
+// nextPage returns the page that follows a successful action, and the key of its notice.
+func (v *view) nextPage(a overview.Action, result overview.Result) (notice, target string) {
+	switch notice = string(a.Verb); {
+	case result.Plan != "":
+		return "proposed", link("plan", "id", result.Plan)
+	case result.Located != "":
+		notice += "-" + result.Located
+	case result.Started:
+		notice = "started"
 	}
-	a.Tolerance, _ = strconv.Atoi(form.Get("tolerance")) // the planner refuses 0
-	if a.Verb == overview.ForgetBrowser {
-		a.Browser.ID = form.Get("browser")
+	switch a.Verb {
+	case overview.DeleteVolume, overview.DeleteSnapshot, overview.RollBack, overview.RestoreVolume:
+		return notice, "storage"
+	case overview.DeleteBackup, overview.RemoveBackupTarget, overview.RestoreFiles:
+		return notice, "backups"
+	case overview.AddShare:
+		return notice, link("share", "name", a.Name)
+	case overview.RemoveShare:
+		return notice, "shares"
 	}
-	for _, id := range form["disk"] {
-		a.Disks = append(a.Disks, storage.DiskID(id))
-	}
-	for field := range form {
-		if id, isTyped := strings.CutPrefix(field, typedPrefix); isTyped {
-			a.Typed[plan.DiskID(id)] = form.Get(field)
-		}
-	}
-	if a.Name == "" && (a.Verb == overview.CreateVolume || a.Verb == overview.SnapshotVolume || a.Verb == overview.PlanStack) {
-		return a, errors.New(v.language.text("error.name"))
-	}
-	if a.Verb == overview.CreateVolume || a.Verb == overview.GrowVolume {
-		var err error
-		number := strings.TrimSpace(form.Get("size"))
-		if a.Size, err = storage.ParseBytes(number + form.Get("unit")); err != nil || a.Size < storage.MiB || strings.HasPrefix(number, "+") {
-			return a, errors.New(v.language.text("error.size"))
-		}
-	}
-	return a, nil
+	return notice, v.Here()
 }
 
 // checkGrowth requires a confirmation of the exact size if the cluster may be unable to fill the volume. A volume cannot shrink again.

@@ -63,6 +63,9 @@ type claims struct {
 	Issued int64  `json:"issued"` // Unix milliseconds
 	// Remembered means that the session is renewed by use, and is valid only while the backend lists it.
 	Remembered bool `json:"remembered,omitempty"`
+	// FullUntil is the end of the lifetime that the link has granted, in Unix milliseconds. A renewal does not change it, and the sessions
+	// of older versions lack it. See view.HasFullAccess.
+	FullUntil int64 `json:"full_until,omitempty"`
 }
 
 func (c claims) issued() time.Time { return time.UnixMilli(c.Issued) }

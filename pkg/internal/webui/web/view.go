@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -28,6 +29,8 @@ func pages() map[string]string {
 	return map[string]string{
 		startPage: startPage, "disks": "disks", "disk": "disks", "storage": "storage", "volume": "storage", "plans": "plans", "plan": "plans",
 		"what-if": "what-if", "cluster": "cluster", "events": "events", "help": "help", "settings": "settings",
+		"shares": "shares", "share": "shares", "backups": "backups", "backup-list": "backups", "files": "backups", "confirm": "storage",
+		"graphs": "graphs", "logs": "logs",
 	}
 }
 
@@ -51,6 +54,11 @@ type view struct {
 	Region        template.HTML
 	// Unconfirmed is the size to which a volume was not grown, because the user must confirm it first.
 	Unconfirmed storage.Bytes
+	// Outcome is the result of an action that has more to report than its notice.
+	Outcome overview.Result
+	// Details has the data of details.go, or Unread explains why it is missing.
+	Details overview.Details
+	Unread  string
 }
 
 func (s *Server) newView(r *http.Request, page string, session claims) *view {
@@ -67,7 +75,9 @@ func (v *view) Here() string     { return pageURL(v.Page, v.Query) }
 func (v *view) Version() string  { return v.server.Version }
 
 func (v *view) Menu() []string {
-	return []string{startPage, "disks", "storage", "plans", "what-if", "cluster", "events", "help", "settings"}
+	return slices.DeleteFunc([]string{
+		startPage, "disks", "storage", "shares", "backups", "plans", "what-if", "cluster", "graphs", "events", "logs", "help", "settings",
+	}, func(page string) bool { return page == "logs" && v.Session.Role != Admin })
 }
 
 // CanChange reports whether the page offers actions.
@@ -76,6 +86,8 @@ func (v *view) CanChange() bool { return v.Session.Role == Admin && !v.Absent }
 // LiveURL returns the URL of the page's stream.
 func (v *view) LiveURL() string {
 	query := maps.Clone(v.Query)
+	query.Del("path") // no region depends on these, and they can be long
+	query.Del("after")
 	query.Set("page", v.Page)
 	return pageURL("live", query)
 }
@@ -118,7 +130,11 @@ func (s *Server) showPage(w http.ResponseWriter, r *http.Request, v *view) {
 		s.setCookie(w, "notice", "", -time.Second)
 	}
 	v.state = s.feed.within(r.Context(), maxPageAge)
-	s.render(w, http.StatusOK, v)
+	status := http.StatusOK
+	if !s.readDetails(r.Context(), v) {
+		status = http.StatusForbidden
+	}
+	s.render(w, status, v)
 }
 
 func (s *Server) render(w http.ResponseWriter, status int, v *view) {

@@ -1,38 +1,173 @@
 package web
 
-import "github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+const noRule = "none"
 
 type backupRow struct {
 	localapi.Protected
-
 	Badge badge
 }
 
-// Backups lists the volumes that have a schedule or a backup. On a volume's page, it lists only that volume.
-func (v *view) Backups() (rows []backupRow) {
-	of := v.Volume()
-	for _, p := range matching(v, v.Protected, func(p localapi.Protected) string { return p.Volume }) {
-		if len(rows) < maxRows && (of == nil || of.Name == p.Volume && of.Shared == (p.Type == "cephfs")) {
-			rows = append(rows, backupRow{p, v.backupBadge(p)})
-		}
+// nameInLists returns the name by which backups and shares refer to a volume.
+func (v *view) nameInLists(volume overview.Volume) string {
+	if v.Namespace != "" {
+		return volume.Claim
 	}
-	return rows
+	return volume.Name
 }
 
-func (v *view) backupBadge(p localapi.Protected) badge {
-	switch {
-	case v.Lost != "":
-		return v.badge(unknown, "state.unknown")
-	case p.Error != "" || p.TestError != "" || p.SnapshotError != "":
-		return v.badge(bad, "backup.failed")
-	case p.Late:
-		return v.badge(careful, "backup.late")
-	case p.Emptied:
-		return v.badge(careful, "backup.empty")
-	case p.RunningOn != "":
-		return v.badge(careful, "backup.running")
-	case p.LastBackup.IsZero():
-		return v.badge(careful, "backup.missing")
+// KnowsBackups reports whether the schedules and the targets are current.
+func (v *view) KnowsBackups() bool { return v.Lost == "" && v.BackupsError == "" && !v.Absent }
+
+// Backups lists the volumes that have a schedule or a backup, starting with the faults. On a volume's page, it lists only that volume.
+func (v *view) Backups() listOf[backupRow] {
+	var good, others []backupRow
+	of := v.Volume()
+	for _, p := range matching(v, v.Protected, func(p localapi.Protected) string { return p.Volume }) {
+		switch row := (backupRow{Protected: p, Badge: v.backupState(p)}); {
+		case of != nil && (v.nameInLists(*of) != p.Volume || of.Shared != (p.Type == "cephfs")):
+		case row.Badge.Tone == fine:
+			good = append(good, row)
+		default:
+			others = append(others, row)
+		}
 	}
-	return v.badge(fine, "backup.good")
+	list := pageOf(v, "backups", append(others, good...), listBytes/2, func(r backupRow) int {
+		return 600 + 4*escapedLength(r.Volume) + escapedLength(r.Error+r.TestError+r.SnapshotError+r.Warning)
+	})
+	for i, row := range list.Items {
+		if list.Items[i].Badge = v.badge(row.Badge.Tone, row.Badge.Word); !v.KnowsBackups() {
+			list.Items[i].Badge = v.badge(unknown, "state.unknown")
+		}
+	}
+	return list
+}
+
+// backupState returns a badge with the key of its text.
+func (v *view) backupState(p localapi.Protected) badge {
+	switch {
+	case p.Error != "" || p.TestError != "" || p.SnapshotError != "":
+		return badge{bad, "backup.failed"}
+	case p.Late:
+		return badge{careful, "backup.late"}
+	case p.Emptied:
+		return badge{careful, "backup.empty"}
+	case slices.ContainsFunc(v.BackupTargets, func(t overview.BackupTarget) bool { return t.Name == p.Target && t.Local }):
+		return badge{careful, "backup.local"}
+	case p.Warning != "":
+		return badge{careful, "job.warnings"}
+	case p.RunningOn != "":
+		return badge{busy, "backup.running"}
+	case p.LastBackup.IsZero():
+		return badge{careful, "backup.missing"}
+	case cmp.Or(p.Backups, noRule) == noRule:
+		return badge{careful, "backup.manual"}
+	}
+	return badge{fine, "backup.good"}
+}
+
+// coverage is a group of volumes that are equally well backed up.
+type coverage struct {
+	badge
+	listOf[overview.Volume]
+}
+
+// Coverage groups the volumes by their best backup. It is empty if there is no volume.
+func (v *view) Coverage() (groups []coverage) {
+	const none, manual, faulty, scheduled = 0, 1, 2, 3
+	type key struct {
+		name   string
+		shared bool
+	}
+	levels, hasRule := map[key]int{}, map[key]bool{}
+	for _, p := range v.Protected {
+		level := scheduled
+		switch state := v.backupState(p); {
+		case p.LastBackup.IsZero():
+			level = none
+		case cmp.Or(p.Backups, noRule) == noRule:
+			level = manual
+		case state.Tone != fine && state.Tone != busy:
+			level = faulty
+		}
+		k := key{p.Volume, p.Type == "cephfs"}
+		levels[k], hasRule[k] = max(levels[k], level), hasRule[k] || cmp.Or(p.Backups, noRule) != noRule
+		if levels[k] == manual && hasRule[k] { // the schedule has not succeeded yet
+			levels[k] = faulty
+		}
+	}
+	var volumes [scheduled + 1][]overview.Volume
+	for _, x := range v.Storage.Volumes {
+		level := levels[key{v.nameInLists(x), x.Shared}]
+		volumes[level] = append(volumes[level], x)
+	}
+	for level, name := range []string{"none", "manual", "faulty"} {
+		if list := volumes[level]; len(list) > 0 {
+			slices.SortFunc(list, func(a, b overview.Volume) int { return cmp.Compare(volumeTitle(a), volumeTitle(b)) })
+			groups = append(groups, coverage{v.badge(careful, "coverage."+name+"#", len(list)), pageOf(v, name, list, 4000, volumeRowBytes)})
+		}
+	}
+	if n := len(volumes[scheduled]); n > 0 {
+		groups = append(groups, coverage{badge: v.badge(fine, "coverage.scheduled#", n)})
+	}
+	return groups
+}
+
+type scheduleView struct {
+	overview.Schedule
+	Target     string
+	IsProposal bool
+}
+
+// Schedule returns the rules of the volume's page, or a proposal if the volume has none.
+func (v *view) Schedule() scheduleView {
+	for _, p := range v.Backups().Items {
+		if cmp.Or(p.Snapshots, noRule) != noRule || cmp.Or(p.Backups, noRule) != noRule {
+			at := cmp.Or(p.Options, &localapi.BackupOptions{}).At
+			return scheduleView{Schedule: overview.Schedule{Snapshots: p.Snapshots, Backups: p.Backups, At: at}, Target: p.Target}
+		}
+	}
+	return scheduleView{Schedule: overview.Schedule{Snapshots: "hourly=24,daily=7", Backups: "daily=30,monthly=12"}, IsProposal: true}
+}
+
+// BackupList returns a page of the backups on a target.
+func (v *view) BackupList() listOf[overview.Backup] {
+	list := matching(v, v.Details.Backups, func(b overview.Backup) string { return b.Volume + " " + b.Time.UTC().Format(time.DateOnly) })
+	return pageOf(v, "skip", list, listBytes, func(b overview.Backup) int { return 700 + escapedLength(b.Volume) })
+}
+
+type jobRow struct {
+	overview.Job
+	Badge badge
+}
+
+// JobRows lists the jobs. Except on the page Backups, it omits the finished ones but for the newest, which stays for ten minutes.
+func (v *view) JobRows() (rows []jobRow) {
+	for i, j := range v.Jobs {
+		shown := v.badge(fine, "job.done")
+		switch {
+		case v.Page == "volume" && j.Volume != v.Query.Get("id"):
+			continue
+		case j.Finished.IsZero() && v.Lost != "":
+			shown = v.badge(unknown, "state.unknown")
+		case j.Finished.IsZero():
+			shown = v.badge(busy, "backup.running")
+		case v.Page != "backups" && (i > 0 && j.Error == "" || v.Received.Sub(j.Finished) > 10*time.Minute):
+			continue
+		case j.Error != "":
+			shown = v.badge(bad, "backup.failed")
+		case len(j.Warnings) > 0:
+			shown = v.badge(careful, "job.warnings")
+		}
+		rows = append(rows, jobRow{j, shown})
+	}
+	return rows
 }

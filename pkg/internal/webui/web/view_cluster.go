@@ -136,3 +136,15 @@ func (v *view) SortedDaemons() listOf[overview.Daemon] {
 	sorted := append(slices.DeleteFunc(slices.Clone(v.Daemons), running), slices.DeleteFunc(slices.Clone(v.Daemons), stopped)...)
 	return firstOf(sorted, maxDaemonsShown)
 }
+
+// InMaintenance lists the nodes that the coordinators or the machines' roster have in maintenance, or that wait for it.
+func (v *view) InMaintenance() []overview.Maintenance {
+	list := slices.DeleteFunc(slices.Clone(v.Maintenance), func(m overview.Maintenance) bool { return m.Why == "" })
+	for _, m := range cmp.Or(v.Machines, &localapi.Machines{}).List {
+		if (m.State == localapi.MachineWaiting || m.State == localapi.MachineMaintenance) &&
+			!slices.ContainsFunc(list, func(has overview.Maintenance) bool { return has.Node == m.Name }) {
+			list = append(list, overview.Maintenance{Node: m.Name, Why: v.MachineBadge(m.State).Word})
+		}
+	}
+	return list
+}

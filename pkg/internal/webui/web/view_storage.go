@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -136,7 +137,11 @@ func (v *view) Volumes() listOf[overview.Volume] {
 	slices.SortFunc(list, func(a, b overview.Volume) int {
 		return cmp.Or(cmp.Compare(min(len(b.Fault), 1), min(len(a.Fault), 1)), cmp.Compare(volumeTitle(a), volumeTitle(b)))
 	})
-	return firstOf(list, maxRows)
+	return pageOf(v, "volumes", list, listBytes/2, volumeRowBytes)
+}
+
+func volumeRowBytes(x overview.Volume) int {
+	return 200 + escapedLength(url.QueryEscape(x.ID)+volumeTitle(x)+x.Fault+strings.Join(x.Mounts, ", "))
 }
 
 // Volume returns the volume in the query, or nil.
@@ -164,10 +169,14 @@ func (*view) UnitOf(size storage.Bytes) string {
 func (v *view) Snapshots() listOf[overview.Snapshot] {
 	list := slices.Clone(matching(v, v.Storage.Snapshots, func(s overview.Snapshot) string { return s.Name + " " + s.Volume }))
 	if of := v.Volume(); of != nil {
-		list = slices.DeleteFunc(list, func(s overview.Snapshot) bool { return s.Volume != of.Name && s.Volume != of.Claim })
+		list = slices.DeleteFunc(list, func(s overview.Snapshot) bool {
+			return s.Volume != of.Name && s.Volume != volumeTitle(*of) || s.ID != "" && s.Shared != of.Shared
+		})
 	}
 	slices.SortStableFunc(list, func(a, b overview.Snapshot) int { return b.Created.Compare(a.Created) })
-	return firstOf(list, maxRows/2)
+	return pageOf(v, "snapshots", list, listBytes/2, func(s overview.Snapshot) int {
+		return 350 + 3*len(url.QueryEscape(s.ID)) + escapedLength(s.Name+s.Volume)
+	})
 }
 
 func (v *view) Buckets() listOf[overview.Bucket] {
@@ -181,21 +190,4 @@ func (v *view) CommandLine(words ...any) string {
 		line = append(line, fmt.Sprint(w))
 	}
 	return v.Command + " " + shell.Join(line...)
-}
-
-// ClaimCommand returns the kubectl command that expands a volume's claim.
-func (v *view) ClaimCommand(volume overview.Volume) string {
-	namespace, name, _ := strings.Cut(volume.Claim, "/")
-	patch := fmt.Sprintf(`{"spec":{"resources":{"requests":{"storage":"%dGi"}}}}`, (2*volume.Size+storage.GiB-1)/storage.GiB)
-	return "kubectl " + shell.Join("-n", namespace, "patch", "pvc", name, "-p", patch)
-}
-
-// ClaimManifest returns a PersistentVolumeClaim for the user to adapt.
-func (v *view) ClaimManifest() string {
-	class := "holdfast-rbd"
-	if len(v.Storage.Classes) > 0 {
-		class = v.Storage.Classes[0]
-	}
-	return "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata:\n  name: data\nspec:\n  storageClassName: " + class +
-		"\n  accessModes: [ReadWriteOnce]\n  resources:\n    requests:\n      storage: 10Gi"
 }

@@ -83,6 +83,8 @@ func New(c Config) (*Server, error) {
 		mux.HandleFunc("GET /"+pattern(name), s.authenticated(name, s.showPage))
 		mux.HandleFunc("POST /"+pattern(name), s.authenticated(name, s.submit))
 	}
+	mux.HandleFunc("GET /download", s.authenticated("files", s.download(overview.TopicFiles)))
+	mux.HandleFunc("GET /support", s.authenticated("logs", s.download(overview.TopicSupport)))
 	mux.HandleFunc("GET /live", s.live)
 	mux.HandleFunc("GET /login", s.showLogin)
 	mux.HandleFunc("POST /login", s.login)

@@ -1,0 +1,154 @@
+package overview
+
+import (
+	"encoding/json"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+)
+
+// The verbs that manage volumes, backups, shares and machines, with the fields of Action that they use.
+const (
+	MountVolume   Verb = "mount-volume"   // Volume
+	UnmountVolume Verb = "unmount-volume" // Volume
+	DeleteVolume  Verb = "delete-volume"  // Volume, Confirmation
+
+	DeleteSnapshot Verb = "delete-snapshot" // From, Confirmation
+	RollBack       Verb = "roll-back"       // From, Confirmation
+	RestoreVolume  Verb = "restore-volume"  // From, Name
+	RestoreFiles   Verb = "restore-files"   // From, Volume
+
+	AddBackupTarget    Verb = "add-backup-target"    // Name, Server
+	RemoveBackupTarget Verb = "remove-backup-target" // From.Target, Confirmation
+	SetSchedule        Verb = "set-schedule"         // Volume, Schedule, From.Target
+	BackUp             Verb = "back-up"              // Volume, From.Target
+	TestBackups        Verb = "test-backups"         // From.Target
+	DeleteBackup       Verb = "delete-backup"        // From, Confirmation
+
+	AddShare         Verb = "add-share"          // Name, Share, and Volume or Size
+	ChangeShare      Verb = "change-share"       // Name, Share
+	RemoveShare      Verb = "remove-share"       // Name, Share.Protocol, Force
+	AddShareUser     Verb = "add-share-user"     // Name, Password
+	SetSharePassword Verb = "set-share-password" // Name, Password
+	RemoveShareUser  Verb = "remove-share-user"  // Name
+
+	AddTarget    Verb = "add-target"    // Name, Server
+	RemoveTarget Verb = "remove-target" // Name
+
+	CancelInvitation Verb = "cancel-invitation" // Name
+	StartMaintenance Verb = "start-maintenance" // Node, Name as the reason, Stop
+	EndMaintenance   Verb = "end-maintenance"   // Node
+)
+
+// IsBasic reports whether every administrator's login may use a verb. The others need a recent link.
+func (v Verb) IsBasic() bool {
+	return slices.Contains([]Verb{
+		Approve, Pause, Resume, Cancel, PlanStack, PlanAdd, PlanReplace, PlanOSD, PlanBalance, Locate, Label, CreateVolume, GrowVolume,
+		SnapshotVolume, TestTarget, EndSessions, RememberBrowser, RenewBrowser, ForgetBrowser,
+	}, v)
+}
+
+// MountRoot is the directory below which the page mounts volumes.
+const MountRoot = "/mnt/volumes"
+
+// Place is a path in a snapshot, or in a backup on a target.
+type Place struct {
+	Snapshot string `json:"snapshot,omitempty"` // its ID
+	Target   string `json:"target,omitempty"`
+	Backup   string `json:"backup,omitempty"` // its ID
+	Path     Bytes  `json:"path,omitempty"`
+}
+
+// Bytes is a text that need not be UTF-8, such as a file's name.
+type Bytes string
+
+// MarshalJSON implements json.Marshaler.
+func (b Bytes) MarshalJSON() ([]byte, error) { return json.Marshal([]byte(b)) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (b *Bytes) UnmarshalJSON(text []byte) error {
+	var data []byte
+	err := json.Unmarshal(text, &data)
+	*b = Bytes(data)
+	return err
+}
+
+// Secret is a text that is sent as it is, but never printed.
+type Secret string
+
+func (Secret) String() string { return "[secret]" }
+
+// Reveal returns the text.
+func (s Secret) Reveal() string { return string(s) }
+
+// Schedule has rules such as "daily=7,weekly=4", and the time of day of backups, which may be empty.
+type Schedule struct {
+	Snapshots string `json:"snapshots"`
+	Backups   string `json:"backups"`
+	At        string `json:"at,omitempty"`
+}
+
+// Server describes a new target for backups or notifications.
+type Server struct {
+	// Kind is directory, s3 or rest for backups, and a type of `holdfast notify add` for notifications.
+	Kind    string `json:"kind"`
+	Address Secret `json:"address"` // a webhook's URL is secret
+	Login   string `json:"login,omitempty"`
+	Key     Secret `json:"key,omitempty"` // the login's password, or a token
+	Region  string `json:"region,omitempty"`
+
+	From        string   `json:"from,omitempty"`
+	To          []string `json:"to,omitempty"`
+	Unencrypted bool     `json:"unencrypted,omitempty"`
+}
+
+// ShareAccess has the settings of one protocol of a share.
+type ShareAccess struct {
+	Protocol share.Protocol  `json:"protocol"`
+	SMB      share.SMBAccess `json:"smb,omitzero"`
+	Networks []string        `json:"networks,omitempty"`
+	ReadOnly bool            `json:"read_only,omitempty"`
+}
+
+// Share is one protocol of a share.
+type Share struct {
+	shareapi.Endpoint
+	Namespace string `json:"namespace,omitempty"`
+	Host      string `json:"host,omitempty"`
+}
+
+// Title returns the name, with the namespace on Kubernetes.
+func (s Share) Title() string { return path.Join(s.Namespace, s.Name) }
+
+// BackupTarget is a place for backups.
+type BackupTarget struct {
+	Name     string `json:"name"`
+	Location string `json:"location"`
+	// Elsewhere names the only machine that can reach the target, unless that is this one.
+	Elsewhere  string `json:"elsewhere,omitempty"`
+	Incomplete bool   `json:"incomplete,omitempty"`
+	Local      bool   `json:"local,omitempty"` // it is stored in this cluster, or on the system disk
+	AppendOnly bool   `json:"append_only,omitempty"`
+}
+
+// Job is an action that continues in the background.
+type Job struct {
+	Title    string    `json:"title"`
+	User     string    `json:"user"`
+	Volume   string    `json:"volume,omitempty"` // as in the Action
+	Started  time.Time `json:"started"`
+	Finished time.Time `json:"finished,omitzero"`
+	Progress string    `json:"progress,omitempty"`
+	Error    string    `json:"error,omitempty"`
+	Summary  string    `json:"summary,omitempty"`
+	Warnings []string  `json:"warnings,omitempty"`
+}
+
+// Maintenance is the state of a node. Why is "" unless the node is in maintenance.
+type Maintenance struct {
+	Node string `json:"node"`
+	Why  string `json:"why,omitempty"`
+}

@@ -1,0 +1,99 @@
+package uibackend
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/poll"
+)
+
+const (
+	measureInterval = 30 * time.Second
+	// graphSaveInterval limits the writes. A crash loses the measurements since the last save.
+	graphSaveInterval = 20 * time.Minute
+)
+
+func emptyGraphs() []overview.Graph {
+	return []overview.Graph{
+		{Period: "hour", Step: time.Minute, Steps: 60},
+		{Period: "day", Step: 15 * time.Minute, Steps: 96},
+		{Period: "month", Step: 6 * time.Hour, Steps: 120},
+	}
+}
+
+// Measure reads the current load of a cluster. It fails without a manager, because the monitors would repeat its last figures.
+func Measure(ctx context.Context, c cephadmin.Conn) (p overview.Point, _ error) {
+	status, err := cephadmin.GetStatus(ctx, c)
+	if err != nil || !status.MgrMap.Available || status.PGMap.Total == 0 {
+		return p, cmp.Or(err, fault.New(fault.Unavailable, "no manager reports the load"))
+	}
+	p = overview.Point{Read: status.PGMap.ReadRate, Written: status.PGMap.WriteRate, Used: status.PGMap.Used}
+	latencies, err := cephadmin.OSDCommitLatencies(ctx, c)
+	for _, latency := range latencies {
+		p.Latency = max(p.Latency, int64(latency))
+	}
+	return p, err
+}
+
+// measure records the load until ctx is done. A failed measurement leaves a gap.
+func (b *Backend) measure(ctx context.Context) {
+	saved := time.Now()
+	_ = poll.Until(ctx, measureInterval, func() (bool, error) {
+		limited, cancel := context.WithTimeout(ctx, measureInterval/2)
+		defer cancel()
+		if point, err := b.config.Measure(limited); err == nil {
+			_ = b.history.update(ctx, func(s *stored) (isDue bool) { // update logs its errors
+				s.addPoint(point, time.Now())
+				if isDue = time.Since(saved) >= graphSaveInterval; isDue {
+					saved = time.Now()
+				}
+				return isDue
+			})
+		}
+		return false, nil
+	})
+	b.history.mu.Lock()
+	defer b.history.mu.Unlock()
+	b.history.unsaved = b.history.data != nil // for Close
+}
+
+// addPoint removes points by their number and not by their age, so that a wrong clock does not erase the history.
+func (s *stored) addPoint(p overview.Point, now time.Time) {
+	if s.Graphs == nil {
+		s.Graphs = map[string][]overview.Point{}
+	}
+	for _, g := range emptyGraphs() {
+		points, start := s.Graphs[g.Period], now.Truncate(g.Step).Unix()
+		i := slices.IndexFunc(points, func(has overview.Point) bool { return has.Start == start })
+		if i < 0 {
+			points = append(points[max(0, len(points)+1-g.Steps):], overview.Point{Start: start})
+			i = len(points) - 1
+		}
+		mean := &points[i]
+		mean.Count = max(mean.Count, 0) + 1
+		mean.Read += (p.Read - mean.Read) / mean.Count
+		mean.Written += (p.Written - mean.Written) / mean.Count
+		mean.Latency += (p.Latency - mean.Latency) / mean.Count
+		mean.Used += (p.Used - mean.Used) / mean.Count
+		s.Graphs[g.Period] = points
+	}
+}
+
+func (h *history) graphs(ctx context.Context, now time.Time) ([]overview.Graph, error) {
+	graphs := emptyGraphs()
+	return graphs, h.update(ctx, func(s *stored) bool {
+		for i, g := range graphs {
+			graphs[i].Points = slices.DeleteFunc(slices.Clone(s.Graphs[g.Period]), func(p overview.Point) bool {
+				age := now.Sub(time.Unix(p.Start, 0))
+				return age < 0 || age >= g.Step*time.Duration(g.Steps)
+			})
+			slices.SortFunc(graphs[i].Points, func(a, b overview.Point) int { return cmp.Compare(a.Start, b.Start) })
+		}
+		return false
+	})
+}

@@ -1,0 +1,65 @@
+package uitasks
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+func (m Machine) cancelInvitation(_ context.Context, a action) (task, error) {
+	return task{Title: "cancelled invitation " + a.Name, Run: func(ctx context.Context, _ func(string)) (r result, _ error) {
+		cancelled, err := machineapi.Invitations.Call(ctx, m.supervisor(), machineapi.InvitationsRequest{ID: a.Name, Cancel: true})
+		for _, i := range cancelled {
+			if warning := machineapi.CancellationWarning(i, m.command()); warning != "" {
+				r.Warnings = append(r.Warnings, warning)
+			}
+		}
+		return r, err
+	}}, nil
+}
+
+// maintain never forces a stop, and never allows writes to a single copy.
+func (m Machine) maintain(_ context.Context, a action) (task, error) {
+	request := machineapi.Maintenance{Why: a.Name, Stop: a.Stop, IsMember: m.IsMember}
+	request.Machine, request.End = a.Node, a.Verb == overview.EndMaintenance
+	t := task{Title: "started the maintenance of " + a.Node}
+	if request.End {
+		t.Title = "ended the maintenance of " + a.Node
+	} else if a.Stop {
+		t.Title, t.IsJob = "stop of "+a.Node+" for maintenance", true
+	}
+	t.Run = func(ctx context.Context, progress func(string)) (result, error) {
+		request.Maintain = func(r machineapi.MaintainRequest) error {
+			_, err := machineapi.Maintain.Call(ctx, m.supervisor(), r)
+			return err
+		}
+		request.Follow = func(done func(*localapi.Machines) bool) error {
+			return poll.Until(ctx, time.Second, func() (bool, error) {
+				all, err := machineapi.List.Call(ctx, m.supervisor(), peer.None{})
+				if err != nil || done(all) {
+					return true, err
+				}
+				progress(strings.Join(all.Work, "; "))
+				return false, nil
+			})
+		}
+		request.Record = func(why string) error {
+			ctx, cancel := context.WithTimeout(ctx, time.Minute)
+			defer cancel()
+			client, err := m.Coordinators(ctx, a.User)
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			return machineapi.RecordMaintenance(ctx, client, a.Node, why)
+		}
+		return result{}, request.Run()
+	}
+	return t, nil
+}

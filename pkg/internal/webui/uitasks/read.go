@@ -1,0 +1,126 @@
+package uitasks
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/browse"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/protect"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+)
+
+// Read implements overview.Reader.
+func (m Machine) Read(ctx context.Context, q overview.Query) (d overview.Details, err error) {
+	switch q.Topic {
+	case overview.TopicShareUsers:
+		d.ShareUsers, err = shareapi.ListUsers.Call(ctx, m.supervisor(), peer.None{})
+		return d, err
+	case overview.TopicBackups:
+		return m.listBackups(ctx, q)
+	case overview.TopicFiles:
+		return m.listFiles(ctx, q)
+	}
+	return d, fault.New(fault.Unsupported, "the topic %q is not supported", q.Topic)
+}
+
+func (m Machine) listBackups(ctx context.Context, q overview.Query) (d overview.Details, _ error) {
+	query := backupapi.Query{Target: q.From.Target, Selector: backup.Selector{Name: q.Name}}
+	all, err := backupapi.List.Call(ctx, m.supervisor(), query, noProgress)
+	if len(all) == 0 {
+		return d, err
+	} else if err != nil {
+		d.Warning = err.Error()
+	}
+	for _, b := range slices.Backward(all) {
+		d.Backups = append(d.Backups, overview.Backup{
+			ID: b.ID, Target: b.Target, Volume: b.Volume.Name, Time: b.Time, Size: b.FileBytes, Empty: b.Empty, Scheduled: b.Scheduled,
+			OtherCluster: b.OtherCluster,
+		})
+	}
+	return d, nil
+}
+
+func fileOf(e browse.Entry) overview.File {
+	return overview.File{
+		Path: overview.Bytes(e.Path), Shown: backup.Printable(e.Path), Key: overview.Bytes(browse.Key(e)), Type: e.Type, Size: e.Size,
+		Modified: e.Modified,
+	}
+}
+
+func (m Machine) listFiles(ctx context.Context, q overview.Query) (d overview.Details, _ error) {
+	err := m.Backups.Browse(ctx, sourceOf(q.From), func(ctx context.Context, c protect.Content) error {
+		page, err := browse.List(ctx, c, browse.Request{Path: string(q.From.Path), Search: q.Search, After: string(q.After)})
+		d.Files = &overview.Files{Volume: c.Volume, Time: c.Time, Of: fileOf(page.Of), More: page.More}
+		for _, e := range page.Entries {
+			d.Files.Entries = append(d.Files.Entries, fileOf(e))
+		}
+		if page.Incomplete {
+			d.Warning = "the list is incomplete, because reading all names takes too long: search in a smaller folder, or restore this one"
+		}
+		return err
+	})
+	return d, err
+}
+
+// Download implements overview.Reader.
+func (m Machine) Download(ctx context.Context, q overview.Query, start func(overview.Attachment) io.Writer) error {
+	if q.Topic == overview.TopicSupport {
+		return m.sendSupportArchive(ctx, start)
+	}
+	return m.Backups.Browse(ctx, sourceOf(q.From), func(ctx context.Context, c protect.Content) error {
+		e, err := c.Stat(ctx, string(q.From.Path))
+		shown := backup.Printable(e.Path)
+		a := overview.Attachment{
+			Name: path.Base(cmp.Or(c.Volume, "volume") + shown), Size: int64(e.Size),
+			Origin: fmt.Sprintf("%s:%s as of %s", c.Volume, shown, c.Time.UTC().Format("2006-01-02 15:04 MST")),
+		}
+		switch {
+		case err != nil:
+			return err
+		case e.Type == browse.Dir:
+			a.Name, a.Size = a.Name+".zip", -1
+		case e.Type != browse.File:
+			return fault.New(fault.Invalid, "%s is a link or a special file, so it cannot be downloaded", shown)
+		}
+		return c.Write(ctx, e, start(a))
+	})
+}
+
+// sendSupportArchive runs `holdfast support`, preferably the program next to holdfastd.
+func (m Machine) sendSupportArchive(ctx context.Context, start func(overview.Attachment) io.Writer) error {
+	program := filepath.Join(filepath.Dir(m.Executable), "holdfast")
+	if _, err := os.Stat(program); err != nil {
+		program = "holdfast"
+	}
+	dir, err := os.MkdirTemp("", "holdfast-support-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	_, err = command.Group{}.Run(ctx, command.Cmd{Name: program, Args: []string{"--data-dir=" + m.Dir, "support", "--timeout=2m"}, Dir: dir})
+	written, _ := os.ReadDir(dir)
+	if err != nil || len(written) != 1 {
+		return fmt.Errorf("write the support archive: %w", cmp.Or(err, fs.ErrNotExist))
+	}
+	file, err := os.Open(filepath.Join(dir, written[0].Name()))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	os.RemoveAll(dir) // the download may take long
+	_, err = io.Copy(start(overview.Attachment{Name: written[0].Name(), Size: -1, Origin: "the support archive"}), file)
+	return err
+}

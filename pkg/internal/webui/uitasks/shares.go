@@ -1,0 +1,119 @@
+package uitasks
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// sharesTimeout keeps a hanging server from making the volumes look outdated.
+const sharesTimeout = 8 * time.Second
+
+// AddShares adds the shares to the page's lists.
+func (m Machine) AddShares(ctx context.Context, to *overview.Storage) {
+	ctx, cancel := context.WithTimeout(ctx, sharesTimeout)
+	defer cancel()
+	o, err := shareapi.List.Call(ctx, m.supervisor(), peer.None{})
+	if to.ShareNotes = o.Notes; err != nil {
+		to.SharesError = err.Error()
+	}
+	for _, e := range o.Shares {
+		to.Shares = append(to.Shares, overview.Share{Endpoint: e, Host: o.Host})
+	}
+}
+
+// shareTask makes a call. A change that is stored, but not in effect yet, is a warning.
+func shareTask[Request any](m Machine, title string, method peer.Method[Request, shareapi.Overview], request Request, offered string) task {
+	return task{Title: title, Run: func(ctx context.Context, _ func(string)) (r result, _ error) {
+		o, err := method.Call(ctx, m.supervisor(), request)
+		pending := o.RequireApplied(m.command())
+		if offered != "" {
+			o.Shares, r.Warnings = o.Of(offered, ""), o.Notes
+			pending = o.RequireAvailable(m.command())
+		}
+		if pending != nil {
+			r.Warnings = append(r.Warnings, pending.Error())
+		}
+		return r, err
+	}}
+}
+
+// shareRequest always squashes root.
+func shareRequest(a action) (shareapi.AddRequest, error) {
+	request := shareapi.AddRequest{Name: a.Name, Volume: a.Volume, Size: a.Size}
+	if a.Share.Protocol != share.NFS {
+		request.SMB = &a.Share.SMB
+		return request, nil
+	}
+	request.NFS = &share.NFSAccess{ReadOnly: a.Share.ReadOnly}
+	for _, text := range a.Share.Networks {
+		network, err := share.ParseNetwork(text)
+		if err != nil {
+			return request, err
+		}
+		request.NFS.Allow = append(request.NFS.Allow, network)
+	}
+	return request, nil
+}
+
+// putShare distinguishes new shares and volumes from existing ones, unlike the command, because its forms do.
+func (m Machine) putShare(ctx context.Context, a action) (task, error) {
+	request, err := shareRequest(a)
+	if err = cmp.Or(share.CheckName(a.Name), err); err != nil {
+		return task{}, err
+	}
+	now, err := shareapi.List.Call(ctx, m.supervisor(), peer.None{})
+	switch existing := now.Of(a.Name, ""); {
+	case err != nil:
+		return task{}, err
+	case a.Verb == overview.AddShare && len(existing) > 0:
+		return task{}, fault.New(fault.Exists, "share %s already exists: open it to change it, or choose another name", a.Name)
+	case a.Verb == overview.AddShare:
+		request.Volume = cmp.Or(a.Volume, a.Name)
+	case len(existing) == 0:
+		return task{}, fault.New(fault.NotFound, "share %s no longer exists", a.Name)
+	default:
+		request.Volume = existing[0].Volume
+	}
+	title := fmt.Sprintf("shared %s over %s (%s)", a.Name, a.Share.Protocol, shareapi.Endpoint{SMB: request.SMB, NFS: request.NFS}.Access())
+	return withVolumes(m, func(o volumeops.Volumes) (_ task, err error) {
+		if request.Size > 0 {
+			err = o.Client.CheckNameFree(ctx, "volume", "", request.Volume)
+		}
+		if err == nil && request.NFS != nil && !request.NFS.ReadOnly {
+			err = m.checkNFSWrites(ctx, o, request.Volume)
+		}
+		return shareTask(m, title, shareapi.Add, request, a.Name), err
+	})
+}
+
+func (m Machine) removeShare(_ context.Context, a action) (task, error) {
+	title := "stopped sharing " + a.Name
+	if a.Share.Protocol != "" {
+		title += " over " + string(a.Share.Protocol)
+	}
+	return shareTask(m, title, shareapi.Remove, shareapi.RemoveRequest{Name: a.Name, Protocol: a.Share.Protocol, Force: a.Force}, ""), nil
+}
+
+func (m Machine) setSharePassword(_ context.Context, a action) (task, error) {
+	hash, err := share.HashPassword(storage.NewSecret(string(a.Password)))
+	request := shareapi.PasswordRequest{IsNew: a.Verb == overview.AddShareUser, Hash: hash.Reveal()}
+	title := "changed the password of share user "
+	if request.Name = a.Name; request.IsNew {
+		title = "added share user "
+	}
+	return shareTask(m, title+a.Name, shareapi.SetPassword, request, ""), err
+}
+
+func (m Machine) removeShareUser(_ context.Context, a action) (task, error) {
+	return shareTask(m, "removed share user "+a.Name, shareapi.RemoveUser, shareapi.UserRequest{Name: a.Name}, ""), nil
+}

@@ -1,0 +1,104 @@
+package uitasks
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+func (m Machine) mount(ctx context.Context, o volumeops.Volumes, v csiclient.Volume, _ action) (task, error) {
+	run := m.onVolumes(func(ctx context.Context, o volumeops.Volumes, _ func(string)) (r result, _ error) {
+		point, err := m.mountPoint(overview.MountRoot, v.Name)
+		if err == nil {
+			_, err = o.Client.UnmountRemoved(ctx, v.Name, "", point) // after a rollback on another machine
+		}
+		if err == nil {
+			err = o.Client.Mount(ctx, v, csiclient.MountOptions{Target: point, Confined: true})
+		}
+		if err != nil {
+			return r, err
+		}
+		if r.Warnings = volumeops.GuardWarnings(point); v.Driver == storage.CephFS && m.IsMember {
+			response, err := machineapi.Mounted.Call(ctx, m.supervisor(), machineapi.MountedRequest{VolumeID: v.ID})
+			if err != nil {
+				r.Warnings = append(r.Warnings, err.Error())
+			}
+			for _, note := range response.Notes {
+				r.Warnings = append(r.Warnings, note.Message)
+			}
+		}
+		return r, nil
+	})
+	return task{Title: "mounted volume " + v.Name, Run: run}, m.requireFilesystem(ctx, o, v)
+}
+
+func (m Machine) unmount(_ context.Context, _ volumeops.Volumes, v csiclient.Volume, _ action) (task, error) {
+	point := PageMount(v)
+	if point == "" {
+		return task{}, fault.New(fault.Denied, "volume %s is not mounted below %s, and the web page changes no other mount",
+			v.Name, overview.MountRoot)
+	}
+	run := m.onVolumes(func(ctx context.Context, o volumeops.Volumes, _ func(string)) (result, error) {
+		return result{}, o.Client.Unmount(ctx, v, point)
+	})
+	return task{Title: "unmounted volume " + v.Name, Run: run}, nil
+}
+
+func (m Machine) deleteVolume(ctx context.Context, o volumeops.Volumes, v csiclient.Volume, _ action) (task, error) {
+	warnings, err := o.CheckDeletion(ctx, v)
+	return task{
+		Title: "deleted volume " + v.Name, Loss: &overview.Loss{Confirmation: v.Name, Volume: v.Name, Size: v.Bytes, Warnings: warnings},
+		Run: m.onVolumes(func(ctx context.Context, o volumeops.Volumes, _ func(string)) (result, error) {
+			return result{}, o.Client.Delete(ctx, v)
+		}),
+	}, err
+}
+
+func (m Machine) findSnapshot(ctx context.Context, id string) (volumeops.Snapshot, error) {
+	return withVolumes(m, func(o volumeops.Volumes) (volumeops.Snapshot, error) {
+		if id == "" {
+			return volumeops.Snapshot{}, fault.New(fault.Invalid, "the request names no snapshot")
+		}
+		return volumeops.FindSnapshot(ctx, o.Client, "", id)
+	})
+}
+
+func (m Machine) deleteSnapshot(ctx context.Context, a action) (task, error) {
+	s, err := m.findSnapshot(ctx, a.From.Snapshot)
+	return task{
+		Title: "deleted snapshot " + s.Name, Loss: &overview.Loss{Confirmation: s.Name, Snapshot: s.Name, Volume: s.Volume, Time: s.Created},
+		Run: m.onVolumes(func(ctx context.Context, o volumeops.Volumes, _ func(string)) (result, error) {
+			_ = m.Backups.CloseSnapshots(ctx) // the deletion reports a volume that is in its way
+			return result{}, o.Client.DeleteSnapshot(ctx, csiclient.Snapshot{ID: s.ID, Driver: s.Driver})
+		}),
+	}, err
+}
+
+func (m Machine) rollBack(ctx context.Context, a action) (task, error) {
+	s, err := m.findSnapshot(ctx, a.From.Snapshot)
+	if err != nil || s.Volume == "" {
+		return task{}, cmp.Or(err, fault.New(fault.NotFound, "the volume of snapshot %s was deleted: restore it as a new volume", s.Name))
+	}
+	v, err := withVolumes(m, func(o volumeops.Volumes) (csiclient.Volume, error) {
+		v, err := o.Client.Find(ctx, s.Volume, s.Driver)
+		if err == nil {
+			_, err = o.CheckRollback(ctx, v, s.ID)
+		}
+		return v, err
+	})
+	return task{
+		Title: fmt.Sprintf("rollback of volume %s to snapshot %s", v.Name, s.Name), IsJob: true,
+		Loss: &overview.Loss{Confirmation: v.Name, Volume: v.Name, Snapshot: s.Name, Time: s.Created},
+		Run: m.onVolumes(func(ctx context.Context, o volumeops.Volumes, progress func(string)) (result, error) {
+			done, warnings, err := o.RollBack(ctx, v, s, progress)
+			return result{Summary: "the previous content is in snapshot " + done.Saved, Warnings: warnings}, err
+		}),
+	}, err
+}

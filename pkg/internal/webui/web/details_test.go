@@ -1,0 +1,156 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// exampleDetails has the data of all topics. For the example "crowded", it is as long as the backend allows.
+func exampleDetails(crowded bool) overview.Details {
+	now, name, count := time.Now(), hostileName, 4
+	if crowded {
+		name, count = strings.Repeat("<사+", 50), 300
+	}
+	file := func(name, kind string) overview.File {
+		return overview.File{Path: overview.Bytes(name), Key: overview.Bytes(name), Shown: name, Type: kind, Size: 3 << 20, Modified: now}
+	}
+	d := overview.Details{
+		Files:      &overview.Files{Volume: "photos", Time: now, Of: file("/2026/Jeju", "dir"), More: 1_000_000},
+		Loss:       &overview.Loss{Confirmation: "postgres", Volume: "postgres", Size: 500 * storage.GiB},
+		ShareUsers: []shareapi.User{{User: share.User{Name: "ann"}, HasPassword: true}, {User: share.User{Name: "bob"}}},
+		Log:        overview.Log{Name: "holdfastd.log"},
+		Graphs:     []overview.Graph{{Period: "hour", Step: time.Minute, Steps: 60}},
+	}
+	for i := range count {
+		d.Files.Entries = append(d.Files.Entries, file(fmt.Sprint("/2026/Jeju/", name, i), []string{"dir", "file", "file", "symlink"}[i%4]))
+		d.Backups = append(d.Backups, overview.Backup{
+			ID: fmt.Sprintf("%064d", i), Target: "usb", Volume: "photos", Time: now.AddDate(0, 0, -i), Size: new(storage.GiB), Scheduled: i > 0,
+		})
+		d.Log.Lines = append(d.Log.Lines, `time=2027-01-05T03:00:00Z level=INFO msg="attached" volume=`+name)
+		d.Log.Names = append(d.Log.Names, fmt.Sprintf("ceph-osd-%060d/osd", i))
+	}
+	for i := range int64(60) {
+		if i/5 != 4 {
+			d.Graphs[0].Points = append(d.Graphs[0].Points, overview.Point{
+				Start: now.Unix() - 60*(59-i), Read: i % 17 << 21, Written: i * i % 53 << 20, Latency: 4e6 + i%7*1e6, Used: (8000 + i) << 30,
+			})
+		}
+	}
+	return d
+}
+
+func (s *site) Read(_ context.Context, q overview.Query) (overview.Details, error) {
+	s.change(func() { s.queries = append(s.queries, q) })
+	if s.example.lost || s.example.Absent {
+		return overview.Details{}, errLost
+	}
+	return exampleDetails(s.example.name == "crowded"), nil
+}
+
+// Download sends the path as the file's content, and fails afterwards if the site has a refusal.
+func (s *site) Download(_ context.Context, q overview.Query, start func(overview.Attachment) io.Writer) (err error) {
+	s.change(func() { s.queries, err = append(s.queries, q), s.refusal })
+	if to := start(overview.Attachment{Name: "\"사진\r\n.html", Size: -1}); q.From.Path != "" {
+		io.WriteString(to, string(q.From.Path))
+	}
+	return err
+}
+
+func TestOnlyARecentLoginOfAnAdministratorHasFullAccess(t *testing.T) {
+	for name, logIn := range map[string]func(*site) string{
+		"a viewer": func(s *site) string { return s.logIn(Viewer) },
+		"a login of an older version": func(s *site) string {
+			token, _ := sign(s.key(), forSession, claims{User: User{"admin", Admin, SessionLife}, ID: "old", Issued: s.now().UnixMilli()})
+			return s.cookieName(forSession) + "=" + token
+		},
+		"a remembered login": func(s *site) string {
+			cookie := s.logIn(Admin)
+			for range 2 {
+				cookie, _, _ = strings.Cut(s.request("remember", url.Values{}, "Cookie", cookie).Header().Get("Set-Cookie"), ";")
+				s.ahead += 7 * time.Hour
+			}
+			return cookie
+		},
+	} {
+		s := newSite(t, example{Overview: protectedCluster(t)})
+		cookie := logIn(s)
+		wantResponse(t, s.request("volume?id=v1", nil, "Cookie", s.logIn(Admin)), http.StatusOK, "Delete volume")
+		wantResponse(t, s.request("volume?id=v1", nil, "Cookie", cookie), http.StatusOK, "!Delete volume")
+		for _, page := range []string{"files?snapshot=s1", "download?snapshot=s1", "support", "logs", "backup-list", "confirm"} {
+			wantResponse(t, s.request(page, nil, "Cookie", cookie), http.StatusForbidden)
+		}
+		for _, verb := range []string{"delete-volume", "change-share", "add-backup-target", "set-schedule", "restore-files", "a-future-verb"} {
+			wantResponse(t, s.request("logs", url.Values{"verb": {verb}}, "Cookie", cookie), http.StatusForbidden)
+		}
+		if slices.ContainsFunc(s.actions, func(a overview.Action) bool { return a.Browser.ID == "" }) || len(s.queries) > 0 {
+			t.Errorf("%s: the backend got %+v and %+v", name, s.actions, s.queries)
+		}
+		wantResponse(t, s.request("graphs", nil, "Cookie", cookie), http.StatusOK, "Throughput")
+	}
+}
+
+func TestADownloadIsNeverRenderedAndNeverLooksCompleteAfterAnError(t *testing.T) {
+	s := fineSite(t)
+	backend := httptest.NewServer(overview.Handler(s))
+	defer backend.Close()
+	s.Backend = overview.Client{HTTP: backend.Client(), URL: backend.URL}
+	cookie, content := s.logIn(Admin), "<html>\xff"+strings.Repeat("x", 20_000)
+	target := link("download", "path", content)
+	w := s.request(target, nil, "Cookie", cookie)
+	kind, parameters, _ := mime.ParseMediaType(w.Header().Get("Content-Disposition"))
+	if w.Body.String() != content || kind != "attachment" || parameters["filename"] != "\"사진\r\n.html" ||
+		w.Header().Get("Content-Type") != "application/octet-stream" || w.Header().Get("X-Content-Type-Options") != "nosniff" {
+		t.Errorf("got %v and %.20q", w.Header(), w.Body)
+	}
+	wantResponse(t, s.request(target, nil, "Cookie", cookie, "Sec-Fetch-Site", "cross-site"), http.StatusSeeOther)
+	s.change(func() { s.refusal = errors.New("the disk is gone") })
+	wantResponse(t, s.request("download", nil, "Cookie", cookie), http.StatusUnprocessableEntity, "the disk is gone")
+	request, _ := http.NewRequest(http.MethodGet, s.listen()+target, nil)
+	request.Header.Set("Cookie", cookie)
+	response, err := http.DefaultClient.Do(request)
+	if err == nil {
+		defer response.Body.Close()
+		_, err = io.ReadAll(response.Body)
+	}
+	if err == nil {
+		t.Error("the truncated download has succeeded")
+	}
+}
+
+func TestARefusedFormDoesNotRepeatItsSecrets(t *testing.T) {
+	s := fineSite(t)
+	s.refusal = errors.New("it was refused")
+	for page, form := range map[string]string{
+		"settings": "verb=add-target&kind=webhook&address=https://SECRET&key=SECRET",
+		"backups":  "verb=add-backup-target&kind=s3&key=SECRET&password=SECRET",
+		"shares":   "verb=add-share-user&password=SECRET&repeated=SECRET",
+	} {
+		values, _ := url.ParseQuery(form + "&name=typed")
+		wantResponse(t, s.request(page, values, "Cookie", s.logIn(Admin)), http.StatusUnprocessableEntity, "it was refused", `"typed"`, "!SECRET")
+	}
+	if printed := fmt.Sprintf("%+v", s.actions); strings.Contains(printed, "SECRET") {
+		t.Error(printed)
+	}
+}
+
+func TestAGraphHasAGapWhereNothingWasMeasured(t *testing.T) {
+	v := &view{state: &state{Overview: &overview.Overview{}}, server: fineSite(t).Server, Details: exampleDetails(false)}
+	if c := v.Charts()[0]; strings.Count(c.Lines[0].Path, "M") != 2 || c.Top != "64 MiB/s" || c.Lines[0].Most != "32 MiB/s" {
+		t.Errorf("got %+v", c)
+	}
+}

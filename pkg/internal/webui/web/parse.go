@@ -1,0 +1,114 @@
+package web
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+const (
+	typedPrefix = "typed:" // followed by a disk's ID
+	userPrefix  = "user:"  // followed by the name of a share's user
+)
+
+func (v *view) parseAction(form url.Values) (overview.Action, error) {
+	a := overview.Action{
+		Verb: overview.Verb(form.Get("verb")), User: v.Session.Name, Plan: plan.ID(form.Get("plan")), Node: form.Get("node"),
+		Old: form.Get("old"), Name: strings.TrimSpace(form.Get("name")), Volume: form.Get("volume"), Shared: form.Get("type") == "cephfs",
+		Typed: map[plan.DiskID]string{},
+	}
+	a.Tolerance, _ = strconv.Atoi(form.Get("tolerance")) // the planner refuses 0
+	if a.Verb == overview.ForgetBrowser {
+		a.Browser.ID = form.Get("browser")
+	}
+	for _, id := range form["disk"] {
+		a.Disks = append(a.Disks, storage.DiskID(id))
+	}
+	for field := range form {
+		if id, isTyped := strings.CutPrefix(field, typedPrefix); isTyped {
+			a.Typed[plan.DiskID(id)] = form.Get(field)
+		}
+	}
+	if a.Name == "" && (a.Verb == overview.CreateVolume || a.Verb == overview.SnapshotVolume || a.Verb == overview.PlanStack ||
+		a.Verb == overview.RestoreVolume) {
+		return a, errors.New(v.language.text("error.name"))
+	}
+	if a.Verb == overview.CreateVolume || a.Verb == overview.GrowVolume || a.Verb == overview.AddShare && a.Volume == "" {
+		var err error
+		number := strings.TrimSpace(form.Get("size"))
+		if a.Size, err = storage.ParseBytes(number + form.Get("unit")); err != nil || a.Size < storage.MiB || strings.HasPrefix(number, "+") {
+			return a, errors.New(v.language.text("error.size"))
+		}
+	}
+	err := v.parseManagement(&a, form)
+	return a, err
+}
+
+func placeOf(query url.Values) overview.Place {
+	return overview.Place{
+		Snapshot: query.Get("snapshot"), Target: query.Get("target"), Backup: query.Get("backup"), Path: overview.Bytes(query.Get("path")),
+	}
+}
+
+// splitList splits a text at commas and spaces.
+func splitList(text string) []string {
+	return slices.Collect(strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")))
+}
+
+// parseManagement reads the fields about backups, shares and machines. The place is in the page's URL, because a hidden field would change
+// the line breaks in a path, and the bytes that are not UTF-8.
+func (v *view) parseManagement(a *overview.Action, form url.Values) error {
+	text := func(name string) string { return strings.TrimSpace(form.Get(name)) }
+	a.From, a.Confirmation, a.Password = placeOf(v.Query), text("confirmation"), overview.Secret(form.Get("password"))
+	a.From.Target, a.Force, a.Stop = cmp.Or(text("target"), a.From.Target), form.Has("force"), form.Has("stop")
+	switch a.Verb {
+	case overview.AddShareUser, overview.SetSharePassword:
+		if form.Get("password") != form.Get("repeated") {
+			return errors.New(v.language.text("error.passwords"))
+		}
+	case overview.SetSchedule:
+		a.Schedule = overview.Schedule{Snapshots: ruleOf(form, "snapshots"), Backups: ruleOf(form, "backups"), At: text("at")}
+	case overview.AddBackupTarget, overview.AddTarget:
+		a.Server = overview.Server{
+			Kind: cmp.Or(text("type"), text("kind")), Address: overview.Secret(text("address")), Login: text("login"),
+			Key: overview.Secret(form.Get("key")), Region: text("region"), From: text("from"), To: splitList(text("to")),
+			Unencrypted: form.Has("unencrypted"),
+		}
+	case overview.AddShare, overview.ChangeShare, overview.RemoveShare:
+		a.Share = accessOf(form)
+	}
+	return nil
+}
+
+func ruleOf(form url.Values, prefix string) string {
+	var parts []string
+	for _, period := range periods() {
+		parts = append(parts, period+"="+cmp.Or(strings.TrimSpace(form.Get(prefix+"-"+period)), "0"))
+	}
+	return strings.Join(parts, ",")
+}
+
+func accessOf(form url.Values) overview.ShareAccess {
+	access := overview.ShareAccess{
+		Protocol: share.Protocol(cmp.Or(form.Get("protocol"), form.Get("kind"))), Networks: splitList(form.Get("networks")),
+		ReadOnly: form.Has("read-only"), SMB: share.SMBAccess{TimeMachine: form.Has("time-machine")},
+	}
+	for _, name := range slices.Sorted(maps.Keys(form)) {
+		switch user, isUser := strings.CutPrefix(name, userPrefix); {
+		case isUser && form.Get(name) == "write":
+			access.SMB.Write = append(access.SMB.Write, user)
+		case isUser && form.Get(name) == "read":
+			access.SMB.Read = append(access.SMB.Read, user)
+		}
+	}
+	return access
+}

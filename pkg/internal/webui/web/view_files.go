@@ -1,0 +1,68 @@
+package web
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+)
+
+// FileLink returns the URL of a page for a path in the snapshot or backup of the query.
+func (v *view) FileLink(page string, name overview.Bytes) string {
+	from := placeOf(v.Query)
+	return link(page, "snapshot", from.Snapshot, "target", from.Target, "backup", from.Backup, "path", name)
+}
+
+type fileRow struct {
+	overview.File
+	Name, URL string
+}
+
+// FileRows lists as many entries as fit into the page.
+func (v *view) FileRows() (list listOf[fileRow]) {
+	all := v.Details.Files
+	var rows []fileRow
+	for _, f := range all.Entries {
+		rows = append(rows, fileRow{f, strings.TrimPrefix(strings.TrimPrefix(f.Shown, all.Of.Shown), "/"), v.FileLink("files", f.Path)})
+	}
+	list = fitting(rows, listBytes-4*escapedLength(v.Here()), func(r fileRow) int {
+		return 300 + escapedLength(r.Name) + 2*escapedLength(r.URL)
+	})
+	if list.More += all.More; list.More > 0 && len(list.Items) > 0 {
+		list.Next = v.hereWith("after", string(list.Items[len(list.Items)-1].Key))
+	}
+	return list
+}
+
+// Parents returns the nearest directories above the path that the page shows, without the root.
+func (v *view) Parents() (rows []fileRow) {
+	of := v.Details.Files.Of
+	for name, shown := path.Dir(string(of.Path)), path.Dir(of.Shown); len(name) > 1; name, shown = path.Dir(name), path.Dir(shown) {
+		rows = append(rows, fileRow{Name: path.Base(shown), URL: v.FileLink("files", overview.Bytes(name))})
+	}
+	rows = fitting(rows, 4000, func(r fileRow) int { return escapedLength(r.URL) }).Items
+	slices.Reverse(rows)
+	return rows
+}
+
+// VolumeChoices lists the volumes for a menu, starting with the one of a name or ID.
+func (v *view) VolumeChoices(first string, shareable bool) []overview.Volume {
+	shared := map[string]bool{}
+	for _, s := range v.Storage.Shares {
+		shared[s.Volume] = true
+	}
+	var chosen, others []overview.Volume
+	for _, x := range v.Storage.Volumes {
+		switch {
+		case shareable && (!x.Shared || shared[x.Name]):
+		case x.Name == first || x.ID == first:
+			chosen = append(chosen, x)
+		default:
+			others = append(others, x)
+		}
+	}
+	slices.SortFunc(others, func(a, b overview.Volume) int { return cmp.Compare(a.Name, b.Name) })
+	return fitting(append(chosen, others...), 12_000, func(x overview.Volume) int { return 30 + escapedLength(x.ID+x.Name) }).Items
+}

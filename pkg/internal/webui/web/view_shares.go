@@ -1,0 +1,82 @@
+package web
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+)
+
+type shareRow struct {
+	overview.Share
+	Badge badge
+}
+
+// KnowsShares reports whether the list of shares is current.
+func (v *view) KnowsShares() bool {
+	return v.IsCurrent(overview.FromVolumes) && v.Storage.SharesError == ""
+}
+
+// Shares lists the shares. On the page of a volume or of a share, it lists only their own.
+func (v *view) Shares() listOf[shareRow] {
+	var rows []shareRow
+	of := v.Volume()
+	for _, s := range v.Storage.Shares {
+		if of != nil && (!of.Shared || s.Volume != v.nameInLists(*of)) || v.Page == "share" && s.Title() != v.Query.Get("name") {
+			continue
+		}
+		tones := map[share.State]string{share.Available: fine, share.Recovering: busy, share.Starting: busy, share.Unavailable: bad}
+		shown := shareRow{s, v.badge(unknown, "state.unknown")}
+		if tone := tones[s.State]; tone != "" && v.KnowsShares() {
+			shown.Badge = v.badge(tone, "share."+string(s.State))
+		}
+		rows = append(rows, shown)
+	}
+	return pageOf(v, "shares", rows, listBytes/2, func(r shareRow) int { return 300 + 4*len(r.Title()) + escapedLength(r.Access()+r.Reason) })
+}
+
+// shareSettings has the values of a share's forms.
+type shareSettings struct {
+	SMB share.SMBAccess
+	NFS share.NFSAccess
+}
+
+// ShareSettings returns the zero value for a new share.
+func (v *view) ShareSettings() (s shareSettings) {
+	for _, row := range v.Shares().Items {
+		if v.Page == "share" {
+			s.SMB, s.NFS = *cmp.Or(row.SMB, &s.SMB), *cmp.Or(row.NFS, &s.NFS)
+		}
+	}
+	return s
+}
+
+func (s shareSettings) RightOf(user string) string {
+	switch {
+	case slices.Contains(s.SMB.Write, user):
+		return "write"
+	case slices.Contains(s.SMB.Read, user):
+		return "read"
+	}
+	return "none"
+}
+
+func (s shareSettings) Networks() string {
+	var list []string
+	for _, network := range s.NFS.Allow {
+		list = append(list, network.String())
+	}
+	return strings.Join(list, ", ")
+}
+
+// LinkToShared returns the URL of a share's volume.
+func (v *view) LinkToShared(name string) string {
+	for _, x := range v.Storage.Volumes {
+		if x.Shared && v.nameInLists(x) == name {
+			return link("volume", "id", x.ID)
+		}
+	}
+	return "storage"
+}
