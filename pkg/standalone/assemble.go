@@ -83,6 +83,7 @@ func (s *Supervisor) assemble() {
 	config := s.pageConfig()
 	config.Children, config.Events = s.children, s.gap.events()
 	config.IsMember, config.Backups, config.Connect = s.isMember(), s.protection, s.access.connect
+	config.SharedVolumes = s.shares.Volumes
 	source := &pageSource{installation: s.installation, life: s.life, notifier: s.notifier, describe: s.describeForPage}
 	s.ui = page.New(config, source, source)
 }

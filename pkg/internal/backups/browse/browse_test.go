@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"cmp"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -132,5 +133,18 @@ func TestAPageOfAMillionFilesHasTheFirstHundred(t *testing.T) {
 	}
 	if cap(p.Entries) > 3*pageSize || p.More != 999_900 || p.Entries[0].Path != "1000000" || p.Entries[99].Path != "1000099" {
 		t.Errorf("got %+v", p)
+	}
+}
+
+func TestARestoreThatDoesNotFitWritesNothing(t *testing.T) {
+	m, to := Mounted{Dir: t.TempDir()}, Destination{Root: t.TempDir(), Folder: "Restored"}
+	must(t, os.MkdirAll(m.file("disks"), 0o700))
+	for i := range 200 {
+		name := m.file(fmt.Sprint("disks/", i))
+		must(t, errors.Join(os.WriteFile(name, nil, 0o600), os.Truncate(name, 1<<40)))
+	}
+	_, err := Restore(t.Context(), m, Entry{Path: "/", Type: Dir}, to)
+	if left, _ := os.ReadDir(to.Root); !errors.Is(err, fault.Exhausted) || len(left) > 0 {
+		t.Errorf("got %v, and the files %v", err, left)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // Destination is a new folder at the root of a mounted volume.
@@ -42,8 +43,11 @@ func Restore(ctx context.Context, t Tree, e Entry, to Destination) (reduced int,
 		return 0, err
 	}
 	defer os.RemoveAll(work)
-	if err := t.extract(ctx, e, work); err != nil {
+	if err := requireSpace(ctx, t, e, to.Root); err != nil {
 		return 0, err
+	}
+	if err := t.extract(ctx, e, work); err != nil {
+		return 0, fmt.Errorf("nothing was restored: %w", err)
 	}
 	result := filepath.Join(work, backup.DataDir)
 	if reduced, err = removePrivileges(ctx, result); err != nil {
@@ -56,6 +60,30 @@ func Restore(ctx context.Context, t Tree, e Entry, to Destination) (reduced int,
 		return 0, fmt.Errorf("move the restored files into place: %w", err)
 	}
 	return reduced, durable.SyncDir(to.Root)
+}
+
+// requireSpace keeps a restore from filling a volume that is in use. CephFS even lets it exceed the volume's size. Sparse files count with
+// their full size, as they do for that limit.
+func requireSpace(ctx context.Context, t Tree, e Entry, root string) (err error) {
+	needed := e.Size
+	if e.Type == Dir {
+		needed = 0
+		err = t.walk(ctx, e.Path, true, func(member Entry) {
+			if member.Type == File && member.Modified.IsZero() {
+				member, _ = t.Stat(ctx, member.Path) // the copy reports a file that cannot be read
+			}
+			needed += member.Size
+		})
+	}
+	var stat unix.Statfs_t
+	if err := cmp.Or(err, unix.Statfs(root, &stat)); err != nil {
+		return err
+	}
+	if free := storage.Bytes(stat.Bavail) * storage.Bytes(stat.Frsize); needed > free {
+		return fault.New(fault.Exhausted, "nothing was restored, because the files need %s and the volume has %s free: grow the volume, or "+
+			"choose another one", needed, free)
+	}
+	return nil
 }
 
 // openPrivate opens a directory that no other user can enter, and creates it if needed.

@@ -12,6 +12,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
@@ -34,6 +35,11 @@ const (
 func (t target) scratchName() string {
 	return "holdfast-backup-" + t.Name + "-" + t.Repository[:min(len(t.Repository), 12)]
 }
+
+var scratchNames = regexp.MustCompile(`^holdfast-backup-[a-z0-9-]+-[0-9a-f]{12}$`)
+
+// IsScratchName reports whether a snapshot belongs to a running backup.
+func IsScratchName(name string) bool { return scratchNames.MatchString(name) }
 
 // takeScratch takes a backup's snapshot. The evidence is nil unless the backup may skip unchanged files.
 func (x *session) takeScratch(ctx context.Context, t target, r *volumeapi.Record) (csiclient.Snapshot, *backup.Flush, error) {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
@@ -50,6 +51,7 @@ type Config struct {
 	HasCSI, NoAgent bool
 	IsMember        bool
 	Backups         uitasks.Backups
+	SharedVolumes   func() []csiclient.Volume // those whose Space is known
 	Connect         func(context.Context) (ceph.Cluster, error)
 	Executable      string           // holdfastd
 	Events          []overview.Event // what happened while no supervisor ran

@@ -23,6 +23,11 @@ func (p *Page) listStorage(ctx context.Context) (all overview.Storage, err error
 			return all, err
 		}
 		p.tasks().AddShares(ctx, &all)
+		for _, shared := range p.SharedVolumes() {
+			if i := slices.IndexFunc(all.Volumes, func(v overview.Volume) bool { return v.ID == shared.ID }); i >= 0 {
+				all.Volumes[i].Used = shared.Space.Total - shared.Space.Free
+			}
+		}
 	}
 	buckets, err := p.storage.Buckets(ctx)
 	for _, b := range buckets {
@@ -52,7 +57,7 @@ func (p *Page) listVolumes(ctx context.Context) (all overview.Storage, err error
 		err = volumeapi.Incomplete(inventory.Problems)
 	}
 	for _, r := range inventory.Records {
-		if r.Kind == "snapshot" && r.State == "ready" && r.Origin != nil {
+		if r.Kind == "snapshot" && r.State == "ready" && r.Origin != nil && !protect.IsScratchName(r.Name) {
 			all.Snapshots = append(all.Snapshots, overview.Snapshot{
 				ID: r.ID, Shared: r.Driver == storage.CephFS, Name: r.Name, Volume: r.Origin.Name, Size: r.Bytes, Created: r.Created,
 			})

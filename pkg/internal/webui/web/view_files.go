@@ -47,6 +47,13 @@ func (v *view) Parents() (rows []fileRow) {
 	return rows
 }
 
+// OffersWholeRestore reports whether the page shows the top of a backup or snapshot. A snapshot need not have files to be restored.
+func (v *view) OffersWholeRestore() bool {
+	from := placeOf(v.Query)
+	exists := slices.ContainsFunc(v.Storage.Snapshots, func(s overview.Snapshot) bool { return s.ID == from.Snapshot })
+	return v.CanManage() && len(from.Path) <= 1 && (exists || v.Details.Files != nil)
+}
+
 // VolumeChoices lists the volumes for a menu, starting with the one of a name or ID.
 func (v *view) VolumeChoices(first string, shareable bool) []overview.Volume {
 	shared := map[string]bool{}

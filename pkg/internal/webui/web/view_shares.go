@@ -39,12 +39,16 @@ func (v *view) Shares() listOf[shareRow] {
 
 // shareSettings has the values of a share's forms.
 type shareSettings struct {
-	SMB share.SMBAccess
-	NFS share.NFSAccess
+	SMB      share.SMBAccess
+	NFS      share.NFSAccess
+	proposed string
 }
 
-// ShareSettings returns the zero value for a new share.
+// ShareSettings proposes that the only user may write to a new share.
 func (v *view) ShareSettings() (s shareSettings) {
+	if users := v.Details.ShareUsers; v.Page == "shares" && len(users) == 1 {
+		s.proposed = users[0].Name
+	}
 	for _, row := range v.Shares().Items {
 		if v.Page == "share" {
 			s.SMB, s.NFS = *cmp.Or(row.SMB, &s.SMB), *cmp.Or(row.NFS, &s.NFS)
@@ -55,7 +59,7 @@ func (v *view) ShareSettings() (s shareSettings) {
 
 func (s shareSettings) RightOf(user string) string {
 	switch {
-	case slices.Contains(s.SMB.Write, user):
+	case slices.Contains(s.SMB.Write, user) || user == s.proposed:
 		return "write"
 	case slices.Contains(s.SMB.Read, user):
 		return "read"
