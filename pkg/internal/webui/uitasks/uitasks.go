@@ -47,7 +47,7 @@ type (
 )
 
 // Prepare checks an action, and changes nothing.
-func (m Machine) Prepare(ctx context.Context, a action) (task, error) {
+func (m Machine) Prepare(ctx context.Context, a overview.Action) (uibackend.Task, error) {
 	ofVolume := map[overview.Verb]func(context.Context, volumeops.Volumes, csiclient.Volume, action) (task, error){
 		overview.MountVolume: m.mount, overview.UnmountVolume: m.unmount, overview.DeleteVolume: m.deleteVolume,
 		overview.SetSchedule: m.setSchedule, overview.BackUp: m.backUp, overview.RestoreFiles: m.restoreFiles,
