@@ -136,3 +136,11 @@ func TestFilesystemsOfEachRelease(t *testing.T) {
 		})
 	}
 }
+
+func TestTheLoadHasTheClientsThroughput(t *testing.T) {
+	answertest.Each(t, "waiting", func(t *testing.T, c answertest.Cluster) {
+		if l, err := cephadmin.GetLoad(t.Context(), c); err != nil || l.WriteRate == 0 || l.Used == 0 || l.Total <= l.Used {
+			t.Errorf("%+v, %v", l, err)
+		}
+	})
+}

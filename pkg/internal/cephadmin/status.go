@@ -40,9 +40,6 @@ type PGSummary struct {
 	Used    int64     `json:"bytes_used"`
 	Avail   int64     `json:"bytes_avail"`
 	Total   int64     `json:"bytes_total"`
-	// These fields are the clients' bytes a second, over the last few seconds.
-	ReadRate  int64 `json:"read_bytes_sec"`
-	WriteRate int64 `json:"write_bytes_sec"`
 	// These fields are the recovery rates, per second.
 	RecoveringObjects float64 `json:"recovering_objects_per_sec"`
 	RecoveringBytes   float64 `json:"recovering_bytes_per_sec"`
@@ -137,12 +134,25 @@ func RepeerPG(ctx context.Context, c Conn, id string) error {
 	return mon(ctx, c, "pg repeer", args{"pgid": id})
 }
 
+// Load is the manager's summary of the last few seconds. Rates are per second, and Total is 0 until an OSD has reported.
+type Load struct {
+	ReadRate     int64 `json:"read_bytes_sec"`
+	WriteRate    int64 `json:"write_bytes_sec"`
+	RecoveryRate int64 `json:"recovering_objects_per_sec"`
+	Used         int64 `json:"total_used_raw_bytes"`
+	Total        int64 `json:"total_bytes"`
+}
+
+// GetLoad queries the manager.
+func GetLoad(ctx context.Context, c Conn) (Load, error) {
+	stat, err := mgrJSON[struct {
+		Summary Load `json:"pg_summary"`
+	}](ctx, c, "pg stat", nil)
+	return stat.Summary, err
+}
+
 // RecoveryRate returns the number of objects that the cluster recovers per second, according to the manager.
 func RecoveryRate(ctx context.Context, c Conn) (int64, error) {
-	stat, err := mgrJSON[struct {
-		Summary struct {
-			Objects int64 `json:"recovering_objects_per_sec"`
-		} `json:"pg_summary"`
-	}](ctx, c, "pg stat", nil)
-	return stat.Summary.Objects, err
+	load, err := GetLoad(ctx, c)
+	return load.RecoveryRate, err
 }

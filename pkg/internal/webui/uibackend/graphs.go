@@ -15,7 +15,7 @@ import (
 const (
 	measureInterval = 30 * time.Second
 	// graphSaveInterval limits the writes. A crash loses the measurements since the last save.
-	graphSaveInterval = 20 * time.Minute
+	graphSaveInterval = 30 * time.Minute
 )
 
 func emptyGraphs() []overview.Graph {
@@ -26,13 +26,14 @@ func emptyGraphs() []overview.Graph {
 	}
 }
 
-// Measure reads the current load of a cluster. It fails without a manager, because the monitors would repeat its last figures.
+// Measure reads the current load of a cluster. It queries only the manager: each command to a monitor commits an entry of the audit log,
+// which writes about 40 kB.
 func Measure(ctx context.Context, c cephadmin.Conn) (p overview.Point, _ error) {
-	status, err := cephadmin.GetStatus(ctx, c)
-	if err != nil || !status.MgrMap.Available || status.PGMap.Total == 0 {
-		return p, cmp.Or(err, fault.New(fault.Unavailable, "no manager reports the load"))
+	load, err := cephadmin.GetLoad(ctx, c)
+	if err != nil || load.Total == 0 {
+		return p, cmp.Or(err, fault.New(fault.Unavailable, "no OSD has reported to the manager"))
 	}
-	p = overview.Point{Read: status.PGMap.ReadRate, Written: status.PGMap.WriteRate, Used: status.PGMap.Used}
+	p = overview.Point{Read: load.ReadRate, Written: load.WriteRate, Used: load.Used}
 	latencies, err := cephadmin.OSDCommitLatencies(ctx, c)
 	for _, latency := range latencies {
 		p.Latency = max(p.Latency, int64(latency))
