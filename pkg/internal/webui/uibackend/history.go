@@ -137,11 +137,13 @@ func (h *history) flush(ctx context.Context) error {
 	return err
 }
 
+// record returns when the event is stored, or when that has failed.
 func (h *history) record(ctx context.Context, e overview.Event) {
 	_ = h.update(ctx, func(s *stored) bool { // update logs its errors
 		s.Events = append(s.Events, e)
 		return true
 	})
+	h.warn(h.flush(ctx))
 }
 
 func (h *history) warn(err error) {
