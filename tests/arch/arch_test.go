@@ -74,7 +74,7 @@ var neighbours = map[string][]string{
 
 	"pkg/internal/files/filelock": {"*"},
 	"pkg/internal/files/pathid":   {"*"},
-	"pkg/internal/cephadmin":      {"pkg/ceph/survey", "pkg/headroom"},
+	"pkg/internal/cephadmin":      {"pkg/ceph/native", "pkg/ceph/survey", "pkg/headroom"},
 	"pkg/pools":                   {"pkg/internal/admin/cluster"},
 
 	"pkg/internal/notify": {"pkg/internal/support", "pkg/internal/webui/uibackend", "pkg/internal/webui/uitasks"},

@@ -267,8 +267,6 @@ type fsDump struct {
 			Name         string  `json:"fs_name"`
 			MetadataPool int64   `json:"metadata_pool"`
 			DataPools    []int64 `json:"data_pools"`
-
-			Info map[string]mdsInfo `json:"info"`
 		} `json:"mdsmap"`
 	} `json:"filesystems"`
 }

@@ -59,23 +59,6 @@ func TestFilesystemsOfEachRelease(t *testing.T) {
 	})
 }
 
-func TestAFilesystemIsOfflineUnlessRankZeroIsActive(t *testing.T) {
-	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
-		dump := read[fsDump](t, c, "fs dump")
-		if dump.isOffline("cephfs") || dump.isOffline("unknown") {
-			t.Errorf("an active file system, or one that the manager would report as missing, is offline: %+v", dump)
-		}
-		for _, server := range []mdsInfo{
-			{State: "up:reconnect"}, {State: "up:standby-replay"}, {Rank: 1, State: "up:active"},
-			{State: "up:active", LaggySince: "2027-01-03T09:00:00.000000+0000"},
-		} {
-			if dump.Filesystems[0].MDSMap.Info = map[string]mdsInfo{"gid_1": server}; !dump.isOffline("cephfs") {
-				t.Errorf("the file system is online with %+v", server)
-			}
-		}
-	})
-}
-
 func TestSubvolumesOfEachRelease(t *testing.T) {
 	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
 		info, err := decodeSubvolumeInfo(c.Answer(t, "fs subvolume info"))

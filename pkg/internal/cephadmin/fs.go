@@ -31,12 +31,20 @@ type Filesystem struct {
 		// Stopped lists the former ranks that were shut down cleanly.
 		Stopped []int `json:"stopped"`
 		// Info lists the metadata servers that hold a rank or follow one as standby-replay. Each process has a key of its own.
-		Info map[string]struct {
-			Name  string `json:"name"`
-			State string `json:"state"`
-		} `json:"info"`
+		Info map[string]MDS `json:"info"`
 	} `json:"mdsmap"`
 }
+
+// MDS is a metadata server of a file system.
+type MDS struct {
+	Name  string `json:"name"`
+	Rank  int    `json:"rank"`
+	State string `json:"state"`
+	// LaggySince is set if the server sends no beacons. Without a standby, a dead server keeps its rank and its state.
+	LaggySince string `json:"laggy_since"`
+}
+
+func (m MDS) isActive() bool { return m.State == "up:active" && m.LaggySince == "" }
 
 // FSDump returns the file systems with their metadata servers.
 func FSDump(ctx context.Context, c Conn) ([]Filesystem, error) {
@@ -49,11 +57,21 @@ func FSDump(ctx context.Context, c Conn) ([]Filesystem, error) {
 // Active counts the active metadata servers.
 func (f Filesystem) Active() (n int) {
 	for _, server := range f.MDSMap.Info {
-		if server.State == "up:active" {
+		if server.isActive() {
 			n++
 		}
 	}
 	return n
+}
+
+// IsOnline reports whether a metadata server serves the root directory, which belongs to rank 0.
+func (f Filesystem) IsOnline() bool {
+	for _, server := range f.MDSMap.Info {
+		if server.Rank == 0 && server.isActive() {
+			return true
+		}
+	}
+	return false
 }
 
 // IsJoinable reports whether metadata servers may take the file system's ranks (CEPH_MDSMAP_NOT_JOINABLE).

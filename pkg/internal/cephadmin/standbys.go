@@ -21,19 +21,15 @@ func Managers(ctx context.Context, c Conn) (names []string, err error) {
 // MetadataServers returns the names of the metadata servers that are active or standbys.
 func MetadataServers(ctx context.Context, c Conn) (names []string, err error) {
 	dump, err := monJSON[struct {
-		Standbys    []named `json:"standbys"`
-		Filesystems []struct {
-			MDSMap struct {
-				Info map[string]named `json:"info"`
-			} `json:"mdsmap"`
-		} `json:"filesystems"`
+		Standbys    []named      `json:"standbys"`
+		Filesystems []Filesystem `json:"filesystems"`
 	}](ctx, c, "fs dump", nil)
 	for _, m := range dump.Standbys {
 		names = append(names, m.Name)
 	}
 	for _, fs := range dump.Filesystems {
 		for _, m := range fs.MDSMap.Info {
-			if m.State == "up:active" || m.State == "up:standby-replay" {
+			if m.isActive() || m.State == "up:standby-replay" {
 				names = append(names, m.Name)
 			}
 		}
@@ -42,6 +38,5 @@ func MetadataServers(ctx context.Context, c Conn) (names []string, err error) {
 }
 
 type named struct {
-	Name  string `json:"name"`
-	State string `json:"state"`
+	Name string `json:"name"`
 }
