@@ -118,12 +118,12 @@ func (l *lab) reportLogs() {
 			l.t.Logf("holdfastd.log of %s:\n%s", m.name, strings.Join(lines[max(0, len(lines)-25):], ""))
 		}
 	}
-	kept := filepath.Join(scratch.Root(), "failed-"+strings.ReplaceAll(l.t.Name(), "/", "-"))
+	kept := scratch.Failed(l.t.Name())
 	if err := os.RemoveAll(kept); err != nil {
 		l.t.Logf("remove the logs of an earlier failure: %v", err)
 	}
 	for _, m := range l.machines {
-		if err := os.CopyFS(filepath.Join(kept, m.name), os.DirFS(filepath.Join(m.dir, "log"))); err != nil {
+		if err := scratch.KeepLogs(filepath.Join(kept, m.name), m.dir); err != nil {
 			l.t.Logf("copy the logs of %s: %v", m.name, err)
 		}
 	}

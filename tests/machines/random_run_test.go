@@ -209,7 +209,7 @@ func (r *randomRun) report() {
 	for _, s := range r.steps {
 		fmt.Fprintln(&text, s)
 	}
-	kept := filepath.Join(scratch.Root(), "failed-"+r.t.Name())
+	kept := scratch.Failed(r.t.Name())
 	history, _ := os.ReadFile(string(r.history)) // missing if the cluster did not start
 	r.must(errors.Join(os.WriteFile(kept+".steps", []byte(text.String()), 0o644), os.WriteFile(kept+".history", history, 0o644)))
 	r.t.Logf("the history is in %s.history; to repeat the steps, also after deleting some, set %s=%[1]s.steps", kept, stepsVariable)

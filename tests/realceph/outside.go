@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -40,20 +39,14 @@ func Own(t testing.TB, dir string, args ...string) Cluster {
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			keepLogs(t, dir)
+			kept := scratch.Failed(t.Name())
+			t.Logf("the daemons' logs are kept in %s (error: %v)", kept, scratch.KeepLogs(kept, dir))
 		}
 		if err := down(); err != nil {
 			t.Error(err)
 		}
 	})
 	return open(t, dir)
-}
-
-// keepLogs saves the daemons' logs of a failed test, which the removal of its cluster would delete.
-func keepLogs(t testing.TB, dir string) {
-	kept := filepath.Join(scratch.Root(), "failed-"+strings.ReplaceAll(t.Name(), "/", "-"))
-	err := errors.Join(os.RemoveAll(kept), os.CopyFS(kept, os.DirFS(filepath.Join(dir, "log"))))
-	t.Logf("the daemons' logs are kept in %s (error: %v)", kept, err)
 }
 
 // Parameters are the StorageClass parameters of a driver ("rbd", "cephfs").

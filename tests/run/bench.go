@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // bench runs parts and contains their shared state.
@@ -103,7 +105,7 @@ type cluster struct {
 
 // clusterOf starts a cluster for a part.
 func (b *bench) clusterOf(ctx context.Context, p part, sh *shell) (*cluster, error) {
-	c := &cluster{dir: filepath.Join(b.state, clusterPrefix+p.name), logs: filepath.Join(b.state, "failed-"+p.name)}
+	c := &cluster{dir: filepath.Join(b.state, clusterPrefix+p.name), logs: scratch.Failed(p.name)}
 	err := sh.start(ctx, []string{"bin/holdfast", "up", "--data-dir", c.dir})
 	if err != nil {
 		c.keepLogs(sh.printed)
@@ -117,7 +119,7 @@ func (c *cluster) keepLogs(printed *os.File) {
 	if err != nil || len(logs) == 0 {
 		return
 	}
-	err = errors.Join(os.RemoveAll(c.logs), os.CopyFS(c.logs, os.DirFS(filepath.Join(c.dir, "log"))))
+	err = scratch.KeepLogs(c.logs, c.dir)
 	fmt.Fprintf(printed, "the daemons' logs are kept in %s (%v); their ends:\n", c.logs, err)
 	for _, log := range logs {
 		const end = 800

@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -33,6 +35,16 @@ func Dir(t testing.TB, name string) string {
 	}
 	t.Cleanup(unlock)
 	return dir
+}
+
+// Failed returns the directory for the logs of a failed test or part. Later runs do not remove it.
+func Failed(name string) string {
+	return filepath.Join(Root(), "failed-"+strings.ReplaceAll(name, "/", "-"))
+}
+
+// KeepLogs replaces the directory kept with a copy of the logs in a cluster's data directory.
+func KeepLogs(kept, dataDir string) error {
+	return errors.Join(os.RemoveAll(kept), os.CopyFS(kept, os.DirFS(filepath.Join(dataDir, "log"))))
 }
 
 // InUse reports whether a directory belongs to a test that is still running.
