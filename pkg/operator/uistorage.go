@@ -11,12 +11,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/optional"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -96,7 +96,7 @@ func (s *uiSources) listVolumes(ctx context.Context, ids clusterIDs) (list []ove
 func (s *uiSources) listSnapshots(ctx context.Context, ids clusterIDs, volumes []overview.Volume) ([]overview.Snapshot, error) {
 	var contents unstructured.UnstructuredList
 	contents.SetGroupVersionKind(schema.GroupVersionKind{Group: "snapshot.storage.k8s.io", Version: "v1", Kind: "VolumeSnapshotContentList"})
-	if err := s.List(ctx, &contents); err != nil && !meta.IsNoMatchError(err) && !apierrors.IsNotFound(err) { // the CRD is optional
+	if err := s.List(ctx, &contents); err != nil && !optional.IsMissing(err) {
 		return nil, fmt.Errorf("list the snapshots: %w", err)
 	}
 	names := map[string]string{}

@@ -50,7 +50,7 @@ var layers = [][]string{
 		"pkg/vdisk/vdi", "pkg/vdisk/vmdk", "pkg/internal/disks/bay", "pkg/internal/webui/overview",
 		"pkg/internal/certificates/acmedns", "pkg/internal/certificates/tlscert", "pkg/internal/admin/dumpfile", "pkg/internal/machines/peer",
 		"pkg/internal/certificates/revoked", "pkg/internal/machines/machineapi",
-		"pkg/internal/kube/progress", "pkg/internal/backups/restic", "pkg/internal/disks/osdhold",
+		"pkg/internal/kube/progress", "pkg/internal/kube/optional", "pkg/internal/backups/restic", "pkg/internal/disks/osdhold",
 		"pkg/internal/files/filelock", "pkg/internal/files/pathid", "pkg/internal/machines/datadir", "pkg/internal/keys/keyexport",
 		"pkg/internal/supervisor/wait", "pkg/internal/shares/shareapi", "pkg/internal/shares/floating"},
 	// Pure: no files, no network, no clock, no randomness.

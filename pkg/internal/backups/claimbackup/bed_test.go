@@ -26,6 +26,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupjob"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/optional"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/tests/kube/apiserver"
 	"github.com/holdfast-storage/holdfast/tests/system"
@@ -157,7 +158,7 @@ func (b *bed) list(list client.ObjectList) {
 func (b *bed) snapshots() []unstructured.Unstructured {
 	var list unstructured.UnstructuredList
 	list.SetGroupVersionKind(snapshotVersion.WithKind("VolumeSnapshotList"))
-	if err := b.admin.List(b.t.Context(), &list, client.InNamespace(b.namespace)); !isMissingKind(err) {
+	if err := b.admin.List(b.t.Context(), &list, client.InNamespace(b.namespace)); !optional.IsMissing(err) {
 		must(b.t, err)
 	}
 	return list.Items

@@ -17,7 +17,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -32,6 +31,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/optional"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
@@ -116,7 +116,7 @@ func (c *Controller) isInstalled(ctx context.Context) bool {
 		if err == nil {
 			continue
 		}
-		if isMissingKind(err) || apierrors.IsForbidden(err) {
+		if optional.IsNotInstalled(err) {
 			text := "VolumeProtections and VolumeRestores are ignored, because their CRDs or the operator's permissions are missing: " +
 				"apply this version's deploy/common.yaml and deploy/operator.yaml"
 			if c.whyOff.Swap(&text) == nil {
@@ -128,9 +128,6 @@ func (c *Controller) isInstalled(ctx context.Context) bool {
 	c.whyOff.Store(nil)
 	return true
 }
-
-// isMissingKind reports whether a list or a creation failed because the API server does not have the kind, or no longer has it.
-func isMissingKind(err error) bool { return meta.IsNoMatchError(err) || apierrors.IsNotFound(err) }
 
 // Warnings returns a warning while the Controller cannot work. A nil Controller has none.
 func (c *Controller) Warnings() []string {

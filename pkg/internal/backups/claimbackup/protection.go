@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/optional"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -62,7 +63,7 @@ func (p *protection) reconcile(ctx context.Context) error {
 		return err
 	}
 	snapshots, err := p.listSnapshots(ctx)
-	if isMissingKind(err) {
+	if optional.IsMissing(err) {
 		return errNoSnapshots
 	} else if err != nil {
 		return err

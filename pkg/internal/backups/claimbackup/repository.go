@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupjob"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/optional"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -80,7 +81,7 @@ func (p *protection) recordRepository(ctx context.Context, r run, report *backup
 // Ingress.
 func (p *protection) isOwnGateway(ctx context.Context, host string) (bool, error) {
 	var stores v1alpha1.CephObjectStoreList
-	if err := p.Client.List(ctx, &stores, client.InNamespace(p.CephNamespace)); err != nil && !isMissingKind(err) {
+	if err := p.Client.List(ctx, &stores, client.InNamespace(p.CephNamespace)); err != nil && !optional.IsMissing(err) {
 		return false, err
 	}
 	if !strings.Contains(host, ".") {

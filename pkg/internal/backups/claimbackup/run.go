@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupjob"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/optional"
 )
 
 const (
@@ -67,7 +68,7 @@ func (r run) objectMeta() metav1.ObjectMeta {
 func (r run) get(ctx context.Context, object client.Object) (found bool, err error) {
 	err = r.Client.Get(ctx, r.key(), object)
 	switch {
-	case isMissingKind(err):
+	case optional.IsMissing(err):
 		return false, nil
 	case err != nil:
 		return false, fmt.Errorf("read the objects of %s: %w", r.Name, err)

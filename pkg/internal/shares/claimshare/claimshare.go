@@ -22,8 +22,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -35,6 +33,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/optional"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareserver"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/sharestore"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
@@ -111,15 +110,10 @@ func (c *Controller) Run(ctx context.Context, manager ctrl.Manager) error {
 
 func (c *Controller) isInstalled(ctx context.Context) bool {
 	err := c.API.List(ctx, &v1alpha1.ShareList{}, client.Limit(1))
-	if wasOff := c.isOff.Swap(isNotInstalled(err)); isNotInstalled(err) && !wasOff {
+	if wasOff := c.isOff.Swap(optional.IsNotInstalled(err)); optional.IsNotInstalled(err) && !wasOff {
 		c.Log.Warn("ignoring Shares until this version's deploy/common.yaml and deploy/operator.yaml are applied", obs.KeyError, err)
 	}
 	return err == nil
-}
-
-// isNotInstalled reports whether a list failed because the CRD or the operator's permission is missing.
-func isNotInstalled(err error) bool {
-	return meta.IsNoMatchError(err) || apierrors.IsNotFound(err) || apierrors.IsForbidden(err)
 }
 
 func claimOfShare(_ context.Context, s *v1alpha1.Share) []ctrl.Request {

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/optional"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
@@ -163,7 +164,7 @@ func (c *Controller) Checks(ctx context.Context) ([]localapi.Check, error) {
 	ctx, cancel := context.WithTimeout(ctx, idleInterval)
 	defer cancel()
 	list, err := c.list(ctx, metav1.NamespaceAll)
-	if err != nil && !isNotInstalled(err) { // a standby operator never sets isOff
+	if err != nil && !optional.IsNotInstalled(err) { // a standby operator never sets isOff
 		return nil, err
 	}
 	isDown := func(e *v1alpha1.ShareEndpoint) bool {
