@@ -4,6 +4,7 @@ package cli
 
 import (
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -11,6 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -47,7 +50,7 @@ func volumeProtect() *cobra.Command {
 			if err := readBackupOptions(cmd, &request); err != nil {
 				return err
 			}
-			changes, call := request.Snapshots != nil || request.Backups != nil || request.Target != "", backupapi.Protect
+			changes, call := request.HasRules(), backupapi.Protect
 			if request.HasOptions() {
 				changes, call = true, backupapi.ProtectWithOptions
 			}
@@ -57,6 +60,9 @@ func volumeProtect() *cobra.Command {
 				return err
 			}
 			if err = emitProtected(cmd, rows); changes && request.DryRun {
+				for _, p := range rows {
+					warnOfSurplus(cmd.ErrOrStderr(), p)
+				}
 				fmt.Fprintln(cmd.ErrOrStderr(), "dry run: nothing was changed")
 			} else if changes {
 				fmt.Fprintf(cmd.ErrOrStderr(), "next: %s backup status\n", self(cmd))
@@ -69,9 +75,24 @@ func volumeProtect() *cobra.Command {
 	flags.String("backups", "", "`RULE` for backups, such as daily=30,monthly=12, or none")
 	flags.StringVar(&request.Target, "to", "", "`TARGET` of the backups (default: the only one)")
 	addBackupOptions(cmd)
-	flags.BoolVar(&request.DryRun, "dry-run", false, "only show the rules that the volume would have")
+	flags.BoolVar(&request.DryRun, "dry-run", false, "only show the rules that the volume would have, and what they would delete")
 	addOutputFlag(cmd)
 	return cmd
+}
+
+func warnOfSurplus(w io.Writer, p localapi.Protected) {
+	if p.Surplus == nil {
+		return
+	}
+	if n := p.Surplus.Snapshots; n > 0 {
+		fmt.Fprintf(w, "warning: the rule would delete %s at once\n", plural.Count(n, "snapshot"))
+	}
+	if n := p.Surplus.Backups; n > 0 && !p.AppendOnly {
+		fmt.Fprintf(w, "warning: the next backup would delete at least %s on target %s\n", plural.Count(n, "older backup"), p.Target)
+	}
+	if p.Surplus.BackupsError != "" {
+		fmt.Fprintf(w, "warning: it is unknown how many backups would expire: %s\n", p.Surplus.BackupsError)
+	}
 }
 
 func addBackupOptions(cmd *cobra.Command) {

@@ -28,6 +28,16 @@ type Protected struct {
 	// Warning has the warnings of the last backup.
 	Warning string         `json:"warning,omitempty"`
 	Options *BackupOptions `json:"options,omitempty"`
+	// Surplus is only set by a dry run that names a rule or a target.
+	Surplus *Surplus `json:"surplus,omitempty"`
+}
+
+// Surplus counts the scheduled snapshots and backups that exist, but that a volume's rules would not keep.
+type Surplus struct {
+	Snapshots int `json:"snapshots"`
+	Backups   int `json:"backups"`
+	// BackupsError is set if the target could not be read completely, so that there may be more such backups.
+	BackupsError string `json:"backups_error,omitempty"`
 }
 
 // BackupOptions are the settings of a volume's backups in addition to their rule.

@@ -297,6 +297,11 @@ func expired(all []Backup, saved Backup, rule retention.Rule, now time.Time) (id
 	return ids
 }
 
+// CountSurplus returns how many of the backups the volume's rule does not keep. They expire with the volume's next backup.
+func CountSurplus(all []Backup, v Volume, now time.Time) int {
+	return len(expired(all, Backup{Volume: v}, v.Backups, v.Options.At.Shift(now)))
+}
+
 // counter discards a stream, and reports its length every few MiB.
 type counter struct {
 	total, reported storage.Bytes

@@ -67,6 +67,11 @@ type ProtectRequest struct {
 	After          *string              `json:"after,omitempty"`
 }
 
+// HasRules reports whether the request names a rule or its target.
+func (r ProtectRequest) HasRules() bool {
+	return r.Snapshots != nil || r.Backups != nil || r.Target != ""
+}
+
 // HasOptions reports whether the request changes more than the rules and their target.
 func (r ProtectRequest) HasOptions() bool {
 	return r.At != nil || r.Exclude != nil || r.BandwidthLimit != nil || r.Before != nil || r.After != nil
