@@ -32,12 +32,15 @@ put 644 "$work/completion/holdfast" usr/share/bash-completion/completions/holdfa
 put 644 "$work/completion/_holdfast" usr/share/zsh/vendor-completions/_holdfast
 put 644 "$work/completion/holdfast.fish" usr/share/fish/vendor_completions.d/holdfast.fish
 
-# Library dependencies come from the binary, the others from the container image's package list. That list's next-to-last
-# section contains the agent's tools, which a machine without storage stacks does not need.
+# Library dependencies come from the binary, the others from the container image's package list. The tools for storage stacks and
+# backups are recommended. The servers of shares are only suggested, because Debian starts them, and they listen on all addresses.
 mkdir "$work/debian"
 printf 'Source: holdfast\n\nPackage: holdfast\nArchitecture: any\n' > "$work/debian/control"
 libraries=$(cd "$work" && dpkg-shlibdeps -O "$root/usr/bin/holdfastd" 2> /dev/null | sed -n 's/^shlibs:Depends=//p')
-listed() { awk -v agent="$1" '/^#/ {part = /^# the (agent|Jobs)/} /^[a-z]/ && !/^lib/ && part == agent {printf "%s%s", sep, $1; sep = ", "}' images/packages.txt; }
+listed() {
+  awk -v wanted="$1" '/^#/ {field = /^# the (agent|Jobs)/ ? "Recommends" : /^# the servers of Shares/ ? "Suggests" : "Depends"}
+    /^[a-z]/ && !/^lib/ && field == wanted {printf "%s%s", sep, $1; sep = ", "}' images/packages.txt
+}
 
 mkdir "$root/DEBIAN"
 cat > "$root/DEBIAN/control" << END
@@ -49,9 +52,9 @@ Section: admin
 Priority: optional
 Homepage: https://github.com/holdfast-storage/holdfast
 Installed-Size: $(du -sk "$root" | cut -f1)
-Depends: $libraries, $(listed 0)
-Recommends: $(listed 1)
-Suggests: ntfs-3g, samba, samba-vfs-modules, libnss-wrapper, wsdd, nfs-ganesha-ceph, nfs-ganesha-rados-grace
+Depends: $libraries, $(listed Depends)
+Recommends: $(listed Recommends)
+Suggests: $(listed Suggests), libnss-wrapper, wsdd, ntfs-3g
 Description: Ceph on the disks you have
  Holdfast starts a Ceph cluster on this machine with one command, and makes,
  mounts and grows volumes in it. It also makes OSDs and storage stacks of disks

@@ -77,6 +77,13 @@ func TestThePackageHasBothProgramsAndWhatBelongsToThem(t *testing.T) {
 			t.Errorf("apt would not install %s: %s", name, depends)
 		}
 	}
+	installed := must(t, "", nil, "dpkg-deb", "--field", deb, "Depends", "Recommends")
+	suggested := must(t, "", nil, "dpkg-deb", "--field", deb, "Suggests")
+	for _, server := range []string{"samba", "nfs-ganesha", "rpcbind", "wsdd"} {
+		if strings.Contains(installed, server) || !strings.Contains(suggested, server) {
+			t.Errorf("%s must only be suggested, because its installation starts a server:\n%s\nSuggests: %s", server, installed, suggested)
+		}
+	}
 }
 
 func TestHoldfastdNeedsNoHeadersOfCephWithoutBuildTags(t *testing.T) {
