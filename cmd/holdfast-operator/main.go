@@ -24,6 +24,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator"
 )
 
+// version is set by the linker.
+var version = "dev"
+
 func main() { os.Exit(program()) }
 
 func program() int {
@@ -54,6 +57,7 @@ func run(ctx context.Context) (err error) {
 	if o.Log, err = obs.NewLogger(os.Stderr, format, level); err != nil {
 		return err
 	}
+	o.Log.Info("the operator is starting", "version", version)
 	if o.API, err = ctrl.GetConfig(); err != nil {
 		return fmt.Errorf("find Kubernetes: %w", err)
 	}
