@@ -60,8 +60,8 @@ func volumeProtect() *cobra.Command {
 				return err
 			}
 			if err = emitProtected(cmd, rows); changes && request.DryRun {
-				for _, p := range rows {
-					warnOfSurplus(cmd.ErrOrStderr(), p)
+				if request.HasRules() && len(rows) > 0 { // the first row has the rules
+					warnOfSurplus(cmd.ErrOrStderr(), rows[0])
 				}
 				fmt.Fprintln(cmd.ErrOrStderr(), "dry run: nothing was changed")
 			} else if changes {
@@ -82,10 +82,11 @@ func volumeProtect() *cobra.Command {
 
 func warnOfSurplus(w io.Writer, p localapi.Protected) {
 	if p.Surplus == nil {
+		fmt.Fprintln(w, "warning: it is unknown what the rules would delete, because the supervisor has an older version")
 		return
 	}
 	if n := p.Surplus.Snapshots; n > 0 {
-		fmt.Fprintf(w, "warning: the rule would delete %s at once\n", plural.Count(n, "snapshot"))
+		fmt.Fprintf(w, "warning: the rule would delete %s at once, and more as it takes new ones\n", plural.Count(n, "snapshot"))
 	}
 	if n := p.Surplus.Backups; n > 0 && !p.AppendOnly {
 		fmt.Fprintf(w, "warning: the next backup would delete at least %s on target %s\n", plural.Count(n, "older backup"), p.Target)

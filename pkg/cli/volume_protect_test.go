@@ -15,7 +15,7 @@ func TestADryRunWarnsOfWhatARuleWouldDelete(t *testing.T) {
 		appendOnly bool
 		want       string
 	}{
-		{surplus: nil}, // from an older supervisor
+		{surplus: nil, want: "unknown what the rules would delete"},
 		{surplus: &localapi.Surplus{}},
 		{surplus: &localapi.Surplus{Backups: 3}, appendOnly: true},
 		{surplus: &localapi.Surplus{Snapshots: 1}, want: "delete 1 snapshot at once"},

@@ -32,10 +32,10 @@ type Protected struct {
 	Surplus *Surplus `json:"surplus,omitempty"`
 }
 
-// Surplus counts the scheduled snapshots and backups that exist, but that a volume's rules would not keep.
+// Surplus counts the scheduled snapshots and backups that exist, but that the first run of a volume's rules would delete.
 type Surplus struct {
 	Snapshots int `json:"snapshots"`
-	Backups   int `json:"backups"`
+	Backups   int `json:"backups"` // only counted if the request names their rule or target
 	// BackupsError is set if the target could not be read completely, so that there may be more such backups.
 	BackupsError string `json:"backups_error,omitempty"`
 }

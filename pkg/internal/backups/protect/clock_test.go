@@ -124,6 +124,12 @@ func checkSurplus(ctx context.Context, t *testing.T, x *session) error {
 			t.Errorf("%s would delete %+v, want %d of each", rule, got, want)
 		}
 	}
+	clock := x.Now
+	x.Now = func() time.Time { return clock().Add(time.Hour) }
+	if got := count(retention.Rule{Hourly: 2}); got != (localapi.Surplus{Snapshots: 1, Backups: 1}) {
+		t.Errorf("a rule that is due at once would delete %+v, want the oldest of each", got)
+	}
+	x.Now = clock
 	usb, found := x.findTarget(ctx, "usb")
 	unplugged := os.Rename(usb.Location, usb.Location+".away")
 	if got := count(retention.Rule{Daily: 1}); got.BackupsError == "" || got.Snapshots != 1 {

@@ -109,20 +109,9 @@ func (x *session) protect(ctx context.Context, request backupapi.ProtectRequest)
 		o.Before, o.After = commands.Before, commands.After
 	}
 	if err == nil && request.DryRun && request.HasRules() {
-		rows[0].Surplus = x.surplusOf(ctx, r, result, all)
+		rows[0].Surplus = x.surplusOf(ctx, request, x.describeVolume(r, result, all.targets), result)
 	}
 	return rows, err
-}
-
-// surplusOf counts what the rules of v would delete.
-func (x *session) surplusOf(ctx context.Context, r *volumeapi.Record, v volumeState, all view) *localapi.Surplus {
-	surplus := &localapi.Surplus{Snapshots: len(v.expiredSnapshots(x.Now()))}
-	if i := slices.IndexFunc(all.targets, func(t target) bool { return t.Name == v.Target }); i >= 0 {
-		found, err := x.backupsOn(ctx, all.targets[i])
-		surplus.Backups = backup.CountSurplus(found, x.describeVolume(r, v, all.targets), v.local(x.Now()))
-		surplus.BackupsError = errorText(err)
-	}
-	return surplus
 }
 
 func (x *session) applyRequest(ctx context.Context, v *volumeState, request backupapi.ProtectRequest) error {

@@ -118,16 +118,21 @@ func repositoryID(ctx context.Context, repo restic.Repository) (string, error) {
 
 // use runs work on a target's repository, and records the damage that it meets. A directory's disk cannot be unmounted meanwhile.
 func (x *session) use(ctx context.Context, t target, work func(restic.Repository) error) error {
+	return x.reportDamage(ctx, t.Name, x.peek(ctx, t, work))
+}
+
+// peek is use for a dry run: it does not record damage.
+func (x *session) peek(ctx context.Context, t target, work func(restic.Repository) error) error {
 	repo, err := x.repository(t)
 	if err != nil {
 		return err
 	}
-	if err = x.checkIdentity(ctx, t, repo); err == nil {
-		pinned, release := repo.Pin()
-		defer release()
-		err = work(pinned)
+	if err := x.checkIdentity(ctx, t, repo); err != nil {
+		return err
 	}
-	return x.reportDamage(ctx, t.Name, err)
+	pinned, release := repo.Pin()
+	defer release()
+	return work(pinned)
 }
 
 // useHeld is use for a target whose lease the caller holds. The repository may remove the locks of runs that were killed.
