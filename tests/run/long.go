@@ -163,7 +163,7 @@ func longParts() []part {
 			run: []command{test("-timeout 90m -run "+randomOneTest, "./tests/machines")},
 		},
 		{
-			name: "backups", minutes: 20, cores: 1, needs: []command{buildReleased},
+			name: "backups", minutes: 20, cores: 2, needs: []command{buildReleased},
 			shows: "backups and rollbacks: under constant overwriting, killed at every step, broken targets, several machines and versions, " +
 				"options, a wrong clock",
 			run: []command{test("-timeout 1h -run "+backupTests, "./tests/machines"), test("-timeout 30m", "./pkg/internal/backups/protect")},
