@@ -60,7 +60,7 @@ func volumeProtect() *cobra.Command {
 				return err
 			}
 			if err = emitProtected(cmd, rows); changes && request.DryRun {
-				if request.HasRules() && len(rows) > 0 { // the first row has the rules
+				if request.ChangesExpiry() && len(rows) > 0 { // the first row has the rules
 					warnOfSurplus(cmd.ErrOrStderr(), rows[0])
 				}
 				fmt.Fprintln(cmd.ErrOrStderr(), "dry run: nothing was changed")
@@ -86,10 +86,10 @@ func warnOfSurplus(w io.Writer, p localapi.Protected) {
 		return
 	}
 	if n := p.Surplus.Snapshots; n > 0 {
-		fmt.Fprintf(w, "warning: the rule would delete %s at once, and more as it takes new ones\n", plural.Count(n, "snapshot"))
+		fmt.Fprintf(w, "warning: the rule would delete %s, at once or with its next snapshot\n", plural.Count(n, "snapshot"))
 	}
-	if n := p.Surplus.Backups; n > 0 && !p.AppendOnly {
-		fmt.Fprintf(w, "warning: the next backup would delete at least %s on target %s\n", plural.Count(n, "older backup"), p.Target)
+	if n := p.Surplus.Backups; n != nil && *n > 0 {
+		fmt.Fprintf(w, "warning: the next backup would delete at least %s on target %s\n", plural.Count(*n, "older backup"), p.Target)
 	}
 	if p.Surplus.BackupsError != "" {
 		fmt.Fprintf(w, "warning: it is unknown how many backups would expire: %s\n", p.Surplus.BackupsError)

@@ -28,14 +28,15 @@ type Protected struct {
 	// Warning has the warnings of the last backup.
 	Warning string         `json:"warning,omitempty"`
 	Options *BackupOptions `json:"options,omitempty"`
-	// Surplus is only set by a dry run that names a rule or a target.
+	// Surplus is only set by a dry run that names a rule, a target or a time of day.
 	Surplus *Surplus `json:"surplus,omitempty"`
 }
 
-// Surplus counts the scheduled snapshots and backups that exist, but that the first run of a volume's rules would delete.
+// Surplus counts the scheduled snapshots and backups that exist, but would be gone after the next run of a volume's rules.
 type Surplus struct {
 	Snapshots int `json:"snapshots"`
-	Backups   int `json:"backups"` // only counted if the request names their rule or target
+	// Backups is absent if they were not counted: the request only concerns snapshots, or the target could not be read.
+	Backups *int `json:"backups,omitempty"`
 	// BackupsError is set if the target could not be read completely, so that there may be more such backups.
 	BackupsError string `json:"backups_error,omitempty"`
 }

@@ -72,6 +72,14 @@ func (r ProtectRequest) HasRules() bool {
 	return r.Snapshots != nil || r.Backups != nil || r.Target != ""
 }
 
+// ChangesBackupExpiry reports whether the request can change which backups are kept. The time of day shifts the periods.
+func (r ProtectRequest) ChangesBackupExpiry() bool {
+	return r.Backups != nil || r.Target != "" || r.At != nil
+}
+
+// ChangesExpiry reports whether the request can change which snapshots or backups are kept.
+func (r ProtectRequest) ChangesExpiry() bool { return r.Snapshots != nil || r.ChangesBackupExpiry() }
+
 // HasOptions reports whether the request changes more than the rules and their target.
 func (r ProtectRequest) HasOptions() bool {
 	return r.At != nil || r.Exclude != nil || r.BandwidthLimit != nil || r.Before != nil || r.After != nil

@@ -24,7 +24,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/long"
@@ -107,35 +106,9 @@ func TestTheClockJumps(t *testing.T) {
 		}
 	}
 	do(func(ctx context.Context, x *session) error { return checkSurplus(ctx, t, x) })
+	do(func(ctx context.Context, x *session) error { return checkSurplusOfBrokenTargets(ctx, t, x) })
+	do(func(ctx context.Context, x *session) error { return checkSurplusAfterADeletion(ctx, t, x) })
 	do(func(ctx context.Context, x *session) error { return checkTargetAddedAgain(ctx, t, x) })
-}
-
-// checkSurplus checks what a dry run reports for a volume that has the snapshots and backups of two days.
-func checkSurplus(ctx context.Context, t *testing.T, x *session) error {
-	count := func(rule retention.Rule) localapi.Surplus {
-		rows, err := x.protect(ctx, backupapi.ProtectRequest{Volume: "data", Snapshots: &rule, Backups: &rule, DryRun: true})
-		if err != nil || rows[0].Surplus == nil {
-			t.Fatalf("%s: %+v, %v", rule, rows, err)
-		}
-		return *rows[0].Surplus
-	}
-	for rule, want := range map[retention.Rule]int{{}: 0, {Daily: 2}: 0, {Daily: 1}: 1, {Monthly: 12}: 1} {
-		if got := count(rule); got != (localapi.Surplus{Snapshots: want, Backups: want}) {
-			t.Errorf("%s would delete %+v, want %d of each", rule, got, want)
-		}
-	}
-	clock := x.Now
-	x.Now = func() time.Time { return clock().Add(time.Hour) }
-	if got := count(retention.Rule{Hourly: 2}); got != (localapi.Surplus{Snapshots: 1, Backups: 1}) {
-		t.Errorf("a rule that is due at once would delete %+v, want the oldest of each", got)
-	}
-	x.Now = clock
-	usb, found := x.findTarget(ctx, "usb")
-	unplugged := os.Rename(usb.Location, usb.Location+".away")
-	if got := count(retention.Rule{Daily: 1}); got.BackupsError == "" || got.Snapshots != 1 {
-		t.Errorf("without the target, the rule would delete %+v", got)
-	}
-	return errors.Join(found, unplugged, os.Rename(usb.Location+".away", usb.Location))
 }
 
 // checkTargetAddedAgain checks that the web page can know of backups that no volume's history records any more.

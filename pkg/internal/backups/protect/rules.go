@@ -108,8 +108,12 @@ func (x *session) protect(ctx context.Context, request backupapi.ProtectRequest)
 	if o := rows[0].Options; o != nil {
 		o.Before, o.After = commands.Before, commands.After
 	}
-	if err == nil && request.DryRun && request.HasRules() {
-		rows[0].Surplus = x.surplusOf(ctx, request, x.describeVolume(r, result, all.targets), result)
+	if err == nil && request.DryRun && request.ChangesExpiry() {
+		rows[0].Surplus = &localapi.Surplus{}
+		rows[0].Surplus.Snapshots, err = x.countSurplusSnapshots(ctx, result)
+		if request.ChangesBackupExpiry() {
+			x.countSurplusBackups(ctx, &rows[0], x.describeVolume(r, result, all.targets), result)
+		}
 	}
 	return rows, err
 }

@@ -120,21 +120,35 @@ func (x *session) rotateSnapshots(ctx context.Context, v volumeState, volume *vo
 }
 
 // existingSnapshots drops the entries of snapshots that were deleted or never finished, so that they do not count as kept.
-func (x *session) existingSnapshots(ctx context.Context, v volumeState) (list []scheduledSnapshot, err error) {
+func (x *session) existingSnapshots(ctx context.Context, v volumeState) ([]scheduledSnapshot, error) {
+	ready, unfinished, err := x.lookUpSnapshots(ctx, v)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range unfinished {
+		if err := x.csi.DeleteSnapshot(ctx, s); err != nil {
+			return nil, err
+		}
+	}
+	return ready, nil
+}
+
+// lookUpSnapshots returns the scheduled snapshots that still exist.
+func (x *session) lookUpSnapshots(
+	ctx context.Context, v volumeState,
+) (ready []scheduledSnapshot, unfinished []csiclient.Snapshot, err error) {
 	for _, s := range v.Taken {
 		r, err := x.lookUp(ctx, record.KindSnapshot, v.driver(), s.Name)
 		switch {
 		case err != nil:
-			return nil, err
+			return nil, nil, err
 		case r == nil || s.ID != "" && s.ID != r.ID:
 		case r.State == string(record.Ready):
 			s.ID = r.ID
-			list = append(list, s)
+			ready = append(ready, s)
 		default:
-			if err := x.csi.DeleteSnapshot(ctx, csiclient.Snapshot{ID: r.ID, Driver: r.Driver}); err != nil {
-				return nil, err
-			}
+			unfinished = append(unfinished, csiclient.Snapshot{ID: r.ID, Driver: r.Driver})
 		}
 	}
-	return list, nil
+	return ready, unfinished, nil
 }

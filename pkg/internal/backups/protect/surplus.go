@@ -2,24 +2,27 @@ package protect
 
 import (
 	"context"
-	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// surplusOf counts what the rules of v would delete with their first run. It changes nothing, and opens the target only if the request
-// concerns backups.
-func (x *session) surplusOf(ctx context.Context, r backupapi.ProtectRequest, volume backup.Volume, v volumeState) *localapi.Surplus {
-	now := x.Now()
-	if v.Snapshots.Due(v.lastSnapshot(), v.local(now)) {
-		v.Taken = append(slices.Clone(v.Taken), scheduledSnapshot{Time: now})
+// countSurplusSnapshots counts the snapshots that are gone after the next run of v's rule. It changes nothing.
+func (x *session) countSurplusSnapshots(ctx context.Context, v volumeState) (count int, err error) {
+	if v.Taken, _, err = x.lookUpSnapshots(ctx, v); err != nil {
+		return 0, err
 	}
-	surplus := &localapi.Surplus{Snapshots: len(v.expiredSnapshots(now))}
-	if v.Target == "" || r.Backups == nil && r.Target == "" {
-		return surplus
+	next := v.Snapshots.Next(v.lastSnapshot(), v.local(x.Now()))
+	v.Taken = append(v.Taken, scheduledSnapshot{Time: next})
+	return len(v.expiredSnapshots(next)), nil
+}
+
+// countSurplusBackups adds to a row the number of backups that are gone after the next run of v's rule. It changes nothing.
+func (x *session) countSurplusBackups(ctx context.Context, row *localapi.Protected, volume backup.Volume, v volumeState) {
+	if v.Target == "" || row.AppendOnly {
+		row.Surplus.Backups = new(0)
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -31,9 +34,12 @@ func (x *session) surplusOf(ctx context.Context, r backupapi.ProtectRequest, vol
 			return err
 		})
 	}
-	if v.backupDue(now) {
-		found = append(found, backup.Backup{Time: now, Volume: volume, Scheduled: true})
+	next := v.local(x.Now())
+	if !v.backupDue(next) {
+		next = v.local(v.Backups.Next(v.History[v.Target].Last, v.Options.At.Shift(next)))
 	}
-	surplus.Backups, surplus.BackupsError = backup.CountSurplus(found, volume, v.local(now)), errorText(err)
-	return surplus
+	count := backup.CountSurplus(append(found, backup.Backup{Time: next, Volume: volume, Scheduled: true}), volume, next)
+	if row.Surplus.BackupsError = errorText(err); err == nil || count > 0 {
+		row.Surplus.Backups = &count
+	}
 }
