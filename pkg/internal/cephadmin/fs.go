@@ -46,11 +46,17 @@ type MDS struct {
 
 func (m MDS) isActive() bool { return m.State == "up:active" && m.LaggySince == "" }
 
+func (m MDS) isFollowing() bool { return m.State == "up:standby-replay" && m.LaggySince == "" }
+
+// fsMap is the response to "fs dump".
+type fsMap struct {
+	Standbys    []named      `json:"standbys"`
+	Filesystems []Filesystem `json:"filesystems"`
+}
+
 // FSDump returns the file systems with their metadata servers.
 func FSDump(ctx context.Context, c Conn) ([]Filesystem, error) {
-	dump, err := monJSON[struct {
-		Filesystems []Filesystem `json:"filesystems"`
-	}](ctx, c, "fs dump", nil)
+	dump, err := monJSON[fsMap](ctx, c, "fs dump", nil)
 	return dump.Filesystems, err
 }
 

@@ -22,7 +22,7 @@ func (e edited) Mon(ctx context.Context, cmd map[string]any, input []byte) ([]by
 }
 
 func TestOnlyAnActiveMDSThatSendsBeaconsCounts(t *testing.T) {
-	const active = `"state":"up:active"`
+	const active, laggy = `"state":"up:active"`, `,"laggy_since":"2027-01-03T09:00:00.000000+0000"`
 	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
 		for _, want := range []struct {
 			from, to   string
@@ -33,7 +33,8 @@ func TestOnlyAnActiveMDSThatSendsBeaconsCounts(t *testing.T) {
 			{`"rank":0`, `"rank":1`, 1, 1, false},
 			{active, `"state":"up:standby-replay"`, 0, 1, false},
 			{active, `"state":"up:reconnect"`, 0, 0, false},
-			{active, active + `,"laggy_since":"2027-01-03T09:00:00.000000+0000"`, 0, 0, false},
+			{active, active + laggy, 0, 0, false},
+			{active, `"state":"up:standby-replay"` + laggy, 0, 0, false},
 		} {
 			conn := edited{c, want.from, want.to}
 			all, err := cephadmin.FSDump(t.Context(), conn)

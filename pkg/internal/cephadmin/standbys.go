@@ -20,21 +20,24 @@ func Managers(ctx context.Context, c Conn) (names []string, err error) {
 
 // MetadataServers returns the names of the metadata servers that are active or standbys.
 func MetadataServers(ctx context.Context, c Conn) (names []string, err error) {
-	dump, err := monJSON[struct {
-		Standbys    []named      `json:"standbys"`
-		Filesystems []Filesystem `json:"filesystems"`
-	}](ctx, c, "fs dump", nil)
+	dump, err := monJSON[fsMap](ctx, c, "fs dump", nil)
 	for _, m := range dump.Standbys {
 		names = append(names, m.Name)
 	}
 	for _, fs := range dump.Filesystems {
 		for _, m := range fs.MDSMap.Info {
-			if m.isActive() || m.State == "up:standby-replay" {
+			if m.isActive() || m.isFollowing() {
 				names = append(names, m.Name)
 			}
 		}
 	}
 	return names, err
+}
+
+// CountStandbyServers returns the number of metadata servers that belong to no file system.
+func CountStandbyServers(ctx context.Context, c Conn) (int, error) {
+	dump, err := monJSON[fsMap](ctx, c, "fs dump", nil)
+	return len(dump.Standbys), err
 }
 
 type named struct {

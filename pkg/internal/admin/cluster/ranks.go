@@ -71,14 +71,11 @@ func RestoreRanks(ctx context.Context, c ceph.Cluster) error {
 	if err != nil {
 		return fmt.Errorf("list the file systems: %w", err)
 	}
-	servers, err := cephadmin.MetadataServers(ctx, c)
+	standbys, err := cephadmin.CountStandbyServers(ctx, c)
 	if err != nil {
 		return fmt.Errorf("list the metadata servers: %w", err)
 	}
-	standbys, isComplete := len(servers), true
-	for _, fs := range all {
-		standbys -= len(fs.MDSMap.Info)
-	}
+	isComplete := true
 	for _, fs := range all {
 		switch ranks, now := former[fs.MDSMap.Name], RanksOf(&fs); {
 		case IsStopped(&fs):
