@@ -18,16 +18,20 @@ const mdsPollInterval = 250 * time.Millisecond
 // covers a failover.
 func (c *cluster) awaitMDS(ctx context.Context, filesystem string) error {
 	deadline := time.Now().Add(c.dialer.timeouts.Mon)
-	isOffline := func(f cephadmin.Filesystem) bool { return f.MDSMap.Name == filesystem && !f.IsOnline() }
 	return poll.Until(ctx, mdsPollInterval, func() (bool, error) {
 		switch all, err := cephadmin.FSDump(ctx, c); {
 		case errors.Is(err, fault.Denied): // the user's caps for the manager may still suffice
 			return true, nil
-		case err != nil || !slices.ContainsFunc(all, isOffline):
+		case err != nil || !isOffline(all, filesystem):
 			return true, err
 		case time.Now().After(deadline):
 			return true, fault.New(fault.Unavailable, "file system %s has no active metadata server: `ceph health detail` shows why", filesystem)
 		}
 		return false, nil
 	})
+}
+
+// isOffline is false for an unknown name, which the manager reports as missing without a wait.
+func isOffline(all []cephadmin.Filesystem, name string) bool {
+	return slices.ContainsFunc(all, func(f cephadmin.Filesystem) bool { return f.MDSMap.Name == name && !f.IsOnline() })
 }
