@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -72,10 +73,18 @@ func TestThePackageHasBothProgramsAndWhatBelongsToThem(t *testing.T) {
 		}
 	}
 	depends := must(t, "", nil, "dpkg-deb", "--field", deb, "Depends")
-	for _, name := range []string{"librados2 (", "librbd1 (", "ceph-mon", "ceph-osd", "ceph-fuse", "qemu-block-extra", "xfsprogs"} {
+	for _, name := range []string{"librados2 (", "librbd1 ("} {
 		if !strings.Contains(depends, name) {
 			t.Errorf("apt would not install %s: %s", name, depends)
 		}
+	}
+	// A package that is added to the image needs a decision in deploy/debian/build.sh, because every machine installs a dependency.
+	const programs = "ceph-common ceph-mds ceph-mgr ceph-mon ceph-osd radosgw ceph-fuse fuse3 qemu-block-extra qemu-system-common " +
+		"cryptsetup-bin e2fsprogs kmod mount util-linux xfsprogs iproute2 procps qemu-utils ca-certificates"
+	isLibrary := func(name string) bool { return strings.HasPrefix(name, "lib") }
+	names := slices.DeleteFunc(strings.Split(strings.TrimSpace(depends), ", "), isLibrary)
+	if got := strings.Join(names, " "); got != programs {
+		t.Errorf("the package depends on\n%s\ninstead of\n%s", got, programs)
 	}
 	installed := must(t, "", nil, "dpkg-deb", "--field", deb, "Depends", "Recommends")
 	suggested := must(t, "", nil, "dpkg-deb", "--field", deb, "Suggests")
