@@ -89,7 +89,12 @@ func warnOfSurplus(w io.Writer, p localapi.Protected) {
 		fmt.Fprintf(w, "warning: the rule would delete %s, at once or with its next snapshot\n", plural.Count(n, "snapshot"))
 	}
 	if n := p.Surplus.Backups; n != nil && *n > 0 {
-		fmt.Fprintf(w, "warning: the next backup would delete at least %s on target %s\n", plural.Count(*n, "older backup"), p.Target)
+		condition := ""
+		if p.AppendOnly {
+			condition = ", unless it is still append-only"
+		}
+		fmt.Fprintf(w, "warning: the next backup would delete at least %s on target %s%s\n",
+			plural.Count(*n, "older backup"), p.Target, condition)
 	}
 	if p.Surplus.BackupsError != "" {
 		fmt.Fprintf(w, "warning: it is unknown how many backups would expire: %s\n", p.Surplus.BackupsError)

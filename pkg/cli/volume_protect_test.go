@@ -11,18 +11,20 @@ import (
 
 func TestADryRunWarnsOfWhatARuleWouldDelete(t *testing.T) {
 	for _, c := range []struct {
-		surplus *localapi.Surplus
-		want    string
+		surplus    *localapi.Surplus
+		appendOnly bool
+		want       string
 	}{
 		{surplus: nil, want: "unknown what the rules would delete"},
 		{surplus: &localapi.Surplus{}},
 		{surplus: &localapi.Surplus{Backups: new(0)}},
 		{surplus: &localapi.Surplus{Snapshots: 1}, want: "delete 1 snapshot, at once"},
 		{surplus: &localapi.Surplus{Backups: new(3)}, want: "at least 3 older backups on target usb"},
+		{surplus: &localapi.Surplus{Backups: new(3)}, appendOnly: true, want: "on target usb, unless it is still append-only"},
 		{surplus: &localapi.Surplus{BackupsError: "unplugged"}, want: "unknown how many backups would expire: unplugged"},
 	} {
 		var out strings.Builder
-		warnOfSurplus(&out, localapi.Protected{Target: "usb", Surplus: c.surplus})
+		warnOfSurplus(&out, localapi.Protected{Target: "usb", AppendOnly: c.appendOnly, Surplus: c.surplus})
 		if got := out.String(); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: got %q, want %q", c.surplus, got, c.want)
 		}

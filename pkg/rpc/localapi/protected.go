@@ -35,7 +35,8 @@ type Protected struct {
 // Surplus counts the scheduled snapshots and backups that exist, but would be gone after the next run of a volume's rules.
 type Surplus struct {
 	Snapshots int `json:"snapshots"`
-	// Backups is absent if they were not counted: the request only concerns snapshots, or the target could not be read.
+	// Backups is absent if they were not counted: the request only concerns snapshots, or the target could not be read. They are also
+	// counted for an append-only target, because it may allow deletions by the time of the next backup.
 	Backups *int `json:"backups,omitempty"`
 	// BackupsError is set if the target could not be read completely, so that there may be more such backups.
 	BackupsError string `json:"backups_error,omitempty"`

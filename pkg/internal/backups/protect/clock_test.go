@@ -105,8 +105,8 @@ func TestTheClockJumps(t *testing.T) {
 			t.Errorf("at %s: %+v", step.at, checks)
 		}
 	}
-	do(func(ctx context.Context, x *session) error { return checkSurplus(ctx, t, x) })
 	do(func(ctx context.Context, x *session) error { return checkSurplusOfBrokenTargets(ctx, t, x) })
+	do(func(ctx context.Context, x *session) error { return checkSurplus(ctx, t, x) })
 	do(func(ctx context.Context, x *session) error { return checkSurplusAfterADeletion(ctx, t, x) })
 	do(func(ctx context.Context, x *session) error { return checkTargetAddedAgain(ctx, t, x) })
 }

@@ -112,7 +112,7 @@ func (x *session) protect(ctx context.Context, request backupapi.ProtectRequest)
 		rows[0].Surplus = &localapi.Surplus{}
 		rows[0].Surplus.Snapshots, err = x.countSurplusSnapshots(ctx, result)
 		if request.ChangesBackupExpiry() {
-			x.countSurplusBackups(ctx, &rows[0], x.describeVolume(r, result, all.targets), result)
+			x.countSurplusBackups(ctx, rows[0].Surplus, x.describeVolume(r, result, all.targets), result)
 		}
 	}
 	return rows, err

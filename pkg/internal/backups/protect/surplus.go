@@ -2,6 +2,8 @@ package protect
 
 import (
 	"context"
+	"slices"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
@@ -9,19 +11,24 @@ import (
 )
 
 // countSurplusSnapshots counts the snapshots that are gone after the next run of v's rule. It changes nothing.
-func (x *session) countSurplusSnapshots(ctx context.Context, v volumeState) (count int, err error) {
-	if v.Taken, _, err = x.lookUpSnapshots(ctx, v); err != nil {
-		return 0, err
-	}
-	next := v.Snapshots.Next(v.lastSnapshot(), v.local(x.Now()))
-	v.Taken = append(v.Taken, scheduledSnapshot{Time: next})
-	return len(v.expiredSnapshots(next)), nil
+func (x *session) countSurplusSnapshots(ctx context.Context, v volumeState) (int, error) {
+	existing, _, err := x.lookUpSnapshots(ctx, v)
+	return v.surplusAmong(existing, x.Now()), err
 }
 
-// countSurplusBackups adds to a row the number of backups that are gone after the next run of v's rule. It changes nothing.
-func (x *session) countSurplusBackups(ctx context.Context, row *localapi.Protected, volume backup.Volume, v volumeState) {
-	if v.Target == "" || row.AppendOnly {
-		row.Surplus.Backups = new(0)
+func (v volumeState) surplusAmong(existing []scheduledSnapshot, now time.Time) int {
+	if v.snapshotsNeedWork(now) { // only a run notices that the last snapshot was deleted
+		v.Taken = existing
+	}
+	next := v.Snapshots.Next(v.lastSnapshot(), v.local(now))
+	v.Taken = append(slices.Clone(existing), scheduledSnapshot{Time: next})
+	return len(v.expiredSnapshots(next))
+}
+
+// countSurplusBackups records the number of backups that are gone after the next run of v's rule. It changes nothing.
+func (x *session) countSurplusBackups(ctx context.Context, surplus *localapi.Surplus, volume backup.Volume, v volumeState) {
+	if v.Target == "" {
+		surplus.Backups = new(0)
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
@@ -39,7 +46,7 @@ func (x *session) countSurplusBackups(ctx context.Context, row *localapi.Protect
 		next = v.local(v.Backups.Next(v.History[v.Target].Last, v.Options.At.Shift(next)))
 	}
 	count := backup.CountSurplus(append(found, backup.Backup{Time: next, Volume: volume, Scheduled: true}), volume, next)
-	if row.Surplus.BackupsError = errorText(err); err == nil || count > 0 {
-		row.Surplus.Backups = &count
+	if surplus.BackupsError = errorText(err); err == nil || count > 0 {
+		surplus.Backups = &count
 	}
 }

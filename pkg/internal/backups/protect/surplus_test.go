@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
@@ -45,19 +46,20 @@ func bothRules(rule retention.Rule) backupapi.ProtectRequest {
 }
 
 func checkSurplus(ctx context.Context, t *testing.T, x *session) error {
-	// Only the hourly rule is due now. The others count the run of the next day or month.
+	// No rule is due, so each counts the run of its next period.
 	for rule, want := range map[retention.Rule]int{{}: 0, {Daily: 3}: 0, {Daily: 2}: 1, {Daily: 1}: 2, {Monthly: 12}: 1, {Hourly: 2}: 1} {
 		expectSurplus(ctx, t, x, bothRules(rule), fmt.Sprintf("snapshots: %d, backups: %d", want, want))
 	}
 	expectSurplus(ctx, t, x, backupapi.ProtectRequest{Snapshots: &retention.Rule{Daily: 1}}, "snapshots: 2")
 	expectSurplus(ctx, t, x, backupapi.ProtectRequest{At: new(retention.TimeOfDay(8 * 60))}, "snapshots: 1, backups: 1")
 
-	setAppendOnly := func(is bool) error {
-		return x.editTarget(ctx, "usb", func(s *targetState) { s.AppendOnly = is })
-	}
-	set := setAppendOnly(true)
-	expectSurplus(ctx, t, x, bothRules(retention.Rule{Daily: 1}), "snapshots: 2, backups: 0")
-	return errors.Join(set, setAppendOnly(false))
+	clock := x.Now
+	defer func() { x.Now = clock }()
+	x.Now = func() time.Time { return clock().AddDate(0, 0, 1) }
+	expectSurplus(ctx, t, x, bothRules(retention.Rule{Daily: 2}), "snapshots: 1, backups: 1")
+	_, err := x.runByHand(ctx, backupapi.RunRequest{}) // it postpones the scheduled backup by a day
+	expectSurplus(ctx, t, x, bothRules(retention.Rule{Daily: 2}), "snapshots: 1, backups: 1")
+	return err
 }
 
 func checkSurplusOfBrokenTargets(ctx context.Context, t *testing.T, x *session) error {
@@ -81,7 +83,17 @@ func checkSurplusAfterADeletion(ctx context.Context, t *testing.T, x *session) e
 	if err != nil {
 		return err
 	}
-	err = x.csi.DeleteSnapshot(ctx, csiclient.Snapshot{ID: v.Taken[len(v.Taken)-2].ID, Driver: v.driver()})
-	expectSurplus(ctx, t, x, bothRules(retention.Rule{Daily: 2}), "snapshots: 0, backups: 1")
+	err = x.csi.DeleteSnapshot(ctx, csiclient.Snapshot{ID: v.Taken[len(v.Taken)-1].ID, Driver: v.driver()})
+	expectSurplus(ctx, t, x, backupapi.ProtectRequest{Snapshots: &retention.Rule{Daily: 2}}, "snapshots: 0")
 	return err
+}
+
+func TestADeletedSnapshotDoesNotBringTheNextRunForward(t *testing.T) {
+	sunday := time.Date(2027, 1, 10, 12, 0, 0, 0, time.UTC)
+	v := volumeState{Snapshots: retention.Rule{Daily: 2, Weekly: 2}, Taken: []scheduledSnapshot{
+		{ID: "last week", Time: sunday.AddDate(0, 0, -7)}, {ID: "Saturday", Time: sunday.AddDate(0, 0, -1)}, {ID: "deleted", Time: sunday},
+	}}
+	if got := v.surplusAmong(v.Taken[:2], sunday); got != 1 {
+		t.Errorf("Monday's run would delete %d snapshots, want that of last week", got)
+	}
 }
