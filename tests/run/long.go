@@ -74,7 +74,7 @@ func longParts() []part {
 			run: []command{test("-timeout 2h -skip TestRelease$", "./tests/package")},
 		},
 		{
-			name: "release", minutes: 45, cores: 1.2,
+			name: "release", minutes: 8, cores: 1.2,
 			shows: "the files of `make release`; a new Debian system installs from them, and follows the tutorial for one machine",
 			run:   []command{test("-timeout 2h -run TestRelease$", "./tests/package")},
 		},
@@ -85,7 +85,7 @@ func longParts() []part {
 		},
 		{
 			name: "dist", shows: "the archives of `make dist`: checksums and machine types; the Windows program under Debian 13's wine",
-			minutes: 10, cores: 1.5,
+			minutes: 2, cores: 1.5,
 			run: []command{test("-timeout 1h", "./tests/dist")},
 		},
 		{
@@ -163,7 +163,7 @@ func longParts() []part {
 			run: []command{test("-timeout 90m -run "+randomOneTest, "./tests/machines")},
 		},
 		{
-			name: "backups", minutes: 20, cores: 2, needs: []command{buildReleased},
+			name: "backups", minutes: 22, cores: 2, needs: []command{buildReleased},
 			shows: "backups and rollbacks: under constant overwriting, killed at every step, broken targets, several machines and versions, " +
 				"options, a wrong clock",
 			run: []command{test("-timeout 1h -run "+backupTests, "./tests/machines"), test("-timeout 30m", "./pkg/internal/backups/protect")},
@@ -185,7 +185,7 @@ func longParts() []part {
 			run: []command{test("-timeout 4h -skip Mixes|Reshape|Released|TestRescue|WebPage", "./tests/uml")},
 		},
 		{
-			name: "web", shows: "a stack created and grown in Chromium; axe-core on every page in every state", minutes: 20, cores: 1.5,
+			name: "web", shows: "a stack created and grown in Chromium; axe-core on every page in every state", minutes: 9, cores: 1.5,
 			run: []command{test("-timeout 1h -run WebPage", "./tests/uml"), test("-timeout 1h", "./pkg/internal/webui/web")},
 		},
 		{
