@@ -12,6 +12,6 @@ spec:
   mon: {count: 3}
   # dashboard: {enabled: true} # the web page; to log in:  kubectl holdfast ui
   storage:
-    # Every blank disk of at least 100 GB becomes an OSD; `holdfast disks list --match size=100GB..` lists them. If your nodes also
-    # attach volumes from another storage system, exclude those, for example with bus= or model=.
+    # Every blank disk of at least 100 GB becomes an OSD; on a node, `holdfast disks list --match size=100GB..` lists them. If your nodes
+    # also attach volumes from another storage system, exclude those, for example with bus= or model=.
     match: size=100GB..
