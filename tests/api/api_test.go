@@ -27,6 +27,7 @@ const (
 // released lists the commits whose API is compared. docs/compatibility.md lists what 58dc6d2 changed in the API of 93d3061.
 var released = []string{
 	"58dc6d25ee337fd06880213bb0a59316fc42bfa0", "fc199dac5e2cecdc91c04a9f361ae866b2ac46db", "fbc2cbe208a79337eca06f9a8aef6ade03199e05",
+	"aa6b4430c3d1db96a0de512381a7cc2b26ca4ea0",
 }
 
 func TestTheReleasedGoAPIIsKept(t *testing.T) {

@@ -28,8 +28,12 @@ const Third = "fc199dac5e2cecdc91c04a9f361ae866b2ac46db"
 // Fourth is the commit of the fourth released version. That version introduced members, rosters, client files, backups and their rules.
 const Fourth = "fbc2cbe208a79337eca06f9a8aef6ade03199e05"
 
+// Fifth is the commit of the fifth released version. That version introduced shares and their users, OSDs on claims, rotated keys and the
+// web page's history.
+const Fifth = "aa6b4430c3d1db96a0de512381a7cc2b26ca4ea0"
+
 // All returns the commits of the released versions, oldest first.
-func All() []string { return []string{Commit, Second, Third, Fourth} }
+func All() []string { return []string{Commit, Second, Third, Fourth, Fifth} }
 
 // Programs returns the directory of the programs of Commit.
 func Programs(t testing.TB) string {
