@@ -19,7 +19,7 @@ head -c 3000000 /dev/urandom > docs/tax.pdf; echo 안녕 > "docs/사진/여름 �
 ln docs/tax.pdf hard; ln -s docs/missing dangling; mkfifo pipe
 chown 1234:5678 docs/tax.pdf .; chown -h 77:77 dangling; chmod 4751 zero; chmod 2770 docs; chmod 750 .
 setfattr -n user.origin -v scanner docs/tax.pdf
-if [ "$1" = acl ]; then setfacl -m u:4321:r docs/tax.pdf; setfacl -d -m g:99:rx empty; fi
+setfacl -m u:4321:r docs/tax.pdf; setfacl -d -m g:99:rx empty
 touch -d '2001-02-03 04:05:06' docs/tax.pdf empty docs`
 
 // describeScript prints the content and the metadata of all files.
@@ -95,7 +95,7 @@ func TestBackupsComeBack(t *testing.T) {
 	want := map[string]string{}
 	for name, args := range volumes {
 		m.holdfast(append([]string{"volume", "create", name}, args...)...)
-		m.must("sh", "-c", fillScript, m.mount(name, ""), map[bool]string{true: "acl"}[name != "shared"])
+		m.must("sh", "-c", fillScript, m.mount(name, ""))
 		want[name] = m.describe("/mnt/" + name)
 	}
 	m.holdfast("volume", "create", "raw", "--size", "32MiB", "--block")
