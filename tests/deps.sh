@@ -14,7 +14,7 @@ unit=(7zip acl attr btrfs-progs curl dmsetup dosfstools dpkg-dev fdisk fuse3 gdi
       openssh-sftp-server openssl parted pebble procps prometheus radosgw rclone restic smartmontools udev unzip xz-utils zstd)
 system=(busybox-static conntrack containerd containernetworking-plugins ethtool iptables mmdebstrap nftables runc s3cmd socat
         uml-utilities user-mode-linux)
-shares=(libnss-wrapper nfs-ganesha-ceph nfs-ganesha-rados-grace samba samba-testsuite samba-vfs-modules smbclient wsdd)
+shares=(libnss-wrapper nfs-ganesha-ceph nfs-ganesha-rados-grace rsync samba samba-testsuite samba-vfs-modules smbclient wsdd)
 browser=(chromium fonts-noto-cjk)
 command -v npm > /dev/null || browser+=(npm) # fetches axe-core
 if [ "$(uname -m)" = aarch64 ]; then other=amd64 processor=x86_64; else other=arm64 processor=aarch64; fi

@@ -103,6 +103,66 @@ spec:
                 required:
                 - allow
                 type: object
+              resources:
+                description: Resources are the requests and limits of the server's
+                  pod. By default, it requests 100m of CPU and 512Mi of memory.
+                properties:
+                  claims:
+                    description: |-
+                      Claims lists the names of resources, defined in spec.resourceClaims,
+                      that are used by this container.
+
+                      This field depends on the
+                      DynamicResourceAllocation feature gate.
+
+                      This field is immutable. It can only be set for containers.
+                    items:
+                      description: ResourceClaim references one entry in PodSpec.ResourceClaims.
+                      properties:
+                        name:
+                          description: |-
+                            Name must match the name of one entry in pod.spec.resourceClaims of
+                            the Pod where this field is used. It makes that resource available
+                            inside a container.
+                          type: string
+                        request:
+                          description: |-
+                            Request is the name chosen for a request in the referenced claim.
+                            If empty, everything from the claim is made available, otherwise
+                            only the result of this request.
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                  limits:
+                    additionalProperties:
+                      anyOf:
+                      - type: integer
+                      - type: string
+                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                      x-kubernetes-int-or-string: true
+                    description: |-
+                      Limits describes the maximum amount of compute resources allowed.
+                      More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
+                    type: object
+                  requests:
+                    additionalProperties:
+                      anyOf:
+                      - type: integer
+                      - type: string
+                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                      x-kubernetes-int-or-string: true
+                    description: |-
+                      Requests describes the minimum amount of compute resources required.
+                      If Requests is omitted for a container, it defaults to Limits if that is explicitly specified,
+                      otherwise to an implementation-defined value. Requests cannot exceed Limits.
+                      More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
+                    type: object
+                type: object
               service:
                 description: ShareService configures the share's Service, which is
                   in the operator's namespace.
@@ -148,6 +208,11 @@ spec:
               smb:
                 description: ShareSMB names the users of a share.
                 properties:
+                  prepareFiles:
+                    description: |-
+                      PrepareFiles lets the users in write change all files, whoever has created them. All files and folders, also later ones, get an ACL
+                      that lets these users and the file's group read and change them. The default is true for a claim that is empty or already prepared.
+                    type: boolean
                   read:
                     description: Read lists the users who may only read.
                     items:
@@ -278,6 +343,13 @@ spec:
                       type: string
                     type: array
                     x-kubernetes-list-type: atomic
+                  limits:
+                    description: Limits describes what clients cannot do, such as
+                      the locks that they do not share with pods, and the alternatives.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
                   path:
                     description: Path is the source for a client's mount, such as
                       //192.168.1.50/photos or 192.168.1.50:/photos.
@@ -316,6 +388,13 @@ spec:
                       type: string
                     type: array
                     x-kubernetes-list-type: atomic
+                  limits:
+                    description: Limits describes what clients cannot do, such as
+                      the locks that they do not share with pods, and the alternatives.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
                   path:
                     description: Path is the source for a client's mount, such as
                       //192.168.1.50/photos or 192.168.1.50:/photos.
@@ -329,6 +408,17 @@ spec:
                 required:
                 - state
                 type: object
+              space:
+                description: Space is Available, NearlyFull or Full. It is missing
+                  if the claim's free space is unknown.
+                type: string
+              warnings:
+                description: Warnings describes what should be changed, although the
+                  share works.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
             type: object
         required:
         - spec

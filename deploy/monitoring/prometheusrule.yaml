@@ -304,9 +304,10 @@ spec:
     - alert: HoldfastVolumeFull
       annotations:
         fix: '{{ if eq $labels.code "HF-VOLUME-FULL" }}Delete files, or run `holdfast
-          volume expand NAME SIZE`. Then check the programs whose writes have failed.{{
-          else if eq $labels.code "HF-VOLUME-NEARFULL" }}Delete files, or run `holdfast
-          volume expand NAME SIZE`. The volume can stay mounted.{{ end }}'
+          volume expand NAME SIZE`; for a Share, enlarge its claim. Then check the
+          programs whose writes have failed.{{ else if eq $labels.code "HF-VOLUME-NEARFULL"
+          }}Delete files, or run `holdfast volume expand NAME SIZE`. The volume can
+          stay mounted. For a Share, enlarge its claim.{{ end }}'
         impact: '{{ if eq $labels.code "HF-VOLUME-FULL" }}Writes to the volume fail
           with "No space left on device" or "Disk quota exceeded". Other volumes are
           not affected.{{ else if eq $labels.code "HF-VOLUME-NEARFULL" }}Programs
@@ -315,11 +316,11 @@ spec:
         runbook_url: '{{ if eq $labels.code "HF-VOLUME-FULL" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-full{{
           else if eq $labels.code "HF-VOLUME-NEARFULL" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-nearfull{{
           end }}'
-        summary: '{{ if eq $labels.code "HF-VOLUME-FULL" }}The file system of a volume
-          that is mounted on this machine has no space or no inodes left.{{ else if
-          eq $labels.code "HF-VOLUME-NEARFULL" }}The file system of a volume that
-          is mounted on this machine has less than a tenth of its space or inodes
-          left.{{ end }}'
+        summary: '{{ if eq $labels.code "HF-VOLUME-FULL" }}A volume that is shared,
+          or mounted on this machine, has no space or no inodes left.{{ else if eq
+          $labels.code "HF-VOLUME-NEARFULL" }}A volume that is shared, or mounted
+          on this machine, has less than a tenth of its space or inodes left.{{ end
+          }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-VOLUME-FULL|HF-VOLUME-NEARFULL"})
         > 0
       for: 5m

@@ -23,8 +23,8 @@ import (
 type restoreOptions struct {
 	backupapi.RestoreRequest
 
-	all      bool
-	at, size string
+	all, shares bool
+	at, size    string
 }
 
 func backupRestore() *cobra.Command {
@@ -42,15 +42,18 @@ func backupRestore() *cobra.Command {
 			if err := o.complete(cmd, firstArg(args)); err != nil {
 				return err
 			}
+			o.SkipExisting = o.shares
 			results, err := streamSupervisor(cmd, backupapi.Restore, o.RestoreRequest)
 			if len(results) == 0 {
 				return err
 			}
-			return errors.Join(emit(cmd, results, nil, func(w io.Writer) { printRestored(cmd, w, results, o.DryRun) }), err)
+			unprinted := emit(cmd, results, nil, func(w io.Writer) { printRestored(cmd, w, results, o.DryRun) })
+			return errors.Join(unprinted, err, restoreShares(cmd, results, o.shares))
 		},
 	}
 	flags := cmd.Flags()
 	flags.BoolVar(&o.all, "all", false, "restore every volume that does not exist")
+	flags.BoolVar(&o.shares, "shares", false, "also restore the volumes' SMB and NFS shares, with their users and groups but no passwords")
 	flags.StringVar(&o.As, "as", "", "`NAME` of the new volume (default: the name in the backup)")
 	flags.StringVar(&o.at, "at", "", `use the last backup at or before this local `+"`TIME`"+`: 2027-01-05 or "2027-01-05 14:30"`)
 	flags.StringVar(&o.ID, "id", "", "use the backup with this `ID` in \"holdfast backup list\"")
@@ -60,6 +63,7 @@ func backupRestore() *cobra.Command {
 	flags.StringVar(&o.size, "size", "", "size of the new volume (default: the size in the backup)")
 	flags.StringToStringVar(&o.Parameters, "parameter", nil, "replace a StorageClass parameter of the backup, NAME=VALUE; can be repeated")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "only show which backups would be restored, and check that they have the path")
+	addDisableServersFlag(cmd)
 	addTypeFlag(cmd)
 	addOutputFlag(cmd)
 	return cmd
@@ -71,6 +75,8 @@ func (o *restoreOptions) complete(cmd *cobra.Command, volume string) (err error)
 		return fault.New(fault.Invalid, "name one volume, or use --all")
 	case o.all && o.As+o.Path+o.ID+o.size != "":
 		return fault.New(fault.Invalid, "--as, --path, --id and --size apply to one volume, not to --all")
+	case o.shares && o.As+o.Path != "":
+		return fault.New(fault.Invalid, "--shares applies to whole volumes under their own names, not to --as or --path")
 	case (o.Path == "") != (o.Into == ""):
 		return fault.New(fault.Invalid, "--path and --into must be used together")
 	case o.Path != "" && o.As+o.size != "":

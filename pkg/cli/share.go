@@ -25,7 +25,8 @@ func shareCommand() *cobra.Command {
 		Use: "share", Short: "Share cephfs volumes with Windows, macOS and Linux, over SMB or NFS",
 		Long: "For SMB, add a user with `holdfast share user add` first. `holdfast share add` then prints how to connect.",
 	}
-	cmd.AddCommand(shareAdd(), shareList(), shareRemove(), shareAddress(), shareUserCommand())
+	cmd.AddCommand(shareAdd(), shareList(), shareRemove(), shareGrant(), shareRevoke(), sharePrepare(), shareAddress(), shareUserCommand(),
+		shareGroupCommand())
 	return cmd
 }
 
@@ -48,12 +49,20 @@ func shareList() *cobra.Command {
 				return err
 			}
 			defer printShareNotes(cmd, &o)
+			defer func() {
+				for _, e := range o.Shares {
+					if e.IsUnprepared {
+						printPreparationHint(cmd, e)
+					}
+				}
+			}()
 			if len(args) == 0 {
 				return emit(cmd, o, shareTable(o), nil)
 			}
 			if o.Shares = o.Of(args[0], ""); len(o.Shares) == 0 {
 				return fault.New(fault.NotFound, "share %q does not exist: `%s share list` shows the shares", args[0], self(cmd))
 			}
+			defer printShareLimits(cmd, o)
 			return emit(cmd, o, nil, func(w io.Writer) { printShares(w, o) })
 		},
 	}
@@ -106,13 +115,44 @@ func shareAddress() *cobra.Command {
 	return cmd
 }
 
+func addShareWarningFlags(cmd *cobra.Command) {
+	cmd.Flags().BoolP("yes", "y", false, "do not ask after a warning; without a terminal, the command never asks")
+	cmd.Flags().Bool("dry-run", false, shareDryRunUsage)
+}
+
+// warnOfShareChange prints the warnings of a request's dry run, whose field is dryRun. On a terminal, the user must then agree.
+func warnOfShareChange[Request any](
+	cmd *cobra.Command, method peer.Method[Request, shareapi.Overview], request *Request, dryRun *bool,
+) error {
+	*dryRun = true
+	o, err := callSupervisor(cmd, method, *request)
+	*dryRun = isDryRun(cmd)
+	if err != nil {
+		return err
+	}
+	printWarningLines(cmd, o.Warnings)
+	if yes, _ := cmd.Flags().GetBool("yes"); len(o.Warnings) == 0 || yes || agreesToPreview(cmd) {
+		return nil
+	}
+	return unconfirmed(cmd)
+}
+
+func warnAndChangeShares[Request any](
+	cmd *cobra.Command, method peer.Method[Request, shareapi.Overview], request *Request, dryRun *bool, change string,
+) error {
+	if err := warnOfShareChange(cmd, method, request, dryRun); err != nil {
+		return err
+	}
+	return changeShares(cmd, method, *request, change)
+}
+
 // changeShares makes a call, and prints the change unless it was refused.
 func changeShares[Request any](cmd *cobra.Command, method peer.Method[Request, shareapi.Overview], request Request, change string) error {
 	o, err := callSupervisor(cmd, method, request)
 	if err != nil {
 		return err
 	}
-	if dryRun, _ := cmd.Flags().GetBool("dry-run"); dryRun {
+	if isDryRun(cmd) {
 		fmt.Fprintln(cmd.ErrOrStderr(), change, "(dry run: nothing was changed)")
 		printShareNotes(cmd, &shareapi.Overview{Notes: o.Notes})
 		return nil

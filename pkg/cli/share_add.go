@@ -30,7 +30,7 @@ func shareAdd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "add NAME", Aliases: []string{"create"}, Short: "Share a cephfs volume, or change who may use a share",
 		Long: "For an existing share, the flags replace all settings of their protocol, and the other protocol stays as it is. A share can " +
-			"have both protocols, but only one of them may write.",
+			"have both protocols, but only one of them may write. `holdfast share grant` and `revoke` change single users.",
 		Example: "  holdfast share add photos --smb --write ann --read bob\n" +
 			"  holdfast share add mac --smb --write ann --time-machine --size 1TiB\n" +
 			"  holdfast share add media --nfs --allow 192.168.1.0/24",
@@ -45,8 +45,8 @@ func shareAdd() *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.BoolVar(&f.smb, "smb", false, "share over SMB, for Windows, macOS and Linux")
-	flags.StringSliceVar(&f.users.Write, "write", nil, "SMB: the `USERS` who may read and write; can be repeated")
-	flags.StringSliceVar(&f.users.Read, "read", nil, "SMB: the `USERS` who may only read; can be repeated")
+	flags.StringSliceVar(&f.users.Write, "write", nil, "SMB: the `USERS` and @groups who may read and write; can be repeated")
+	flags.StringSliceVar(&f.users.Read, "read", nil, "SMB: the `USERS` and @groups who may only read; can be repeated")
 	flags.BoolVar(&f.users.TimeMachine, "time-machine", false, "SMB: offer the share to Macs as a disk for Time Machine")
 	flags.BoolVar(&f.nfs, "nfs", false, "share over NFS 4.1, which has no passwords and no encryption")
 	flags.StringSliceVar(&f.allow, "allow", nil, "NFS: the `NETWORKS` or addresses that may mount the share; can be repeated")
@@ -55,6 +55,7 @@ func shareAdd() *cobra.Command {
 	flags.StringVar(&f.request.Volume, "volume", "", "the `VOLUME` to share (default: the one with the share's name)")
 	flags.StringVar(&f.size, "size", "", "create the volume with this size if it does not exist, such as 100GiB")
 	flags.BoolVar(&f.request.DryRun, "dry-run", false, shareDryRunUsage)
+	addDisableServersFlag(cmd)
 	addOutputFlag(cmd)
 	return cmd
 }
@@ -89,11 +90,17 @@ func (f shareFlags) parse(cmd *cobra.Command, name string) (r shareapi.AddReques
 }
 
 func addShare(cmd *cobra.Command, request shareapi.AddRequest) error {
+	wouldDisable, err := offerToDisableServers(cmd, share.Share{SMB: request.SMB, NFS: request.NFS}.Protocols())
+	if err != nil {
+		return err
+	}
+	request.IgnorePorts = wouldDisable
 	progress := time.AfterFunc(3*time.Second, func() { fmt.Fprintln(cmd.ErrOrStderr(), "waiting for the servers") })
 	o, err := callSupervisor(cmd, shareapi.Add, request)
 	if progress.Stop(); err != nil {
 		return err
 	}
+	printWarningLines(cmd, o.Warnings)
 	for _, old := range o.Earlier {
 		if now := o.Of(old.Name, old.Protocol); len(now) == 1 && now[0].Access() != old.Access() {
 			fmt.Fprintf(cmd.ErrOrStderr(), "- the earlier settings of share %s over %s: %s\n", old.Name, old.Protocol, old.Access())
@@ -110,5 +117,11 @@ func addShare(cmd *cobra.Command, request shareapi.AddRequest) error {
 		return err
 	}
 	printShareNotes(cmd, &o)
+	printShareLimits(cmd, o)
+	if i := slices.IndexFunc(o.Shares, func(e shareapi.Endpoint) bool { return e.IsUnprepared }); i >= 0 {
+		if err := offerPreparation(cmd, o.Shares[i]); err != nil {
+			return err
+		}
+	}
 	return o.RequireAvailable(self(cmd))
 }

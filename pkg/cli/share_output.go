@@ -42,10 +42,21 @@ func printShares(w io.Writer, o shareapi.Overview) {
 	}
 }
 
+func printShareLimits(cmd *cobra.Command, o shareapi.Overview) {
+	for _, e := range o.Shares {
+		for _, limit := range e.Limits {
+			fmt.Fprintln(cmd.ErrOrStderr(), "note:", limit)
+		}
+	}
+}
+
 func printShareNotes(cmd *cobra.Command, o *shareapi.Overview) {
 	for _, e := range o.Shares {
 		if e.Reason != "" {
 			fmt.Fprintf(cmd.ErrOrStderr(), "! %s over %s: %s: %s\n", e.Name, e.Protocol, e.State, e.Reason)
+		}
+		for _, warning := range e.Warnings {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: share %s: %s\n", e.Name, warning)
 		}
 	}
 	for _, note := range o.Notes {

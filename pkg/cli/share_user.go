@@ -38,12 +38,11 @@ func sharePasswordCommand(isNew bool, change string, cmd *cobra.Command) *cobra.
 	cmd.Long = "On a terminal, the command asks for the password. Otherwise it reads one line from standard input."
 	cmd.Args, cmd.ValidArgsFunction = cobra.ExactArgs(1), cobra.NoFileCompletions
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if request.Name = args[0]; !request.DryRun {
-			trial := request
-			trial.DryRun = true
-			if _, err := callSupervisor(cmd, shareapi.SetPassword, trial); err != nil { // before the user types a password
-				return err
-			}
+		request.Name = args[0]
+		if err := warnOfShareChange(cmd, shareapi.SetPassword, &request, &request.DryRun); err != nil { // before the user types a password
+			return err
+		}
+		if !request.DryRun {
 			hash, err := readSharePassword(cmd)
 			if err != nil {
 				return err
@@ -52,7 +51,11 @@ func sharePasswordCommand(isNew bool, change string, cmd *cobra.Command) *cobra.
 		}
 		return changeShares(cmd, shareapi.SetPassword, request, change+request.Name)
 	}
-	cmd.Flags().BoolVar(&request.DryRun, "dry-run", false, shareDryRunUsage)
+	if isNew {
+		cmd.Flags().Bool("dry-run", false, shareDryRunUsage)
+	} else {
+		addShareWarningFlags(cmd)
+	}
 	return cmd
 }
 
@@ -102,9 +105,9 @@ func shareUserRemove() *cobra.Command {
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request.Name = args[0]
-			return changeShares(cmd, shareapi.RemoveUser, request, "- user "+request.Name)
+			return warnAndChangeShares(cmd, shareapi.RemoveUser, &request, &request.DryRun, "- user "+request.Name)
 		},
 	}
-	cmd.Flags().BoolVar(&request.DryRun, "dry-run", false, shareDryRunUsage)
+	addShareWarningFlags(cmd)
 	return cmd
 }

@@ -233,6 +233,7 @@ func volumeClone() *cobra.Command {
 				if request.Driver == storage.CephFS {
 					fmt.Fprintln(cmd.ErrOrStderr(), "warning:", volumeops.CephFSCopyLimits)
 				}
+				printWarningLines(cmd, volumeops.SpaceWarnings(ctx, c, request))
 				if dryRun {
 					fmt.Fprintf(cmd.ErrOrStderr(), "+ %s volume %q of %s from %s (dry run: nothing was created)\n",
 						request.Driver, request.Name, request.Bytes, args[0])

@@ -117,6 +117,7 @@ func volumeCreate() *cobra.Command {
 					return createFromImage(cmd, c, request, image, dryRun)
 				}
 				if dryRun {
+					printWarningLines(cmd, volumeops.SpaceWarnings(ctx, c, request))
 					fmt.Fprintf(cmd.ErrOrStderr(), "+ %s volume %q of %s (dry run: nothing was created)\n", driver, args[0], bytes)
 					return nil
 				}
@@ -131,6 +132,7 @@ func volumeCreate() *cobra.Command {
 				if err != nil {
 					return err
 				}
+				printWarningLines(cmd, volumeops.SpaceWarnings(ctx, c, request))
 				printMountHint(ctx, cmd, c, v, block)
 				return emit(cmd, v, volumeTable([]csiclient.Volume{v}), nil)
 			})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -72,8 +73,7 @@ func checkSpaceForGrowth(
 	}
 	usage, _, _ := c.Stats(ctx, v) // a volume of unknown usage counts as empty
 	if !(overview.Volume{Used: usage.Used}).FitsAt(size, free) {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the cluster has only %s free, so it can fill up before this volume does. "+
-			"All writes then stop: add a disk in time\n", free)
+		printWarningLines(cmd, []string{volumeops.SpaceWarning(free)})
 	}
 	return nil
 }

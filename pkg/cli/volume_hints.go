@@ -12,6 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
 func volumeWords(ctx context.Context, c *csiclient.Client, v csiclient.Volume) []string {
@@ -27,7 +29,8 @@ func printMountHint(ctx context.Context, cmd *cobra.Command, c *csiclient.Client
 }
 
 func volumeOperations(cmd *cobra.Command, c *csiclient.Client) volumeops.Volumes {
-	return volumeops.Volumes{Client: c, Command: self(cmd)}
+	dir, _ := dataDir(cmd) // the client has needed it
+	return volumeops.Volumes{Client: c, Command: self(cmd), Supervisor: unixhttp.NewClient(localapi.Socket(dir))}
 }
 
 func progressLines(cmd *cobra.Command) func(string) {

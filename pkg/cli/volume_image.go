@@ -54,6 +54,7 @@ func createFromImage(cmd *cobra.Command, c *csiclient.Client, request csiclient.
 	if err := m.checkImage(); err != nil {
 		return err
 	}
+	printWarningLines(cmd, volumeops.SpaceWarnings(cmd.Context(), c, request))
 	v, exists, err := m.find()
 	if err != nil {
 		return err

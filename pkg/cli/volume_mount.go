@@ -59,6 +59,9 @@ func volumeMount() *cobra.Command {
 					reportMount(cmd, v)
 				}
 				printWarningLines(cmd, volumeops.GuardWarnings(target))
+				if !o.ReadOnly {
+					printWarningLines(cmd, volumeOperations(cmd, c).MountWarnings(ctx, v))
+				}
 				return nil
 			})
 		},

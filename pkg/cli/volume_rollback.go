@@ -22,7 +22,8 @@ func volumeRollback() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rollback NAME --to SNAPSHOT", Short: "Return a volume to the content of one of its snapshots",
 		Long: "The volume must not be mounted on any machine. It keeps its name, its size, its snapshots and its schedule, and gets a new ID. " +
-			"The command first takes a snapshot of the present state, so another rollback undoes it.\n\n" +
+			"The command first takes a snapshot of the present state, so another rollback undoes it. A share of the volume pauses, and " +
+			"keeps its settings.\n\n" +
 			"An rbd volume is ready at once. The files of a cephfs volume are copied, which needs time and space. If the command is " +
 			"interrupted, the volume is either unchanged or rolled back; repeat the command to continue.",
 		Example: "  holdfast volume rollback data --to before-upgrade --dry-run",
@@ -36,6 +37,7 @@ func volumeRollback() *cobra.Command {
 				if err != nil {
 					return err
 				}
+				printWarningLines(cmd, volumeOperations(cmd, c).RollbackWarnings(ctx, v))
 				it := destroyTarget{
 					what:       fmt.Sprintf("the changes to volume %q since %s (a new snapshot keeps them)", v.Name, localTime(s.Created)),
 					promptText: v.Name, token: tokenOf([]string{v.ID, s.ID}),
@@ -64,10 +66,10 @@ func volumeRollback() *cobra.Command {
 
 func rollBack(cmd *cobra.Command, c *csiclient.Client, v csiclient.Volume, s volumeops.Snapshot) error {
 	result, warnings, err := volumeOperations(cmd, c).RollBack(cmd.Context(), v, s, progressLines(cmd))
+	printWarningLines(cmd, warnings)
 	if err != nil {
 		return err
 	}
-	printWarningLines(cmd, warnings)
 	return emit(cmd, result, nil, func(w io.Writer) {
 		fmt.Fprintf(w, "volume %s has the content of snapshot %s\nits previous content is in snapshot %s, which never expires\n",
 			v.Name, s.Name, result.Saved)

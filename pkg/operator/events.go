@@ -38,8 +38,12 @@ func eventOn(node, kind, reason, action, text string, now time.Time) *eventsv1.E
 
 // emit creates Events about one of Holdfast's objects. The status has the same information, so a failure is only logged.
 func (c *clusterReconciler) emit(ctx context.Context, kind string, object client.Object, changes []change) {
+	c.emitAbout(ctx, v1alpha1.Version.String(), kind, object, changes)
+}
+
+func (c *clusterReconciler) emitAbout(ctx context.Context, apiVersion, kind string, object client.Object, changes []change) {
 	regarding := corev1.ObjectReference{
-		APIVersion: v1alpha1.Version.String(), Kind: kind, Namespace: object.GetNamespace(), Name: object.GetName(), UID: object.GetUID(),
+		APIVersion: apiVersion, Kind: kind, Namespace: object.GetNamespace(), Name: object.GetName(), UID: object.GetUID(),
 	}
 	for _, one := range changes {
 		if err := c.Create(ctx, newEvent(regarding.Namespace, regarding, "Reconcile", one, time.Now()), fieldOwner); err != nil {

@@ -32,6 +32,9 @@ func setUpShares(manager ctrl.Manager, api client.Client, c *clusterReconciler) 
 		Emit: func(ctx context.Context, before, after *v1alpha1.Share) {
 			c.emit(ctx, "Share", after, readinessChanges(before.Status.Conditions, after.Status.Conditions))
 		},
+		Warn: func(ctx context.Context, claim *corev1.PersistentVolumeClaim, reason, message string) {
+			c.emitAbout(ctx, "v1", "PersistentVolumeClaim", claim, []change{{corev1.EventTypeWarning, reason, message}})
+		},
 	}
 	return shares, manager.Add(runnables.RunnableFunc(func(ctx context.Context) error { return shares.Run(ctx, manager) }))
 }

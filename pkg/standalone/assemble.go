@@ -74,6 +74,7 @@ func (s *Supervisor) assemble() {
 	s.observer.upkeep, s.member.Upkeep = upkeep, upkeep
 	s.sharing = &mounts.Shared{Machine: mounts.Machine{Name: s.state.Member, Dir: s.dir, Connect: s.access.connect}}
 	s.notifier, s.protection, s.shares = s.newNotifier(), s.newProtection(), s.newShares()
+	s.startup.awaitShares = s.shares.Await
 
 	s.s3 = gateway.New(gateway.Config{
 		Ceph: s.config, CADir: s.coordinatorDir(caDir), Children: s.children, Runner: s.tools.Runner, Log: log,

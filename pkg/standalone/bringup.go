@@ -37,17 +37,18 @@ const (
 // startup has the steps that start a machine, and what its earlier steps have found.
 type startup struct {
 	*installation
-	processes *processes
-	life      *lifecycle
-	children  *child.Table
-	keys      *keyRenewal
-	access    *cephAccess
-	csi       *csiConfig
-	s3Host    *gatewayHost
-	inspector *osdInspector
-	issuer    *issuer
-	follower  *rosterFollower
-	mounts    *mounts.Watch
+	processes   *processes
+	life        *lifecycle
+	children    *child.Table
+	keys        *keyRenewal
+	access      *cephAccess
+	csi         *csiConfig
+	s3Host      *gatewayHost
+	inspector   *osdInspector
+	issuer      *issuer
+	follower    *rosterFollower
+	mounts      *mounts.Watch
+	awaitShares func(context.Context) (problems []string)
 
 	bootedAfter map[string]int // the map's epoch before this process started each OSD
 	oldMgr      uint64         // the ID of the active manager before this process started one; 0: none
@@ -108,10 +109,10 @@ func (s *startup) steps() []step {
 	if s.lastGateway() != nil {
 		list = append(list, step{name: "gateway for S3", check: neverDone, do: s.s3Host.bringUpGateway})
 	}
-	return append(list,
+	return s.withShares(append(list,
 		step{name: "leader", check: neverDone, do: s.access.ensureCoordinatorKey, verify: s.awaitLeader, independent: s.state.Formed},
 		step{name: "release", check: neverDone, do: s.enableNewFeatures},
-		step{name: "health", check: s.healthy, do: s.awaitHealth})
+		step{name: "health", check: s.healthy, do: s.awaitHealth}))
 }
 
 func (s *startup) writeConfig(ctx context.Context) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareserver"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/shares"
@@ -38,6 +39,8 @@ type fileShares interface {
 	Volumes() []csiclient.Volume
 	Pause(ctx context.Context) error
 	Resume()
+	Await(ctx context.Context) (problems []string)
+	Describe(ctx context.Context, volumeID string) (*share.Description, error)
 }
 
 func (in *installation) sharesCommand() command.Cmd {
@@ -48,7 +51,8 @@ func (s *Supervisor) newShares() *shares.Service {
 	config := shares.Config{
 		Dir: s.dir, FSID: s.state.FSID, Machine: cmp.Or(s.state.Member, s.state.NodeName), Server: s.sharesCommand(), Children: s.children,
 		Connect: s.access.connect, Monitors: s.monitorAddresses, Host: s.addressForClients, Log: s.tools.Log,
-		IsUp: func() bool { return s.state.CSI && s.life.isUp() },
+		IsUp:       func() bool { return s.state.CSI && s.life.mayServeShares() },
+		IsRestored: func(v csiclient.Volume) bool { return backupapi.MarkOf(v.Name, v.Driver, v.Context).Mark != "" },
 		CheckComplete: func(ctx context.Context, v csiclient.Volume) error {
 			return s.protection.CheckRestored(ctx, backupapi.MarkOf(v.Name, v.Driver, v.Context))
 		},
@@ -57,6 +61,20 @@ func (s *Supervisor) newShares() *shares.Service {
 		config.Members = s.member
 	}
 	return shares.New(config)
+}
+
+// withShares adds the step that lets the shares start, and waits for them. A share that does not work is only a note, like a mount.
+func (s *startup) withShares(list []step) []step {
+	if !s.state.CSI || !s.state.Formed {
+		return list
+	}
+	return append(list, step{name: "shares", check: neverDone, do: func(ctx context.Context) error {
+		s.life.admitShares()
+		for _, problem := range s.awaitShares(ctx) {
+			s.life.notify(problem)
+		}
+		return ctx.Err()
+	}})
 }
 
 // addressForClients prefers the network of the default route, because Ceph may use loopback or a network of its own.

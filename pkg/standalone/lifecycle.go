@@ -19,10 +19,11 @@ type lifecycle struct {
 	started  time.Time
 	stopping chan localapi.DownRequest
 
-	mu         sync.Mutex
-	phase      string // one of localapi's State constants
-	startupErr error  // why startup does not complete
-	events     *hub
+	mu           sync.Mutex
+	phase        string // one of localapi's State constants
+	startupErr   error  // why startup does not complete
+	events       *hub
+	admitsShares bool // the startup has reached the step of the shares
 }
 
 // requestStop makes Run stop everything.
@@ -50,6 +51,18 @@ func (l *lifecycle) isUp() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.phase == localapi.StateUp
+}
+
+func (l *lifecycle) admitShares() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.admitsShares = true
+}
+
+func (l *lifecycle) mayServeShares() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.phase == localapi.StateUp || l.phase == localapi.StateStarting && l.admitsShares
 }
 
 func (l *lifecycle) hub() *hub {
@@ -104,7 +117,7 @@ func (l *lifecycle) restartEvents() {
 func (l *lifecycle) restartSupervisor(signal unix.Signal) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.phase = localapi.StateStarting
+	l.phase, l.admitsShares = localapi.StateStarting, false
 	time.AfterFunc(wait.Interval, func() {
 		_ = unix.Kill(os.Getpid(), signal) // a process may always signal itself
 	})

@@ -59,7 +59,7 @@ func (s *startup) memberSteps() []step {
 		healthy, err := s.healthy(ctx)
 		return healthy && err == nil, nil // awaitMemberHealth waits for monitors that are electing
 	}
-	return append(list, step{name: "health", check: isHealthy, do: s.awaitMemberHealth})
+	return s.withShares(append(list, step{name: "health", check: isHealthy, do: s.awaitMemberHealth}))
 }
 
 // throughElections repeats a step whose command has timed out. The monitors elect again when one of them returns, which may be after this

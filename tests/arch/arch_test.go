@@ -52,7 +52,8 @@ var layers = [][]string{
 		"pkg/internal/certificates/revoked", "pkg/internal/machines/machineapi",
 		"pkg/internal/kube/progress", "pkg/internal/kube/optional", "pkg/internal/backups/restic", "pkg/internal/disks/osdhold",
 		"pkg/internal/files/filelock", "pkg/internal/files/pathid", "pkg/internal/machines/datadir", "pkg/internal/keys/keyexport",
-		"pkg/internal/supervisor/wait", "pkg/internal/shares/shareapi", "pkg/internal/shares/floating"},
+		"pkg/internal/supervisor/wait", "pkg/internal/shares/shareapi", "pkg/internal/shares/floating",
+		"pkg/internal/shares/sharefiles", "pkg/internal/shares/debianservers"},
 	// Pure: no files, no network, no clock, no randomness.
 	{"csi/capability", "csi/parameter", "csi/topology", "csi/volumeid", "pkg/coordinator/fsm", "pkg/crush", "pkg/disk/signature",
 		"pkg/executor", "pkg/fleet", "pkg/flight", "pkg/health", "pkg/keylock", "pkg/layout", "pkg/obs/alerts", "pkg/obs/codes", "pkg/partition",
@@ -177,7 +178,7 @@ var neighbours = map[string][]string{
 	"pkg/operator/pods":             {"pkg/internal/kube/cephclaims", "pkg/internal/shares/claimshare"},
 
 	"pkg/internal/backups/browse":     {"pkg/internal/backups/protect", "pkg/internal/webui/uitasks"},
-	"pkg/internal/machines/volumeops": {"pkg/internal/backups/protect", "pkg/internal/webui/uitasks"},
+	"pkg/internal/machines/volumeops": {"pkg/internal/backups/protect", "pkg/internal/webui/uitasks", "pkg/internal/supervisor/shares"},
 	"pkg/internal/backups/protect":    {"pkg/internal/webui/uitasks", "pkg/internal/supervisor/page"},
 	"pkg/internal/webui/uitasks":      {"pkg/internal/supervisor/page"},
 	"pkg/internal/support":            {"pkg/internal/supervisor/page"},

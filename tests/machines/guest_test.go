@@ -72,6 +72,12 @@ func (g *guest) must(script string) string {
 	return out
 }
 
+// await repeats a script until it succeeds.
+func (g *guest) await(script string) {
+	g.via.lab.t.Helper()
+	g.via.lab.eventually(settleLimit, "the guest: "+script, func() (bool, string) { out, ok := g.try(script); return ok, out })
+}
+
 // fails runs a script that must fail with an errno.
 func (g *guest) fails(script string, want unix.Errno) {
 	g.via.lab.t.Helper()

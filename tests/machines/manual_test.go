@@ -70,10 +70,12 @@ func TestAReleasedClusterGrows(t *testing.T) {
 }
 
 // useReleased makes the machine run the programs of the first version that had members.
-func (m *machine) useReleased() {
+func (m *machine) useReleased() { m.useRelease(released.Fourth) }
+
+func (m *machine) useRelease(commit string) {
 	m.lab.t.Helper()
 	for _, program := range []string{"holdfast", "holdfastd"} {
-		m.must("cp", filepath.Join(released.ProgramsOf(m.lab.t, released.Fourth), program), m.bin)
+		m.must("cp", filepath.Join(released.ProgramsOf(m.lab.t, commit), program), m.bin)
 	}
 }
 

@@ -52,6 +52,20 @@ func (o *owner) shareVolume() {
 	o.Toggle("summary", "NFS")
 	o.submit("#NFS", "Save access", "The share was changed", "networks", labNetwork)
 	o.Await("10.77.0.1:/photos")
+	o.Await("directory_delegations")
+	o.submit("#prepare", "Save the choice", "The choice was saved")
+
+	o.visit("shares")
+	o.Toggle("summary", "Add group")
+	o.Toggle(`#group- [name="user:ann"]`, "")
+	o.submit("#group-", "Save group", "The group was saved", "name", "family")
+	o.visit("shares", "photos")
+	o.Toggle("summary", "SMB")
+	o.submit("#SMB", "Save access", "The share was changed", "user:ann", "No", "user:@family", "Read and")
+	o.ann().put("docs/letter.txt", "dear-reader")
+	o.visit("shares")
+	o.Toggle("summary", "@family")
+	o.submit("#remove-group-family", "Remove group", "loses its last SMB user")
 }
 
 func (o *owner) mountVolumes() {

@@ -51,6 +51,7 @@ func checkSMBFiles(nas, laptop *machine) {
 	// Samba 4.17 cannot open the files of a deleted folder by their version. TestShares does that with the image's Samba.
 	bob.prints(`ls `+version+`/gone/*`, `file\s+\w+\s+12\s`)
 	bob.prints(`get .snap/`+bob.prints("ls .snap/*", `_hf-\w+`)+`/gone/file -`, "deleted-text")
+	ann.prints("mkdir gone; get "+version+"/gone/file -; rmdir gone", "deleted-text") // the remedy that the share's limits name
 	ann.prints("ls", `\s1048576\sblocks`)
 	nas.holdfast("volume", "expand", "photos", "2GiB")
 	ann.prints("ls", `\s2097152\sblocks`)
@@ -59,12 +60,13 @@ func checkSMBFiles(nas, laptop *machine) {
 	nas.holdfast("volume", "umount", "photos")
 }
 
-// checkSMBProtocol omits smb2.connect, which expects a response to an encrypted request after a logoff.
+// checkSMBProtocol omits smb2.connect, which expects a response to an encrypted request after a logoff. checkFreeSpace
+// tests leases, which only Time Machine gets.
 func checkSMBProtocol(nas, laptop *machine) {
 	stdout, _, err := laptop.run(laptop.smb(nas.address, "photos", "ann").args("smbtorture", "--basedir=/run",
 		"smb2.ioctl.copy_chunk_multi", "smb2.read.eof", "smb2.rw.rw1", "smb2.mkdir", "smb2.dir.find", "smb2.rename.simple",
-		"smb2.lock.rw-exclusive", "smb2.lease.request", "smb2.streams.io", "smb2.sharemode.access-sharemode", "smb2.notify.file")...)
-	if err != nil || strings.Count(stdout, "\nsuccess: ") != 11 {
+		"smb2.lock.rw-exclusive", "smb2.streams.io", "smb2.sharemode.access-sharemode", "smb2.notify.file")...)
+	if err != nil || strings.Count(stdout, "\nsuccess: ") != 10 {
 		nas.lab.t.Errorf("smbtorture: %v\n%s", err, stdout)
 	}
 }
@@ -111,7 +113,6 @@ func checkShareRefusals(nas, _ *machine) {
 	nas.holdfast("share", "add", "new", "--smb", "--write", "ann", "--size", "1GiB", "--dry-run")
 	nas.prints(`^disk\nphotos\n$`, "volume", "list", "-o", "name")
 	nas.refused("share remove", "volume", "delete", "photos", "--dry-run")
-	nas.refused("share remove", "volume", "rollback", "photos", "--to", "monday", "--dry-run")
 	nas.refused("share remove", "volume", "unpublish", "photos", "(share)", "--dry-run")
 }
 

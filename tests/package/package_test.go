@@ -129,3 +129,12 @@ func TestARebootChangesNothing(t *testing.T) {
 		t.Log(must(t, "", nil, "./system.sh", "boot", root, "reboot.sh"))
 	}
 }
+
+func TestSharesReplaceDebiansServersAlsoAfterAReboot(t *testing.T) {
+	root := newSystem(t, "bookworm", pack(t, "1.0"))
+	must(t, "", nil, "./system.sh", "run", root, "/usr/bin/env", "apt-get", "install", "--yes", "--quiet", "--no-install-recommends",
+		"samba", "samba-vfs-modules", "libnss-wrapper", "wsdd", "nfs-ganesha-ceph", "nfs-ganesha-rados-grace")
+	for range 2 { // the servers use fixed ports
+		t.Log(must(t, "", nil, "unshare", "--net", "./system.sh", "boot", root, "shares.sh"))
+	}
+}

@@ -191,7 +191,7 @@ func longParts() []part {
 		{
 			name: "kept",
 			shows: "data of the released versions, opened by today's: clusters, volumes, buckets, plans, OSDs, stacks, mounts, keys, settings, " +
-				"members, clients, backups",
+				"members, clients, backups, shares",
 			minutes: 28, cores: 0.7, needs: []command{buildReleased},
 			run: []command{
 				test("-timeout 1h", "./tests/kept"), test("-timeout 1h -run Released", "./pkg/internal/certificates/certstore", "./tests/uml"),
@@ -327,6 +327,6 @@ const (
 	outageTests     = "EachMachineFails|ColdBoot|SecondFailures|StuckOperation|NewAddress|LongOutage"
 	departureTests  = "OneAtATime|ReplaceTheFirst|TwoMachines|Returns?$|SecondCluster|AfterARescue|RemovedMonitor"
 	upgradeTests    = "Upgrade|ReleasedClusterGrows"
-	keptMemberTests = "TestReleasedMembers"
+	keptMemberTests = "TestReleased(Members|Shares)"
 	variantTests    = "TestBuckets$|TestCeph18$|TestEncrypted$|TestOnTheHostsNetwork$"
 )

@@ -66,6 +66,10 @@ type ShareSpec struct {
 	NFS *ShareNFS `json:"nfs,omitempty"`
 	// +optional
 	Service ShareService `json:"service,omitzero"`
+	// Resources are the requests and limits of the server's pod. By default, it requests 100m of CPU and 512Mi of memory.
+	//
+	// +optional
+	Resources *corev1.ResourceRequirements `json:"resources,omitempty"`
 }
 
 // ShareSMB names the users of a share.
@@ -102,6 +106,11 @@ type ShareSMB struct {
 	//
 	// +optional
 	TimeMachine bool `json:"timeMachine,omitempty"`
+	// PrepareFiles lets the users in write change all files, whoever has created them. All files and folders, also later ones, get an ACL
+	// that lets these users and the file's group read and change them. The default is true for a claim that is empty or already prepared.
+	//
+	// +optional
+	PrepareFiles *bool `json:"prepareFiles,omitempty"`
 }
 
 // ShareNFS names the clients of a share. NFS has no passwords and no encryption.
@@ -181,7 +190,26 @@ type ShareStatus struct {
 	SMB *ShareEndpoint `json:"smb,omitempty"`
 	// +optional
 	NFS *ShareEndpoint `json:"nfs,omitempty"`
+	// Space is Available, NearlyFull or Full. It is missing if the claim's free space is unknown.
+	//
+	// +optional
+	Space ShareSpace `json:"space,omitempty"`
+	// Warnings describes what should be changed, although the share works.
+	//
+	// +optional
+	// +listType=atomic
+	Warnings []string `json:"warnings,omitempty"`
 }
+
+// ShareSpace describes the free space of a shared claim.
+type ShareSpace string
+
+// The values of ShareSpace.
+const (
+	ShareHasSpace   ShareSpace = "Available"
+	ShareNearlyFull ShareSpace = "NearlyFull"
+	ShareFull       ShareSpace = "Full"
+)
 
 // ShareEndpoint is the state of one protocol of a share.
 type ShareEndpoint struct {
@@ -202,4 +230,9 @@ type ShareEndpoint struct {
 	// +optional
 	// +listType=atomic
 	Clients []string `json:"clients,omitempty"`
+	// Limits describes what clients cannot do, such as the locks that they do not share with pods, and the alternatives.
+	//
+	// +optional
+	// +listType=atomic
+	Limits []string `json:"limits,omitempty"`
 }

@@ -36,7 +36,7 @@ func WhyNotReported(c Code, kind Kind) string {
 			MemoryLow:   "each daemon fits its caches to the limit of its container",
 			OSDDiskDead: "the operator does not read the disks; HF-OSD-DOWN names the OSD and its node",
 			OSDDiverged: "a restore of the monitors does not compare the histories of OSDs",
-			VolumeDown:  kubelet, VolumeEvicted: kubelet, VolumeNearFull: kubelet, VolumeFull: kubelet,
+			VolumeDown:  kubelet, VolumeEvicted: kubelet,
 			VolumeWaits:        "the operator does not know which pods share a file; HF-OPS-SLOW reports the waiting requests",
 			VolumeCached:       "the node plugin does not know which other nodes have mounted a volume",
 			VolumeOrphans:      "it is only a note; the metric holdfast_csi_orphans has the number",

@@ -200,18 +200,19 @@ func storageTexts() map[Code]Text {
 			Verify: "Within a minute of `holdfast volume orphans`, `holdfast status` shows no HF-VOLUME-LOST.",
 		},
 		VolumeNearFull: {
-			Meaning:  "The file system of a volume that is mounted on this machine has less than a tenth of its space or inodes left.",
+			Meaning:  "A volume that is shared, or mounted on this machine, has less than a tenth of its space or inodes left.",
 			Impact:   "Programs that write to the volume will get errors when it is full. Other volumes are not affected.",
 			Diagnose: "`holdfast volume list` shows the free space. `du -xsh PATH/*` shows what uses it.",
-			Fix:      "Delete files, or run `holdfast volume expand NAME SIZE`. The volume can stay mounted.",
+			Fix:      "Delete files, or run `holdfast volume expand NAME SIZE`. The volume can stay mounted. For a Share, enlarge its claim.",
 			Verify:   "`holdfast status` no longer names the volume.",
 		},
 		VolumeFull: {
-			Meaning:  "The file system of a volume that is mounted on this machine has no space or no inodes left.",
+			Meaning:  "A volume that is shared, or mounted on this machine, has no space or no inodes left.",
 			Impact:   "Writes to the volume fail with \"No space left on device\" or \"Disk quota exceeded\". Other volumes are not affected.",
 			Diagnose: "`holdfast volume list` shows the free space. `du -xsh PATH/*` shows what uses it.",
-			Fix:      "Delete files, or run `holdfast volume expand NAME SIZE`. Then check the programs whose writes have failed.",
-			Verify:   "`holdfast status` no longer names the volume.",
+			Fix: "Delete files, or run `holdfast volume expand NAME SIZE`; for a Share, enlarge its claim. Then check the programs " +
+				"whose writes have failed.",
+			Verify: "`holdfast status` no longer names the volume.",
 		},
 		AddressLost: {
 			Meaning:  "The machine no longer has the IP address on which the cluster of `holdfast up` listens.",

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/tests/checkout"
 )
 
 const (
@@ -55,6 +56,7 @@ func TestShares(t *testing.T) {
 		{"a tenant shares two claims", f.testCreation},
 		{"users and networks get only their rights", f.testAccess},
 		{"a deleted folder is among the previous versions", f.testVersions},
+		{"SMB users can change a pod's files, and the status has the limits", f.testPods},
 		{"wrong Shares and foreign claims are refused", f.testRefusals},
 		{"a new password and a removed protocol take effect", f.testChanges},
 		{"no confirmed write is lost with a pod or a node", f.testFailures},
@@ -154,6 +156,26 @@ func (f family) testVersions(t *testing.T, system bed) {
 	f.laptop.await(t, "rm -rf /mnt/photos/gone; test ! -e /mnt/photos/gone; "+list)
 	version := regexp.MustCompile(`@GMT\S+`).FindString(f.laptop.run(t, list))
 	f.laptop.run(t, smbclient("bob%secret-of-bob", "get "+version+"/gone/deep/file /mnt/copy")+"; grep old-text /mnt/copy")
+}
+
+func (f family) testPods(t *testing.T, _ bed) {
+	f.apply(t, `{apiVersion: v1, kind: Pod, metadata: {name: writer, namespace: family}, spec: {restartPolicy: Never,
+securityContext: {runAsUser: 999, runAsGroup: 999}, volumes: [{name: v, persistentVolumeClaim: {claimName: photos}}],
+containers: [{name: c, image: "holdfast:dev", volumeMounts: [{name: v, mountPath: /v}],
+command: [sh, -ec, "mkdir -m 700 /v/pod; echo log > /v/pod/10:00.log; chmod 600 /v/pod/*"]}]}}`)
+	f.kubectl(t, "wait", "pod/writer", "--for=jsonpath={.status.phase}=Succeeded", "--timeout=9m")
+	f.kubectl(t, "delete", "pod/writer")
+	f.laptop.await(t, "grep log /mnt/photos/pod/10*00.log; truncate -cs 0 /mnt/photos/pod/10*00.log; rm -r /mnt/photos/pod")
+	photos, media := f.awaitShare(t, "photos", v1alpha1.ReasonWorks), f.awaitShare(t, "media", v1alpha1.ReasonWorks)
+	if !strings.Contains(fmt.Sprint(photos.SMB.Limits), "flock") || photos.Space != v1alpha1.ShareHasSpace || len(photos.Warnings) > 0 {
+		t.Errorf("the status is %+v, with %+v", photos, photos.SMB)
+	}
+	const illegal = "10044"
+	got := f.laptop.run(t, "python3 "+checkout.Path("tests/machines/testdata/nfsclient.py")+" "+mediaAddress+" media delegation")
+	t.Logf("a directory delegation gets the status %s", got)
+	if strings.Contains(got, illegal) != strings.Contains(fmt.Sprint(media.NFS.Limits), "directory_delegations") {
+		t.Errorf("the limits are %q", media.NFS.Limits)
+	}
 }
 
 func (f family) testRefusals(t *testing.T, _ bed) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -59,6 +60,8 @@ type Volume struct {
 	Commands bool `json:"commands,omitempty"`
 	// Claim is zero for a machine's volume.
 	Claim Claim `json:"claim,omitzero"`
+	// Share is nil unless a machine has shared the volume over SMB or NFS.
+	Share *share.Description `json:"share,omitempty"`
 }
 
 // RuleTarget identifies the target of a volume's scheduled backups.

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/url"
@@ -74,6 +75,10 @@ func (b Backup) tags() []string {
 	tags.add(v.Claim.Request != "", tag("claim.request", v.Claim.Request))
 	for _, mode := range v.Claim.AccessModes {
 		tags.add(true, tag("claim.mode", mode))
+	}
+	if v.Share != nil {
+		text, _ := json.Marshal(v.Share) // it has only names, numbers and addresses
+		tags.add(true, tag("share", string(text)))
 	}
 	return tags
 }
@@ -163,6 +168,10 @@ func (v *Volume) readTag(name, value string) {
 		v.Options.BandwidthLimit = number[storage.Bytes](value)
 	case "exclude":
 		v.Options.Exclude = append(v.Options.Exclude, value)
+	case "share":
+		if json.Unmarshal([]byte(value), &v.Share) != nil {
+			v.Share = nil
+		}
 	case "claim.mode":
 		v.Claim.AccessModes = append(v.Claim.AccessModes, value)
 	}

@@ -171,6 +171,9 @@ type Backup struct {
 
 // RestoreRequest restores the newest backup that matches, or with an empty name that of every volume.
 type RestoreRequest struct {
+	// SkipExisting treats an existing volume as a restore of all volumes does.
+	SkipExisting bool `json:"skip_existing,omitempty"`
+
 	Query
 
 	As         string            `json:"as,omitempty"`

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/keylock"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -42,6 +43,8 @@ type Config struct {
 	IsOwnS3 func(ctx context.Context, host, port string) bool
 	// RequireFormat returns an error unless all machines are known to read this format of the state. It may be nil.
 	RequireFormat func(ctx context.Context, format int) error
+	// DescribeShare returns the settings of a volume's SMB or NFS share, or nil. The function may be nil.
+	DescribeShare func(ctx context.Context, volumeID string) (*share.Description, error)
 	// Command returns a command line for advice.
 	Command func(words ...string) string
 	Runner  command.Runner

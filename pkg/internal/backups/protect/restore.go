@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/browse"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -118,10 +119,10 @@ func (x *session) restoreWhole(
 	if err != nil {
 		return err
 	}
-	result.Volume = volume.Name
+	result.Volume, result.Warnings = volume.Name, append(result.Warnings, volumeops.SpaceWarnings(ctx, x.csi, volume)...)
 	exists := func(ctx context.Context) (bool, error) {
 		r, err := x.lookUp(ctx, record.KindVolume, volume.Driver, volume.Name)
-		if result.Skipped = r != nil; r != nil && request.Name != "" {
+		if result.Skipped = r != nil; r != nil && request.Name != "" && !request.SkipExisting {
 			err = fault.New(fault.Exists, "volume %s exists, and a restore overwrites nothing: choose another name with --as", volume.Name)
 		}
 		if result.Skipped {

@@ -13,8 +13,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // backUp backs up a volume, and records the outcome. An interruption is not a failure, because the backup is still due.
@@ -84,6 +86,7 @@ func (x *session) save(
 		Backup: backup.Backup{Scheduled: scheduled, Volume: x.describeVolume(r, v, all.targets)},
 		Policy: func() backup.Policy { return x.currentPolicy(ctx, t, v) },
 	}
+	request.Backup.Volume.Share = x.shareOf(ctx, r)
 	var snapshot csiclient.Snapshot
 	err = x.betweenCommands(ctx, v, func() (err error) {
 		x.say("%s: taking a snapshot", v.Name)
@@ -124,6 +127,18 @@ func (s *Service) describeVolume(r *volumeapi.Record, v volumeState, targets []t
 		volume.Target.Repository = targets[i].Repository
 	}
 	return volume
+}
+
+// shareOf only logs a failure, because the files matter more than the settings of their share.
+func (x *session) shareOf(ctx context.Context, r *volumeapi.Record) *share.Description {
+	if x.DescribeShare == nil || r.Driver != storage.CephFS {
+		return nil
+	}
+	d, err := x.DescribeShare(ctx, r.ID)
+	if err != nil {
+		x.Log.Warn("the backup will lack the settings of the volume's share", obs.KeyVolume, r.Name, obs.KeyError, err)
+	}
+	return d
 }
 
 // currentPolicy keeps all backups if the state cannot be read.

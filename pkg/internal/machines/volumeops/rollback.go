@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
@@ -24,11 +25,27 @@ func (o Volumes) CheckRollback(ctx context.Context, v csiclient.Volume, snapshot
 		return s, fault.New(fault.Invalid, "snapshot %s was not taken of volume %s: `%s volume clone --from-snapshot %s NEW-VOLUME` creates a "+
 			"volume from it", s.Name, v.Name, o.Command, shell.Quote(s.Name))
 	}
+	if len(o.sharesOf(ctx, v)) > 0 {
+		v.Nodes = slices.DeleteFunc(slices.Clone(v.Nodes), func(node string) bool { return node == share.Node })
+	}
 	return s, o.requireUnused(ctx, v, slices.Concat(v.Mounts, v.Missing))
 }
 
-// RollBack returns when the volume has the snapshot's content. An interrupted call can be repeated.
+// RollBack returns when the volume has the snapshot's content. It pauses the volume's share meanwhile. An interrupted call can be repeated.
 func (o Volumes) RollBack(
+	ctx context.Context, v csiclient.Volume, s Snapshot, progress func(string),
+) (result volumeapi.RolledBack, warnings []string, err error) {
+	if endpoints := o.sharesOf(ctx, v); len(endpoints) > 0 {
+		resume, err := o.pause(ctx, endpoints[0].Name, progress)
+		defer func() { warnings = append(warnings, resume()...) }()
+		if err != nil {
+			return result, nil, err
+		}
+	}
+	return o.rollBackUnused(ctx, v, s, progress)
+}
+
+func (o Volumes) rollBackUnused(
 	ctx context.Context, v csiclient.Volume, s Snapshot, progress func(string),
 ) (result volumeapi.RolledBack, warnings []string, _ error) {
 	secrets, err := o.Client.Secrets("")

@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -29,6 +30,8 @@ type Volumes struct {
 	Client *csiclient.Client
 	// Command is the start of the command lines in messages, such as "holdfast --data-dir /srv/c".
 	Command string
+	// Supervisor reaches the supervisor, for the volumes' shares. It may be nil.
+	Supervisor *http.Client
 }
 
 // TypeOf returns the value of --type for a driver.

@@ -28,6 +28,7 @@ func parseSpec(s *v1alpha1.Share) (share.Share, error) {
 		wanted.SMB = &share.SMBAccess{ // an empty list becomes nil, as in the stored state
 			Write: slices.Sorted(slices.Values(smb.Write)), Read: slices.Sorted(slices.Values(smb.Read)), TimeMachine: smb.TimeMachine,
 		}
+		wanted.Prepare = smb.PrepareFiles
 		for _, name := range wanted.SMB.Users() {
 			if err := share.CheckUserName(name); err != nil {
 				return wanted, newProblem(v1alpha1.ReasonInvalidSpec, "spec.smb: %v", err)

@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareserver"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -44,15 +45,17 @@ type bed struct {
 	users map[string]bool
 	key   client.ObjectKey
 
-	specs     map[string]shareserver.Spec // the last one, by the pod's address
-	isSilent  bool                        // the servers do not respond
-	callsLeft int                         // at 0, the operator's changes fail
+	specs        map[string]shareserver.Spec // the last one, by the pod's address
+	isSilent     bool                        // the servers do not respond
+	space        *csiclient.Space            // nil while the servers do not reach the volume
+	isCephFSDown bool
+	callsLeft    int // at 0, the operator's changes fail
 }
 
 func newBed(t *testing.T, change func(*corev1.PersistentVolumeClaim, *corev1.PersistentVolume)) *bed {
 	b := &bed{
 		T: t, ceph: cephtest.NewFake(), users: map[string]bool{}, key: client.ObjectKey{Namespace: "family", Name: "photos"},
-		specs: map[string]shareserver.Spec{}, callsLeft: -1,
+		specs: map[string]shareserver.Spec{}, callsLeft: -1, space: &csiclient.Space{Total: storage.GiB, Free: storage.GiB},
 	}
 	named, scheme := metav1.ObjectMeta{Namespace: b.key.Namespace, Name: b.key.Name, UID: "1"}, runtime.NewScheme()
 	b.must(errors.Join(corev1.AddToScheme(scheme), appsv1.AddToScheme(scheme), storagev1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)))
@@ -91,7 +94,7 @@ func (b *bed) step(call func() error) error {
 }
 
 func (b *bed) restart() {
-	admin := adminModel{b.ceph.Connect(), b.users}
+	admin := adminModel{b.ceph.Connect(), b.users, &b.isCephFSDown}
 	cluster := Cluster{
 		Objects: pods.Cluster{Namespace: "system", Name: "ceph"},
 		Connect: func(context.Context) (ceph.Cluster, error) { return admin, b.step(func() error { return nil }) },
@@ -106,6 +109,7 @@ func (b *bed) restart() {
 	}
 	b.callsLeft, b.Controller = -1, &Controller{
 		Namespace: "system", Log: slog.New(slog.DiscardHandler), Emit: func(context.Context, *v1alpha1.Share, *v1alpha1.Share) {},
+		Warn:        func(context.Context, *corev1.PersistentVolumeClaim, string, string) {},
 		FindCluster: func(context.Context) (Cluster, error) { return cluster, nil },
 		Apply: func(ctx context.Context, object client.Object) error {
 			if service, ok := object.(*corev1.Service); ok {
@@ -126,7 +130,7 @@ func (b *bed) restart() {
 
 // addPod creates a pod that stays after its deletion, as on a dead node.
 func (b *bed) addPod(address string) *corev1.Pod {
-	pod := &corev1.Pod{Status: corev1.PodStatus{PodIP: address}, ObjectMeta: metav1.ObjectMeta{
+	pod := &corev1.Pod{Spec: corev1.PodSpec{NodeName: "n"}, Status: corev1.PodStatus{PodIP: address}, ObjectMeta: metav1.ObjectMeta{
 		Namespace: "system", Name: address, UID: types.UID(address), Finalizers: []string{"node"},
 		Labels: map[string]string{pods.LabelShare: string(serverOf(b.key))},
 	}}
@@ -199,6 +203,9 @@ func (s serverModel) RoundTrip(r *http.Request) (*http.Response, error) {
 		if slices.Contains(spec.Recorded, own) {
 			report.Status = map[share.Protocol]map[share.ID]share.Status{share.SMB: {spec.LastID: {State: share.Available}}}
 		}
+		if s.bed.space != nil {
+			report.Space = map[share.ID]csiclient.Space{spec.LastID: *s.bed.space}
+		}
 		return report, spec.Check()
 	})
 	err := s.bed.step(func() error { mux.ServeHTTP(response, r); return nil })
@@ -208,7 +215,8 @@ func (s serverModel) RoundTrip(r *http.Request) (*http.Response, error) {
 // adminModel adds Ceph's users, and one subvolume.
 type adminModel struct {
 	ceph.Cluster
-	users map[string]bool
+	users        map[string]bool
+	isCephFSDown *bool
 }
 
 func (a adminModel) Mon(_ context.Context, cmd map[string]any, _ []byte) ([]byte, error) {
@@ -225,13 +233,19 @@ func (a adminModel) Mon(_ context.Context, cmd map[string]any, _ []byte) ([]byte
 	return []byte(`{"key": "key"}`), nil
 }
 
-func (adminModel) Subvolumes(_, group string) ceph.Subvolumes { return subvolumesModel{group: group} }
+func (a adminModel) Subvolumes(_, group string) ceph.Subvolumes {
+	return subvolumesModel{group: group, isDown: *a.isCephFSDown}
+}
 
 type subvolumesModel struct {
 	ceph.Subvolumes
-	group string
+	group  string
+	isDown bool
 }
 
 func (s subvolumesModel) Info(_ context.Context, name string) (ceph.SubvolumeInfo, error) {
+	if s.isDown {
+		return ceph.SubvolumeInfo{}, context.DeadlineExceeded
+	}
 	return ceph.SubvolumeInfo{Path: "/volumes/" + s.group + "/" + name + "/2"}, nil
 }

@@ -77,12 +77,16 @@ type Controller struct {
 	Apply func(context.Context, client.Object) error
 	// Emit creates the Events for a new status.
 	Emit func(ctx context.Context, before, after *v1alpha1.Share)
+	// Warn creates an Event about a claim.
+	Warn func(ctx context.Context, claim *corev1.PersistentVolumeClaim, reason, message string)
 
-	watched atomic.Pointer[cache.Cache]
-	isOff   atomic.Bool
+	watched      atomic.Pointer[cache.Cache]
+	isOff        atomic.Bool
+	podAddresses podAddresses
 
 	mu       sync.Mutex
-	sessions map[client.ObjectKey]*session // by claim
+	sessions map[client.ObjectKey]*session  // by claim
+	warned   map[client.ObjectKey]time.Time // when a claim got the last Event about its delayed release
 }
 
 // Run waits until the cluster has the CRD and the operator may read it, and then reconciles until ctx is done.
@@ -165,7 +169,9 @@ func (c *Controller) reconcile(ctx context.Context, claim client.ObjectKey) (nex
 	}
 	p := pass{Controller: c, claim: claim, server: serverOf(claim)}
 	if shares = slices.DeleteFunc(shares, func(s v1alpha1.Share) bool { return s.Spec.ClaimName != claim.Name }); len(shares) == 0 {
-		return 0, p.remove(limited)
+		err := p.remove(limited)
+		p.explainDelay(ctx, err)
+		return 0, err
 	}
 	p.failure = p.serve(limited, &shares[0])
 	err = c.writeStatus(ctx, &shares[0], p.outcome)
@@ -181,7 +187,8 @@ func (c *Controller) reconcile(ctx context.Context, claim client.ObjectKey) (nex
 
 type session struct {
 	sharestore.Session
-	silence shareserver.Streak
+	silence   shareserver.Streak
+	isolation shareserver.Streak // the server does not reach its volume
 }
 
 // session may be used without the lock, because only one reconcile of a claim runs at a time.

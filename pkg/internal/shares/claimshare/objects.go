@@ -115,13 +115,24 @@ func defaultSources(s share.Share, isIPv6 bool) (list []string) {
 }
 
 // ensureDeployment lets the Service own the other objects, because the operator may not delete Secrets.
-func (p *pass) ensureDeployment(ctx context.Context) error {
+func (p *pass) ensureDeployment(ctx context.Context, resources *corev1.ResourceRequirements, avoid string) error {
 	objects := p.cluster.Objects
 	objects.Owner = metav1.OwnerReference{APIVersion: "v1", Kind: "Service", Name: p.service.Name, UID: p.service.UID}
 	if err := p.cluster.EnsureCertificate(ctx, objects, p.identity()); err != nil {
 		return err
 	}
-	return p.Apply(ctx, objects.ShareDeployment(p.key().Name, string(p.server)))
+	deployment := objects.ShareDeployment(p.key().Name, string(p.server))
+	pod := &deployment.Spec.Template.Spec
+	if resources != nil {
+		pod.Containers[0].Resources = *resources
+		pods.AddDefaultRequests(pod)
+	}
+	avoidNode(pod, avoid)
+	err := p.Apply(ctx, deployment)
+	if apierrors.IsInvalid(err) && resources != nil { // a failover must not wait for a correction
+		return cmp.Or(p.ensureDeployment(ctx, nil, avoid), newProblem(v1alpha1.ReasonInvalidSpec, "spec.resources: %v", err))
+	}
+	return err
 }
 
 func (p *pass) listPods(ctx context.Context) ([]corev1.Pod, error) {

@@ -27,6 +27,7 @@ func (c *Controller) ForPage(ctx context.Context) (shown []overview.Share, _ err
 		add := func(e shareapi.Endpoint, status *v1alpha1.ShareEndpoint) {
 			e.Name, e.Volume, e.State = s.Name, s.Namespace+"/"+s.Spec.ClaimName, share.Unknown
 			if status != nil {
+				e.Limits = status.Limits
 				if e.State = share.State(status.State); status.ClientCount != nil {
 					e.Clients = append([]string{}, status.Clients...)
 				}
@@ -34,8 +35,11 @@ func (c *Controller) ForPage(ctx context.Context) (shown []overview.Share, _ err
 					e.State = share.Unavailable
 				}
 			}
+			describe := "run `kubectl " + shell.Join("-n", s.Namespace, "describe", "shares.holdfast.io", s.Name) + "`"
 			if !meta.IsStatusConditionTrue(s.Status.Conditions, v1alpha1.Ready) {
-				e.Reason = "it is not ready: run `kubectl " + shell.Join("-n", s.Namespace, "describe", "shares.holdfast.io", s.Name) + "`"
+				e.Reason = "it is not ready: " + describe
+			} else if len(s.Status.Warnings) > 0 {
+				e.Warnings = []string{"it has a warning: " + describe}
 			}
 			shown = append(shown, overview.Share{Endpoint: e, Namespace: s.Namespace, Host: s.Status.Address})
 		}

@@ -77,7 +77,7 @@ func (p *pass) serve(ctx context.Context, s *v1alpha1.Share) (err error) {
 	if err := p.patchFinalizer(ctx, claim, controllerutil.AddFinalizer); err != nil {
 		return err
 	}
-	p.flaw = cmp.Or(p.flaw, p.ensureDeployment(ctx))
+	p.flaw = cmp.Or(p.flaw, p.ensureDeployment(ctx, s.Spec.Resources, now.Avoid))
 	pod, err := p.choosePod(ctx, now.Holder)
 	if err != nil {
 		return err
@@ -95,7 +95,9 @@ func (p *pass) serve(ctx context.Context, s *v1alpha1.Share) (err error) {
 	if err != nil {
 		return err
 	}
-	return p.call(ctx, pod, now, hashes)
+	err = p.call(ctx, pod, now, hashes)
+	p.warnings = append(p.warnings, p.findWarnings(ctx, wanted)...)
+	return cmp.Or(p.moveIfIsolated(ctx, source, now), err)
 }
 
 // chooseShare returns the share of the spec, or the stored one if the spec is invalid.
@@ -149,7 +151,14 @@ func (p *pass) call(ctx context.Context, pod *corev1.Pod, now sharestore.State, 
 	connected, _ := shareserver.ListClients.Call(ctx, server, peer.None{}) // they are shown as unknown
 	p.endpoints, p.notes, p.isLoading = map[share.Protocol]share.Status{}, append(p.notes, report.Notes...), report.Revision != now.Revision
 	for _, protocol := range now.Protocols() {
-		p.endpoints[protocol] = report.StatusOf(now.Shares[0].ID, protocol, connected)
+		status := report.StatusOf(now.Shares[0].ID, protocol, connected)
+		p.endpoints[protocol], p.warnings = status, append(p.warnings, status.Warnings...)
+		if status.IsUnprepared {
+			p.warnings = append(p.warnings, unpreparedWarning)
+		}
+	}
+	if space, isKnown := report.Space[now.Shares[0].ID]; isKnown {
+		p.space = spaceOf(space)
 	}
 	return nil
 }
@@ -194,4 +203,26 @@ func (p *pass) remove(ctx context.Context) error {
 		return fmt.Errorf("release the claim: %w", err)
 	}
 	return p.deleteOwn(ctx, &corev1.Service{})
+}
+
+// explainDelay tells the owner of a claim why it is not released, because no Share is left that could show it.
+func (p *pass) explainDelay(ctx context.Context, cause error) {
+	p.mu.Lock()
+	if p.warned == nil {
+		p.warned = map[client.ObjectKey]time.Time{}
+	}
+	isDue := cause != nil && !errors.Is(cause, errStopping) && time.Since(p.warned[p.claim]) > 10*time.Minute
+	if isDue {
+		p.warned[p.claim] = time.Now()
+	} else if cause == nil {
+		delete(p.warned, p.claim)
+	}
+	p.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, idleInterval)
+	defer cancel()
+	var claim corev1.PersistentVolumeClaim
+	if isDue && p.API.Get(ctx, p.claim, &claim) == nil && controllerutil.ContainsFinalizer(&claim, claimFinalizer) {
+		p.Warn(ctx, &claim, "ShareNotReleased", "the claim cannot be deleted until the server of its former Share is fenced, which needs "+
+			"a working Ceph cluster; the operator keeps trying: "+cause.Error())
+	}
 }

@@ -41,9 +41,11 @@ func reasonOf(err error) string {
 
 // outcome is the result of a pass.
 type outcome struct {
-	failure error // why the server was not configured
-	flaw    error // why a part of the spec does not apply
-	notes   []string
+	failure  error // why the server was not configured
+	flaw     error // why a part of the spec does not apply
+	notes    []string
+	warnings []string
+	space    v1alpha1.ShareSpace
 
 	service   *corev1.Service
 	node      string
@@ -108,7 +110,7 @@ const maxClients, maxMessage = 50, 1500
 
 func (o outcome) endpoint(p share.Protocol, name string) *v1alpha1.ShareEndpoint {
 	status, host := o.statusOf(p), o.address()
-	e := &v1alpha1.ShareEndpoint{State: string(status.State), Reason: status.Reason}
+	e := &v1alpha1.ShareEndpoint{State: string(status.State), Reason: status.Reason, Limits: status.Limits}
 	if status.Clients != nil {
 		e.ClientCount, e.Clients = new(len(status.Clients)), status.Clients[:min(len(status.Clients), maxClients)]
 	}
@@ -124,7 +126,11 @@ func (o outcome) endpoint(p share.Protocol, name string) *v1alpha1.ShareEndpoint
 
 func (c *Controller) writeStatus(ctx context.Context, before *v1alpha1.Share, o outcome) error {
 	s := before.DeepCopy()
-	if s.Status = (v1alpha1.ShareStatus{Conditions: s.Status.Conditions, Address: o.address(), Node: o.node}); o.service != nil {
+	if o.space == v1alpha1.ShareFull || o.space == v1alpha1.ShareNearlyFull {
+		o.warnings = append(o.warnings, "the claim is full or nearly full: delete files, or request more storage in the claim")
+	}
+	s.Status = v1alpha1.ShareStatus{Conditions: s.Status.Conditions, Address: o.address(), Node: o.node, Space: o.space, Warnings: o.warnings}
+	if o.service != nil {
 		s.Status.Server = o.service.Name
 	}
 	if s.Spec.SMB != nil {
@@ -142,7 +148,7 @@ func (c *Controller) writeStatus(ctx context.Context, before *v1alpha1.Share, o 
 	if err := o.whyNotReady(); err != nil {
 		ready.Status, ready.Reason, o.notes = metav1.ConditionFalse, reasonOf(err), slices.Insert(o.notes, 0, err.Error())
 	}
-	ready.Message = fmt.Sprintf("%.*s", maxMessage, strings.Join(o.notes, "; "))
+	ready.Message = fmt.Sprintf("%.*s", maxMessage, strings.Join(append(o.notes, o.warnings...), "; "))
 	meta.SetStatusCondition(&s.Status.Conditions, ready)
 	s.Status.ObservedGeneration = progress.Set(&s.Status.Conditions, before.Status.Conditions, nil)
 	if equality.Semantic.DeepEqual(before, s) {
@@ -155,8 +161,8 @@ func (c *Controller) writeStatus(ctx context.Context, before *v1alpha1.Share, o 
 	return nil
 }
 
-// Checks returns a health check if clients cannot reach a Share. It contains only names, because tenants influence the messages. A nil
-// Controller has none.
+// Checks returns the health checks for Shares that are full, or that clients cannot reach. They contain only names, because tenants
+// influence the messages. A nil Controller has none.
 func (c *Controller) Checks(ctx context.Context) ([]localapi.Check, error) {
 	if c == nil || c.isOff.Load() {
 		return nil, nil
@@ -170,17 +176,26 @@ func (c *Controller) Checks(ctx context.Context) ([]localapi.Check, error) {
 	isDown := func(e *v1alpha1.ShareEndpoint) bool {
 		return e != nil && (e.Path == "" || !share.Status{State: share.State(e.State)}.Responds())
 	}
-	var names []string
+	names := map[codes.Code][]string{}
 	for _, s := range list {
+		name := s.Namespace + "/" + s.Name
 		if isDown(s.Status.SMB) || isDown(s.Status.NFS) {
-			names = append(names, s.Namespace+"/"+s.Name)
+			names[codes.ShareDown] = append(names[codes.ShareDown], name)
+		}
+		switch s.Status.Space {
+		case v1alpha1.ShareFull:
+			names[codes.VolumeFull] = append(names[codes.VolumeFull], name)
+		case v1alpha1.ShareNearlyFull:
+			names[codes.VolumeNearFull] = append(names[codes.VolumeNearFull], name)
 		}
 	}
-	if len(names) == 0 {
-		return nil, nil
+	states := map[codes.Code]string{codes.ShareDown: "not available", codes.VolumeFull: "full", codes.VolumeNearFull: "nearly full"}
+	var checks []localapi.Check
+	for _, code := range slices.Sorted(maps.Keys(names)) {
+		checks = append(checks, localapi.Check{
+			Code: string(code), Severity: localapi.HealthWarn, Message: "a Share is " + states[code] + ": " + plural.List(names[code], 5),
+			Action: "to see the cause, run `kubectl get shares.holdfast.io --all-namespaces`",
+		})
 	}
-	return []localapi.Check{{
-		Code: string(codes.ShareDown), Severity: localapi.HealthWarn, Message: "a Share is not available: " + plural.List(names, 5),
-		Action: "to see the cause, run `kubectl get shares.holdfast.io --all-namespaces`",
-	}}, nil
+	return checks, nil
 }

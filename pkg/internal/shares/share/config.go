@@ -5,7 +5,6 @@ import (
 	"math"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
@@ -21,6 +20,8 @@ type Config struct {
 	Address netip.Prefix `json:"address,omitzero"`
 	Shares  []Share      `json:"shares,omitempty"`
 	Users   []User       `json:"users,omitempty"`
+	Groups  []UserGroup  `json:"groups,omitempty"`
+	Paused  []Pause      `json:"paused,omitempty"`
 	LastID  ID           `json:"last_id,omitempty"`
 	LastUID int          `json:"last_uid,omitempty"` // a new user must not own the files of a removed one
 }
@@ -33,12 +34,17 @@ func (c *Config) Check() (err error) {
 			err = fault.New(fault.Invalid, "the ID %d of user %q is out of range", u.UID, u.Name)
 		}
 	}
-	for _, s := range c.Shares {
+	for _, g := range c.Groups {
+		err = cmp.Or(err, c.checkGroup(g))
+	}
+	all := slices.Clone(c.Shares)
+	for _, p := range c.Paused {
+		all = append(all, p.Share)
+	}
+	for _, s := range all {
 		err = cmp.Or(err, s.check())
-		for _, name := range cmp.Or(s.SMB, &SMBAccess{}).Users() {
-			if c.User(name) == nil {
-				err = cmp.Or(err, fault.New(fault.NotFound, "user %q does not exist: run `holdfast share user add %s` first", name, shell.Quote(name)))
-			}
+		for _, entry := range cmp.Or(s.SMB, &SMBAccess{}).Users() {
+			err = cmp.Or(err, c.checkExists(entry))
 		}
 	}
 	return err
@@ -46,7 +52,7 @@ func (c *Config) Check() (err error) {
 
 // Share returns the share with a name in any case, or nil.
 func (c *Config) Share(name string) *Share {
-	if i := slices.IndexFunc(c.Shares, func(s Share) bool { return strings.EqualFold(s.Name, name) }); i >= 0 {
+	if i := slices.IndexFunc(c.Shares, func(s Share) bool { return s.IsNamed(name) }); i >= 0 {
 		return &c.Shares[i]
 	}
 	return nil
@@ -81,6 +87,13 @@ func (c *Config) Protocols() []Protocol {
 // Put adds a share. For an existing one, it replaces the settings of the protocols that s has. After an error, c must be discarded.
 func (c *Config) Put(s Share) error {
 	if err := s.checkRequest(); err != nil {
+		return err
+	}
+	return c.store(s)
+}
+
+func (c *Config) store(s Share) error {
+	if err := c.checkNotPaused(s); err != nil {
 		return err
 	}
 	switch old, other := c.Share(s.Name), c.ShareOf(s.Volume.ID); {
@@ -128,11 +141,11 @@ func (c *Config) AddUser(name string) error {
 	return CheckUserName(name)
 }
 
-// RemoveUser removes a user, also from all shares.
+// RemoveUser removes a user, also from all groups and shares.
 func (c *Config) RemoveUser(name string) {
 	c.Users = slices.DeleteFunc(c.Users, func(u User) bool { return u.Name == name })
-	isUser := func(other string) bool { return other == name }
-	for _, s := range c.With(SMB) {
-		s.SMB.Write, s.SMB.Read = slices.DeleteFunc(s.SMB.Write, isUser), slices.DeleteFunc(s.SMB.Read, isUser)
+	for i, g := range c.Groups {
+		c.Groups[i].Members = without(g.Members, name)
 	}
+	c.revokeEverywhere(name)
 }

@@ -48,6 +48,9 @@ type Share struct {
 	Volume Volume     `json:"volume"`
 	SMB    *SMBAccess `json:"smb,omitempty"`
 	NFS    *NFSAccess `json:"nfs,omitempty"`
+	// Prepare chooses whether the server lets the SMB writers change all files, by changing their ACLs. If it is nil, the server does so for a
+	// volume that is empty, or whose top directory is already prepared.
+	Prepare *bool `json:"prepare,omitempty"`
 }
 
 // Volume locates a share's files.
@@ -56,9 +59,11 @@ type Volume struct {
 	Name       string `json:"name"`
 	Filesystem string `json:"filesystem"`
 	Path       string `json:"path"`
+	// Earlier names the subvolumes, in the same group, that have the snapshots from before the volume's rollbacks.
+	Earlier []string `json:"earlier,omitempty"`
 }
 
-// SMBAccess names the users of a share.
+// SMBAccess names the users of a share, and its groups with GroupMark.
 type SMBAccess struct {
 	Write       []string `json:"write,omitempty"`
 	Read        []string `json:"read,omitempty"`
@@ -94,12 +99,16 @@ func (s Share) Protocols() (list []Protocol) {
 	return list
 }
 
+// IsNamed ignores the case, as SMB does.
+func (s Share) IsNamed(name string) bool { return strings.EqualFold(s.Name, name) }
+
 // IsLeaving reports whether the share is being removed.
 func (s Share) IsLeaving() bool { return s.SMB == nil && s.NFS == nil }
 
 var (
 	shareName = regexp.MustCompile(`^[\pL\pN]([\pL\pM\pN._-]{0,38}[\pL\pM\pN])?$`)
 	cephPath  = regexp.MustCompile(`^(/[\w.-]+)+$`)
+	subvolume = regexp.MustCompile(`^[\w-]+$`)
 )
 
 // CheckName returns fault.Invalid unless a share may have the name.
@@ -120,6 +129,8 @@ func (s Share) check() error {
 	case !cephPath.MatchString(s.Volume.Path) || !cephPath.MatchString("/"+s.Volume.Filesystem):
 		return fault.New(fault.Invalid, "volume %q cannot be shared, because its path %q or its file system %q has special characters",
 			s.Volume.Name, s.Volume.Path, s.Volume.Filesystem)
+	case slices.ContainsFunc(s.Volume.Earlier, func(name string) bool { return !subvolume.MatchString(name) }):
+		return fault.New(fault.Invalid, "%q are not the names of subvolumes", s.Volume.Earlier)
 	case s.NFS != nil && (len(s.NFS.Allow) == 0 || slices.ContainsFunc(s.NFS.Allow, func(p netip.Prefix) bool { return !p.IsValid() })):
 		return fault.New(fault.Invalid, "an NFS share needs the networks that may use it, such as --allow 192.168.1.0/24")
 	case s.SMB != nil && s.NFS != nil && len(s.SMB.Write) > 0 && !s.NFS.ReadOnly:

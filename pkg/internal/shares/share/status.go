@@ -19,6 +19,11 @@ type Status struct {
 	// Clients are "USER@ADDRESS" for SMB. For NFS they are the connected machines that may use the share, because a client has one
 	// connection for all exports. They are nil if unknown.
 	Clients []string `json:"clients"`
+	// Limits describes what clients cannot do, with the alternatives. Warnings describes what the administrator should change.
+	Limits   []string `json:"limits,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
+	// IsUnprepared is true if the SMB writers may be unable to change some files, and Share.Prepare is undecided.
+	IsUnprepared bool `json:"is_unprepared,omitempty"`
 }
 
 // Responds reports whether the share's server responds.

@@ -33,6 +33,8 @@ var (
 	ntHash   = regexp.MustCompile(`^[0-9A-F]{32}$`)
 )
 
+const nameRule = "use up to 32 of the characters a-z 0-9 . _ -, and start with a letter"
+
 // CheckUserName returns fault.Invalid unless a user may have the name.
 func CheckUserName(name string) error {
 	// Samba resolves the names of Windows' built-in groups before those of users, and would admit all their members.
@@ -43,7 +45,7 @@ func CheckUserName(name string) error {
 	}
 	switch {
 	case !userName.MatchString(name):
-		return fault.New(fault.Invalid, "%q cannot name a user: use up to 32 of the characters a-z 0-9 . _ -, and start with a letter", name)
+		return fault.New(fault.Invalid, "%q cannot name a user: "+nameRule, name)
 	case slices.Contains(reserved, name):
 		return fault.New(fault.Invalid, "the name %q has a special meaning for Samba: choose another one", name)
 	}

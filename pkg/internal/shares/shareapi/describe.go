@@ -3,6 +3,7 @@ package shareapi
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -60,9 +61,18 @@ func (e Endpoint) Connection(host string) Connection {
 	return Connection{
 		Windows: strings.ReplaceAll(path, "/", `\`), MacOS: "smb:" + path,
 		Linux: fmt.Sprintf("sudo mount --mkdir -t cifs -o username=%s,uid=$(id -u),seal,hard,iocharset=utf8 %s",
-			shell.Quote(cmp.Or(append(e.SMB.Users(), "USER")...)), shell.Join(path, point)),
+			shell.Quote(e.login()), shell.Join(path, point)),
 	}
 }
+
+func (e Endpoint) login() string {
+	users := slices.DeleteFunc(e.SMB.Users(), func(entry string) bool { return strings.HasPrefix(entry, share.GroupMark) })
+	return cmp.Or(e.Login, cmp.Or(users...), "USER")
+}
+
+// PrepareEffect describes what the call Prepare does.
+const PrepareEffect = "all files and folders, also later ones, get an ACL that lets the share's users and the file's group read and " +
+	"change them. Owners and groups stay; programs that insist on private files, such as PostgreSQL and ssh, stop working on this volume"
 
 // RequireAvailable returns an error unless all shares respond, with their current settings. command is the start of a command line.
 func (o Overview) RequireAvailable(command string) error {

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
@@ -13,14 +14,69 @@ import (
 
 // The calls. A change returns once the servers have applied it, or after a time limit, with the status at that time.
 const (
-	List        peer.Method[peer.None, Overview]       = "/v1/shares/list"
-	Add         peer.Method[AddRequest, Overview]      = "/v1/shares/add"
-	Remove      peer.Method[RemoveRequest, Overview]   = "/v1/shares/remove"
-	SetAddress  peer.Method[AddressRequest, Overview]  = "/v1/shares/address"
-	ListUsers   peer.Method[peer.None, []User]         = "/v1/shares/users/list"
-	SetPassword peer.Method[PasswordRequest, Overview] = "/v1/shares/users/password" //nolint:gosec // a path
-	RemoveUser  peer.Method[UserRequest, Overview]     = "/v1/shares/users/remove"
+	List         peer.Method[peer.None, Overview]       = "/v1/shares/list"
+	Add          peer.Method[AddRequest, Overview]      = "/v1/shares/add"
+	Remove       peer.Method[RemoveRequest, Overview]   = "/v1/shares/remove"
+	SetAddress   peer.Method[AddressRequest, Overview]  = "/v1/shares/address"
+	ListUsers    peer.Method[peer.None, []User]         = "/v1/shares/users/list"
+	SetPassword  peer.Method[PasswordRequest, Overview] = "/v1/shares/users/password" //nolint:gosec // a path
+	RemoveUser   peer.Method[UserRequest, Overview]     = "/v1/shares/users/remove"
+	ListGroups   peer.Method[peer.None, []Group]        = "/v1/shares/groups/list"
+	ChangeGroup  peer.Method[GroupRequest, Overview]    = "/v1/shares/groups/change"
+	ChangeRights peer.Method[RightsRequest, Overview]   = "/v1/shares/rights"
+	Prepare      peer.Method[PrepareRequest, Overview]  = "/v1/shares/prepare"
+	Restore      peer.Method[RestoreRequest, Overview]  = "/v1/shares/restore"
+	// Pause disconnects a share's clients and releases its volume. The share returns with Resume, or if no Pause has come for PauseLimit.
+	Pause  peer.Method[PauseRequest, Overview] = "/v1/shares/pause"
+	Resume peer.Method[PauseRequest, Overview] = "/v1/shares/resume"
 )
+
+// PauseLimit is how long a share stays paused after its command was killed.
+const PauseLimit = time.Minute
+
+// PauseRequest names a share.
+type PauseRequest struct {
+	Name      string `json:"name"`
+	IsRenewal bool   `json:"is_renewal,omitempty"` // it starts no pause
+}
+
+// GroupRequest adds users to a group, which it creates if necessary. With Remove, it removes the users, or without any the group.
+type GroupRequest struct {
+	Name    string   `json:"name"`
+	Users   []string `json:"users,omitempty"`
+	Remove  bool     `json:"remove,omitempty"`
+	Replace bool     `json:"replace,omitempty"` // the users become the only members
+	DryRun  bool     `json:"dry_run,omitempty"`
+}
+
+// Group is a group with the names of its shares.
+type Group struct {
+	share.UserGroup
+	Write []string `json:"write"`
+	Read  []string `json:"read"`
+}
+
+// RightsRequest either grants or revokes the rights of some users and groups to an SMB share. All others keep theirs.
+type RightsRequest struct {
+	Name   string   `json:"name"`
+	Write  []string `json:"write,omitempty"`
+	Read   []string `json:"read,omitempty"`
+	Revoke []string `json:"revoke,omitempty"`
+	DryRun bool     `json:"dry_run,omitempty"`
+}
+
+// PrepareRequest sets share.Share.Prepare.
+type PrepareRequest struct {
+	Name   string `json:"name"`
+	Stop   bool   `json:"stop,omitempty"`
+	DryRun bool   `json:"dry_run,omitempty"`
+}
+
+// RestoreRequest shares a restored volume as its backup describes.
+type RestoreRequest struct {
+	Volume string            `json:"volume"`
+	Share  share.Description `json:"share"`
+}
 
 // AddRequest adds a share, or replaces the settings of some of its protocols.
 type AddRequest struct {
@@ -30,6 +86,8 @@ type AddRequest struct {
 	SMB    *share.SMBAccess `json:"smb,omitempty"`
 	NFS    *share.NFSAccess `json:"nfs,omitempty"`
 	DryRun bool             `json:"dry_run,omitempty"`
+	// IgnorePorts lets a dry run pass although another server has a port, because the command would stop that one.
+	IgnorePorts bool `json:"ignore_ports,omitempty"`
 }
 
 // RemoveRequest removes a share, or only one of its protocols.
@@ -81,6 +139,8 @@ type Overview struct {
 	IsCurrent bool       `json:"is_current"`
 	Shares    []Endpoint `json:"shares"`
 	Notes     []string   `json:"notes,omitempty"`
+	// Warnings describes the harm of a change. A dry run has those that need a confirmation.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Endpoint is one protocol of a share.
@@ -90,6 +150,8 @@ type Endpoint struct {
 	Protocol share.Protocol   `json:"protocol"`
 	SMB      *share.SMBAccess `json:"smb,omitempty"`
 	NFS      *share.NFSAccess `json:"nfs,omitempty"`
+	// Login is one of the SMB users, for the examples.
+	Login string `json:"login,omitempty"`
 	share.Status
 }
 
@@ -98,4 +160,9 @@ func (o Overview) Of(name string, p share.Protocol) []Endpoint {
 	return slices.DeleteFunc(slices.Clone(o.Shares), func(e Endpoint) bool {
 		return name != "" && !strings.EqualFold(e.Name, name) || p != "" && e.Protocol != p
 	})
+}
+
+// OfVolume returns the endpoints of a volume's share.
+func (o Overview) OfVolume(name string) []Endpoint {
+	return slices.DeleteFunc(slices.Clone(o.Shares), func(e Endpoint) bool { return e.Volume != name })
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -45,12 +46,19 @@ objecter timeout = 2
 objecter tick interval = 2
 `
 
+// exportOptions turn the cache of NFS-Ganesha's clients off, as version 6 does itself. When a pool is full or a client is evicted,
+// libcephfs drops the cached writes, and version 4 then confirms the next COMMIT.
+const exportOptions = "[%s]\nclient oc = false\n"
+
 func writeCephFiles(spec Spec) error {
 	var users []daemon.Entity
 	for _, name := range slices.Sorted(maps.Keys(spec.Keys)) {
 		users = append(users, daemon.Entity{Name: name, Key: storage.NewSecret(spec.Keys[name])})
 	}
 	conf := fmt.Appendf(nil, "[global]\nfsid = %s\nmon host = %s\n%s", spec.FSID, strings.Join(spec.Monitors, ","), cephOptions)
+	for _, s := range spec.With(share.NFS) {
+		conf = fmt.Appendf(conf, exportOptions, spec.Server.NFSUser(s.ID))
+	}
 	return errors.Join(datadir.WriteIfChanged(cephConf, conf, 0o600),
 		datadir.WriteIfChanged(cephKeyring, daemon.EncodeKeyring(users...), 0o600))
 }
@@ -59,14 +67,18 @@ func cephID(user string) string { return strings.TrimPrefix(user, "client.") }
 
 // cephClient observes a CephFS client of ceph-fuse or NFS-Ganesha through its admin socket.
 type cephClient struct {
-	user    string
+	name    string             // of its socket; NFS-Ganesha uses the Ceph user
 	address ceph.ClientAddress // it stays known while the socket does not respond
 	isOpen  bool               // the client has a session with an MDS
 	closed  Streak
 }
 
+func (c *cephClient) socket(id string) string {
+	return filepath.Join(privateDir, c.name+"."+id+".asok")
+}
+
 func (c *cephClient) sockets() []string {
-	list, _ := filepath.Glob(filepath.Join(privateDir, c.user+".*.asok")) // fails only for a bad pattern
+	list, _ := filepath.Glob(c.socket("*")) // fails only for a bad pattern
 	return list
 }
 
@@ -75,7 +87,7 @@ func (c *cephClient) forget() {
 	for _, socket := range c.sockets() {
 		os.Remove(socket)
 	}
-	*c = cephClient{user: c.user}
+	*c = cephClient{name: c.name}
 }
 
 // check updates the fields. It returns an error if only a new client can use the volume again.

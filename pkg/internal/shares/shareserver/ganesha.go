@@ -32,6 +32,7 @@ const exportRetry = 20 * time.Second
 type ganesha struct {
 	program
 	server    share.Server
+	version   version
 	isCurrent bool // no process uses earlier settings
 
 	conf         []byte // the configuration that the process has loaded, or is loading
@@ -96,7 +97,7 @@ func (g *ganesha) apply(ctx context.Context, spec Spec, volumes map[share.ID]sha
 	status := g.status(ctx, spec.Address.Addr())
 	all, isIncomplete := map[share.ID]share.Status{}, false
 	for _, one := range wanted {
-		c := cmp.Or(g.exports[one.ID], &cephClient{user: g.server.NFSUser(one.ID)})
+		c := cmp.Or(g.exports[one.ID], &cephClient{name: g.server.NFSUser(one.ID)})
 		if all[one.ID] = status; g.isRunning() {
 			g.exports[one.ID] = c
 		}
@@ -134,7 +135,7 @@ func (g *ganesha) start(ctx context.Context, address netip.Addr) {
 			return
 		}
 	}
-	g.exports = map[share.ID]*cephClient{}
+	g.exports, g.version = map[share.ID]*cephClient{}, readVersion(ctx, "ganesha.nfsd", "-v")
 	log, output, err := os.Pipe()
 	if g.fail(err) {
 		return

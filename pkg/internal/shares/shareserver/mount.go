@@ -1,104 +1,104 @@
 package shareserver
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
+	"path"
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/sharefiles"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// flushTimeout is how long ceph-fuse may take to close its session.
-const flushTimeout = 5 * time.Second
-
 // mount is a share's volume. Samba serves it, and it shows the free space and whether CephFS responds.
-//
-// It always uses ceph-fuse. Unlike the kernel's client, that can be killed while the cluster is unreachable, and always reveals the address
-// by which it is fenced.
 type mount struct {
-	program
-	share  share.Share
-	client cephClient
+	fuse
+	share share.Share
+	// earlier is the volume's subvolume group, read-only. It runs only for the Previous Versions from before a rollback.
+	earlier fuse
 
-	probing  chan measurement // nil unless a measurement is in progress
-	space    csiclient.Space
-	unlinked error // see measurement
-}
-
-type measurement struct {
-	space    csiclient.Space
-	err      error
-	unlinked error // why Previous Versions are missing
+	inspector *inspector       // it belongs to the measurement in progress
+	probing   chan measurement // nil unless a measurement is in progress
+	last      measurement
+	watcher   *sharefiles.Watcher
 }
 
 func newMount(s share.Share, user string, log *slog.Logger) *mount {
-	return &mount{program: program{log: log.With(obs.KeyName, s.Name)}, client: cephClient{user: user}}
+	log = log.With(obs.KeyName, s.Name)
+	earlier := fmt.Sprint("earlier-", s.ID)
+	return &mount{
+		fuse:      fuse{program: program{log: log}, dir: mountPoint(s.ID), client: cephClient{name: user}},
+		earlier:   fuse{program: program{log: log}, dir: privateDir + "/" + earlier, client: cephClient{name: earlier}},
+		inspector: &inspector{versions: newVersions(s.ID)},
+	}
 }
 
 func mountPoint(id share.ID) string { return fmt.Sprintf("%s/%d", publicDir, id) }
 
+func (m *mount) needsEarlier() bool { return m.share.SMB != nil && len(m.share.Volume.Earlier) > 0 }
+
 func (m *mount) start() {
-	if !m.isDue() || m.fail(os.MkdirAll(mountPoint(m.share.ID), 0)) { // no user can enter the empty mount point
-		return
+	v, user := m.share.Volume, m.client.name
+	m.fuse.start(user, v.Filesystem, v.Path)
+	if m.needsEarlier() {
+		m.earlier.start(user, v.Filesystem, path.Dir(path.Dir(v.Path)), "-o", "ro")
 	}
-	m.launch(command.Cmd{Name: "ceph-fuse", Args: []string{
-		"-f", "-c", cephConf, "--id", cephID(m.client.user), "--client_mountpoint=" + m.share.Volume.Path,
-		"--client_fs=" + m.share.Volume.Filesystem, mountPoint(m.share.ID),
-	}})
 }
 
 func (m *mount) stop(grace time.Duration) {
-	// A killed ceph-fuse cannot exit while it invalidates an entry whose user waits for its response. MNT_FORCE fails that request.
-	dir := mountPoint(m.share.ID)
-	abort := time.AfterFunc(grace+time.Second, func() { _ = unix.Unmount(dir, unix.MNT_FORCE|unix.UMOUNT_NOFOLLOW) })
-	m.terminate(grace)
-	abort.Stop()
-	_ = unix.Unmount(dir, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW) // ceph-fuse may have done that
+	if m.watcher != nil {
+		m.watcher.Cancel()
+	}
+	m.earlier.stop(min(grace, time.Second))
+	m.fuse.stop(grace)
 	if m.probing != nil {
 		<-m.probing // it fails now
 	}
-	m.client.forget()
-	m.probing, m.responded = nil, time.Time{}
+	if m.watcher != nil {
+		m.watcher.Wait()
+	}
+	m.inspector.close()
+	m.probing, m.watcher, m.last, m.responded = nil, nil, measurement{}, time.Time{}
 }
 
 // check stops a mount that cannot work again.
 func (m *mount) check(ctx context.Context) {
+	if e := &m.earlier; e.process != nil && (!m.needsEarlier() || e.fail(e.checkExit()) || e.fail(e.client.check(ctx))) {
+		e.stop(0)
+	}
 	if m.process != nil && (m.fail(m.checkExit()) || m.fail(m.client.check(ctx)) || m.fail(m.measure())) {
 		m.stop(0)
 	}
 }
 
-// measure reads the free space and the snapshots in the background, because that blocks while CephFS does.
+// isMeasured reports whether the last measurement is complete, and was made with the current settings.
+func (m *mount) isMeasured() bool {
+	return m.last.preparation == preparationOf(m.share) && (!m.last.lacksEarlier || m.earlier.failure != nil)
+}
+
+// measure inspects the volume in the background, because that blocks while CephFS does.
 func (m *mount) measure() error {
 	if m.probing == nil {
-		if time.Since(m.responded) < probeInterval {
+		if time.Since(m.responded) < probeInterval && m.isMeasured() {
 			return nil
 		}
 		m.probing = make(chan measurement, 1)
-		go func(result chan<- measurement, s share.Share) {
-			got := measureMount(mountPoint(s.ID))
-			if got.err == nil && s.SMB != nil {
-				got.unlinked = linkVersions(mountPoint(s.ID)+"/.snap", versionsDir(s.ID), snapshotTime)
-			}
-			result <- got
-		}(m.probing, m.share)
+		go func(result chan<- measurement, s share.Share) { result <- m.inspector.measure(s, m.dir, m.earlier.dir) }(m.probing, m.share)
 	}
 	select {
 	case got := <-m.probing:
-		if m.probing = nil; got.err == nil {
-			m.space, m.unlinked, m.responded, m.failure = got.space, got.unlinked, time.Now(), nil
+		m.probing = nil
+		if got.err == nil {
+			m.last, m.responded, m.failure = got, time.Now(), nil
+			m.watchFiles()
+			if !got.lacksEarlier {
+				m.earlier.failure = nil
+			}
 		} else if !errors.Is(got.err, errNotMounted) || !m.responded.IsZero() {
 			return fmt.Errorf("check the volume: %w", got.err)
 		}
@@ -107,16 +107,14 @@ func (m *mount) measure() error {
 	return nil
 }
 
-var errNotMounted = errors.New("it is not mounted")
-
-func measureMount(dir string) measurement {
-	var fs unix.Statfs_t
-	if err := unix.Statfs(dir, &fs); err != nil || fs.Type != unix.FUSE_SUPER_MAGIC {
-		return measurement{err: cmp.Or(err, errNotMounted)}
+// watchFiles leaves the watcher of a share that has lost SMB running, without changes: it can be awaited only after the mount has stopped.
+func (m *mount) watchFiles() {
+	switch {
+	case m.watcher != nil:
+		m.watcher.SetPrepare(m.last.isPrepared)
+	case m.share.SMB != nil:
+		m.watcher = sharefiles.Watch(m.inspector.rootPath(), m.last.isPrepared)
 	}
-	_, err := unix.Getxattr(dir, "ceph.dir.rbytes", make([]byte, 32)) // the client always queries the MDS for this one
-	block := storage.Bytes(fs.Frsize)
-	return measurement{space: csiclient.Space{Total: storage.Bytes(fs.Blocks) * block, Free: storage.Bytes(fs.Bavail) * block}, err: err}
 }
 
 // reasonStalled is the reason of a mount that works again when CephFS does. Its clients keep their files open meanwhile.
@@ -130,4 +128,12 @@ func (m *mount) status(recorded []ceph.ClientAddress) share.Status {
 		return share.Status{State: share.Unavailable, Reason: reasonStalled}
 	}
 	return available()
+}
+
+// versionsProblem returns why Previous Versions are missing.
+func (m *mount) versionsProblem() error {
+	if m.last.lacksEarlier {
+		return m.earlier.failure // nil while it starts
+	}
+	return m.last.versionsErr
 }

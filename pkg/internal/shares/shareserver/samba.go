@@ -22,6 +22,7 @@ import (
 // samba runs smbd.
 type samba struct {
 	program
+	version   version
 	isCurrent bool // no process uses earlier settings
 
 	// The settings that the running processes have loaded.
@@ -61,6 +62,9 @@ func (s *samba) apply(ctx context.Context, spec Spec, volumes map[share.ID]share
 	if s.fail(cmp.Or(s.checkExit(), conflict)) || s.isReplaced() || len(served) == 0 {
 		s.stop()
 	}
+	if s.isDue() && len(served) > 0 {
+		s.version = readVersion(ctx, "smbd", "--version")
+	}
 	err := s.load(ctx, spec, served)
 	s.isCurrent = err == nil
 	if err == nil && conflict == nil && mayStart && s.isDue() && len(served) > 0 {
@@ -86,7 +90,7 @@ func (s *samba) start() {
 
 // load writes the settings. Samba checks a user's rights only at a login, so load disconnects the users whose rights have changed.
 func (s *samba) load(ctx context.Context, spec Spec, served []share.Share) error {
-	conf, passwords := sambaConfig(spec, served), passwordsOf(spec)
+	conf, passwords := sambaConfig(spec, served, s.version), passwordsOf(spec)
 	if err := cmp.Or(writeUsers(spec), datadir.WriteIfChanged(sambaConf, conf, 0o644)); err != nil {
 		return err
 	}
@@ -128,8 +132,9 @@ func (s *samba) disconnect(ctx context.Context, served []share.Share, passwords 
 	return nil
 }
 
-func rightsOf(user string, s share.Share) [2]bool {
-	return [2]bool{slices.Contains(s.SMB.Users(), user), slices.Contains(s.SMB.Write, user)}
+// rightsOf includes the right to cache files.
+func rightsOf(user string, s share.Share) [3]bool {
+	return [3]bool{slices.Contains(s.SMB.Users(), user), slices.Contains(s.SMB.Write, user), s.SMB.TimeMachine}
 }
 
 // connections is the output of smbstatus.

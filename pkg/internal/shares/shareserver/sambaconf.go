@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/sharefiles"
 )
 
 const (
@@ -23,8 +24,8 @@ const (
 // "sync always": unlike NFS, SMB cannot notify a client that a restart has lost its earlier writes. Linux then opens the file again, and
 // its next fsync succeeds. So each write must be stored before it is confirmed. The module commit does the same for server-side copies.
 //
-// The mount has no ACLs, so all users share one group, and the share's lists decide who may write. Without the execute bit, a client that
-// requests all rights cannot open a file.
+// All users share one group, and the share's lists decide who may write. Without the execute bit, a client that requests all rights cannot
+// open a file. With "nt acl support", a client's security descriptor would replace the forced modes.
 const sambaOptions = `server role = standalone server
 server string = Holdfast
 smb ports = 445
@@ -56,6 +57,8 @@ fruit:veto_appledouble = no
 strict sync = yes
 sync always = yes
 map archive = no
+nt acl support = no
+acl allow execute always = yes
 create mask = 0775
 force create mode = 0770
 directory mask = 0775
@@ -63,8 +66,11 @@ force directory mode = 0770
 `
 
 // sambaConfig returns smb.conf. Each share must have a user, because Samba admits everybody if the list is empty.
-func sambaConfig(spec Spec, served []share.Share) []byte {
-	conf := fmt.Appendf(nil, "[global]\nnetbios name = %s\n%s", HostName(spec.FSID), sambaOptions)
+func sambaConfig(spec Spec, served []share.Share, v version) []byte {
+	conf := fmt.Appendf(nil, "[global]\nnetbios name = %s\n%scatia:mappings = %s\n", HostName(spec.FSID), sambaOptions, sharefiles.Mappings())
+	if !v.isBefore(4, 22) { // older versions have none, and would log the option for each connection
+		conf = append(conf, "smb3 directory leases = no\n"...)
+	}
 	if spec.Address.IsValid() {
 		conf = fmt.Appendf(conf, "interfaces = %s\nbind interfaces only = yes\n", spec.Address)
 	}
@@ -72,6 +78,9 @@ func sambaConfig(spec Spec, served []share.Share) []byte {
 		conf = fmt.Appendf(conf, "\n[%s]\npath = %s\nread only = no\nvalid users = %s\nread list = %s\nfruit:time machine = %t\n",
 			s.Name, mountPoint(s.ID), strings.Join(s.SMB.Users(), " "), strings.Join(s.SMB.Read, " "), s.SMB.TimeMachine)
 		conf = fmt.Appendf(conf, "shadow:mountpoint = %s\nshadow:snapdir = %s\n", mountPoint(s.ID), versionsDir(s.ID))
+		// Samba breaks oplocks and leases only for other SMB clients, and a client that has one also keeps its locks to itself. Time Machine
+		// does not work without them.
+		conf = fmt.Appendf(conf, "oplocks = %t\ndfree command = %s\n", s.SMB.TimeMachine, spaceScript(s.ID))
 	}
 	return conf
 }

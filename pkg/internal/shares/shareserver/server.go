@@ -13,7 +13,6 @@ package shareserver
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -22,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // The calls on the server's socket. A server outlives an upgrade of its supervisor, so their fields must keep their meaning.
@@ -40,6 +40,8 @@ type Spec struct {
 	Keys     map[string]string    `json:"keys"`     // by Ceph user
 	Hashes   map[int]string       `json:"hashes"`   // of the passwords, by UID
 	Recorded []ceph.ClientAddress `json:"recorded"` // the Ceph clients that the cluster knows of, and has not fenced
+	// Free is how much the clients may still write to each pool. It is nil if unknown.
+	Free map[string]storage.Bytes `json:"free,omitempty"`
 }
 
 // Report is the observed state.
@@ -124,26 +126,41 @@ func (s *server) apply(ctx context.Context, spec Spec) (Report, error) {
 	s.ganesha.checkClients(ctx)
 	own := s.cephClients()
 	mayStart := !slices.ContainsFunc(spec.Recorded, func(a ceph.ClientAddress) bool { return own[a] == 0 })
-	r := Report{Space: map[share.ID]csiclient.Space{}}
-	volumes := map[share.ID]share.Status{}
-	for id, m := range s.mounts {
-		if volumes[id] = m.status(spec.Recorded); volumes[id].Responds() {
-			r.Space[id] = m.space
-		}
-		if m.unlinked != nil {
-			r.Notes = append(r.Notes, fmt.Sprintf("share %s may lack Previous Versions: %v", m.share.Name, m.unlinked))
-		}
-	}
-	r.Status = map[share.Protocol]map[share.ID]share.Status{
-		share.SMB: s.samba.apply(ctx, spec, volumes, mayStart), share.NFS: s.ganesha.apply(ctx, spec, volumes, mayStart),
-	}
-	if s.samba.isCurrent && s.ganesha.isCurrent {
-		s.loaded = spec.Revision
+	r, err := s.applyServers(ctx, spec, mayStart)
+	if err != nil {
+		return r, err
 	}
 	s.applyMounts(mayStart && s.samba.isCurrent) // Samba must have closed a share before a new client mounts its volume
 	r.Revision, r.Clients = s.loaded, s.cephClients()
 	if spec.Server == share.OnMachines { // multicast does not leave a pod's network
 		r.Notes = append(r.Notes, s.discovery.apply(spec, s.samba.isRunning())...)
+	}
+	return r, nil
+}
+
+func (s *server) applyServers(ctx context.Context, spec Spec, mayStart bool) (Report, error) {
+	r := Report{Space: map[share.ID]csiclient.Space{}}
+	volumes, isMeasured := map[share.ID]share.Status{}, true
+	for id, m := range s.mounts {
+		if volumes[id] = m.status(spec.Recorded); volumes[id].Responds() {
+			r.Space[id] = m.last.space
+			isMeasured = isMeasured && m.isMeasured()
+		}
+		free, isKnown := spec.Free[m.last.pool]
+		if err := writeSpaceScript(spaceScript(id), m.dir, free, isKnown); err != nil {
+			return r, err
+		}
+	}
+	r.Status = map[share.Protocol]map[share.ID]share.Status{
+		share.SMB: s.samba.apply(ctx, spec, volumes, mayStart), share.NFS: s.ganesha.apply(ctx, spec, volumes, mayStart),
+	}
+	for p, all := range r.Status {
+		for id, status := range all {
+			all[id] = s.advise(status, s.mounts[id], p, spec)
+		}
+	}
+	if s.samba.isCurrent && s.ganesha.isCurrent && isMeasured {
+		s.loaded = spec.Revision
 	}
 	return r, nil
 }
@@ -165,6 +182,7 @@ func (s *server) applyMounts(mayStart bool) {
 	for id, m := range s.mounts {
 		if !slices.ContainsFunc(s.config.Shares, func(one share.Share) bool { return one.ID == id && !one.IsLeaving() }) {
 			m.stop(flushTimeout)
+			removeSpaceScript(id)
 			delete(s.mounts, id)
 		} else if mayStart {
 			m.start()
@@ -175,7 +193,7 @@ func (s *server) applyMounts(mayStart bool) {
 func (s *server) cephClients() map[ceph.ClientAddress]share.ID {
 	all := map[ceph.ClientAddress]share.ID{}
 	for id, m := range s.mounts {
-		all[m.client.address] = id
+		all[m.client.address], all[m.earlier.client.address] = id, id
 	}
 	for id, c := range s.ganesha.exports {
 		all[c.address] = id

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,7 +15,9 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
@@ -30,7 +33,7 @@ func TestAMissingPackageIsNamed(t *testing.T) {
 
 func TestAMountIsServedOnlyWhileItWorksAndCanBeFenced(t *testing.T) {
 	recorded := []ceph.ClientAddress{"10.0.0.1:0/7"}
-	m := &mount{client: cephClient{address: recorded[0]}}
+	m := &mount{fuse: fuse{client: cephClient{address: recorded[0]}}}
 	check := func(what string, recorded []ceph.ClientAddress, want share.State) {
 		if got := m.status(recorded); got.State != want {
 			t.Errorf("%s: %+v", what, got)
@@ -42,7 +45,7 @@ func TestAMountIsServedOnlyWhileItWorksAndCanBeFenced(t *testing.T) {
 	check("recorded", recorded, share.Available)
 	m.responded, m.probing = time.Now().Add(-time.Minute), make(chan measurement)
 	check("hung", recorded, share.Unavailable)
-	if got := measureMount(t.TempDir()); !errors.Is(got.err, errNotMounted) {
+	if got := new(inspector).measure(share.Share{}, t.TempDir(), ""); !errors.Is(got.err, errNotMounted) {
 		t.Errorf("an empty mount point: %+v", got)
 	}
 }
@@ -96,16 +99,57 @@ func TestAnNFSServerThatRejectsItsConfigurationIsStopped(t *testing.T) {
 }
 
 func TestEachSnapshotIsOnePreviousVersion(t *testing.T) {
-	snapshots, links := t.TempDir(), t.TempDir()
+	volume, group := t.TempDir(), t.TempDir()
+	v := &versions{
+		dir: t.TempDir(), timeOf: func(snapshot) (time.Time, error) { return time.Unix(86400, 0), nil }, bind: os.Symlink, unbind: os.Remove,
+	}
 	expect := func(err error, want ...string) {
 		t.Helper()
-		err = cmp.Or(err, linkVersions(snapshots, links, func(string) (time.Time, error) { return time.Unix(86400, 0), nil }))
-		if got, _ := fs.Glob(os.DirFS(links), "*"); err != nil || !slices.Equal(got, want) {
+		current, unread := listSnapshots(volume)
+		earlier, earlierUnread := listEarlierSnapshots(group, []string{"old", "removed"})
+		err = cmp.Or(err, unread, earlierUnread, v.update(append(earlier, current...)))
+		if got, _ := fs.Glob(os.DirFS(v.dir), "*"); err != nil || !slices.Equal(got, want) {
 			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
 	}
 	const first, second = "@GMT-1970.01.02-00.00.00", "@GMT-1970.01.02-00.00.01"
-	expect(os.Mkdir(snapshots+"/a", 0o755), first)
-	expect(os.Mkdir(snapshots+"/b", 0o755), first, second)
-	expect(os.Remove(snapshots+"/a"), second)
+	expect(os.MkdirAll(volume+"/.snap/a", 0o755), first)
+	expect(errors.Join(os.MkdirAll(group+"/old/.snap/b/files", 0o755), os.MkdirAll(group+"/old/.snap/b/.trash", 0o755),
+		os.MkdirAll(group+"/other/.snap/c/files", 0o755)), first, second)
+	expect(os.Remove(volume+"/.snap/a"), second)
+}
+
+func TestTheSpaceScriptReportsAtMostTheLimit(t *testing.T) {
+	script := filepath.Join(t.TempDir(), "space")
+	for _, isKnown := range []bool{true, false} { // the last limit stays
+		err := writeSpaceScript(script, t.TempDir(), 7*storage.KiB, isKnown)
+		out, failed := run(t.Context(), command.Cmd{Name: "sh", Args: []string{script}})
+		if err = cmp.Or(err, failed); err != nil || !regexp.MustCompile(`^\d+ 7 1024\n$`).Match(out) {
+			t.Errorf("got %q, %v", out, err)
+		}
+	}
+}
+
+func TestOnlyTimeMachineMayCacheFiles(t *testing.T) {
+	for _, timeMachine := range []bool{false, true} {
+		conf := string(sambaConfig(Spec{}, []share.Share{{SMB: &share.SMBAccess{TimeMachine: timeMachine}}}, version{4, 22}))
+		if strings.Contains(conf, "\noplocks = false\n") == timeMachine || !strings.Contains(conf, "\nsmb3 directory leases = no\n") {
+			t.Error(conf)
+		}
+	}
+}
+
+func FuzzParseVersion(f *testing.F) {
+	samples := map[string]version{
+		"Version 4.17.12-Debian\n": {4, 17}, "NFS-Ganesha Release = V4.3\n": {4, 3}, "NFS-Ganesha Release = V9.14\n": {9, 14}, "": {},
+	}
+	for text := range samples {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		got := parseVersion([]byte(text))
+		if want, isSample := samples[text]; isSample && got != want || got.isBefore(0, 0) {
+			t.Errorf("got %v", got)
+		}
+	})
 }

@@ -7,9 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareserver"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // Session prepares the calls of shareserver.Apply to a holder's server, and records their results.
@@ -20,6 +22,9 @@ type Session struct {
 	hasFault        bool
 	hasEarlyReplies bool
 	checked         time.Time
+
+	free     map[string]storage.Bytes
+	measured time.Time // the last attempt
 }
 
 // Spec returns the server's spec. The caller adds FSID, Monitors and Hashes.
@@ -43,7 +48,46 @@ func (s *Session) Spec(ctx context.Context, st Store, now State) (spec shareserv
 		}
 		s.hasEarlyReplies, s.checked = !areOff, time.Now()
 	}
-	return shareserver.Spec{Config: now.Config, Keys: s.keys, Recorded: slices.Collect(maps.Keys(now.Clients))}, nil
+	s.measure(ctx, st)
+	return shareserver.Spec{Config: now.ForServers(), Keys: s.keys, Recorded: slices.Collect(maps.Keys(now.Clients)), Free: s.free}, nil
+}
+
+const measureInterval, measureTimeout = 10 * time.Second, 3 * time.Second
+
+// measure reads the pools' free space. A failure must not delay a failover, and leaves the space unknown.
+func (s *Session) measure(ctx context.Context, st Store) {
+	if time.Since(s.measured) < measureInterval {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
+	defer cancel()
+	s.free, s.measured = nil, time.Now()
+	if c, err := st.Connect(ctx); err == nil {
+		if pools, err := c.Pools(ctx); err == nil {
+			s.free = usableSpace(pools)
+			if len(s.free) < len(pools) { // the statistics arrive within seconds
+				s.measured = s.measured.Add(time.Second - measureInterval)
+			}
+		}
+	}
+}
+
+// usableSpace holds back a tenth of the cluster, which is about the distance between Ceph's warning and its end of all writes.
+func usableSpace(pools []ceph.PoolInfo) map[string]storage.Bytes {
+	var stored storage.Bytes
+	for _, p := range pools {
+		stored += p.Stored
+	}
+	free := map[string]storage.Bytes{}
+	for _, p := range pools {
+		switch {
+		case p.Full:
+			free[p.Name] = 0
+		case p.MaxAvail > 0: // otherwise the pool may only lack statistics, and Time Machine must not delete backups for that
+			free[p.Name] = max(0, p.MaxAvail-(stored+p.MaxAvail)/10)
+		}
+	}
+	return free
 }
 
 // Record takes the report for the spec of a state. It stores the server's Ceph clients, fences all others, and may add a note.

@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -33,10 +34,19 @@ const (
 	namespace   = "shares"
 	stateObject = "state"
 
-	format = 1
+	// NewestFormat adds groups, paused shares and Share.Prepare. A state without them is stored in format 1, which all versions read.
+	NewestFormat = 2
 	// The object is padded to a multiple of granule, because a full pool accepts only writes that do not grow it.
 	granule = 16 << 10
 )
+
+// FormatOf returns the oldest format that can store a configuration.
+func FormatOf(c share.Config) int {
+	if len(c.Groups)+len(c.Paused) > 0 || slices.ContainsFunc(c.Shares, func(s share.Share) bool { return s.Prepare != nil }) {
+		return NewestFormat
+	}
+	return 1
+}
 
 // State is a server's configuration, and where it runs.
 type State struct {
@@ -46,6 +56,7 @@ type State struct {
 
 	Holder    string `json:"holder,omitempty"`    // a machine's name, or a pod's UID
 	Challenge uint64 `json:"challenge,omitempty"` // for the election among machines
+	Avoid     string `json:"avoid,omitempty"`     // on Kubernetes, the last node on which the server could not reach Ceph
 	// Clients are the servers' Ceph clients that are not fenced.
 	Clients map[ceph.ClientAddress]Client `json:"clients,omitempty"`
 
@@ -59,10 +70,10 @@ type Client struct {
 }
 
 func (st Store) decode(raw []byte) (now State, err error) {
-	if err = json.Unmarshal(raw, &now); now.Format > format {
+	if err = json.Unmarshal(raw, &now); now.Format > NewestFormat {
 		return State{}, fault.New(fault.Unsupported, "a newer Holdfast has stored the shares: upgrade this machine")
 	}
-	if err == nil && now.Format != format {
+	if err == nil && now.Format < 1 {
 		err = errors.New("it has no format")
 	}
 	if err = cmp.Or(err, now.Check()); err != nil {
@@ -97,7 +108,7 @@ func (st Store) Read(ctx context.Context) (State, error) {
 
 // Swap stores a changed state. It returns fault.Aborted if another one was stored since it was read.
 func (st Store) Swap(ctx context.Context, next State) (State, error) {
-	next.Format, next.Serial = format, next.Serial+1
+	next.Format, next.Serial = FormatOf(next.Config), next.Serial+1
 	raw, unencoded := json.Marshal(next)
 	c, err := st.Connect(ctx)
 	if err = cmp.Or(next.Check(), unencoded, err); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 const storedState = `{"format":1,"serial":7,"revision":3,"address":"10.0.0.5/24","shares":[{"id":2,"name":"photos",` +
@@ -24,10 +26,27 @@ func TestTheStoredStateOpensWhole(t *testing.T) {
 	if again, _ := json.Marshal(now); err != nil || string(again) != storedState {
 		t.Errorf("got %s, %v", again, err)
 	}
-	for old, wrong := range map[string]string{`"format":1`: `"format":2`, `"photos"`: `"a\n[b]"`, `"uid":20001`: `"uid":0`, "}}}": ""} {
+	for old, wrong := range map[string]string{`"format":1`: `"format":3`, `"photos"`: `"a\n[b]"`, `"uid":20001`: `"uid":0`, "}}}": ""} {
 		if _, err := (Store{}).decode([]byte(strings.Replace(storedState, old, wrong, 1))); !errors.Is(err, fault.Unsupported) {
 			t.Errorf("with %q: %v", wrong, err)
 		}
+	}
+}
+
+func TestOnlyNewSettingsNeedTheNewFormat(t *testing.T) {
+	for want, c := range map[int]share.Config{1: {Shares: []share.Share{{}}}, NewestFormat: {Groups: []share.UserGroup{{}}}} {
+		if got := FormatOf(c); got != want {
+			t.Errorf("%+v: %d", c, got)
+		}
+	}
+}
+
+func TestTheUsableSpaceLeavesAReserve(t *testing.T) {
+	got := usableSpace([]ceph.PoolInfo{
+		{Name: "used", Stored: 400, MaxAvail: 600}, {Name: "short", MaxAvail: 30}, {Name: "full", MaxAvail: 600, Full: true}, {Name: "unknown"},
+	})
+	if want := map[string]storage.Bytes{"used": 500, "short": 0, "full": 0}; !maps.Equal(got, want) {
+		t.Errorf("got %v", got)
 	}
 }
 

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -21,59 +23,91 @@ func (s *Service) add(ctx context.Context, r shareapi.AddRequest) (o shareapi.Ov
 		return o, err
 	}
 	defer client.Close()
-	trial, err := s.store().Read(ctx)
+	stored, err := s.store().Read(ctx)
 	if err = cmp.Or(share.CheckName(r.Name), err); err != nil {
 		return o, err
 	}
-	v, err := findVolume(ctx, client, cmp.Or(r.Volume, cmp.Or(trial.Share(r.Name), &share.Share{}).Volume.ID, r.Name), r.Size)
+	v, err := findVolume(ctx, client, cmp.Or(r.Volume, cmp.Or(stored.Share(r.Name), &share.Share{}).Volume.ID, r.Name), r.Size)
 	if err = cmp.Or(err, s.CheckComplete(ctx, v)); err != nil {
 		return o, err
 	}
-	earlier := (view{state: trial}).overview().Of(r.Name, "")
-	defer func() { o.Earlier = earlier }()
-	before, hasOtherOwners := trial.Protocols(), r.SMB != nil && v.ID != "" && trial.ShareOf(v.ID) == nil
-	if err = s.put(&trial, r, locate(v, "")); err == nil && !slices.Equal(before, trial.Protocols()) {
-		err = s.checkOn(ctx, trial.Holder, trial.Config) // only for a new server: a fault must not prevent a revocation
+	put := func(now *state, located share.Volume) error {
+		s.claimIfUnused(now)
+		return now.Put(share.Share{Name: r.Name, SMB: r.SMB, NFS: r.NFS, Volume: located})
 	}
-	if err != nil || r.DryRun {
-		if o = (view{state: trial}).overview(); v.ID == "" {
+	trial, warnings, err := s.tryShare(ctx, func(now *state) error { return put(now, locate(v, "")) })
+	if err != nil && (!r.DryRun || !r.IgnorePorts || !errors.Is(err, fault.Busy)) {
+		return o, err
+	}
+	if v.ID == "" {
+		warnings = append(warnings, volumeops.SpaceWarnings(ctx, client, csiclient.Request{Driver: storage.CephFS, Bytes: r.Size})...)
+	}
+	defer func() { o.Earlier, o.Warnings = (view{state: stored}).overview().Of(r.Name, ""), warnings }()
+	if r.DryRun {
+		o = (view{state: trial}).overview()
+		if v.ID == "" {
 			o.Notes = append(o.Notes, fmt.Sprintf("the cephfs volume %q of %s would be created", v.Name, r.Size))
 		}
-		return o, err
+		return o, nil
 	}
-	if err := s.storeShare(ctx, client, v, r); err != nil {
-		return o, err
-	}
-	if o, err = s.settle(ctx); hasOtherOwners {
-		o.Notes = append(o.Notes, fmt.Sprintf("files that were not written over SMB need the users' group: mount the volume, and run "+
-			"`chgrp -R %d DIR && chmod -R g+rwx DIR`", share.GID))
-	}
-	return o, err
-}
-
-func (s *Service) put(now *state, r shareapi.AddRequest, v share.Volume) error {
-	if len(now.Shares) == 0 && !now.Address.IsValid() {
-		now.Holder, now.Challenge = s.Machine, 0
-	}
-	return now.Put(share.Share{Name: r.Name, SMB: r.SMB, NFS: r.NFS, Volume: v})
-}
-
-// storeShare can be interrupted after it has published the volume. remove releases such a volume.
-func (s *Service) storeShare(ctx context.Context, client *csiclient.Client, v csiclient.Volume, r shareapi.AddRequest) (err error) {
 	if v.ID == "" {
 		if v, err = client.Create(ctx, csiclient.Request{Name: v.Name, Driver: storage.CephFS, Bytes: r.Size}); err != nil {
-			return err
+			return o, err
 		}
+	}
+	if err := s.publish(ctx, client, v, put); err != nil {
+		return o, err
+	}
+	return s.settle(ctx)
+}
+
+// tryShare is try for a change that may need a new server. Only then does it check the holder: a fault must not prevent a revocation.
+func (s *Service) tryShare(ctx context.Context, change func(*state) error) (after state, warnings []string, err error) {
+	var before []share.Protocol
+	after, warnings, err = s.try(ctx, func(now *state) error {
+		before = now.Protocols()
+		return change(now)
+	})
+	if err == nil && !slices.Equal(before, after.Protocols()) {
+		err = s.checkOn(ctx, after.Holder, after.Config)
+	}
+	return after, warnings, err
+}
+
+// claimIfUnused makes this machine the holder of the first share.
+func (s *Service) claimIfUnused(now *state) {
+	if len(now.Shares)+len(now.Paused) == 0 && !now.Address.IsValid() {
+		now.Holder, now.Challenge = s.Machine, 0
+	}
+}
+
+// publish publishes a volume, and stores its share. It can be interrupted in between; remove releases such a volume.
+func (s *Service) publish(ctx context.Context, client *csiclient.Client, v csiclient.Volume, put func(*state, share.Volume) error) error {
+	earlier, err := earlierIDs(ctx, client, v)
+	if err != nil {
+		return err
 	}
 	moved, err := client.PublishTo(ctx, v, share.Node)
 	if err != nil {
 		return err
 	}
-	if _, err := s.store().Configure(ctx, func(now *state) error { return s.put(now, r, locate(v, moved)) }); err != nil {
+	located := locate(v, moved)
+	for _, id := range earlier {
+		if h, err := volumeid.Parse(id); err == nil { // only Holdfast's own volumes can be rolled back
+			located.Earlier = append(located.Earlier, volumeid.BackendName(h.Incarnation))
+		}
+	}
+	if _, err := s.store().Configure(ctx, func(now *state) error { return put(now, located) }); err != nil {
 		return err
 	}
 	_, err = client.PublishTo(ctx, v, share.Node) // a concurrent removal may have undone the first publication
 	return err
+}
+
+// earlierIDs returns the IDs that a volume had before its rollbacks.
+func earlierIDs(ctx context.Context, client *csiclient.Client, v csiclient.Volume) ([]string, error) {
+	r, err := volumeops.RecordOf(ctx, client, "volume", v.Driver, v.ID)
+	return r.Earlier, err
 }
 
 // locate uses a made-up path for a volume that does not exist yet.

@@ -31,4 +31,11 @@ func (s *Service) Register(mux *http.ServeMux) {
 	handle(mux, shareapi.ListUsers, s.listUsers)
 	handle(mux, shareapi.SetPassword, s.setPassword)
 	handle(mux, shareapi.RemoveUser, s.removeUser)
+	handle(mux, shareapi.ListGroups, s.listGroups)
+	handle(mux, shareapi.ChangeGroup, s.changeGroup)
+	handle(mux, shareapi.ChangeRights, s.changeRights)
+	handle(mux, shareapi.Prepare, s.prepare)
+	handle(mux, shareapi.Restore, s.restore)
+	handle(mux, shareapi.Pause, s.pauseShare)
+	handle(mux, shareapi.Resume, s.resumeShare)
 }

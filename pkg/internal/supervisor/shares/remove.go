@@ -40,6 +40,9 @@ func (s *Service) remove(ctx context.Context, r shareapi.RemoveRequest) (o share
 		return o, err
 	}
 	old, o := v.Share(r.Name), v.overview()
+	if v.Pause(r.Name) != nil {
+		return o, fault.New(fault.Busy, "share %s is paused for a rollback: repeat the command after it", r.Name)
+	}
 	switch {
 	case old == nil:
 		return o, s.releaseLeftover(ctx, v.Config, r)
@@ -115,7 +118,7 @@ func (s *Service) releaseLeftover(ctx context.Context, config share.Config, r sh
 	case err != nil && !errors.Is(err, fault.NotFound):
 		return err
 	case !slices.Contains(v.Nodes, share.Node):
-		return fault.New(fault.NotFound, "share %q does not exist: `holdfast share list` shows the shares", r.Name)
+		return share.ErrNoShare(r.Name)
 	case config.ShareOf(v.ID) != nil:
 		return fault.New(fault.NotFound, "the share of volume %q is named %s: repeat the command with that name",
 			v.Name, config.ShareOf(v.ID).Name)

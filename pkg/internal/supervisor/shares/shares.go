@@ -39,10 +39,11 @@ type Config struct {
 	Connect            func(context.Context) (ceph.Cluster, error)
 	Monitors           func() []string
 	Members            Members       // nil unless the machine is a member
-	IsUp               func() bool   // whether the startup has finished
+	IsUp               func() bool   // whether the startup has come far enough for the shares
 	Host               func() string // the machine's own address for clients
 	// CheckComplete refuses a volume whose restore has not finished, because it is deleted if the restore fails.
 	CheckComplete func(context.Context, csiclient.Volume) error
+	IsRestored    func(csiclient.Volume) bool // whether a restore has created the volume
 	Log           *slog.Logger
 }
 
@@ -117,6 +118,7 @@ func (s *Service) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	loops.Go(func() { s.repeat(ctx, s.wakeLease, &s.leasing, s.renewLease) })
 	loops.Go(func() { s.repeat(ctx, s.wakeServer, &s.serving, s.followLease) })
+	loops.Go(func() { s.endAbandonedPauses(ctx) })
 	loops.Wait()
 }
 
@@ -132,7 +134,7 @@ func (s *Service) repeat(ctx context.Context, woken <-chan struct{}, lock *sync.
 		cancel()
 		v, interval := s.current(), passInterval
 		switch {
-		case len(v.Shares) == 0 && !v.read.IsZero():
+		case len(v.Shares)+len(v.Paused) == 0 && !v.read.IsZero():
 			interval = idleInterval
 		case len(v.Shares) > 0 && err != nil && ctx.Err() == nil && err.Error() != fmt.Sprint(last):
 			s.Log.Warn("could not update the shares; will retry", obs.KeyError, err)

@@ -1,6 +1,7 @@
 package shares
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,18 +63,26 @@ func (v view) overview() shareapi.Overview {
 	if v.Address.IsValid() {
 		o.Host = v.Address.Addr().String()
 	}
-	for _, s := range v.Shares {
-		if s.IsLeaving() {
-			o.Notes = append(o.Notes, fmt.Sprintf("the removal of share %s is not finished: run `holdfast share remove %s`",
-				s.Name, shell.Quote(s.Name)))
-		}
+	list := func(s share.Share, statusOf func(share.Share, share.Protocol) share.Status) {
 		for _, p := range s.Protocols() {
-			e := shareapi.Endpoint{Name: s.Name, Volume: s.Volume.Name, Protocol: p, SMB: s.SMB, Status: v.statusOf(s, p)}
-			if p == share.NFS {
-				e.SMB, e.NFS = nil, s.NFS
+			e := shareapi.Endpoint{Name: s.Name, Volume: s.Volume.Name, Protocol: p, NFS: s.NFS, Status: statusOf(s, p)}
+			if p == share.SMB {
+				e.SMB, e.NFS, e.Login = s.SMB, nil, cmp.Or(v.Resolve(*s.SMB).Users()...)
 			}
 			o.Shares = append(o.Shares, e)
 		}
+	}
+	for _, s := range v.Shares {
+		if s.IsLeaving() && v.Pause(s.Name) == nil {
+			o.Notes = append(o.Notes, fmt.Sprintf("the removal of share %s is not finished: run `holdfast share remove %s`",
+				s.Name, shell.Quote(s.Name)))
+		}
+		list(s, v.statusOf)
+	}
+	for _, p := range v.Paused {
+		list(p.Share, func(share.Share, share.Protocol) share.Status {
+			return share.Status{State: share.Unavailable, Reason: "it is paused until the rollback of its volume ends", Clients: []string{}}
+		})
 	}
 	return o
 }
@@ -158,4 +167,26 @@ func (s *Service) awaitServers(ctx context.Context) {
 func (s *Service) settle(ctx context.Context) (shareapi.Overview, error) {
 	s.awaitServers(ctx)
 	return s.list(ctx, peer.None{})
+}
+
+// Await is the step of a machine's startup. It returns once the shares respond or cannot work, or after applyTimeout. The result describes
+// those that do not respond.
+func (s *Service) Await(ctx context.Context) (problems []string) {
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
+	defer cancel()
+	started := time.Now()
+	_ = wait.Poll(ctx, time.Second/4, func(context.Context) (bool, error) { // the result has the state
+		wake(s.wakeLease)
+		v := s.current()
+		if v.read.Before(started) {
+			return v.unreadable != nil && time.Since(started) > leaseTime, nil
+		}
+		isPending := func(e shareapi.Endpoint) bool { return e.State == share.Starting || e.State == share.Unknown }
+		isElsewhere := v.Holder != s.Machine && !v.Address.IsValid() // this machine cannot take over
+		return len(v.Shares) == 0 || v.reported.After(started) && (isElsewhere || !slices.ContainsFunc(v.overview().Shares, isPending)), nil
+	})
+	for _, check := range s.Checks() {
+		problems = append(problems, check.Message+"; "+check.Action)
+	}
+	return problems
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -13,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/sharestore"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 )
 
 func errNoUser(name string) error {
@@ -26,15 +28,10 @@ func (s *Service) listUsers(ctx context.Context, _ peer.None) ([]shareapi.User, 
 	}
 	hashes, err := s.hashes(ctx, now.Users)
 	list := []shareapi.User{}
+	resolved := now.ForServers()
 	for _, u := range now.Users {
-		shown := shareapi.User{User: u, HasPassword: share.IsHash(hashes[u.UID]), Write: []string{}, Read: []string{}}
-		for _, one := range now.With(share.SMB) {
-			if slices.Contains(one.SMB.Write, u.Name) {
-				shown.Write = append(shown.Write, one.Name)
-			} else if slices.Contains(one.SMB.Read, u.Name) {
-				shown.Read = append(shown.Read, one.Name)
-			}
-		}
+		shown := shareapi.User{User: u, HasPassword: share.IsHash(hashes[u.UID])}
+		shown.Write, shown.Read = sharesOf(resolved, u.Name)
 		list = append(list, shown)
 	}
 	return list, err
@@ -56,8 +53,15 @@ func (s *Service) setPassword(ctx context.Context, r shareapi.PasswordRequest) (
 		}
 		return sharestore.ErrUnchanged
 	})
-	if err != nil || r.DryRun {
+	if err != nil {
 		return o, err
+	}
+	if !r.IsNew {
+		warnings := s.warnOfOldLogins(ctx, r.Name)
+		defer func() { o.Warnings = warnings }()
+	}
+	if r.DryRun {
+		return o, nil
 	}
 	c, err := s.Connect(ctx)
 	if err != nil {
@@ -72,29 +76,58 @@ func (s *Service) setPassword(ctx context.Context, r shareapi.PasswordRequest) (
 	return s.settle(ctx)
 }
 
+// warnOfOldLogins names the machines on which a user is logged in. A mount with the option soft would fail instead, but also during each
+// restart of the server.
+func (s *Service) warnOfOldLogins(ctx context.Context, user string) []string {
+	v, _ := s.observe(ctx, true) // the clients are unknown then
+	var machines []string
+	isUnknown := false
+	for _, e := range v.overview().Of("", share.SMB) {
+		isUnknown = isUnknown || e.Clients == nil
+		for _, client := range e.Clients {
+			if machine, isUser := strings.CutPrefix(client, user+"@"); isUser && !slices.Contains(machines, machine) {
+				machines = append(machines, machine)
+			}
+		}
+	}
+	const effect = "a Linux client repeats the old password forever, and its programs hang until you unmount the share there with `umount -l`"
+	switch {
+	case len(machines) > 0:
+		return []string{fmt.Sprintf("%s is logged in from %s: %s", user, plural.List(machines, 5), effect)}
+	case isUnknown:
+		return []string{fmt.Sprintf("%s may be logged in: %s", user, effect)}
+	}
+	return nil
+}
+
 func (s *Service) removeUser(ctx context.Context, r shareapi.UserRequest) (o shareapi.Overview, err error) {
-	c, err := s.Connect(ctx)
+	var key string
+	remove := func(now *state) error {
+		u := now.User(r.Name)
+		if u == nil {
+			return errNoUser(r.Name)
+		}
+		key = passwordKey(*u)
+		now.RemoveUser(r.Name)
+		return nil
+	}
+	_, warnings, err := s.try(ctx, remove)
 	if err != nil {
 		return o, err
 	}
-	_, err = s.store().Configure(ctx, func(now *state) error {
-		switch u := now.User(r.Name); {
-		case u == nil:
-			return errNoUser(r.Name)
-		case r.DryRun:
-			for _, one := range now.With(share.SMB) {
-				if slices.Equal(one.SMB.Users(), []string{r.Name}) {
-					o.Notes = append(o.Notes, "share "+one.Name+" would have no SMB user")
-				}
-			}
-			return sharestore.ErrUnchanged
-		default:
-			key := passwordKey(*u)
-			now.RemoveUser(r.Name)
-			return cephadmin.ConfigKeyRemove(ctx, c, key)
-		}
-	})
+	warnings = append(warnings, s.warnOfOldLogins(ctx, r.Name)...)
+	defer func() { o.Warnings = warnings }()
+	c, err := s.Connect(ctx)
 	if err != nil || r.DryRun {
+		return o, err
+	}
+	_, err = s.store().Configure(ctx, func(now *state) error {
+		if err := remove(now); err != nil {
+			return err
+		}
+		return cephadmin.ConfigKeyRemove(ctx, c, key)
+	})
+	if err != nil {
 		return o, err
 	}
 	return s.settle(ctx)

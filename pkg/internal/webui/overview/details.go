@@ -47,12 +47,13 @@ type Details struct {
 	// Warning explains why the data is incomplete.
 	Warning string `json:"warning,omitempty"`
 
-	Backups    []Backup        `json:"backups,omitempty"` // the newest first
-	Files      *Files          `json:"files,omitempty"`
-	Loss       *Loss           `json:"loss,omitempty"`
-	ShareUsers []shareapi.User `json:"share_users,omitempty"`
-	Log        Log             `json:"log,omitzero"`
-	Graphs     []Graph         `json:"graphs,omitempty"`
+	Backups     []Backup         `json:"backups,omitempty"` // the newest first
+	Files       *Files           `json:"files,omitempty"`
+	Loss        *Loss            `json:"loss,omitempty"`
+	ShareUsers  []shareapi.User  `json:"share_users,omitempty"`
+	ShareGroups []shareapi.Group `json:"share_groups,omitempty"`
+	Log         Log              `json:"log,omitzero"`
+	Graphs      []Graph          `json:"graphs,omitempty"`
 }
 
 // Backup is a backup of a volume.

@@ -33,7 +33,10 @@ const (
 	RemoveShare      Verb = "remove-share"       // Name, Share.Protocol, Force
 	AddShareUser     Verb = "add-share-user"     // Name, Password
 	SetSharePassword Verb = "set-share-password" // Name, Password
-	RemoveShareUser  Verb = "remove-share-user"  // Name
+	RemoveShareUser  Verb = "remove-share-user"  // Name, Force
+	SetShareGroup    Verb = "set-share-group"    // Name, Share.SMB.Write as the members, Force
+	RemoveShareGroup Verb = "remove-share-group" // Name, Force
+	PrepareShare     Verb = "prepare-share"      // Name, Stop
 
 	AddTarget    Verb = "add-target"    // Name, Server
 	RemoveTarget Verb = "remove-target" // Name

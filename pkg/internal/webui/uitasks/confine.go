@@ -131,6 +131,12 @@ func (m Machine) targetRequest(a action) (r backupapi.AddRequest, err error) {
 // checkNFSWrites refuses a volume that may be mounted without nosuid. An NFS client chooses its own UID, so it could create a program that
 // runs as an administrator.
 func (m Machine) checkNFSWrites(ctx context.Context, o volumeops.Volumes, volume string) error {
+	return m.requireConfined(ctx, o, volume, "allow NFS clients to write to it: share it read-only or over SMB, or use `"+m.command()+
+		" share add`")
+}
+
+// requireConfined refuses a volume that has other mounts than the page's. The text names the refused action, and the alternative.
+func (m Machine) requireConfined(ctx context.Context, o volumeops.Volumes, volume, refused string) error {
 	v, err := o.Client.Find(ctx, volume, storage.CephFS)
 	if errors.Is(err, fault.NotFound) {
 		return nil
@@ -140,8 +146,7 @@ func (m Machine) checkNFSWrites(ctx context.Context, o volumeops.Volumes, volume
 	others, err := o.Client.OtherNodes(ctx, v)
 	if slices.ContainsFunc(others, func(node string) bool { return node != share.Node }) ||
 		len(v.Mounts)+len(v.Missing) > 0 && !o.Client.IsConfined(v) {
-		return fault.New(fault.Denied, "volume %s was mounted by a command or on another machine, so the web page cannot allow NFS clients to "+
-			"write to it: share it read-only or over SMB, or use `%s share add`", v.Name, m.command())
+		return fault.New(fault.Denied, "volume %s was mounted by a command or on another machine, so the web page cannot %s", v.Name, refused)
 	}
 	return err
 }

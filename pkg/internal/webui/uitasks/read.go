@@ -27,6 +27,9 @@ func (m Machine) Read(ctx context.Context, q overview.Query) (d overview.Details
 	switch q.Topic {
 	case overview.TopicShareUsers:
 		d.ShareUsers, err = shareapi.ListUsers.Call(ctx, m.supervisor(), peer.None{})
+		if err == nil {
+			d.ShareGroups, err = shareapi.ListGroups.Call(ctx, m.supervisor(), peer.None{})
+		}
 		return d, err
 	case overview.TopicBackups:
 		return m.listBackups(ctx, q)

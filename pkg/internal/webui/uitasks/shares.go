@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -36,8 +37,9 @@ func shareTask[Request any](m Machine, title string, method peer.Method[Request,
 	return task{Title: title, Run: func(ctx context.Context, _ func(string)) (r result, _ error) {
 		o, err := method.Call(ctx, m.supervisor(), request)
 		pending := o.RequireApplied(m.command())
+		r.Warnings = o.Warnings
 		if offered != "" {
-			o.Shares, r.Warnings = o.Of(offered, ""), o.Notes
+			o.Shares, r.Warnings = o.Of(offered, ""), append(r.Warnings, o.Notes...)
 			pending = o.RequireAvailable(m.command())
 		}
 		if pending != nil {
@@ -114,6 +116,46 @@ func (m Machine) setSharePassword(_ context.Context, a action) (task, error) {
 	return shareTask(m, title+a.Name, shareapi.SetPassword, request, ""), err
 }
 
-func (m Machine) removeShareUser(_ context.Context, a action) (task, error) {
-	return shareTask(m, "removed share user "+a.Name, shareapi.RemoveUser, shareapi.UserRequest{Name: a.Name}, ""), nil
+// requireForce refuses a change whose dry run has warnings, until the user confirms them.
+func requireForce[Request any](
+	ctx context.Context, m Machine, a action, method peer.Method[Request, shareapi.Overview], dryRun Request,
+) error {
+	o, err := method.Call(ctx, m.supervisor(), dryRun)
+	if err == nil && len(o.Warnings) > 0 && !a.Force {
+		err = fault.New(fault.Precondition, "nothing was changed yet: %s", strings.Join(o.Warnings, "; "))
+	}
+	return err
+}
+
+func (m Machine) removeShareUser(ctx context.Context, a action) (task, error) {
+	err := requireForce(ctx, m, a, shareapi.RemoveUser, shareapi.UserRequest{Name: a.Name, DryRun: true})
+	return shareTask(m, "removed share user "+a.Name, shareapi.RemoveUser, shareapi.UserRequest{Name: a.Name}, ""), err
+}
+
+func (m Machine) changeShareGroup(ctx context.Context, a action) (task, error) {
+	request := shareapi.GroupRequest{Name: a.Name, Users: a.Share.SMB.Write, Replace: true}
+	title := fmt.Sprintf("set the members of share group %s to %q", a.Name, request.Users)
+	if a.Verb == overview.RemoveShareGroup {
+		request, title = shareapi.GroupRequest{Name: a.Name, Remove: true}, "removed share group "+a.Name
+	}
+	dryRun := request
+	dryRun.DryRun = true
+	return shareTask(m, title, shareapi.ChangeGroup, request, ""), requireForce(ctx, m, a, shareapi.ChangeGroup, dryRun)
+}
+
+// prepareShare refuses a volume that a command has mounted: its private files may be root's, such as the keys of a service.
+func (m Machine) prepareShare(ctx context.Context, a action) (task, error) {
+	request := shareapi.PrepareRequest{Name: a.Name, Stop: a.Stop}
+	if a.Stop {
+		return shareTask(m, "stopped preparing the files of share "+a.Name, shareapi.Prepare, request, ""), nil
+	}
+	now, err := shareapi.List.Call(ctx, m.supervisor(), peer.None{})
+	existing := now.Of(a.Name, "")
+	if err != nil || len(existing) == 0 {
+		return task{}, cmp.Or(err, share.ErrNoShare(a.Name))
+	}
+	return withVolumes(m, func(o volumeops.Volumes) (task, error) {
+		err := m.requireConfined(ctx, o, existing[0].Volume, "change the permissions of its files: use `"+m.command()+" share prepare`")
+		return shareTask(m, "prepared the files of share "+a.Name, shareapi.Prepare, request, ""), err
+	})
 }

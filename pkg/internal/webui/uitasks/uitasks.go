@@ -67,6 +67,7 @@ func (m Machine) Prepare(ctx context.Context, a overview.Action) (uibackend.Task
 		overview.DeleteBackup: m.deleteBackup,
 		overview.AddShare:     m.putShare, overview.ChangeShare: m.putShare, overview.RemoveShare: m.removeShare,
 		overview.AddShareUser: m.setSharePassword, overview.SetSharePassword: m.setSharePassword, overview.RemoveShareUser: m.removeShareUser,
+		overview.SetShareGroup: m.changeShareGroup, overview.RemoveShareGroup: m.changeShareGroup, overview.PrepareShare: m.prepareShare,
 		overview.AddTarget: m.addNotifyTarget, overview.RemoveTarget: m.removeNotifyTarget,
 		overview.CancelInvitation: m.cancelInvitation, overview.StartMaintenance: m.maintain, overview.EndMaintenance: m.maintain,
 	}[a.Verb]
@@ -86,7 +87,7 @@ func withVolumes[T any](m Machine, do func(volumeops.Volumes) (T, error)) (none 
 		return none, err
 	}
 	defer client.Close()
-	return do(volumeops.Volumes{Client: client, Command: m.command()})
+	return do(volumeops.Volumes{Client: client, Command: m.command(), Supervisor: m.supervisor()})
 }
 
 // onVolumes returns a task's Run. It has its own client, because a job outlives its checks.

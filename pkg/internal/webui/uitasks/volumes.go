@@ -25,7 +25,8 @@ func (m Machine) mount(ctx context.Context, o volumeops.Volumes, v csiclient.Vol
 		if err != nil {
 			return r, err
 		}
-		if r.Warnings = volumeops.GuardWarnings(point); v.Driver == storage.CephFS && m.IsMember {
+		r.Warnings = append(volumeops.GuardWarnings(point), o.MountWarnings(ctx, v)...)
+		if v.Driver == storage.CephFS && m.IsMember {
 			response, err := machineapi.Mounted.Call(ctx, m.supervisor(), machineapi.MountedRequest{VolumeID: v.ID})
 			if err != nil {
 				r.Warnings = append(r.Warnings, err.Error())
@@ -86,16 +87,18 @@ func (m Machine) rollBack(ctx context.Context, a action) (task, error) {
 	if err != nil || s.Volume == "" {
 		return task{}, cmp.Or(err, fault.New(fault.NotFound, "the volume of snapshot %s was deleted: restore it as a new volume", s.Name))
 	}
+	var warnings []string
 	v, err := withVolumes(m, func(o volumeops.Volumes) (csiclient.Volume, error) {
 		v, err := o.Client.Find(ctx, s.Volume, s.Driver)
 		if err == nil {
 			_, err = o.CheckRollback(ctx, v, s.ID)
+			warnings = o.RollbackWarnings(ctx, v)
 		}
 		return v, err
 	})
 	return task{
 		Title: fmt.Sprintf("rollback of volume %s to snapshot %s", v.Name, s.Name), IsJob: true,
-		Loss: &overview.Loss{Confirmation: v.Name, Volume: v.Name, Snapshot: s.Name, Time: s.Created},
+		Loss: &overview.Loss{Confirmation: v.Name, Volume: v.Name, Snapshot: s.Name, Time: s.Created, Warnings: warnings},
 		Run: m.onVolumes(func(ctx context.Context, o volumeops.Volumes, progress func(string)) (result, error) {
 			done, warnings, err := o.RollBack(ctx, v, s, progress)
 			return result{Summary: "the previous content is in snapshot " + done.Saved, Warnings: warnings}, err

@@ -17,7 +17,7 @@ import (
 
 const (
 	typedPrefix = "typed:" // followed by a disk's ID
-	userPrefix  = "user:"  // followed by the name of a share's user
+	userPrefix  = "user:"  // followed by the name of a share's user, or of a group with its mark
 )
 
 func (v *view) parseAction(form url.Values) (overview.Action, error) {
@@ -83,7 +83,7 @@ func (v *view) parseManagement(a *overview.Action, form url.Values) error {
 			Key: overview.Secret(form.Get("key")), Region: text("region"), From: text("from"), To: splitList(text("to")),
 			Unencrypted: form.Has("unencrypted"),
 		}
-	case overview.AddShare, overview.ChangeShare, overview.RemoveShare:
+	case overview.AddShare, overview.ChangeShare, overview.RemoveShare, overview.SetShareGroup:
 		a.Share = accessOf(form)
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 const actionTimeout = 150 * time.Second
@@ -39,6 +40,9 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, v *view) {
 		s.readDetails(r.Context(), v)
 		s.render(w, status, v)
 		return
+	}
+	if action.Verb == overview.CreateVolume {
+		result.Warnings = append(result.Warnings, v.spaceWarnings(action.Size)...)
 	}
 	s.Log.Info("action done", "verb", action.Verb, obs.KeyName, action.User)
 	notice, target := v.nextPage(action, result)
@@ -76,6 +80,14 @@ func (v *view) nextPage(a overview.Action, result overview.Result) (notice, targ
 		return notice, "shares"
 	}
 	return notice, v.Here()
+}
+
+// spaceWarnings warns of a new volume that the cluster cannot fill. A cluster without any free space has its own warning.
+func (v *view) spaceWarnings(size storage.Bytes) []string {
+	if free := v.Space().Available; v.Lost == "" && v.IsCurrent(overview.FromCeph) && free > 0 && size > free {
+		return []string{v.language.text("volume.beyond-space", free)}
+	}
+	return nil
 }
 
 // checkGrowth requires a confirmation of the exact size if the cluster may be unable to fill the volume. A volume cannot shrink again.

@@ -57,6 +57,30 @@ func (v *view) ShareSettings() (s shareSettings) {
 	return s
 }
 
+// ShareGrantees returns the groups with their mark, and the users.
+func (v *view) ShareGrantees() (names []string) {
+	for _, g := range v.Details.ShareGroups {
+		names = append(names, share.GroupMark+g.Name)
+	}
+	for _, u := range v.Details.ShareUsers {
+		names = append(names, u.Name)
+	}
+	return names
+}
+
+// groupForm has the values of the form for one group, or for a new one.
+type groupForm struct{ share.UserGroup }
+
+func (g groupForm) Has(user string) bool { return slices.Contains(g.Members, user) }
+
+// ShareGroupForms lists the groups, and then a new one without a name.
+func (v *view) ShareGroupForms() (list []groupForm) {
+	for _, g := range v.Details.ShareGroups {
+		list = append(list, groupForm{g.UserGroup})
+	}
+	return append(list, groupForm{})
+}
+
 func (s shareSettings) RightOf(user string) string {
 	switch {
 	case slices.Contains(s.SMB.Write, user) || user == s.proposed:

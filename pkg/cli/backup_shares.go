@@ -1,0 +1,54 @@
+//go:build linux
+
+package cli
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+)
+
+// restoreShares shares the restored volumes as their backups describe. It needs a request, because an old backup may have rights that were
+// revoked since.
+func restoreShares(cmd *cobra.Command, results []backupapi.Restored, isRequested bool) (err error) {
+	for _, r := range results {
+		d := r.From.Volume.Share
+		if d == nil || r.Volume != r.From.Volume.Name || r.Skipped && !isRequested {
+			continue
+		}
+		what := fmt.Sprintf("share %s of volume %s (%s)", d.Name, r.Volume, shareapi.Endpoint{SMB: d.SMB, NFS: d.NFS}.Access())
+		switch {
+		case !isRequested:
+			fmt.Fprintf(cmd.ErrOrStderr(), "note: the backup also describes %s: `%s backup restore %s --shares` restores it with its users\n",
+				what, self(cmd), shell.Quote(r.Volume))
+		case isDryRun(cmd):
+			fmt.Fprintf(cmd.ErrOrStderr(), "+ %s (dry run: nothing was changed)\n", what)
+		default:
+			if failed := restoreShare(cmd, shareapi.RestoreRequest{Volume: r.Volume, Share: *d}); failed != nil {
+				err = errors.Join(err, fmt.Errorf("restore %s: %w", what, failed))
+			}
+		}
+	}
+	return err
+}
+
+func restoreShare(cmd *cobra.Command, request shareapi.RestoreRequest) error {
+	if _, err := offerToDisableServers(cmd, share.Share{SMB: request.Share.SMB, NFS: request.Share.NFS}.Protocols()); err != nil {
+		return err
+	}
+	o, err := callSupervisor(cmd, shareapi.Restore, request)
+	if err != nil {
+		return err
+	}
+	o.Shares = o.OfVolume(request.Volume)
+	printShares(cmd.ErrOrStderr(), o)
+	printWarningLines(cmd, o.Warnings)
+	printShareNotes(cmd, &o)
+	return o.RequireApplied(self(cmd))
+}

@@ -1,0 +1,67 @@
+package share
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+)
+
+// Description has the settings of a share for the backups of its volume. It has no passwords.
+type Description struct {
+	Name    string       `json:"name"`
+	SMB     *SMBAccess   `json:"smb,omitempty"`
+	NFS     *NFSAccess   `json:"nfs,omitempty"`
+	Prepare *bool        `json:"prepare,omitempty"`
+	Users   []User       `json:"users,omitempty"`
+	Groups  []UserGroup  `json:"groups,omitempty"`
+	Address netip.Prefix `json:"address,omitzero"`
+}
+
+// Describe returns the description of a volume's share, or nil.
+func (c *Config) Describe(volumeID string) *Description {
+	s := c.ShareOf(volumeID)
+	if s != nil && c.Pause(s.Name) != nil {
+		s = &c.Pause(s.Name).Share
+	}
+	if s == nil || s.IsLeaving() {
+		return nil
+	}
+	d, access := &Description{Name: s.Name, SMB: s.SMB, NFS: s.NFS, Prepare: s.Prepare, Address: c.Address}, *cmp.Or(s.SMB, &SMBAccess{})
+	for _, name := range c.Resolve(access).Users() {
+		d.Users = append(d.Users, *c.User(name))
+	}
+	for _, g := range c.Groups {
+		if slices.Contains(access.Users(), GroupMark+g.Name) {
+			d.Groups = append(d.Groups, g)
+		}
+	}
+	return d
+}
+
+// Restore adds a described share with its missing users and groups. Existing groups keep their members. A user gets the former ID if that
+// is free, and so owns the restored files again. After an error, c must be discarded.
+func (c *Config) Restore(d Description, v Volume) error {
+	for _, u := range d.Users {
+		if c.User(u.Name) == nil && !slices.ContainsFunc(c.Users, func(other User) bool { return other.UID == u.UID }) {
+			c.Users, c.LastUID = append(c.Users, u), max(c.LastUID, u.UID)
+		}
+	}
+	for _, u := range d.Users {
+		if c.User(u.Name) != nil {
+			continue
+		}
+		if err := c.AddUser(u.Name); err != nil {
+			return err
+		}
+	}
+	for _, g := range d.Groups {
+		if c.Group(g.Name) == nil {
+			c.Groups = append(c.Groups, g)
+		}
+	}
+	s := Share{Name: d.Name, Volume: v, SMB: d.SMB, NFS: d.NFS, Prepare: d.Prepare}
+	if s.IsLeaving() {
+		return s.checkRequest()
+	}
+	return c.store(s)
+}

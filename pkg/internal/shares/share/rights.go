@@ -1,0 +1,116 @@
+package share
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+)
+
+// This file changes single rights of the SMB shares. After an error, a Config must be discarded.
+
+// withPaused returns the SMB shares, including the paused ones, so that a right that is revoked during a pause does not return.
+func (c *Config) withPaused() (list []*Share) {
+	for i := range c.Shares {
+		list = append(list, &c.Shares[i])
+	}
+	for i := range c.Paused {
+		list = append(list, &c.Paused[i].Share)
+	}
+	return slices.DeleteFunc(list, func(s *Share) bool { return s.SMB == nil })
+}
+
+// SMBShare returns the share with a name, if it has SMB. It may be paused.
+func (c *Config) SMBShare(name string) (*Share, error) {
+	all := c.withPaused()
+	if i := slices.IndexFunc(all, func(s *Share) bool { return s.IsNamed(name) }); i >= 0 {
+		return all[i], nil
+	}
+	if c.Share(name) == nil && c.Pause(name) == nil {
+		return nil, ErrNoShare(name)
+	}
+	return nil, fault.New(fault.Precondition, "share %s does not use SMB: `holdfast share add %s --smb` adds it", name, shell.Quote(name))
+}
+
+// ErrNoShare returns the error for a name that no share has.
+func ErrNoShare(name string) error {
+	return fault.New(fault.NotFound, "share %q does not exist: `holdfast share list` shows the shares", name)
+}
+
+// Grant gives users and groups a right, instead of the one that they have.
+func (c *Config) Grant(name string, write, read []string) error {
+	s, err := c.SMBShare(name)
+	if err != nil {
+		return err
+	}
+	if err := (Share{SMB: &SMBAccess{Write: write, Read: read}}).checkRequest(); err != nil {
+		return err
+	}
+	s.SMB.Write, s.SMB.Read = union(without(s.SMB.Write, read...), write), union(without(s.SMB.Read, write...), read)
+	return c.Check()
+}
+
+// Revoke removes users and groups from the lists of a share.
+func (c *Config) Revoke(name string, entries ...string) error {
+	s, err := c.SMBShare(name)
+	if err != nil {
+		return err
+	}
+	listed := s.SMB.Users()
+	s.SMB.Write, s.SMB.Read = without(s.SMB.Write, entries...), without(s.SMB.Read, entries...)
+	for _, entry := range entries {
+		if group := c.groupWith(entry, s.SMB.Users()); group != "" && !slices.Contains(listed, entry) {
+			return fault.New(fault.Precondition, "%s uses share %s as a member of a group: run `holdfast share group remove %s`",
+				entry, s.Name, shell.Join(group, entry))
+		}
+		if !slices.Contains(listed, entry) {
+			return cmp.Or(c.checkExists(entry), fault.New(fault.NotFound, "%s has no right to share %s", entry, s.Name))
+		}
+	}
+	return nil
+}
+
+// groupWith returns a group among the entries that contains a user, or "".
+func (c *Config) groupWith(user string, entries []string) string {
+	for _, g := range c.Groups {
+		if slices.Contains(entries, GroupMark+g.Name) && slices.Contains(g.Members, user) {
+			return g.Name
+		}
+	}
+	return ""
+}
+
+// Overridden describes the rights that some users keep through a group, although a share lists them only as readers, or not at all.
+func (c *Config) Overridden(name string, users ...string) (notes []string) {
+	s, err := c.SMBShare(name)
+	if err != nil {
+		return nil
+	}
+	for _, user := range users {
+		writers, readers := c.groupWith(user, s.SMB.Write), c.groupWith(user, s.SMB.Read)
+		switch {
+		case writers != "" && !slices.Contains(s.SMB.Write, user):
+			notes = append(notes, user+" can still write to share "+s.Name+", as a member of group "+writers)
+		case readers != "" && !slices.Contains(s.SMB.Users(), user):
+			notes = append(notes, user+" can still read share "+s.Name+", as a member of group "+readers)
+		}
+	}
+	return notes
+}
+
+func (c *Config) revokeEverywhere(entry string) {
+	for _, s := range c.withPaused() {
+		s.SMB.Write, s.SMB.Read = without(s.SMB.Write, entry), without(s.SMB.Read, entry)
+	}
+}
+
+// WithoutUsers returns the names of the SMB shares that no user may use.
+func (c *Config) WithoutUsers() (names []string) {
+	for _, s := range c.withPaused() {
+		if len(c.Resolve(*s.SMB).Users()) == 0 {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,160 @@
+// Package sharefiles watches the files of an SMB share. It finds the names that clients cannot see, and prepares the files: an ACL lets
+// the group of the SMB users change each of them. New files inherit that ACL, but a chmod masks it, so the work never ends.
+//
+// Invariant: it changes no owner, no group and no content, follows no link, and gives the mode's "others" no right to write.
+//
+// It must not import a server.
+package sharefiles
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// Recent changes are checked after each changeInterval. They are checked again for changeMargin, because CephFS learns late of some.
+	changeInterval, changeMargin = 5 * time.Second, 2 * time.Minute
+	// All files are checked after each fullInterval, because the clock of a writer may be wrong, and after retryInterval if that has failed.
+	fullInterval, retryInterval = 24 * time.Hour, 10 * time.Minute
+)
+
+// Decide reports whether a volume should be prepared without a request: if its top directory already is, or if it has no files. In the
+// second case, Decide prepares that directory, which records the decision.
+func Decide(root string) (bool, error) {
+	dir, err := os.Open(root)
+	if err != nil {
+		return false, err
+	}
+	defer dir.Close()
+	if inherited, err := readACL(root, defaultACL); err != nil || nextDefault(inherited, 0) == nil {
+		return err == nil, err
+	}
+	if _, err := dir.Readdirnames(1); !errors.Is(err, io.EOF) {
+		return false, err
+	}
+	var s unix.Stat_t
+	if err = unix.Fstat(int(dir.Fd()), &s); err == nil {
+		err = prepare(int(dir.Fd()), &s)
+	}
+	return err == nil, err
+}
+
+// Watcher checks one volume in the background.
+type Watcher struct {
+	root    string
+	prepare atomic.Bool
+	wake    chan struct{} // starts a check of all files
+	cancel  context.CancelFunc
+	work    sync.WaitGroup
+
+	found findings
+	// The results of the last check of all files, and of recent changes.
+	fullFailure, changeFailure atomic.Pointer[error]
+	isPreparing                atomic.Bool // no check of all files has finished since the preparation was turned on
+}
+
+// Watch starts a Watcher, which the caller must stop.
+func Watch(root string, prepare bool) *Watcher {
+	ctx, cancel := context.WithCancel(context.Background())
+	w := &Watcher{root: root, wake: make(chan struct{}, 1), cancel: cancel}
+	w.prepare.Store(prepare)
+	w.isPreparing.Store(prepare)
+	w.work.Go(func() { w.checkAll(ctx) })
+	w.work.Go(func() { w.checkChanges(ctx) })
+	return w
+}
+
+// SetPrepare turns the preparation on or off. Prepared files keep their ACLs.
+func (w *Watcher) SetPrepare(prepare bool) {
+	if w.prepare.Swap(prepare) || !prepare {
+		return
+	}
+	w.isPreparing.Store(true)
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+}
+
+// IsPreparing reports whether some older files may not be prepared yet.
+func (w *Watcher) IsPreparing() bool { return w.prepare.Load() && w.isPreparing.Load() }
+
+// Cancel does not wait, because the Watcher blocks while its mount does.
+func (w *Watcher) Cancel() { w.cancel() }
+
+// Wait returns when the Watcher has stopped, after Cancel.
+func (w *Watcher) Wait() { w.work.Wait() }
+
+// Warnings describes the files that clients cannot use.
+func (w *Watcher) Warnings() []string {
+	list := w.found.warnings()
+	if err := cmp.Or(w.changeFailure.Load(), w.fullFailure.Load()); err != nil {
+		list = append(list, fmt.Sprintf("SMB clients may be unable to see or change some files; the check has failed for %v", *err))
+	}
+	return list
+}
+
+// check makes one walk. It rests for as long as it works, which leaves the mount and the MDS to the clients.
+func (w *Watcher) check(ctx context.Context, since time.Time, result *atomic.Pointer[error]) (succeeded bool) {
+	var failure error
+	rested := time.Now()
+	walk{
+		since: since, settleTime: settleTime, prepare: w.prepare.Load, found: &w.found, fail: func(err error) { failure = cmp.Or(failure, err) },
+		rest: func() {
+			if busy := time.Since(rested); busy > time.Second/10 {
+				pause(ctx, min(busy, changeInterval), nil)
+				rested = time.Now()
+			}
+		},
+	}.visit(ctx, unix.AT_FDCWD, w.root, ".", 0)
+	if failure != nil {
+		result.Store(&failure)
+		return false
+	}
+	result.Store(nil)
+	return true
+}
+
+func (w *Watcher) checkAll(ctx context.Context) {
+	for ctx.Err() == nil {
+		interval, wasPreparing := retryInterval, w.prepare.Load()
+		if w.check(ctx, time.Time{}, &w.fullFailure) {
+			interval = fullInterval
+		}
+		if wasPreparing && len(w.wake) == 0 {
+			w.isPreparing.Store(false)
+		}
+		pause(ctx, interval, w.wake)
+	}
+}
+
+func (w *Watcher) checkChanges(ctx context.Context) {
+	checked, took := time.Now(), time.Duration(0)
+	for pause(ctx, changeInterval+min(4*took, changeMargin), nil) {
+		started := time.Now()
+		if w.check(ctx, checked.Add(-changeMargin), &w.changeFailure) {
+			checked = started
+		}
+		w.found.forgetMissing(w.root)
+		took = time.Since(started)
+	}
+}
+
+// pause returns false if ctx is done.
+func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	select {
+	case <-ctx.Done():
+	case <-wake:
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}

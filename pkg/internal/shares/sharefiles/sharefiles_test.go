@@ -1,0 +1,125 @@
+package sharefiles
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+)
+
+func TestPreparingGivesRightsOnlyToTheTwoGroups(t *testing.T) {
+	masked := acl(nil).withMode(0o640).with(tagUser, 7, read|write).with(tagMask, noID, read)
+	for name, c := range map[string]struct {
+		stored    acl
+		mode, gid uint32
+		want      uint16 // 0 if nothing should change
+	}{
+		"a private file":            {nil, unix.S_IFREG | 0o600, 0, read | write},
+		"a program":                 {nil, unix.S_IFREG | 0o755, 0, read | write | search},
+		"a private folder":          {nil, unix.S_IFDIR | 0o700, 0, read | write | search},
+		"a masked user":             {masked, unix.S_IFREG | 0o640, 0, read | write},
+		"a chmod without ACLs":      {masked.granting(read | write), unix.S_IFREG | 0o644, 0, read | write},
+		"an SMB user's locked file": {nil, unix.S_IFREG | 0o470, share.GID, read | write},
+		"an SMB user's file":        {nil, unix.S_IFREG | 0o775, share.GID, 0},
+		"a prepared file":           {masked.granting(read | write), unix.S_IFREG | 0o660, 0, 0},
+	} {
+		s := &unix.Stat_t{Mode: c.mode, Gid: c.gid}
+		got := nextAccess(c.stored, s)
+		if got.effective(tagGroup, share.GID) != c.want {
+			t.Errorf("%s: %v", name, got)
+		}
+		if got == nil {
+			continue
+		}
+		if got.rights(tagOthers, noID) != uint16(c.mode&7) || got.effective(tagUser, 7) != c.stored.effective(tagUser, 7) {
+			t.Errorf("%s: others have new rights: %v", name, got)
+		}
+		s.Mode = c.mode&^0o770 | uint32(got.rights(tagOwner, noID)<<6|got.rights(tagMask, noID)<<3)
+		if again := nextAccess(got, s); again != nil {
+			t.Errorf("%s: %v becomes %v", name, got, again)
+		}
+	}
+	if got := nextDefault(nil, 0o777); got.rights(tagOthers, noID) != read|search || nextDefault(got, 0o777) != nil {
+		t.Errorf("new files would get %v", got)
+	}
+}
+
+func FuzzDecodeACL(f *testing.F) {
+	f.Add(nextDefault(nil, 0o755).encode())
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if a, err := decodeACL(data); err == nil && !slices.Equal(a.encode(), data) {
+			t.Errorf("%v is stored differently", a)
+		}
+	})
+}
+
+func TestOnlyAnEmptyOrPreparedVolumeIsPreparedWithoutARequest(t *testing.T) {
+	empty, used := t.TempDir(), t.TempDir()
+	expect := func(root string, want bool) {
+		t.Helper()
+		if got, err := Decide(root); got != want || err != nil {
+			t.Errorf("got %t, %v", got, err)
+		}
+		if err := os.WriteFile(root+"/file", nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.WriteFile(used+"/file", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		expect(empty, true)
+		expect(used, false)
+	}
+}
+
+func TestAWalkPreparesSettledFilesAndFollowsNoLink(t *testing.T) {
+	root, outside := t.TempDir(), t.TempDir()
+	err := errors.Join(os.Mkdir(root+"/d", 0o700), os.WriteFile(root+"/d/file", nil, 0o600), os.WriteFile(root+"/d/aux.txt", nil, 0o600),
+		os.WriteFile(root+"/setuid", nil, 0o700), unix.Chmod(root+"/setuid", 0o4700), os.WriteFile(outside+"/file", nil, 0o600),
+		os.Symlink(outside, root+"/dir-link"), os.Symlink(outside+"/file", root+"/caf\xe9"), unix.Mkfifo(root+"/fifo", 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var found findings
+	expect := func(prepare bool, settleTime time.Duration, want map[string]os.FileMode) {
+		t.Helper()
+		walk{
+			prepare: func() bool { return prepare }, settleTime: settleTime, found: &found, fail: func(err error) { t.Error(err) },
+			rest: func() {},
+		}.visit(t.Context(), unix.AT_FDCWD, root, ".", 0)
+		for name, mode := range want {
+			if info, err := os.Stat(filepath.Join(root, name)); err != nil || info.Mode().Perm() != mode {
+				t.Errorf("%s: %v, %v", name, info.Mode(), err)
+			}
+		}
+	}
+	expect(false, 0, map[string]os.FileMode{"d": 0o700, "d/file": 0o600})
+	expect(true, time.Hour, map[string]os.FileMode{"d": 0o770, "d/file": 0o600})
+	expect(true, 0, map[string]os.FileMode{"d/file": 0o660, "setuid": 0o700, "dir-link/file": 0o600, "fifo": 0o600})
+	if got := found.warnings(); len(got) != 2 || !strings.Contains(got[0], `"caf\xe9"`) || !strings.Contains(got[1], `"d/aux.txt"`) {
+		t.Errorf("got %q", got)
+	}
+	os.Remove(root + "/d/aux.txt")
+	if found.forgetMissing(root); len(found.warnings()) != 1 {
+		t.Errorf("got %q", found.warnings())
+	}
+}
+
+func TestNamesThatClientsCannotRecognizeAreFound(t *testing.T) {
+	for name, want := range map[string]NameProblem{
+		"10:00.log": "", "a\uf022b": "", "무엇？": "", "console": "", ".hidden": "", "a\u205ab": Hidden, "\xff": Hidden, "\uf7ed": Hidden,
+		"Inc.": Replaced, "a ": Replaced, "Con": Replaced, "nul.tar.gz": Replaced,
+	} {
+		if got := problemOf(name); got != want {
+			t.Errorf("%q: %q", name, got)
+		}
+	}
+}

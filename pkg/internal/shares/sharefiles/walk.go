@@ -1,0 +1,142 @@
+package sharefiles
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// settleTime is how long a file must be unchanged before it is prepared. An ACL includes the mode, so it would undo a concurrent chmod,
+// with which most programs finish a copy.
+const settleTime = 3 * time.Second
+
+// maxDepth limits the number of open directories.
+const maxDepth = 1000
+
+// walk is one pass over a volume.
+type walk struct {
+	since      time.Time // files that have not changed since then are skipped; the zero time selects all
+	prepare    func() bool
+	settleTime time.Duration
+	rest       func() // it is called after each batch of entries
+	found      *findings
+	fail       func(error) // the walk continues
+}
+
+// isGone recognizes the errors for a file that was removed or replaced during the walk.
+func isGone(err error) bool {
+	return errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ESTALE) || errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP)
+}
+
+// visit handles an entry of an open directory, and all files below it. It follows no link. where is only for messages.
+func (w walk) visit(ctx context.Context, parent int, name, where string, depth int) {
+	fd, err := unix.Openat(parent, name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	if err == nil {
+		defer unix.Close(fd)
+		err = w.visitOpen(ctx, fd, where, depth)
+	}
+	if err != nil && !isGone(err) && ctx.Err() == nil {
+		w.fail(fmt.Errorf("%.200q: %w", where, err))
+	}
+}
+
+func (w walk) visitOpen(ctx context.Context, fd int, where string, depth int) error {
+	var s unix.Stat_t
+	if err := unix.Fstat(fd, &s); err != nil {
+		return err
+	}
+	isDir, changed := s.Mode&unix.S_IFMT == unix.S_IFDIR, time.Unix(s.Ctim.Unix())
+	var err error
+	// A directory whose entries keep changing never settles.
+	if w.prepare() && !changed.Before(w.since) && (isDir || time.Since(changed).Abs() >= w.settleTime) {
+		err = prepare(fd, &s)
+	}
+	switch {
+	case !isDir || changed.Before(w.since) && lastChangeBelow(fd).Before(w.since):
+		return err
+	case depth > maxDepth:
+		return fmt.Errorf("it is below more than %d directories", maxDepth)
+	}
+	return cmp.Or(w.visitEntries(ctx, fd, where, depth), err)
+}
+
+func (w walk) visitEntries(ctx context.Context, fd int, where string, depth int) error {
+	dir, err := os.Open(pathOf(fd))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	for ctx.Err() == nil {
+		entries, err := dir.ReadDir(256)
+		for _, e := range entries {
+			below := path.Join(where, e.Name())
+			if problem := problemOf(e.Name()); problem != "" {
+				w.found.addName(below, problem)
+			}
+			if ctx.Err() == nil && (e.IsDir() || e.Type().IsRegular() && w.prepare()) {
+				w.visit(ctx, fd, e.Name(), below, depth+1)
+			}
+		}
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return err
+		}
+		w.rest()
+	}
+	return nil
+}
+
+// pathOf returns a path to an open file, which a rename cannot redirect.
+func pathOf(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }
+
+// lastChangeBelow returns the newest ctime in a directory's tree, which CephFS updates within seconds.
+// If that is unknown, it is the present.
+func lastChangeBelow(fd int) time.Time {
+	changed, err := TimeAttribute(pathOf(fd), "ceph.dir.rctime")
+	if err != nil {
+		return time.Now()
+	}
+	return changed
+}
+
+// TimeAttribute reads a time that CephFS offers as an extended attribute, in whole seconds.
+func TimeAttribute(path, name string) (time.Time, error) {
+	value := make([]byte, 64)
+	n, err := unix.Getxattr(path, name, value)
+	if err != nil {
+		return time.Time{}, fmt.Errorf("read %s: %w", name, err)
+	}
+	whole, _, _ := strings.Cut(string(value[:n]), ".")
+	seconds, err := strconv.ParseInt(whole, 10, 64)
+	return time.Unix(seconds, 0), err
+}
+
+// prepare leaves a setuid or setgid program unchanged: the SMB users must not get the rights of its owner.
+func prepare(fd int, s *unix.Stat_t) error {
+	kind, file := s.Mode&unix.S_IFMT, pathOf(fd)
+	if kind != unix.S_IFDIR && (kind != unix.S_IFREG || s.Mode&(unix.S_ISUID|unix.S_ISGID) != 0) {
+		return nil
+	}
+	update := func(name string, next func(acl) acl) error {
+		stored, err := readACL(file, name)
+		if a := next(stored); err == nil && a != nil {
+			err = unix.Setxattr(file, name, a.encode(), 0)
+		}
+		return err
+	}
+	if err := update(accessACL, func(a acl) acl { return nextAccess(a, s) }); err != nil || kind != unix.S_IFDIR {
+		return err
+	}
+	return update(defaultACL, func(a acl) acl { return nextDefault(a, s.Mode) })
+}

@@ -1,0 +1,126 @@
+package shares
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/sharestore"
+)
+
+// This file has the calls that change only the stored settings.
+
+// try applies a change to a copy of the state. It warns of the shares that lose their last user.
+func (s *Service) try(ctx context.Context, change func(*state) error) (after state, warnings []string, err error) {
+	if after, err = s.store().Read(ctx); err != nil {
+		return after, nil, err
+	}
+	unused, format := after.WithoutUsers(), sharestore.FormatOf(after.Config)
+	if err := change(&after); err != nil {
+		return after, nil, err
+	}
+	for _, name := range after.WithoutUsers() {
+		if !slices.Contains(unused, name) {
+			warnings = append(warnings, "share "+name+" loses its last SMB user, and is unavailable until it gets another one")
+		}
+	}
+	if sharestore.FormatOf(after.Config) > format {
+		err = s.requireFormat(ctx)
+	}
+	return after, warnings, err
+}
+
+// requireFormat refuses a state that another machine cannot read, because that machine would stop serving the shares. A machine that is
+// off reports that it needs an upgrade when it returns.
+func (s *Service) requireFormat(ctx context.Context) error {
+	for _, m := range s.others() {
+		limited, cancel := context.WithTimeout(ctx, peerTimeout)
+		format, err := callFormat.Call(limited, s.Members.ClientOf(m), peer.None{})
+		cancel()
+		if errors.Is(err, fault.Unsupported) || err == nil && format < sharestore.NewestFormat {
+			return fault.New(fault.Precondition, "%s runs an older Holdfast: upgrade it first", m.Name)
+		}
+	}
+	return nil
+}
+
+// change stores a change unless it is a dry run, and waits for the servers. notesOf may be nil.
+func (s *Service) change(
+	ctx context.Context, dryRun bool, change func(*share.Config) error, notesOf func(*share.Config) []string,
+) (o shareapi.Overview, err error) {
+	changeState := func(now *state) error { return change(&now.Config) }
+	after, warnings, err := s.try(ctx, changeState)
+	if err == nil && !dryRun {
+		if _, err = s.store().Configure(ctx, changeState); err == nil {
+			o, err = s.settle(ctx)
+		}
+	}
+	if notesOf != nil {
+		o.Notes = append(o.Notes, notesOf(&after.Config)...)
+	}
+	o.Warnings = warnings
+	return o, err
+}
+
+func (s *Service) changeRights(ctx context.Context, r shareapi.RightsRequest) (shareapi.Overview, error) {
+	return s.change(ctx, r.DryRun, func(c *share.Config) error {
+		if len(r.Revoke) > 0 {
+			return c.Revoke(r.Name, r.Revoke...)
+		}
+		return c.Grant(r.Name, r.Write, r.Read)
+	}, func(c *share.Config) []string { return c.Overridden(r.Name, slices.Concat(r.Read, r.Revoke)...) })
+}
+
+func (s *Service) changeGroup(ctx context.Context, r shareapi.GroupRequest) (shareapi.Overview, error) {
+	return s.change(ctx, r.DryRun, func(c *share.Config) error {
+		if r.Remove {
+			return c.RemoveMembers(r.Name, r.Users...)
+		}
+		if g := c.Group(r.Name); g != nil && r.Replace {
+			g.Members = []string{}
+		}
+		return c.AddMembers(r.Name, r.Users...)
+	}, nil)
+}
+
+func (s *Service) listGroups(ctx context.Context, _ peer.None) ([]shareapi.Group, error) {
+	now, err := s.store().Read(ctx)
+	list := []shareapi.Group{}
+	for _, g := range now.Groups {
+		shown := shareapi.Group{UserGroup: g}
+		shown.Write, shown.Read = sharesOf(now.Config, share.GroupMark+g.Name)
+		list = append(list, shown)
+	}
+	return list, err
+}
+
+// sharesOf returns the names of the shares that list a user or a group.
+func sharesOf(c share.Config, entry string) (write, read []string) {
+	write, read = []string{}, []string{}
+	for _, one := range c.With(share.SMB) {
+		if slices.Contains(one.SMB.Write, entry) {
+			write = append(write, one.Name)
+		} else if slices.Contains(one.SMB.Read, entry) {
+			read = append(read, one.Name)
+		}
+	}
+	return write, read
+}
+
+func (s *Service) prepare(ctx context.Context, r shareapi.PrepareRequest) (shareapi.Overview, error) {
+	return s.change(ctx, r.DryRun, func(c *share.Config) error {
+		one, err := c.SMBShare(r.Name)
+		if err != nil {
+			return err
+		}
+		if !r.Stop && len(c.Resolve(*one.SMB).Write) == 0 {
+			return fault.New(fault.Precondition, "share %s has no SMB user who may write, so its files need no preparation", one.Name)
+		}
+		one.Prepare = new(!r.Stop)
+		return nil
+	}, nil)
+}
