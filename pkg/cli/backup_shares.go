@@ -5,6 +5,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -17,7 +18,8 @@ import (
 // restoreShares shares the restored volumes as their backups describe. It needs a request, because an old backup may have rights that were
 // revoked since.
 func restoreShares(cmd *cobra.Command, results []backupapi.Restored, isRequested bool) (err error) {
-	for _, r := range results {
+	newestFirst := func(a, b backupapi.Restored) int { return b.From.Time.Compare(a.From.Time) } // the first one defines a group
+	for _, r := range slices.SortedStableFunc(slices.Values(results), newestFirst) {
 		d := r.From.Volume.Share
 		if d == nil || r.Volume != r.From.Volume.Name || r.Skipped && !isRequested {
 			continue

@@ -40,11 +40,10 @@ func shareGroupAdd() *cobra.Command {
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := groupRequest(args)
-			request.DryRun = isDryRun(cmd)
-			return changeShares(cmd, shareapi.ChangeGroup, request, "+ "+describeGroupRequest(request))
+			return warnAndChangeShares(cmd, shareapi.ChangeGroup, &request, &request.DryRun, "+ "+describeGroupRequest(request))
 		},
 	}
-	cmd.Flags().Bool("dry-run", false, shareDryRunUsage)
+	addShareWarningFlags(cmd)
 	return cmd
 }
 

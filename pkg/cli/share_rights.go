@@ -26,12 +26,13 @@ func shareGrant() *cobra.Command {
 			if len(granted.Users()) == 0 {
 				return fault.New(fault.Invalid, "name the users or groups with --write or --read")
 			}
-			return changeShares(cmd, shareapi.ChangeRights, request, "+ share "+args[0]+": "+shareapi.Endpoint{SMB: granted}.Access())
+			change := "+ share " + args[0] + ": " + shareapi.Endpoint{SMB: granted}.Access()
+			return warnAndChangeShares(cmd, shareapi.ChangeRights, &request, &request.DryRun, change)
 		},
 	}
 	cmd.Flags().StringSliceVar(&request.Write, "write", nil, "the `USERS` and @groups who may read and write; can be repeated")
 	cmd.Flags().StringSliceVar(&request.Read, "read", nil, "the `USERS` and @groups who may only read; can be repeated")
-	cmd.Flags().BoolVar(&request.DryRun, "dry-run", false, shareDryRunUsage)
+	addShareWarningFlags(cmd)
 	return cmd
 }
 

@@ -30,6 +30,7 @@ func checkGroups(nas, laptop *machine) {
 	as("joe").prints("ls", "NT_STATUS_ACCESS_DENIED")
 	nas.holdfast("share", "group", "add", "family", "joe")
 	as("joe").put("by-joe", "text")
+	nas.prints("can write as a member", "share", "grant", "photos", "--read", "joe", "--dry-run")
 	nas.refused("share group remove", "share", "revoke", "photos", "joe")
 	session := as("joe").stayConnected(nas)
 	nas.prints("logged in from "+laptop.address, "share", "user", "password", "joe", "--dry-run")
@@ -165,9 +166,13 @@ func TestReleasedSharesAreKept(t *testing.T) {
 	nas.holdfast("share", "add", "media", "--nfs", "--allow", labNetwork, "--size", "64MiB")
 	users := nas.holdfast("share", "user", "list", "-o", "json")
 
-	nas.holdfast("down")
+	server := nas.must("pgrep", "--oldest", "-x", "smbd")
+	nas.kill("supervisor") // the released server keeps running, until the new supervisor replaces it
 	nas.must("sh", "-c", `rm "$0"/holdfast*`, nas.bin)
 	nas.up()
+	if nas.must("pgrep", "--oldest", "-x", "smbd") == server {
+		t.Error("the released server still runs")
+	}
 	g.mountAsPrinted(printed)
 	if after := g.must(list); after != before || nas.holdfast("share", "user", "list", "-o", "json") != users {
 		t.Errorf("the users have changed, or the files from\n%s\nto\n%s", before, after)

@@ -108,7 +108,8 @@ func checkFileNames(nas *machine, g *guest) {
 	awaitWarnings(false)
 }
 
-func checkExistingFiles(nas *machine, _ *guest) {
+func checkExistingFiles(nas *machine, g *guest) {
+	g.must("umount /mnt/files")
 	t, ann := nas.lab.t, nas.smb(nas.address, "old", "ann")
 	nas.must("sh", "-ec", `cd "$0"; mkdir docs; echo a > docs/file`, nas.mount("old", "cephfs"))
 	describe := func() string { return nas.must("getfacl", "-Rnp", "/mnt/old") }
@@ -121,6 +122,14 @@ func checkExistingFiles(nas *machine, _ *guest) {
 	if now := describe(); now != before {
 		t.Errorf("without a request, %s became %s", before, now)
 	}
+	nas.must("rm", "-r", "/mnt/old/docs") // the volume was not empty when it was shared
+	nas.holdfast("down", "--force")
+	nas.up()
+	nas.awaitShares("available")
+	if now := describe(); strings.Contains(now, "20000") {
+		t.Errorf("the emptied volume was prepared: %s", now)
+	}
+	nas.must("install", "-D", "/dev/null", "/mnt/old/docs/file")
 	nas.lab.must(nas.answer("y", "share", "add", "old", "--smb", "--write", "ann"))
 	ann.canChange("docs/file")
 

@@ -107,7 +107,7 @@ type ShareSMB struct {
 	// +optional
 	TimeMachine bool `json:"timeMachine,omitempty"`
 	// PrepareFiles lets the users in write change all files, whoever has created them. All files and folders, also later ones, get an ACL
-	// that lets these users and the file's group read and change them. The default is true for a claim that is empty or already prepared.
+	// that lets these users and the file's group read and change them. The default is true if the claim is empty when it is shared.
 	//
 	// +optional
 	PrepareFiles *bool `json:"prepareFiles,omitempty"`

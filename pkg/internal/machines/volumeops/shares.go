@@ -32,7 +32,7 @@ func (o Volumes) sharesOf(ctx context.Context, v csiclient.Volume) []shareapi.En
 	return all.OfVolume(v.Name)
 }
 
-// MountWarnings describes the locks that a writable mount does not share with the clients of the volume's share.
+// MountWarnings describes what the volume's share means for the programs on a writable mount.
 func (o Volumes) MountWarnings(ctx context.Context, v csiclient.Volume) (warnings []string) {
 	if !slices.Contains(v.Nodes, share.Node) {
 		return nil
@@ -40,6 +40,9 @@ func (o Volumes) MountWarnings(ctx context.Context, v csiclient.Volume) (warning
 	endpoints := o.sharesOf(ctx, v)
 	for _, e := range endpoints {
 		warnings = append(warnings, fmt.Sprintf("the volume is also share %s: %s", e.Name, share.Share{SMB: e.SMB}.LockLimit(e.Protocol)))
+		if e.IsPrepared {
+			warnings = append(warnings, "no file on this volume stays private: the users of share "+e.Name+" get access to all of them")
+		}
 	}
 	if len(endpoints) == 0 {
 		return []string{"the volume is also shared over the network, and those clients do not see all locks of programs on this mount"}

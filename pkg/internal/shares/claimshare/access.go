@@ -20,7 +20,7 @@ import (
 
 // parseSpec returns a share without an ID and a volume. The CRD has checked the rules that concern several fields.
 func parseSpec(s *v1alpha1.Share) (share.Share, error) {
-	wanted := share.Share{Name: s.Name}
+	wanted := share.Share{Name: s.Name, Default: share.IfEmpty}
 	if err := share.CheckName(s.Name); err != nil {
 		return wanted, newProblem(v1alpha1.ReasonInvalidSpec, "metadata.name: %v", err)
 	}

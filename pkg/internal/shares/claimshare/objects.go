@@ -124,7 +124,7 @@ func (p *pass) ensureDeployment(ctx context.Context, resources *corev1.ResourceR
 	deployment := objects.ShareDeployment(p.key().Name, string(p.server))
 	pod := &deployment.Spec.Template.Spec
 	if resources != nil {
-		pod.Containers[0].Resources = *resources
+		pod.Containers[0].Resources, pod.PriorityClassName = *resources, "" // a tenant's large request must not evict other pods
 		pods.AddDefaultRequests(pod)
 	}
 	avoidNode(pod, avoid)

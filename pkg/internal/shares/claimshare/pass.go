@@ -120,7 +120,7 @@ func (p *pass) chooseShare(
 		p.flaw = fmt.Errorf("%w; the earlier users and networks still apply", err)
 		return *stored, nil
 	default:
-		wanted.ID, wanted.Volume = stored.ID, stored.Volume
+		wanted.ID, wanted.Volume, wanted.Default = stored.ID, stored.Volume, stored.Default
 		return wanted, nil
 	}
 }

@@ -2,7 +2,6 @@ package share
 
 import (
 	"cmp"
-	"math"
 	"net/netip"
 	"slices"
 
@@ -30,7 +29,8 @@ type Config struct {
 func (c *Config) Check() (err error) {
 	err = c.Server.check()
 	for _, u := range c.Users {
-		if err = cmp.Or(err, CheckUserName(u.Name)); u.UID <= GID || u.UID >= math.MaxUint16-1 {
+		err = cmp.Or(err, CheckUserName(u.Name))
+		if !IsUID(u.UID) {
 			err = fault.New(fault.Invalid, "the ID %d of user %q is out of range", u.UID, u.Name)
 		}
 	}
@@ -104,6 +104,9 @@ func (c *Config) store(s Share) error {
 	case old != other:
 		return fault.New(fault.Exists, "volume %q is already shared as %s: use that name to change the share", s.Volume.Name, other.Name)
 	case old != nil:
+		if old.SMB == nil && s.SMB != nil && old.Default == IfEmpty {
+			old.Default = s.Default
+		}
 		old.Volume, old.SMB, old.NFS = s.Volume, cmp.Or(s.SMB, old.SMB), cmp.Or(s.NFS, old.NFS)
 	case c.LastID >= AllShares-1:
 		return fault.New(fault.Exhausted, "this cluster has used all %d IDs for shares", c.LastID)

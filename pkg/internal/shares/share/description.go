@@ -27,6 +27,9 @@ func (c *Config) Describe(volumeID string) *Description {
 		return nil
 	}
 	d, access := &Description{Name: s.Name, SMB: s.SMB, NFS: s.NFS, Prepare: s.Prepare, Address: c.Address}, *cmp.Or(s.SMB, &SMBAccess{})
+	if d.Prepare == nil && s.Default == WasEmpty {
+		d.Prepare = new(true)
+	}
 	for _, name := range c.Resolve(access).Users() {
 		d.Users = append(d.Users, *c.User(name))
 	}
@@ -64,4 +67,14 @@ func (c *Config) Restore(d Description, v Volume) error {
 		return s.checkRequest()
 	}
 	return c.store(s)
+}
+
+// ChangedGroups returns the existing groups that have a member whom the description does not list for them.
+func (c *Config) ChangedGroups(d Description) (list []UserGroup) {
+	for _, old := range d.Groups {
+		if g := c.Group(old.Name); g != nil && len(without(slices.Clone(g.Members), old.Members...)) > 0 {
+			list = append(list, *g)
+		}
+	}
+	return list
 }

@@ -81,36 +81,44 @@ func (c *Config) groupWith(user string, entries []string) string {
 	return ""
 }
 
-// Overridden describes the rights that some users keep through a group, although a share lists them only as readers, or not at all.
-func (c *Config) Overridden(name string, users ...string) (notes []string) {
+// Remaining describes the rights to a share that some users, or the members of some groups, still have.
+func (c *Config) Remaining(name string, entries ...string) (notes []string) {
 	s, err := c.SMBShare(name)
 	if err != nil {
 		return nil
 	}
-	for _, user := range users {
-		writers, readers := c.groupWith(user, s.SMB.Write), c.groupWith(user, s.SMB.Read)
-		switch {
-		case writers != "" && !slices.Contains(s.SMB.Write, user):
-			notes = append(notes, user+" can still write to share "+s.Name+", as a member of group "+writers)
-		case readers != "" && !slices.Contains(s.SMB.Users(), user):
-			notes = append(notes, user+" can still read share "+s.Name+", as a member of group "+readers)
+	users := c.Resolve(*s.SMB).Users()
+	for _, user := range c.Resolve(SMBAccess{Read: entries}).Read {
+		if !slices.Contains(users, user) {
+			continue
 		}
+		cause := "by name"
+		if group := c.groupWith(user, s.SMB.Users()); group != "" {
+			cause = "as a member of group " + group
+		}
+		notes = append(notes, user+" can still use share "+s.Name+", "+cause)
 	}
 	return notes
+}
+
+// Surprises describes the settings that are valid, but probably not intended.
+func (c *Config) Surprises() (list []string) {
+	for _, s := range c.withPaused() {
+		resolved := c.Resolve(*s.SMB)
+		if len(resolved.Users()) == 0 {
+			list = append(list, "share "+s.Name+" loses its last SMB user, and is unavailable until it gets another one")
+		}
+		for _, reader := range c.Resolve(SMBAccess{Read: s.SMB.Read}).Read {
+			if slices.Contains(resolved.Write, reader) && !slices.Contains(s.SMB.Write, reader) {
+				list = append(list, reader+" is a reader of share "+s.Name+", but can write as a member of group "+c.groupWith(reader, s.SMB.Write))
+			}
+		}
+	}
+	return list
 }
 
 func (c *Config) revokeEverywhere(entry string) {
 	for _, s := range c.withPaused() {
 		s.SMB.Write, s.SMB.Read = without(s.SMB.Write, entry), without(s.SMB.Read, entry)
 	}
-}
-
-// WithoutUsers returns the names of the SMB shares that no user may use.
-func (c *Config) WithoutUsers() (names []string) {
-	for _, s := range c.withPaused() {
-		if len(c.Resolve(*s.SMB).Users()) == 0 {
-			names = append(names, s.Name)
-		}
-	}
-	return names
 }

@@ -33,8 +33,8 @@ func expectUsers(t *testing.T, c Config, write, read []string) {
 func TestAGroupGivesItsMembersTheStrongestRight(t *testing.T) {
 	c := withFamily(t)
 	expectUsers(t, c, []string{"ann", "joe"}, []string{"bob"})
-	if err := c.AddMembers("family", "bob"); err != nil || len(c.Overridden("photos", "bob", "ann", "joe")) != 2 {
-		t.Errorf("%v, %q", err, c.Overridden("photos", "bob", "ann", "joe"))
+	if err := c.AddMembers("family", "bob"); err != nil || len(c.Surprises()) != 1 || len(c.Remaining("photos", "@family")) != 2 {
+		t.Errorf("%v, %q, %q", err, c.Surprises(), c.Remaining("photos", "@family"))
 	}
 	expectUsers(t, c, []string{"ann", "joe", "bob"}, nil)
 	c.RemoveUser("joe")
@@ -43,8 +43,8 @@ func TestAGroupGivesItsMembersTheStrongestRight(t *testing.T) {
 		t.Error(err)
 	}
 	expectUsers(t, c, []string{"ann"}, []string{"bob"})
-	if err := c.Revoke("photos", "ann", "bob"); err != nil || !slices.Equal(c.WithoutUsers(), []string{"photos"}) {
-		t.Errorf("%v, %q", err, c.WithoutUsers())
+	if err := c.Revoke("photos", "ann", "bob"); err != nil || len(c.Surprises()) != 1 || c.Remaining("photos", "ann") != nil {
+		t.Errorf("%v, %q", err, c.Surprises())
 	}
 }
 
@@ -100,6 +100,9 @@ func TestADescriptionRestoresAShareWithItsUsers(t *testing.T) {
 		t.Fatal(err)
 	}
 	expectUsers(t, c, []string{"ann"}, []string{"bob"})
+	if err := c.AddMembers("family", "joe", "eve"); err != nil || len(c.ChangedGroups(d)) != 1 || old.ChangedGroups(d) != nil {
+		t.Errorf("%v, %v", err, c.ChangedGroups(d))
+	}
 	if c.User("ann").UID == c.User("eve").UID || c.User("joe").UID != old.User("joe").UID {
 		t.Errorf("the users are %+v", c.Users)
 	}

@@ -48,10 +48,21 @@ type Share struct {
 	Volume Volume     `json:"volume"`
 	SMB    *SMBAccess `json:"smb,omitempty"`
 	NFS    *NFSAccess `json:"nfs,omitempty"`
-	// Prepare chooses whether the server lets the SMB writers change all files, by changing their ACLs. If it is nil, the server does so for a
-	// volume that is empty, or whose top directory is already prepared.
+	// Prepare is the administrator's choice whether the server lets the SMB writers change all files, by changing their ACLs.
 	Prepare *bool `json:"prepare,omitempty"`
+	// Default applies while Prepare is nil. An older version drops it, which only ends the preparation.
+	Default Default `json:"default,omitempty"`
 }
+
+// Default is the treatment of a share's files until the administrator chooses one.
+type Default string
+
+// A new share has IfEmpty. The holder replaces it once the server has seen the volume, so emptying the volume later changes nothing.
+const (
+	Unprepared Default = ""
+	IfEmpty    Default = "if-empty"
+	WasEmpty   Default = "was-empty"
+)
 
 // Volume locates a share's files.
 type Volume struct {
@@ -97,6 +108,16 @@ func (s Share) Protocols() (list []Protocol) {
 		list = append(list, NFS)
 	}
 	return list
+}
+
+// Drop removes a protocol, or both for "".
+func (s *Share) Drop(p Protocol) {
+	if p != NFS {
+		s.SMB = nil
+	}
+	if p != SMB {
+		s.NFS = nil
+	}
 }
 
 // IsNamed ignores the case, as SMB does.

@@ -22,6 +22,8 @@ type Status struct {
 	// Limits describes what clients cannot do, with the alternatives. Warnings describes what the administrator should change.
 	Limits   []string `json:"limits,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
+	// IsPrepared is true if the server opens all files to the SMB users.
+	IsPrepared bool `json:"is_prepared,omitempty"`
 	// IsUnprepared is true if the SMB writers may be unable to change some files, and Share.Prepare is undecided.
 	IsUnprepared bool `json:"is_unprepared,omitempty"`
 }

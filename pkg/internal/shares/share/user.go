@@ -3,6 +3,7 @@ package share
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -21,6 +22,9 @@ const (
 	Group = "holdfast-shares"
 	GID   = 20000
 )
+
+// IsUID reports whether a user may have the ID.
+func IsUID(id int) bool { return id > GID && id < math.MaxUint16-1 }
 
 // User can log in to SMB shares. No system account exists for it.
 type User struct {

@@ -116,7 +116,7 @@ func nextAccess(stored acl, s *unix.Stat_t) acl {
 		needed |= search
 	}
 	now, owner := stored.withMode(s.Mode), uint16(s.Mode>>6&7)
-	if s.Gid == share.GID { // an SMB user may be the owner, whose entry has precedence
+	if share.IsUID(int(s.Uid)) { // the owner's entry has precedence over the groups'
 		owner |= needed
 	}
 	allows := func(a acl) bool {

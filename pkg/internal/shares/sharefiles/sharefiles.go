@@ -7,7 +7,6 @@
 package sharefiles
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,29 +22,26 @@ import (
 const (
 	// Recent changes are checked after each changeInterval. They are checked again for changeMargin, because CephFS learns late of some.
 	changeInterval, changeMargin = 5 * time.Second, 2 * time.Minute
-	// All files are checked after each fullInterval, because the clock of a writer may be wrong, and after retryInterval if that has failed.
+	// All files are checked after each fullInterval, because the clock of a writer may be wrong. After a failure, the interval
+	// starts at retryInterval, and doubles.
 	fullInterval, retryInterval = 24 * time.Hour, 10 * time.Minute
 )
 
-// Decide reports whether a volume should be prepared without a request: if its top directory already is, or if it has no files. In the
-// second case, Decide prepares that directory, which records the decision.
-func Decide(root string) (bool, error) {
+// PrepareIfEmpty prepares the top directory of a volume that has no files, so that its first ones inherit the ACL.
+func PrepareIfEmpty(root string) (isEmpty bool, _ error) {
 	dir, err := os.Open(root)
 	if err != nil {
 		return false, err
 	}
 	defer dir.Close()
-	if inherited, err := readACL(root, defaultACL); err != nil || nextDefault(inherited, 0) == nil {
-		return err == nil, err
-	}
 	if _, err := dir.Readdirnames(1); !errors.Is(err, io.EOF) {
 		return false, err
 	}
 	var s unix.Stat_t
-	if err = unix.Fstat(int(dir.Fd()), &s); err == nil {
-		err = prepare(int(dir.Fd()), &s)
+	if err := unix.Fstat(int(dir.Fd()), &s); err != nil {
+		return true, err
 	}
-	return err == nil, err
+	return true, prepare(int(dir.Fd()), &s)
 }
 
 // Watcher checks one volume in the background.
@@ -56,10 +52,9 @@ type Watcher struct {
 	cancel  context.CancelFunc
 	work    sync.WaitGroup
 
-	found findings
-	// The results of the last check of all files, and of recent changes.
-	fullFailure, changeFailure atomic.Pointer[error]
-	isPreparing                atomic.Bool // no check of all files has finished since the preparation was turned on
+	found       findings
+	failure     atomic.Pointer[error] // the newest since the start of the last check of all files
+	isPreparing atomic.Bool           // no check of all files has finished since the preparation was turned on
 }
 
 // Watch starts a Watcher, which the caller must stop.
@@ -97,18 +92,17 @@ func (w *Watcher) Wait() { w.work.Wait() }
 // Warnings describes the files that clients cannot use.
 func (w *Watcher) Warnings() []string {
 	list := w.found.warnings()
-	if err := cmp.Or(w.changeFailure.Load(), w.fullFailure.Load()); err != nil {
+	if err := w.failure.Load(); err != nil {
 		list = append(list, fmt.Sprintf("SMB clients may be unable to see or change some files; the check has failed for %v", *err))
 	}
 	return list
 }
 
 // check makes one walk. It rests for as long as it works, which leaves the mount and the MDS to the clients.
-func (w *Watcher) check(ctx context.Context, since time.Time, result *atomic.Pointer[error]) (succeeded bool) {
-	var failure error
+func (w *Watcher) check(ctx context.Context, since time.Time) {
 	rested := time.Now()
 	walk{
-		since: since, settleTime: settleTime, prepare: w.prepare.Load, found: &w.found, fail: func(err error) { failure = cmp.Or(failure, err) },
+		since: since, settleTime: settleTime, prepare: w.prepare.Load, found: &w.found, fail: func(err error) { w.failure.Store(&err) },
 		rest: func() {
 			if busy := time.Since(rested); busy > time.Second/10 {
 				pause(ctx, min(busy, changeInterval), nil)
@@ -116,24 +110,25 @@ func (w *Watcher) check(ctx context.Context, since time.Time, result *atomic.Poi
 			}
 		},
 	}.visit(ctx, unix.AT_FDCWD, w.root, ".", 0)
-	if failure != nil {
-		result.Store(&failure)
-		return false
-	}
-	result.Store(nil)
-	return true
 }
 
 func (w *Watcher) checkAll(ctx context.Context) {
-	for ctx.Err() == nil {
-		interval, wasPreparing := retryInterval, w.prepare.Load()
-		if w.check(ctx, time.Time{}, &w.fullFailure) {
-			interval = fullInterval
+	for retry := retryInterval; ctx.Err() == nil; {
+		wasPreparing, oldFailure := w.prepare.Load(), w.failure.Load()
+		w.check(ctx, time.Time{})
+		if w.failure.CompareAndSwap(oldFailure, nil) {
+			retry = retryInterval
+		} else {
+			retry = min(2*retry, fullInterval)
 		}
 		if wasPreparing && len(w.wake) == 0 {
 			w.isPreparing.Store(false)
 		}
-		pause(ctx, interval, w.wake)
+		for waited := time.Duration(0); waited < fullInterval && (waited == 0 || w.failure.Load() == nil); waited += retry {
+			if !pause(ctx, retry, w.wake) {
+				break
+			}
+		}
 	}
 }
 
@@ -141,20 +136,20 @@ func (w *Watcher) checkChanges(ctx context.Context) {
 	checked, took := time.Now(), time.Duration(0)
 	for pause(ctx, changeInterval+min(4*took, changeMargin), nil) {
 		started := time.Now()
-		if w.check(ctx, checked.Add(-changeMargin), &w.changeFailure) {
-			checked = started
-		}
+		w.check(ctx, checked.Add(-changeMargin))
 		w.found.forgetMissing(w.root)
-		took = time.Since(started)
+		checked, took = started, time.Since(started)
 	}
 }
 
-// pause returns false if ctx is done.
+// pause returns false if it was woken, or if ctx is done.
 func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	select {
 	case <-ctx.Done():
+		return false
 	case <-wake:
+		return false
 	case <-time.After(d):
+		return true
 	}
-	return ctx.Err() == nil
 }

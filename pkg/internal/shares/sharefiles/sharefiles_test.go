@@ -30,7 +30,7 @@ func TestPreparingGivesRightsOnlyToTheTwoGroups(t *testing.T) {
 		"an SMB user's file":        {nil, unix.S_IFREG | 0o775, share.GID, 0},
 		"a prepared file":           {masked.granting(read | write), unix.S_IFREG | 0o660, 0, 0},
 	} {
-		s := &unix.Stat_t{Mode: c.mode, Gid: c.gid}
+		s := &unix.Stat_t{Mode: c.mode, Gid: c.gid, Uid: c.gid + 1}
 		got := nextAccess(c.stored, s)
 		if got.effective(tagGroup, share.GID) != c.want {
 			t.Errorf("%s: %v", name, got)
@@ -60,23 +60,17 @@ func FuzzDecodeACL(f *testing.F) {
 	})
 }
 
-func TestOnlyAnEmptyOrPreparedVolumeIsPreparedWithoutARequest(t *testing.T) {
+func TestOnlyAnEmptyVolumeIsPreparedWithoutARequest(t *testing.T) {
 	empty, used := t.TempDir(), t.TempDir()
-	expect := func(root string, want bool) {
-		t.Helper()
-		if got, err := Decide(root); got != want || err != nil {
-			t.Errorf("got %t, %v", got, err)
-		}
-		if err := os.WriteFile(root+"/file", nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
 	if err := os.WriteFile(used+"/file", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 {
-		expect(empty, true)
-		expect(used, false)
+	for root, want := range map[string]bool{empty: true, used: false} {
+		got, err := PrepareIfEmpty(root)
+		inherited, unread := readACL(root, defaultACL)
+		if got != want || (inherited != nil) != want || err != nil || unread != nil {
+			t.Errorf("got %t and %v: %v, %v", got, inherited, err, unread)
+		}
 	}
 }
 

@@ -72,7 +72,8 @@ func (s *server) advise(status share.Status, m *mount, p share.Protocol, spec Sp
 	if m.watcher == nil {
 		return status
 	}
-	status.Warnings, status.IsUnprepared = m.watcher.Warnings(), m.last.preparation == decideByFiles && !m.last.isPrepared
+	status.Warnings, status.IsPrepared = m.watcher.Warnings(), m.last.isPrepared
+	status.IsUnprepared = !m.last.isPrepared && (m.last.preparation == undecided || m.last.preparation == prepareIfEmpty)
 	limit(m.watcher.IsPreparing(), "the existing files are being checked; until then, some may be closed to the writers")
 	if !isKnown && time.Since(m.started) > 3*probeInterval { // Ceph has no statistics just after its start
 		status.Warnings = append(status.Warnings, "the cluster's free space is unknown, so SMB clients may see more than it has")

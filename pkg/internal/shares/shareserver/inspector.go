@@ -20,6 +20,7 @@ type inspector struct {
 	root      int
 	versions  *versions
 	snapshots []snapshot
+	wasEmpty  *bool // the decision for share.IfEmpty, until the holder has stored it
 }
 
 // preparation is the wanted treatment of a volume's files.
@@ -28,7 +29,8 @@ type preparation int
 const (
 	noSMB preparation = iota
 	keepFiles
-	decideByFiles
+	undecided
+	prepareIfEmpty
 	prepareFiles
 )
 
@@ -38,10 +40,12 @@ func preparationOf(s share.Share) preparation {
 		return noSMB
 	case len(s.SMB.Write) == 0 || s.Prepare != nil && !*s.Prepare:
 		return keepFiles
-	case s.Prepare == nil:
-		return decideByFiles
+	case s.Prepare != nil || s.Default == share.WasEmpty:
+		return prepareFiles
+	case s.Default == share.IfEmpty:
+		return prepareIfEmpty
 	}
-	return prepareFiles
+	return undecided
 }
 
 type measurement struct {
@@ -82,13 +86,18 @@ func (i *inspector) close() {
 }
 
 func (i *inspector) measure(s share.Share, dir, earlierDir string) (got measurement) {
-	if got.space, got.pool, got.err = i.readSpace(dir); got.err != nil {
+	got.space, got.pool, got.err = i.readSpace(dir)
+	if got.err != nil {
 		return got
 	}
 	got.preparation = preparationOf(s)
 	got.isPrepared = got.preparation == prepareFiles
-	if got.preparation == decideByFiles {
-		got.isPrepared, _ = sharefiles.Decide(i.rootPath()) // the share is then reported as unprepared
+	if got.preparation == prepareIfEmpty {
+		if i.wasEmpty == nil {
+			isEmpty, _ := sharefiles.PrepareIfEmpty(i.rootPath()) // the watcher repeats the preparation, and reports its failure
+			i.wasEmpty = &isEmpty
+		}
+		got.isPrepared = *i.wasEmpty
 	}
 	snapshots, err := listSnapshots(dir)
 	if err == nil && s.NFS != nil {

@@ -44,11 +44,15 @@ type Spec struct {
 	Free map[string]storage.Bytes `json:"free,omitempty"`
 }
 
+// Generation grows when a running server of an earlier version must be replaced. Generation 0 let clients lose writes.
+const Generation = 1
+
 // Report is the observed state.
 type Report struct {
-	Revision uint64                                       `json:"revision"` // of the last Config that all servers have loaded
-	Status   map[share.Protocol]map[share.ID]share.Status `json:"status"`
-	Space    map[share.ID]csiclient.Space                 `json:"space"`
+	Generation int                                          `json:"generation,omitempty"`
+	Revision   uint64                                       `json:"revision"` // of the last Config that all servers have loaded
+	Status     map[share.Protocol]map[share.ID]share.Status `json:"status"`
+	Space      map[share.ID]csiclient.Space                 `json:"space"`
 	// Clients lists the server's Ceph clients. The caller must record them, and fence all other recorded ones.
 	Clients map[ceph.ClientAddress]share.ID `json:"clients"`
 	Notes   []string                        `json:"notes,omitempty"`
@@ -139,7 +143,7 @@ func (s *server) apply(ctx context.Context, spec Spec) (Report, error) {
 }
 
 func (s *server) applyServers(ctx context.Context, spec Spec, mayStart bool) (Report, error) {
-	r := Report{Space: map[share.ID]csiclient.Space{}}
+	r := Report{Generation: Generation, Space: map[share.ID]csiclient.Space{}}
 	volumes, isMeasured := map[share.ID]share.Status{}, true
 	for id, m := range s.mounts {
 		if volumes[id] = m.status(spec.Recorded); volumes[id].Responds() {

@@ -95,10 +95,35 @@ func (s *Session) Record(ctx context.Context, st Store, now State, r *shareserve
 	if s.hasFault = r.Count(share.Unavailable, share.Starting) > 0; s.hasEarlyReplies {
 		r.Notes = append(r.Notes, "Ceph's option mds_early_reply is true, so a failure can lose new or renamed files: set it to false")
 	}
+	if settleDefaults(slices.Clone(now.Shares), *r) {
+		_, err := st.Update(ctx, func(now *State) error {
+			if !settleDefaults(now.Shares, *r) {
+				return ErrUnchanged
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
 	if maps.Equal(now.Clients, clientsOf(now.Holder, r.Clients)) {
 		return nil
 	}
 	return st.RecordClients(ctx, now.Holder, r.Clients)
+}
+
+// settleDefaults replaces share.IfEmpty by the server's decision.
+func settleDefaults(shares []share.Share, r shareserver.Report) (hasChanged bool) {
+	for i, s := range shares {
+		switch status := r.Status[share.SMB][s.ID]; {
+		case s.Default != share.IfEmpty || s.Prepare != nil:
+		case status.IsPrepared:
+			shares[i].Default, hasChanged = share.WasEmpty, true
+		case status.IsUnprepared:
+			shares[i].Default, hasChanged = share.Unprepared, true
+		}
+	}
+	return hasChanged
 }
 
 // Retire removes all shares of a server that gets no more calls, and fences it. It can be repeated.

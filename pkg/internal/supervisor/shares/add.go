@@ -33,7 +33,11 @@ func (s *Service) add(ctx context.Context, r shareapi.AddRequest) (o shareapi.Ov
 	}
 	put := func(now *state, located share.Volume) error {
 		s.claimIfUnused(now)
-		return now.Put(share.Share{Name: r.Name, SMB: r.SMB, NFS: r.NFS, Volume: located})
+		wanted := share.Share{Name: r.Name, SMB: r.SMB, NFS: r.NFS, Volume: located, Default: share.IfEmpty}
+		if r.KeepFiles {
+			wanted.Default = share.Unprepared
+		}
+		return now.Put(wanted)
 	}
 	trial, warnings, err := s.tryShare(ctx, func(now *state) error { return put(now, locate(v, "")) })
 	if err != nil && (!r.DryRun || !r.IgnorePorts || !errors.Is(err, fault.Busy)) {

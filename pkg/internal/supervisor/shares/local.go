@@ -30,6 +30,7 @@ type localServer struct {
 	passwords            passwordCache
 	failing              shareserver.Streak // of the calls to the child
 	listening, announced time.Time
+	hasReplaced          bool // an outdated server was stopped; its successor may be as old, after a downgrade of the program
 	isStopped            bool // it saves the search for the process
 }
 
@@ -45,7 +46,7 @@ func (l *localServer) stop(ctx context.Context) error {
 		return nil
 	}
 	err := l.Children.Stop(ctx, child.Shares, l.Server)
-	*l = localServer{Config: l.Config, isStopped: err == nil}
+	*l = localServer{Config: l.Config, isStopped: err == nil, hasReplaced: l.hasReplaced}
 	return err
 }
 
@@ -79,6 +80,14 @@ func (l *localServer) serve(ctx context.Context, now state, hasLease func() bool
 		return got, l.handleFailure(ctx, err)
 	}
 	l.failing = shareserver.Streak{}
+	if got.Generation < shareserver.Generation {
+		if l.IsUp() && !l.hasReplaced {
+			l.Log.Info("restarting the shares' servers, because an earlier version has started them")
+			l.hasReplaced = true
+			return shareserver.Report{}, l.stop(ctx)
+		}
+		got.Revision = 0 // it ignores some settings
+	}
 	if err := l.session.Record(ctx, l.store(), now, &got); err != nil || !hasLease() {
 		return got, err
 	}

@@ -71,7 +71,16 @@ func (s *Service) endPause(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return s.publish(ctx, client, v, func(now *state, located share.Volume) error { return now.EndPause(name, located) })
+	isShared := false
+	err = s.publish(ctx, client, v, func(now *state, located share.Volume) error {
+		err := now.EndPause(name, located)
+		isShared = now.ShareOf(v.ID) != nil
+		return err
+	})
+	if err != nil || isShared {
+		return err
+	}
+	return s.unpublish(ctx, v.ID) // the share was removed meanwhile
 }
 
 func (s *Service) dropPause(ctx context.Context, name string) error {

@@ -40,10 +40,9 @@ func (s *Service) remove(ctx context.Context, r shareapi.RemoveRequest) (o share
 		return o, err
 	}
 	old, o := v.Share(r.Name), v.overview()
-	if v.Pause(r.Name) != nil {
-		return o, fault.New(fault.Busy, "share %s is paused for a rollback: repeat the command after it", r.Name)
-	}
 	switch {
+	case v.Pause(r.Name) != nil:
+		return s.removePaused(ctx, r)
 	case old == nil:
 		return o, s.releaseLeftover(ctx, v.Config, r)
 	case r.Protocol != "" && !old.IsLeaving() && !slices.Contains(old.Protocols(), r.Protocol):
@@ -55,13 +54,7 @@ func (s *Service) remove(ctx context.Context, r shareapi.RemoveRequest) (o share
 		return o, err
 	}
 	now, err := s.store().Configure(ctx, func(now *state) error {
-		one := cmp.Or(now.Share(old.Name), &share.Share{})
-		if r.Protocol != share.NFS {
-			one.SMB = nil
-		}
-		if r.Protocol != share.SMB {
-			one.NFS = nil
-		}
+		cmp.Or(now.Share(old.Name), &share.Share{}).Drop(r.Protocol)
 		return nil
 	})
 	if one := now.Share(old.Name); err == nil && one != nil && one.IsLeaving() {
@@ -71,6 +64,21 @@ func (s *Service) remove(ctx context.Context, r shareapi.RemoveRequest) (o share
 		return o, err
 	}
 	return s.settle(ctx)
+}
+
+// removePaused needs no check for clients, because a paused share has none.
+func (s *Service) removePaused(ctx context.Context, r shareapi.RemoveRequest) (shareapi.Overview, error) {
+	return s.change(ctx, r.DryRun, func(c *share.Config) error {
+		p := c.Pause(r.Name)
+		if p == nil {
+			return fault.New(fault.Aborted, "the pause of share %s has just ended: repeat the command", r.Name)
+		}
+		p.Share.Drop(r.Protocol)
+		if p.Share.IsLeaving() {
+			c.DropPause(r.Name)
+		}
+		return nil
+	}, nil)
 }
 
 // finishRemoval releases the volume once no server can write to it. It can be repeated.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -34,17 +35,19 @@ func (s *Service) restore(ctx context.Context, r shareapi.RestoreRequest) (o sha
 	if err != nil {
 		return o, err
 	}
-	if !s.IsRestored(v) {
-		return o, fault.New(fault.Precondition, "volume %q was not restored from a backup, so it may have other files", v.Name)
-	}
 	change := func(now *state, located share.Volume) error {
 		if now.ShareOf(v.ID) != nil {
 			return nil
 		}
+		if !s.IsRestored(v) {
+			return fault.New(fault.Precondition, "volume %q was not restored from a backup, so it may have other files: "+
+				"`holdfast share add` shares it", v.Name)
+		}
 		s.claimIfUnused(now)
 		return now.Restore(r.Share, located)
 	}
-	if _, _, err := s.tryShare(ctx, func(now *state) error { return change(now, locate(v, "")) }); err != nil {
+	trial, _, err := s.tryShare(ctx, func(now *state) error { return change(now, locate(v, "")) })
+	if err != nil {
 		return o, err
 	}
 	if err := s.CheckComplete(ctx, v); err != nil {
@@ -54,9 +57,12 @@ func (s *Service) restore(ctx context.Context, r shareapi.RestoreRequest) (o sha
 		return o, err
 	}
 	o, err = s.settle(ctx)
+	for _, g := range trial.ChangedGroups(r.Share) {
+		o.Warnings = append(o.Warnings, fmt.Sprintf("group %s has other members than in this backup: %s", g.Name, strings.Join(g.Members, ", ")))
+	}
 	users, unread := s.listUsers(ctx, peer.None{})
 	for _, u := range users {
-		if !u.HasPassword && slices.ContainsFunc(r.Share.Users, func(old share.User) bool { return old.Name == u.Name }) {
+		if !u.HasPassword && slices.Contains(slices.Concat(u.Write, u.Read), r.Share.Name) {
 			o.Warnings = append(o.Warnings,
 				fmt.Sprintf("a backup has no passwords: run `holdfast share user password %s`", shell.Quote(u.Name)))
 		}

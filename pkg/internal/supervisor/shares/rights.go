@@ -14,20 +14,16 @@ import (
 
 // This file has the calls that change only the stored settings.
 
-// try applies a change to a copy of the state. It warns of the shares that lose their last user.
+// try applies a change to a copy of the state. It warns of the surprises that the change adds.
 func (s *Service) try(ctx context.Context, change func(*state) error) (after state, warnings []string, err error) {
 	if after, err = s.store().Read(ctx); err != nil {
 		return after, nil, err
 	}
-	unused, format := after.WithoutUsers(), sharestore.FormatOf(after.Config)
+	known, format := after.Surprises(), sharestore.FormatOf(after.Config)
 	if err := change(&after); err != nil {
 		return after, nil, err
 	}
-	for _, name := range after.WithoutUsers() {
-		if !slices.Contains(unused, name) {
-			warnings = append(warnings, "share "+name+" loses its last SMB user, and is unavailable until it gets another one")
-		}
-	}
+	warnings = slices.DeleteFunc(after.Surprises(), func(text string) bool { return slices.Contains(known, text) })
 	if sharestore.FormatOf(after.Config) > format {
 		err = s.requireFormat(ctx)
 	}
@@ -72,7 +68,7 @@ func (s *Service) changeRights(ctx context.Context, r shareapi.RightsRequest) (s
 			return c.Revoke(r.Name, r.Revoke...)
 		}
 		return c.Grant(r.Name, r.Write, r.Read)
-	}, func(c *share.Config) []string { return c.Overridden(r.Name, slices.Concat(r.Read, r.Revoke)...) })
+	}, func(c *share.Config) []string { return c.Remaining(r.Name, r.Revoke...) })
 }
 
 func (s *Service) changeGroup(ctx context.Context, r shareapi.GroupRequest) (shareapi.Overview, error) {

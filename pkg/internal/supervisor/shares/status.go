@@ -182,7 +182,7 @@ func (s *Service) Await(ctx context.Context) (problems []string) {
 			return v.unreadable != nil && time.Since(started) > leaseTime, nil
 		}
 		isPending := func(e shareapi.Endpoint) bool { return e.State == share.Starting || e.State == share.Unknown }
-		isElsewhere := v.Holder != s.Machine && !v.Address.IsValid() // this machine cannot take over
+		isElsewhere := v.Holder != s.Machine && (!v.Address.IsValid() || !s.canServe(v.Config)) // this machine cannot take over
 		return len(v.Shares) == 0 || v.reported.After(started) && (isElsewhere || !slices.ContainsFunc(v.overview().Shares, isPending)), nil
 	})
 	for _, check := range s.Checks() {

@@ -94,6 +94,7 @@ func (m Machine) putShare(ctx context.Context, a action) (task, error) {
 		if err == nil && request.NFS != nil && !request.NFS.ReadOnly {
 			err = m.checkNFSWrites(ctx, o, request.Volume)
 		}
+		request.KeepFiles = m.requireConfined(ctx, o, request.Volume, "prepare it") != nil
 		return shareTask(m, title, shareapi.Add, request, a.Name), err
 	})
 }
