@@ -23,7 +23,8 @@ func TestSharesWithOtherWriters(t *testing.T) {
 	g.mountAsPrinted(nas.holdfast("share", "add", "files", "--smb", "--write", "ann,joe", "--read", "bob", "--size", "256MiB"))
 	nas.prints("fcntl", "volume", "mount", "files", "/mnt/files")
 	for _, check := range []func(*machine, *guest){
-		checkSharedLocks, checkNewFiles, checkFileNames, checkExistingFiles, checkFreeSpace, checkNFSSnapshots, checkNFSCommits,
+		checkSharedLocks, checkNewFiles, checkFileNames, checkKernelClientRecovers, checkExistingFiles, checkFreeSpace, checkNFSSnapshots,
+		checkNFSCommits,
 	} {
 		check(nas, g)
 	}
@@ -96,7 +97,7 @@ func checkFileNames(nas *machine, g *guest) {
 	if got := g.must(`cd /mnt/files/names; cat 'why?' 10*00*00.log a* Icon*`); got != "client\nlog\nall\nicon\n" {
 		nas.lab.t.Errorf("the files contain %q", got)
 	}
-	nas.must("sh", "-ec", `cd /mnt/files/names; touch "$(printf 'caf\351')" 'Acme Inc.'`)
+	nas.must("sh", "-ec", `cd /mnt/files/names; touch "$(printf 'caf\351')" 'Acme Inc.' $(seq -f 'many-%g' 50)`)
 	awaitWarnings := func(want bool) {
 		nas.lab.eventually(settleLimit, fmt.Sprint("the list names both files: ", want), func() (bool, string) {
 			_, stderr, _ := nas.run("holdfast", "share", "list")
@@ -104,8 +105,31 @@ func checkFileNames(nas *machine, g *guest) {
 		})
 	}
 	awaitWarnings(true)
-	nas.must("rm", "-r", "/mnt/files/names")
+	g.await("test $(ls /mnt/files/names | wc -l) = 55") // all but one
+	nas.must("sh", "-c", "cd /mnt/files/names; rm caf* Acme*")
 	awaitWarnings(false)
+	ann.awaitText("names/10\u205a00\u205a00.log", "log")
+	if log := nas.must("cat", nas.dir+"/log/shares.out"); strings.Contains(log, "ld.so") {
+		nas.lab.t.Errorf("the log has errors of the loader:\n%s", log)
+	}
+}
+
+// checkKernelClientRecovers keeps another share on the same connection, so that the server runs during the pause.
+func checkKernelClientRecovers(nas *machine, g *guest) {
+	g.mountAsPrinted(nas.holdfast("share", "add", "docs", "--smb", "--write", "ann,joe", "--size", "64MiB"))
+	g.must("echo monday > /mnt/docs/report")
+	nas.holdfast("volume", "snapshot", "create", "docs", "docs-monday")
+	g.must("echo tuesday > /mnt/docs/report")
+	nas.withToken("volume", "rollback", "docs", "--to", "docs-monday")
+	g.await("grep monday /mnt/docs/report; grep first /mnt/files/list")
+
+	writer := g.start("exec 3> /mnt/docs/open; while echo line >&3; do touch /tmp/wrote; sleep 0.2; done", io.Discard)
+	g.await("test -e /tmp/wrote")
+	nas.holdfast("share", "revoke", "docs", "ann")
+	writer.wait()
+	g.await("grep first /mnt/files/list")
+	nas.holdfast("share", "grant", "docs", "--write", "ann")
+	g.await("echo again > /mnt/docs/open; umount /mnt/docs")
 }
 
 func checkExistingFiles(nas *machine, g *guest) {
@@ -218,7 +242,7 @@ func checkNFSCommits(nas *machine, _ *guest) {
 	supervisor := nas.pidOf("supervisor") // it would replace the server within seconds
 	try("evicted", func() {
 		nas.must("kill", "-STOP", supervisor)
-		nas.ceph("tell", "mds.cephfs:0", "client", "evict", "client_metadata.entity_id=hf-share-4-nfs")
+		nas.ceph("tell", "mds.cephfs:0", "client", "evict", "client_metadata.entity_id=hf-share-6-nfs")
 	}, func() {})
 	nas.must("kill", "-CONT", supervisor)
 }

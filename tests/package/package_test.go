@@ -132,8 +132,8 @@ func TestARebootChangesNothing(t *testing.T) {
 
 func TestSharesReplaceDebiansServersAlsoAfterAReboot(t *testing.T) {
 	root := newSystem(t, "bookworm", pack(t, "1.0"))
-	must(t, "", nil, "./system.sh", "run", root, "/usr/bin/env", "apt-get", "install", "--yes", "--quiet", "--no-install-recommends",
-		"samba", "samba-vfs-modules", "libnss-wrapper", "wsdd", "nfs-ganesha-ceph", "nfs-ganesha-rados-grace")
+	must(t, "", nil, "./system.sh", "run", root, "/usr/bin/env", "sh", "-ec", "apt-get update --quiet; apt-get install --yes --quiet "+
+		"--no-install-recommends samba samba-vfs-modules libnss-wrapper wsdd nfs-ganesha-ceph nfs-ganesha-rados-grace")
 	for range 2 { // the servers use fixed ports
 		t.Log(must(t, "", nil, "unshare", "--net", "./system.sh", "boot", root, "shares.sh"))
 	}

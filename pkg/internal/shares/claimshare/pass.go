@@ -120,7 +120,7 @@ func (p *pass) chooseShare(
 		p.flaw = fmt.Errorf("%w; the earlier users and networks still apply", err)
 		return *stored, nil
 	default:
-		wanted.ID, wanted.Volume, wanted.Default = stored.ID, stored.Volume, stored.Default
+		wanted.ID, wanted.Volume, wanted.Default, wanted.HasRawNames = stored.ID, stored.Volume, stored.Default, stored.HasRawNames
 		return wanted, nil
 	}
 }

@@ -52,6 +52,8 @@ type Share struct {
 	Prepare *bool `json:"prepare,omitempty"`
 	// Default applies while Prepare is nil. An older version drops it, which only ends the preparation.
 	Default Default `json:"default,omitempty"`
+	// HasRawNames is set by the holder while a file's name is not UTF-8. Samba then replaces no characters; see sharefiles.Mappings.
+	HasRawNames bool `json:"has_raw_names,omitempty"`
 }
 
 // Default is the treatment of a share's files until the administrator chooses one.

@@ -24,9 +24,15 @@ func (f *findings) addName(path string, problem NameProblem) {
 	if f.names == nil {
 		f.names = map[string]NameProblem{}
 	}
-	if len(f.names) < maxNames {
+	if len(f.names) < maxNames || problem == NotUTF8 && len(f.names) < 2*maxNames {
 		f.names[path] = problem
 	}
+}
+
+func (f *findings) has(problem NameProblem) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Contains(slices.Collect(maps.Values(f.names)), problem)
 }
 
 // forgetMissing drops the names of files that were renamed or removed.
@@ -47,7 +53,7 @@ func (f *findings) warnings() (list []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	paths := slices.Sorted(maps.Keys(f.names))
-	for _, problem := range []NameProblem{Hidden, Replaced} {
+	for _, problem := range []NameProblem{NotUTF8, Hidden, Replaced} {
 		affected := slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return f.names[path] != problem })
 		if len(affected) == 0 {
 			continue

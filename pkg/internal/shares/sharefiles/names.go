@@ -20,7 +20,8 @@ const (
 	controlBase = 0xf7e0
 )
 
-// Mappings returns the value of Samba's option catia:mappings.
+// Mappings returns the value of Samba's option catia:mappings. With it, Samba ends the list of a folder at the first name that is not
+// UTF-8, without an error.
 func Mappings() string {
 	var pairs []string
 	for i, shown := range []rune(lookalikes) {
@@ -40,7 +41,8 @@ type NameProblem string
 
 // The problems. Each continues the words "its name".
 const (
-	Hidden   NameProblem = "is not UTF-8, or contains a character that stands for a forbidden one, so SMB clients cannot open it"
+	NotUTF8  NameProblem = "is not UTF-8, so SMB clients do not see it, and see all names with characters that Windows forbids as AB3XYZ~1"
+	Hidden   NameProblem = "contains a character that stands for a forbidden one, so SMB clients cannot open it"
 	Replaced NameProblem = "ends with a dot or a space, or is reserved by Windows, so SMB clients see a name like AB3XYZ~1"
 )
 
@@ -50,7 +52,9 @@ func problemOf(name string) NameProblem {
 		return r > controlBase && r < controlBase+' ' || strings.ContainsRune(lookalikes, r)
 	}
 	switch {
-	case !utf8.ValidString(name) || strings.ContainsFunc(name, isSubstitute):
+	case !utf8.ValidString(name):
+		return NotUTF8
+	case strings.ContainsFunc(name, isSubstitute):
 		return Hidden
 	case strings.HasSuffix(name, ".") || strings.HasSuffix(name, " ") || deviceName.MatchString(name):
 		return Replaced

@@ -54,6 +54,7 @@ type Watcher struct {
 
 	found       findings
 	failure     atomic.Pointer[error] // the newest since the start of the last check of all files
+	hasSeenAll  atomic.Bool           // a check of all files has finished since the last name that is not UTF-8 was found
 	isPreparing atomic.Bool           // no check of all files has finished since the preparation was turned on
 }
 
@@ -74,6 +75,10 @@ func (w *Watcher) SetPrepare(prepare bool) {
 		return
 	}
 	w.isPreparing.Store(true)
+	w.checkAllSoon()
+}
+
+func (w *Watcher) checkAllSoon() {
 	select {
 	case w.wake <- struct{}{}:
 	default:
@@ -82,6 +87,12 @@ func (w *Watcher) SetPrepare(prepare bool) {
 
 // IsPreparing reports whether some older files may not be prepared yet.
 func (w *Watcher) IsPreparing() bool { return w.prepare.Load() && w.isPreparing.Load() }
+
+// HasRawNames reports whether any name is not UTF-8.
+func (w *Watcher) HasRawNames() (has, isKnown bool) {
+	has = w.found.has(NotUTF8)
+	return has, has || w.hasSeenAll.Load()
+}
 
 // Cancel does not wait, because the Watcher blocks while its mount does.
 func (w *Watcher) Cancel() { w.cancel() }
@@ -121,6 +132,7 @@ func (w *Watcher) checkAll(ctx context.Context) {
 		} else {
 			retry = min(2*retry, fullInterval)
 		}
+		w.hasSeenAll.Store(!w.found.has(NotUTF8) && w.failure.Load() == nil && ctx.Err() == nil)
 		if wasPreparing && len(w.wake) == 0 {
 			w.isPreparing.Store(false)
 		}
@@ -137,7 +149,14 @@ func (w *Watcher) checkChanges(ctx context.Context) {
 	for pause(ctx, changeInterval+min(4*took, changeMargin), nil) {
 		started := time.Now()
 		w.check(ctx, checked.Add(-changeMargin))
+		hadRawNames := w.found.has(NotUTF8)
+		if hadRawNames {
+			w.hasSeenAll.Store(false)
+		}
 		w.found.forgetMissing(w.root)
+		if hadRawNames && !w.found.has(NotUTF8) { // perhaps only their folder was renamed
+			w.checkAllSoon()
+		}
 		checked, took = started, time.Since(started)
 	}
 }

@@ -109,7 +109,7 @@ func TestAWalkPreparesSettledFilesAndFollowsNoLink(t *testing.T) {
 
 func TestNamesThatClientsCannotRecognizeAreFound(t *testing.T) {
 	for name, want := range map[string]NameProblem{
-		"10:00.log": "", "a\uf022b": "", "무엇？": "", "console": "", ".hidden": "", "a\u205ab": Hidden, "\xff": Hidden, "\uf7ed": Hidden,
+		"10:00.log": "", "a\uf022b": "", "무엇？": "", "console": "", ".hidden": "", "a\u205ab": Hidden, "\xff": NotUTF8, "\uf7ed": Hidden,
 		"Inc.": Replaced, "a ": Replaced, "Con": Replaced, "nul.tar.gz": Replaced,
 	} {
 		if got := problemOf(name); got != want {

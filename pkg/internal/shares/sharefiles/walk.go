@@ -110,16 +110,17 @@ func lastChangeBelow(fd int) time.Time {
 	return changed
 }
 
-// TimeAttribute reads a time that CephFS offers as an extended attribute, in whole seconds.
+// TimeAttribute reads a time that CephFS offers as an extended attribute.
 func TimeAttribute(path, name string) (time.Time, error) {
 	value := make([]byte, 64)
 	n, err := unix.Getxattr(path, name, value)
 	if err != nil {
 		return time.Time{}, fmt.Errorf("read %s: %w", name, err)
 	}
-	whole, _, _ := strings.Cut(string(value[:n]), ".")
+	whole, fraction, _ := strings.Cut(string(value[:n]), ".")
 	seconds, err := strconv.ParseInt(whole, 10, 64)
-	return time.Unix(seconds, 0), err
+	nanoseconds, _ := strconv.ParseInt(fraction, 10, 64) // it only orders the snapshots of one second
+	return time.Unix(seconds, nanoseconds%1e9), err
 }
 
 // prepare leaves a setuid or setgid program unchanged: the SMB users must not get the rights of its owner.

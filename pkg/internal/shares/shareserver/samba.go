@@ -10,7 +10,6 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -106,27 +105,31 @@ func (s *samba) load(ctx context.Context, spec Spec, served []share.Share) error
 	return nil
 }
 
+// disconnect stops the processes of connections. If only a share were closed, Linux 6.1 would never connect to it again, and could hang.
 func (s *samba) disconnect(ctx context.Context, served []share.Share, passwords map[share.User]string) error {
 	now, err := readConnections(ctx)
 	if err != nil {
 		return err
 	}
+	var outdated []session
 	for _, old := range s.served {
 		i := slices.IndexFunc(served, func(one share.Share) bool { return one.ID == old.ID })
 		for _, c := range now.to(old.Name) {
-			if i >= 0 && rightsOf(c.User, old) == rightsOf(c.User, served[i]) {
-				continue
-			}
-			if _, err := run(ctx, sambaCommand("smbcontrol", strconv.Itoa(c.Server.PID), "close-share", old.Name)); err != nil {
-				return err
+			if i < 0 || rightsOf(c.User, old) != rightsOf(c.User, served[i]) || served[i].HasRawNames && !old.HasRawNames {
+				outdated = append(outdated, c)
 			}
 		}
 	}
 	for _, c := range now.Sessions {
 		for user, hash := range s.passwords {
-			if user.UID == c.UID && passwords[user] != hash && c.Server.PID > 1 {
-				_ = unix.Kill(c.Server.PID, unix.SIGTERM) // it may have exited
+			if user.UID == c.UID && passwords[user] != hash {
+				outdated = append(outdated, c)
 			}
+		}
+	}
+	for _, c := range outdated {
+		if c.Server.PID > 1 {
+			_ = unix.Kill(c.Server.PID, unix.SIGTERM) // it may have exited
 		}
 	}
 	return nil

@@ -67,7 +67,7 @@ force directory mode = 0770
 
 // sambaConfig returns smb.conf. Each share must have a user, because Samba admits everybody if the list is empty.
 func sambaConfig(spec Spec, served []share.Share, v version) []byte {
-	conf := fmt.Appendf(nil, "[global]\nnetbios name = %s\n%scatia:mappings = %s\n", HostName(spec.FSID), sambaOptions, sharefiles.Mappings())
+	conf := fmt.Appendf(nil, "[global]\nnetbios name = %s\n%s", HostName(spec.FSID), sambaOptions)
 	if !v.isBefore(4, 22) { // older versions have none, and would log the option for each connection
 		conf = append(conf, "smb3 directory leases = no\n"...)
 	}
@@ -81,6 +81,9 @@ func sambaConfig(spec Spec, served []share.Share, v version) []byte {
 		// Samba breaks oplocks and leases only for other SMB clients, and a client that has one also keeps its locks to itself. Time Machine
 		// does not work without them.
 		conf = fmt.Appendf(conf, "oplocks = %t\ndfree command = %s\n", s.SMB.TimeMachine, spaceScript(s.ID))
+		if !s.HasRawNames {
+			conf = fmt.Appendf(conf, "catia:mappings = %s\n", sharefiles.Mappings())
+		}
 	}
 	return conf
 }
@@ -114,6 +117,9 @@ func writeUsers(spec Spec) error {
 func sambaCommand(name string, args ...string) command.Cmd {
 	return command.Cmd{
 		Name: name, Args: append([]string{"--configfile=" + sambaConf}, args...),
-		Env: []string{"LD_PRELOAD=libnss_wrapper.so", "NSS_WRAPPER_PASSWD=" + passwdFile, "NSS_WRAPPER_GROUP=" + groupFile, "LC_ALL=C.UTF-8"},
+		Env: []string{
+			"LD_PRELOAD=/usr/$LIB/libnss_wrapper.so", // without the directory, the loader would log an error for each run of spaceScript
+			"NSS_WRAPPER_PASSWD=" + passwdFile, "NSS_WRAPPER_GROUP=" + groupFile, "LC_ALL=C.UTF-8",
+		},
 	}
 }

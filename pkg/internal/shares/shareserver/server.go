@@ -56,6 +56,8 @@ type Report struct {
 	// Clients lists the server's Ceph clients. The caller must record them, and fence all other recorded ones.
 	Clients map[ceph.ClientAddress]share.ID `json:"clients"`
 	Notes   []string                        `json:"notes,omitempty"`
+	// HasRawNames has share.Share.HasRawNames for the shares of which it is known. The caller must store it.
+	HasRawNames map[share.ID]bool `json:"has_raw_names,omitempty"`
 }
 
 // HostName returns the name under which a cluster's shares are announced. It is the same on all machines.
@@ -143,12 +145,17 @@ func (s *server) apply(ctx context.Context, spec Spec) (Report, error) {
 }
 
 func (s *server) applyServers(ctx context.Context, spec Spec, mayStart bool) (Report, error) {
-	r := Report{Generation: Generation, Space: map[share.ID]csiclient.Space{}}
+	r := Report{Generation: Generation, Space: map[share.ID]csiclient.Space{}, HasRawNames: map[share.ID]bool{}}
 	volumes, isMeasured := map[share.ID]share.Status{}, true
 	for id, m := range s.mounts {
 		if volumes[id] = m.status(spec.Recorded); volumes[id].Responds() {
 			r.Space[id] = m.last.space
 			isMeasured = isMeasured && m.isMeasured()
+		}
+		if m.watcher != nil {
+			if has, isKnown := m.watcher.HasRawNames(); isKnown {
+				r.HasRawNames[id] = has
+			}
 		}
 		free, isKnown := spec.Free[m.last.pool]
 		if err := writeSpaceScript(spaceScript(id), m.dir, free, isKnown); err != nil {

@@ -119,6 +119,16 @@ func TestEachSnapshotIsOnePreviousVersion(t *testing.T) {
 	expect(os.Remove(volume+"/.snap/a"), second)
 }
 
+func TestTheVersionsOfOneSecondKeepTheirOrder(t *testing.T) {
+	older, newer := snapshot{"older", t.TempDir()}, snapshot{"newer", t.TempDir()}
+	v := &versions{dir: t.TempDir(), bind: os.Symlink, timeOf: func(s snapshot) (time.Time, error) {
+		return time.Unix(0, map[snapshot]int64{older: 1, newer: 2}[s]), nil
+	}}
+	if err := v.update([]snapshot{newer, older}); err != nil || v.targets[older] >= v.targets[newer] {
+		t.Errorf("got %v, %v", v.targets, err)
+	}
+}
+
 func TestTheSpaceScriptReportsAtMostTheLimit(t *testing.T) {
 	script := filepath.Join(t.TempDir(), "space")
 	for _, isKnown := range []bool{true, false} { // the last limit stays

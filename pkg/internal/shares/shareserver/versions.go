@@ -91,10 +91,19 @@ func (v *versions) update(wanted []snapshot) error {
 		err = cmp.Or(err, v.unbind(target))
 		delete(v.targets, s)
 	}
+	added := map[snapshot]time.Time{}
 	for _, s := range wanted {
-		if v.targets[s] == "" {
-			err = cmp.Or(err, v.add(s))
+		if v.targets[s] != "" {
+			continue
 		}
+		taken, failed := v.timeOf(s)
+		err = cmp.Or(err, failed)
+		if failed == nil {
+			added[s] = taken
+		}
+	}
+	for _, s := range slices.SortedFunc(maps.Keys(added), func(a, b snapshot) int { return added[a].Compare(added[b]) }) {
+		err = cmp.Or(err, v.add(s, added[s]))
 	}
 	return err
 }
@@ -108,19 +117,18 @@ func isSameDir(source, target string) bool {
 }
 
 // add uses the next free second, because SMB identifies a version by its time.
-func (v *versions) add(s snapshot) error {
-	taken, err := v.timeOf(s)
-	for ; err == nil; taken = taken.Add(time.Second) {
+func (v *versions) add(s snapshot, taken time.Time) error {
+	for ; ; taken = taken.Add(time.Second) {
 		target := filepath.Join(v.dir, "@GMT-"+taken.UTC().Format("2006.01.02-15.04.05"))
 		if slices.Contains(slices.Collect(maps.Values(v.targets)), target) {
 			continue
 		}
-		if err = v.bind(s.files, target); err == nil {
+		err := v.bind(s.files, target)
+		if err == nil {
 			v.targets[s] = target
-			return nil
 		}
+		return err
 	}
-	return err
 }
 
 func bindDir(source, target string) error {

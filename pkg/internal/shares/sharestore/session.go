@@ -95,9 +95,9 @@ func (s *Session) Record(ctx context.Context, st Store, now State, r *shareserve
 	if s.hasFault = r.Count(share.Unavailable, share.Starting) > 0; s.hasEarlyReplies {
 		r.Notes = append(r.Notes, "Ceph's option mds_early_reply is true, so a failure can lose new or renamed files: set it to false")
 	}
-	if settleDefaults(slices.Clone(now.Shares), *r) {
+	if storeFindings(slices.Clone(now.Shares), *r) {
 		_, err := st.Update(ctx, func(now *State) error {
-			if !settleDefaults(now.Shares, *r) {
+			if !storeFindings(now.Shares, *r) {
 				return ErrUnchanged
 			}
 			return nil
@@ -112,9 +112,12 @@ func (s *Session) Record(ctx context.Context, st Store, now State, r *shareserve
 	return st.RecordClients(ctx, now.Holder, r.Clients)
 }
 
-// settleDefaults replaces share.IfEmpty by the server's decision.
-func settleDefaults(shares []share.Share, r shareserver.Report) (hasChanged bool) {
+// storeFindings copies what the server has found in the volumes, which must outlast its restart.
+func storeFindings(shares []share.Share, r shareserver.Report) (hasChanged bool) {
 	for i, s := range shares {
+		if has, isKnown := r.HasRawNames[s.ID]; isKnown && has != s.HasRawNames {
+			shares[i].HasRawNames, hasChanged = has, true
+		}
 		switch status := r.Status[share.SMB][s.ID]; {
 		case s.Default != share.IfEmpty || s.Prepare != nil:
 		case status.IsPrepared:

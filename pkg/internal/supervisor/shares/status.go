@@ -81,7 +81,8 @@ func (v view) overview() shareapi.Overview {
 	}
 	for _, p := range v.Paused {
 		list(p.Share, func(share.Share, share.Protocol) share.Status {
-			return share.Status{State: share.Unavailable, Reason: "it is paused until the rollback of its volume ends", Clients: []string{}}
+			const reason = "it is paused for a rollback of its volume; if that command was interrupted, the share returns within two minutes"
+			return share.Status{State: share.Unavailable, Reason: reason, Clients: []string{}}
 		})
 	}
 	return o
