@@ -17,7 +17,8 @@ func shareStep(r *randomRun, c *choices) func() {
 		if len(r.machines) > 1 {
 			r.do(holdfastOn(m, "share", "address", shareAddress+"/24").killedAfter(kill))
 		}
-		r.do(holdfastOn(m, "share", "add", randomShare, "--size", "64MiB", "--smb", "--write", "ann", "--nfs", "--read-only",
+		r.do(holdfastOn(m, "share", "group", "add", "parents", "ann").killedAfter(kill))
+		r.do(holdfastOn(m, "share", "add", randomShare, "--size", "64MiB", "--smb", "--write", "@parents", "--nfs", "--read-only",
 			"--allow", labNetwork).killedAfter(kill))
 		name := r.newName("smb")
 		r.overSMB(m, name, "put - "+name)

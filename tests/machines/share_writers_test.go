@@ -45,6 +45,12 @@ func checkSharedLocks(nas *machine, g *guest) {
 	if _, stderr, _ := nas.run("python3", "-c", lock); !strings.Contains(stderr, "BlockingIOError") {
 		t.Errorf("a program got the client's lock: %s", stderr)
 	}
+	g.start(`python3 -c 'import os, time; os.write(os.open("/mnt/files/open", os.O_WRONLY | os.O_CREAT), b"text")
+open("/tmp/unsynced", "w"); time.sleep(20)'`, io.Discard)
+	g.await("test -e /tmp/unsynced")
+	if got := nas.must("cat", "/mnt/files/open"); got != "text" {
+		t.Errorf("the client has cached a write; the file has %q", got)
+	}
 	nas.must("sh", "-c", "echo program >> /mnt/files/list")
 	g.must("touch /tmp/continue")
 	client.wait()
@@ -133,7 +139,7 @@ func checkKernelClientRecovers(nas *machine, g *guest) {
 }
 
 func checkExistingFiles(nas *machine, g *guest) {
-	g.must("umount /mnt/files")
+	g.await("umount /mnt/files")
 	t, ann := nas.lab.t, nas.smb(nas.address, "old", "ann")
 	nas.must("sh", "-ec", `cd "$0"; mkdir docs; echo a > docs/file`, nas.mount("old", "cephfs"))
 	describe := func() string { return nas.must("getfacl", "-Rnp", "/mnt/old") }
@@ -192,6 +198,10 @@ func checkNFSSnapshots(nas *machine, g *guest) {
 	described := nas.holdfast("share", "list", "media", "-o", "json")
 	if status := nas.must(nas.nfsClient("delegation")...); (status == illegal) != strings.Contains(described, "directory_delegations") {
 		nas.lab.t.Errorf("a delegation gets the status %s, and the share has these limits:\n%s", status, described)
+	}
+	if strings.Contains(described, "directory_delegations") { // the guest has such a kernel, and a read-only /etc
+		remedy := nas.prints("`(.*directory_delegations)`", "share", "list", "media")[1]
+		g.must("mount -t tmpfs tmpfs /etc/modprobe.d; sh -c '" + remedy + "'; grep N /sys/module/nfsv4/parameters/directory_delegations")
 	}
 	g.must("mount --mkdir -t nfs -o vers=4.1,actimeo=1 " + nas.address + ":/media /mnt/media")
 	g.must("mkdir /mnt/media/gone; echo a > /mnt/media/gone/f")

@@ -89,7 +89,7 @@ func systemParts() []part {
 			run: []command{test("-timeout 30m -skip "+randomTests+"|"+keyTests+"|"+allShareTests+"|"+pageTests, "./tests/machines")},
 		},
 		{
-			name: "shares", shows: "SMB and NFS on one machine, with Samba's and the kernel's clients", minutes: 8, cores: 0.5,
+			name: "shares", shows: "SMB and NFS on one machine, with Samba's and the kernel's clients", minutes: 11, cores: 0.5,
 			run: []command{test("-timeout 30m -run "+shareTests, "./tests/machines")},
 		},
 		{

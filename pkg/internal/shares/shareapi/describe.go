@@ -52,7 +52,8 @@ func (e Endpoint) Access() string {
 // Connection has what a user types on each system. NFS has only Linux.
 type Connection struct{ Windows, MacOS, Linux string }
 
-// Connection describes how to connect to the share on a host.
+// Connection describes how to connect to the share on a host. Without cache=none, recent versions of Linux cache writes although the server
+// grants no lease.
 func (e Endpoint) Connection(host string) Connection {
 	path, point := e.Path(host), "/mnt/"+e.Name
 	if e.SMB == nil {
@@ -60,7 +61,7 @@ func (e Endpoint) Connection(host string) Connection {
 	}
 	return Connection{
 		Windows: strings.ReplaceAll(path, "/", `\`), MacOS: "smb:" + path,
-		Linux: fmt.Sprintf("sudo mount --mkdir -t cifs -o username=%s,uid=$(id -u),seal,hard,iocharset=utf8 %s",
+		Linux: fmt.Sprintf("sudo mount --mkdir -t cifs -o username=%s,uid=$(id -u),seal,hard,cache=none,iocharset=utf8 %s",
 			shell.Quote(e.login()), shell.Join(path, point)),
 	}
 }
