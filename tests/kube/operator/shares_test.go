@@ -134,9 +134,15 @@ func (f family) testAccess(t *testing.T, system bed) {
 	f.kubectl(t, "wait", "share/photos", "--for=jsonpath={.status.smb.clients[0]}=ann@"+f.laptop.address, "--timeout=5m")
 
 	f.laptop.run(t, "umount /mnt/view")
-	// Through the cluster IP, the laptop gets a node's address, as any pod would.
-	inside := system.kubectl(t, "get", "service", f.awaitShare(t, "photos", v1alpha1.ReasonWorks).Server, "-o=jsonpath={.spec.clusterIP}")
-	f.laptop.run(t, "ip route add "+inside+" via 10.199.0.1")
+	// Through the cluster IP, the laptop gets a node's address, as any pod would. On the server's own node, that is an address of the pods'
+	// network, which these nodes do not declare; the Share can only warn of it.
+	photos := f.awaitShare(t, "photos", v1alpha1.ReasonWorks)
+	if !strings.Contains(fmt.Sprint(photos.Warnings), "10.0.0.0/8") {
+		t.Errorf("pods are in the allowed network, and the warnings are %q", photos.Warnings)
+	}
+	inside := system.kubectl(t, "get", "service", photos.Server, "-o=jsonpath={.spec.clusterIP}")
+	other := slices.DeleteFunc(f.NodeNames(), func(node string) bool { return node == photos.Node })[0]
+	f.laptop.run(t, "ip route add "+inside+" via "+f.kubectl(t, "get", "node", other, "--output=jsonpath={.status.addresses[0].address}"))
 	f.laptop.fails(t, "mount -t nfs4 "+inside+":/photos /mnt/view", unix.ENOENT.Error())
 	must(t, f.share(t, "photos", "smb: {write: [ann], read: [bob]}, nfs: {allow: [10.199.0.99], readOnly: true}"))
 	f.laptop.fails(t, "mount -t nfs4 "+f.awaitShare(t, "photos", v1alpha1.ReasonWorks).NFS.Path+" /mnt/view", unix.ENOENT.Error())

@@ -29,10 +29,10 @@ func (f *findings) addName(path string, problem NameProblem) {
 	}
 }
 
-func (f *findings) has(problem NameProblem) bool {
+func (f *findings) hasRawNames() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.Contains(slices.Collect(maps.Values(f.names)), problem)
+	return slices.Contains(slices.Collect(maps.Values(f.names)), NotUTF8)
 }
 
 // forgetMissing drops the names of files that were renamed or removed.

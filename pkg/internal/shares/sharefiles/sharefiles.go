@@ -90,7 +90,7 @@ func (w *Watcher) IsPreparing() bool { return w.prepare.Load() && w.isPreparing.
 
 // HasRawNames reports whether any name is not UTF-8.
 func (w *Watcher) HasRawNames() (has, isKnown bool) {
-	has = w.found.has(NotUTF8)
+	has = w.found.hasRawNames()
 	return has, has || w.hasSeenAll.Load()
 }
 
@@ -132,7 +132,7 @@ func (w *Watcher) checkAll(ctx context.Context) {
 		} else {
 			retry = min(2*retry, fullInterval)
 		}
-		w.hasSeenAll.Store(!w.found.has(NotUTF8) && w.failure.Load() == nil && ctx.Err() == nil)
+		w.hasSeenAll.Store(!w.found.hasRawNames() && w.failure.Load() == nil && ctx.Err() == nil)
 		if wasPreparing && len(w.wake) == 0 {
 			w.isPreparing.Store(false)
 		}
@@ -149,12 +149,12 @@ func (w *Watcher) checkChanges(ctx context.Context) {
 	for pause(ctx, changeInterval+min(4*took, changeMargin), nil) {
 		started := time.Now()
 		w.check(ctx, checked.Add(-changeMargin))
-		hadRawNames := w.found.has(NotUTF8)
+		hadRawNames := w.found.hasRawNames()
 		if hadRawNames {
 			w.hasSeenAll.Store(false)
 		}
 		w.found.forgetMissing(w.root)
-		if hadRawNames && !w.found.has(NotUTF8) { // perhaps only their folder was renamed
+		if hadRawNames && !w.found.hasRawNames() { // perhaps only their folder was renamed
 			w.checkAllSoon()
 		}
 		checked, took = started, time.Since(started)

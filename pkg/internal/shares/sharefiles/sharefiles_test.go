@@ -110,7 +110,7 @@ func TestAWalkPreparesSettledFilesAndFollowsNoLink(t *testing.T) {
 func TestNamesThatClientsCannotRecognizeAreFound(t *testing.T) {
 	for name, want := range map[string]NameProblem{
 		"10:00.log": "", "a\uf022b": "", "무엇？": "", "console": "", ".hidden": "", "a\u205ab": Hidden, "\xff": NotUTF8, "\uf7ed": Hidden,
-		"Inc.": Replaced, "a ": Replaced, "Con": Replaced, "nul.tar.gz": Replaced,
+		"Inc.": Replaced, strings.Repeat("a ", 2): Replaced, "Con": Replaced, "nul.tar.gz": Replaced,
 	} {
 		if got := problemOf(name); got != want {
 			t.Errorf("%q: %q", name, got)
