@@ -119,7 +119,8 @@ func (f family) testCreation(t *testing.T, system bed) {
 	photos, media := f.awaitShare(t, "photos", v1alpha1.ReasonWorks), f.awaitShare(t, "media", v1alpha1.ReasonWorks)
 	f.route(t)
 	f.laptop.await(t, smbclient("ann%secret-of-ann", "ls")) // kube-proxy needs some time
-	f.laptop.run(t, fmt.Sprintf("cd /mnt; mkdir photos view media\nmount -t cifs -o username=ann,pass=secret-of-ann,seal,hard %s photos\n"+
+	f.laptop.run(t, fmt.Sprintf("cd /mnt; mkdir photos view media\n"+
+		"mount -t cifs -o username=ann,pass=secret-of-ann,seal,hard,cache=none,iocharset=utf8 %s photos\n"+
 		"mount -t nfs4 %s view\nmount -t nfs4 %s media", photos.SMB.Path, photos.NFS.Path, media.NFS.Path))
 	t.Log("\n" + f.kubectl(t, "get", "shares", "--output=wide"))
 }
