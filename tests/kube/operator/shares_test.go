@@ -2,6 +2,7 @@ package operator
 
 import (
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -178,7 +179,9 @@ command: [sh, -ec, "mkdir -m 700 /v/pod; echo log > /v/pod/10:00.log; chmod 600 
 		t.Errorf("the status is %+v, with %+v", photos, photos.SMB)
 	}
 	const illegal = "10044"
-	got := f.laptop.run(t, "python3 "+checkout.Path("tests/machines/testdata/nfsclient.py")+" "+mediaAddress+" media delegation")
+	program, err := os.ReadFile(checkout.Path("tests/machines/testdata/nfsclient.py")) // the laptop may not see the checkout
+	must(t, err)
+	got := f.laptop.run(t, "python3 - "+mediaAddress+" media delegation << 'END'\n"+string(program)+"END")
 	t.Logf("a directory delegation gets the status %s", got)
 	if strings.Contains(got, illegal) != strings.Contains(fmt.Sprint(media.NFS.Limits), "directory_delegations") {
 		t.Errorf("the limits are %q", media.NFS.Limits)

@@ -88,8 +88,11 @@ func (m Machine) isUnchanged(ctx context.Context, name string) bool {
 
 // hasOriginalUnit is false for a unit that the administrator has changed, which may use another configuration.
 func (m Machine) hasOriginalUnit(name string) bool {
-	changes, _ := filepath.Glob(filepath.Join(m.Root, "etc/systemd/system", name+".service*")) // fails only for a bad pattern
-	return len(changes) == 0
+	isMissing := func(suffix string) bool {
+		_, err := os.Lstat(filepath.Join(m.Root, "etc/systemd/system", name+suffix))
+		return os.IsNotExist(err)
+	}
+	return isMissing(".service") && isMissing(".service.d")
 }
 
 func (m Machine) output(ctx context.Context, name string, args ...string) (text string, ok bool) {

@@ -33,7 +33,7 @@ func TestOnlyUnconfiguredServersCountAsUnused(t *testing.T) {
 		outputs outputs
 		want    string
 	}{
-		"new packages":          {want: samba + " nfs-ganesha"},
+		"new packages":          {file: "etc/systemd/system/nfs-ganesha.service.wants/lock", want: samba + " nfs-ganesha"},
 		"an edited smb.conf":    {file: "etc/samba/smb.conf", want: "nfs-ganesha"},
 		"a user's share":        {file: "var/lib/samba/usershares/music", want: "nfs-ganesha"},
 		"a changed unit":        {file: "etc/systemd/system/nfs-ganesha.service.d/override.conf", want: samba},
