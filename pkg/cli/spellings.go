@@ -13,9 +13,9 @@ import (
 const (
 	verbSpellings = "delete,remove,rm expand,grow umount,unmount list,ls"
 	nounSpellings = "address,addresses agent,agents backup,backups bucket,buckets certificate,certificates client,clients " +
-		"completion,completions coordinator,coordinators disk,disks file,files image,images key,keys layout,layouts manifest,manifests " +
-		"network,networks node,nodes orphan,orphans osd,osds password,passwords placement,placements plan,plans policy,policies pool,pools " +
-		"share,shares snapshot,snapshots target,targets token,tokens user,users version,versions volume,volumes"
+		"completion,completions coordinator,coordinators disk,disks file,files group,groups image,images key,keys layout,layouts " +
+		"manifest,manifests network,networks node,nodes orphan,orphans osd,osds password,passwords placement,placements plan,plans " +
+		"policy,policies pool,pools share,shares snapshot,snapshots target,targets token,tokens user,users version,versions volume,volumes"
 )
 
 // otherSpellings returns the other words of the group that contains the word.
