@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/protect"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uitasks"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
@@ -34,28 +34,21 @@ type protection interface {
 func (s *Supervisor) newProtection() *protect.Service {
 	return protect.New(protect.Config{
 		DataDir: s.dir, FSID: s.state.FSID, Machine: s.state.NodeName, Connect: s.access.connect, IsOwnS3: s.isOwnS3,
-		RequireFormat: s.requireBackupFormat,
+		RequireFormat: s.requireFormat(func(r members.Report) int { return r.BackupFormat }),
 		DescribeShare: func(ctx context.Context, id string) (*share.Description, error) { return s.shares.Describe(ctx, id) },
 		Ready:         func() bool { return s.state.CSI && s.life.isUp() },
 		Command:       facts{dir: s.dir}.command, Runner: command.Child{}, Now: time.Now, Log: s.tools.Log,
 	})
 }
 
-// requireBackupFormat returns an error unless every other machine has reported that it reads this format of the backups' state.
-func (s *Supervisor) requireBackupFormat(ctx context.Context, format int) error {
-	if !s.isMember() {
-		return nil
-	}
-	_ = s.member.AskPeers(ctx, false) // for a machine that is down, its last report counts
-	for _, m := range s.member.Others() {
-		switch state := s.member.StateOf(ctx, m); {
-		case state.Seen.IsZero():
-			return fault.New(fault.Unavailable, "%s does not respond, so its version is unknown: start it first", m.Name)
-		case state.Report.BackupFormat < format:
-			return fault.New(fault.Precondition, "%s runs an older Holdfast: upgrade it first", m.Name)
+// requireFormat returns a function that refuses a format of stored data unless every other machine reads it.
+func (s *Supervisor) requireFormat(newest func(members.Report) int) func(context.Context, int) error {
+	return func(ctx context.Context, format int) error {
+		if !s.isMember() {
+			return nil
 		}
+		return s.member.RequireFormat(ctx, newest, format)
 	}
-	return nil
 }
 
 // isOwnS3 recognises this machine's gateway, and takes any port on another member for that member's gateway.

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareserver"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/shares"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -51,8 +52,9 @@ func (s *Supervisor) newShares() *shares.Service {
 	config := shares.Config{
 		Dir: s.dir, FSID: s.state.FSID, Machine: cmp.Or(s.state.Member, s.state.NodeName), Server: s.sharesCommand(), Children: s.children,
 		Connect: s.access.connect, Monitors: s.monitorAddresses, Host: s.addressForClients, Log: s.tools.Log,
-		IsUp:       func() bool { return s.state.CSI && s.life.mayServeShares() },
-		IsRestored: func(v csiclient.Volume) bool { return backupapi.MarkOf(v.Name, v.Driver, v.Context).Mark != "" },
+		IsUp:          func() bool { return s.state.CSI && s.life.mayServeShares() },
+		IsRestored:    func(v csiclient.Volume) bool { return backupapi.MarkOf(v.Name, v.Driver, v.Context).Mark != "" },
+		RequireFormat: s.requireFormat(func(r members.Report) int { return r.ShareFormat }),
 		CheckComplete: func(ctx context.Context, v csiclient.Volume) error {
 			return s.protection.CheckRestored(ctx, backupapi.MarkOf(v.Name, v.Driver, v.Context))
 		},

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/protect"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/sharestore"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 )
 
@@ -91,7 +92,7 @@ func (m *ownMachine) Restart(ctx context.Context, refs []daemon.Ref) error {
 func (m *ownMachine) Describe(ctx context.Context, fresh bool) members.Report {
 	report := members.Report{
 		Paused: m.own.paused.Load(), HasActiveOSD: m.own.hasActiveOSD.Load(), BackupFormat: protect.NewestFormat,
-		Programs: m.programs(ctx, fresh),
+		ShareFormat: sharestore.NewestFormat, Programs: m.programs(ctx, fresh),
 	}
 	if problems := m.own.problems.Load(); problems != nil {
 		report.Problems = *problems

@@ -108,6 +108,7 @@ func TestBackupsOfAnOlderMember(t *testing.T) {
 	m2.must("sh", "-c", fillScript, m2.mount("data", "rbd"))
 	m1.refused("m2 runs an older Holdfast", "volume", "protect", "data", "--exclude", "/cache")
 	m1.refused("m2 runs an older Holdfast", "volume", "protect", "data", "--before", "true")
+	m1.refused("m2 runs an older Holdfast", "share", "group", "add", "family")
 
 	m2.backUp("data")
 	other := m1.start("", "sh", "-c", `sleep 600 | restic --no-cache -r "$0" -p "$1" backup --stdin`, nas, password)

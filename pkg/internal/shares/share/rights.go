@@ -3,6 +3,7 @@ package share
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
@@ -121,4 +122,24 @@ func (c *Config) revokeEverywhere(entry string) {
 	for _, s := range c.withPaused() {
 		s.SMB.Write, s.SMB.Read = without(s.SMB.Write, entry), without(s.SMB.Read, entry)
 	}
+}
+
+// SharesOf returns the names of the shares that a user or a group may write, and of those that it may only read. They may be paused.
+func (c *Config) SharesOf(entry string) (write, read []string) {
+	write, read = []string{}, []string{}
+	for _, s := range c.withPaused() {
+		rights := *s.SMB
+		if !strings.HasPrefix(entry, GroupMark) {
+			rights = c.Resolve(rights)
+		}
+		if slices.Contains(write, s.Name) || slices.Contains(read, s.Name) { // a pause starts while the share still exists
+			continue
+		}
+		if slices.Contains(rights.Write, entry) {
+			write = append(write, s.Name)
+		} else if slices.Contains(rights.Read, entry) {
+			read = append(read, s.Name)
+		}
+	}
+	return write, read
 }

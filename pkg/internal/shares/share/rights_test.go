@@ -73,7 +73,12 @@ func TestAPausedShareReturnsWithItsCurrentRights(t *testing.T) {
 		t.Fatalf("%v, %+v", err, c.Shares)
 	}
 	c.RemoveUser("ann")
-	c.Shares = nil
+	for _, remaining := range [][]Share{c.Shares, nil} {
+		c.Shares = remaining
+		if write, read := c.SharesOf("joe"); !slices.Equal(write, []string{"photos"}) || len(read) > 0 {
+			t.Errorf("joe writes %q and reads %q", write, read)
+		}
+	}
 	other := Share{Name: "photos", Volume: photos().Volume, SMB: &SMBAccess{Read: []string{"bob"}}}
 	if err := c.Put(other); !errors.Is(err, fault.Busy) {
 		t.Errorf("another share took its place: %v", err)

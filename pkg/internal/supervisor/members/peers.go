@@ -56,8 +56,9 @@ type Report struct {
 	Problems Problems        `json:"problems,omitzero"`
 	// HasActiveOSD is set if one of the machine's OSDs works, and can therefore report the failure of others.
 	HasActiveOSD bool `json:"has_active_osd,omitempty"`
-	// BackupFormat is the newest format of the backups' state that the supervisor reads. Older versions report none.
+	// These are the newest formats of the backups' and the shares' state that the supervisor reads. Older versions report none.
 	BackupFormat int `json:"backup_format,omitempty"`
+	ShareFormat  int `json:"share_format,omitempty"`
 
 	Programs
 }
@@ -96,6 +97,20 @@ func (s *Member) StateOf(ctx context.Context, m roster.Machine) PeerState {
 		return PeerState{Report: s.report(ctx, reportRequest{Roster: s.Roster().Version}), Seen: time.Now()}
 	}
 	return s.peers.state(m)
+}
+
+// RequireFormat returns an error unless every other machine has reported that it reads a format of stored data. newest selects the data.
+func (s *Member) RequireFormat(ctx context.Context, newest func(Report) int, format int) error {
+	_ = s.AskPeers(ctx, false) // for a machine that is down, its last report counts
+	for _, m := range s.Others() {
+		switch state := s.StateOf(ctx, m); {
+		case state.Seen.IsZero():
+			return fault.New(fault.Unavailable, "%s does not respond, so its version is unknown: start it first", m.Name)
+		case newest(state.Report) < format:
+			return fault.New(fault.Precondition, "%s runs an older Holdfast: upgrade it first", m.Name)
+		}
+	}
+	return nil
 }
 
 func (w *peerWatch) state(m roster.Machine) PeerState {

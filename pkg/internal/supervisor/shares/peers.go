@@ -12,13 +12,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareserver"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/sharestore"
 )
 
 const (
 	callReport peer.Method[reportRequest, report]   = "/v1/shares/report"
 	callCheck  peer.Method[share.Config, peer.None] = "/v1/shares/check"
-	callFormat peer.Method[peer.None, int]          = "/v1/shares/format" // the newest format of the state that the machine reads
 
 	peerTimeout = 3 * time.Second
 )
@@ -40,7 +38,6 @@ type report struct {
 // ServePeers adds the calls of the other machines.
 func (s *Service) ServePeers(mux *http.ServeMux) {
 	callReport.Handle(mux, s.report)
-	callFormat.Handle(mux, func(context.Context, peer.None) (int, error) { return sharestore.NewestFormat, nil })
 	callCheck.Handle(mux, func(_ context.Context, c share.Config) (peer.None, error) { return peer.None{}, s.checkHere(c) })
 }
 

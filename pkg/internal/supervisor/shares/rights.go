@@ -2,7 +2,6 @@ package shares
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -24,24 +23,10 @@ func (s *Service) try(ctx context.Context, change func(*state) error) (after sta
 		return after, nil, err
 	}
 	warnings = slices.DeleteFunc(after.Surprises(), func(text string) bool { return slices.Contains(known, text) })
-	if sharestore.FormatOf(after.Config) > format {
-		err = s.requireFormat(ctx)
+	if needed := sharestore.FormatOf(after.Config); needed > format {
+		err = s.RequireFormat(ctx, needed)
 	}
 	return after, warnings, err
-}
-
-// requireFormat refuses a state that another machine cannot read, because that machine would stop serving the shares. A machine that is
-// off reports that it needs an upgrade when it returns.
-func (s *Service) requireFormat(ctx context.Context) error {
-	for _, m := range s.others() {
-		limited, cancel := context.WithTimeout(ctx, peerTimeout)
-		format, err := callFormat.Call(limited, s.Members.ClientOf(m), peer.None{})
-		cancel()
-		if errors.Is(err, fault.Unsupported) || err == nil && format < sharestore.NewestFormat {
-			return fault.New(fault.Precondition, "%s runs an older Holdfast: upgrade it first", m.Name)
-		}
-	}
-	return nil
 }
 
 // change stores a change unless it is a dry run, and waits for the servers. notesOf may be nil.
@@ -88,23 +73,10 @@ func (s *Service) listGroups(ctx context.Context, _ peer.None) ([]shareapi.Group
 	list := []shareapi.Group{}
 	for _, g := range now.Groups {
 		shown := shareapi.Group{UserGroup: g}
-		shown.Write, shown.Read = sharesOf(now.Config, share.GroupMark+g.Name)
+		shown.Write, shown.Read = now.SharesOf(share.GroupMark + g.Name)
 		list = append(list, shown)
 	}
 	return list, err
-}
-
-// sharesOf returns the names of the shares that list a user or a group.
-func sharesOf(c share.Config, entry string) (write, read []string) {
-	write, read = []string{}, []string{}
-	for _, one := range c.With(share.SMB) {
-		if slices.Contains(one.SMB.Write, entry) {
-			write = append(write, one.Name)
-		} else if slices.Contains(one.SMB.Read, entry) {
-			read = append(read, one.Name)
-		}
-	}
-	return write, read
 }
 
 func (s *Service) prepare(ctx context.Context, r shareapi.PrepareRequest) (shareapi.Overview, error) {

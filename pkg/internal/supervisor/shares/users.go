@@ -28,10 +28,9 @@ func (s *Service) listUsers(ctx context.Context, _ peer.None) ([]shareapi.User, 
 	}
 	hashes, err := s.hashes(ctx, now.Users)
 	list := []shareapi.User{}
-	resolved := now.ForServers()
 	for _, u := range now.Users {
 		shown := shareapi.User{User: u, HasPassword: share.IsHash(hashes[u.UID])}
-		shown.Write, shown.Read = sharesOf(resolved, u.Name)
+		shown.Write, shown.Read = now.SharesOf(u.Name)
 		list = append(list, shown)
 	}
 	return list, err
