@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -72,22 +73,38 @@ func (s *Session) measure(ctx context.Context, st Store) {
 	}
 }
 
-// usableSpace holds back a tenth of the cluster, which is about the distance between Ceph's warning and its end of all writes.
+// usableSpace holds back a tenth of a pool's disks, which is about the distance between Ceph's warning and its end of all writes.
 func usableSpace(pools []ceph.PoolInfo) map[string]storage.Bytes {
-	var stored storage.Bytes
-	for _, p := range pools {
-		stored += p.Stored
-	}
 	free := map[string]storage.Bytes{}
 	for _, p := range pools {
 		switch {
 		case p.Full:
 			free[p.Name] = 0
 		case p.MaxAvail > 0: // otherwise the pool may only lack statistics, and Time Machine must not delete backups for that
-			free[p.Name] = max(0, p.MaxAvail-(stored+p.MaxAvail)/10)
+			size := float64(p.MaxAvail)
+			for _, other := range pools {
+				if other.MaxAvail > 0 && useSameDisks(p, other) {
+					size += float64(other.Stored) * float64(p.MaxAvail) / float64(other.MaxAvail) // as if it had p's redundancy
+				}
+			}
+			free[p.Name] = max(0, p.MaxAvail-storage.Bytes(size/10))
 		}
 	}
 	return free
+}
+
+// useSameDisks compares the raw free space of two pools, from which Ceph derives MaxAvail. For an erasure-coded pool, MaxAvail times Size
+// is that space times its number of data chunks, which is at most MinSize.
+func useSameDisks(a, b ceph.PoolInfo) bool {
+	ratio := float64(a.MaxAvail) * float64(max(1, a.Size)) / (float64(b.MaxAvail) * float64(max(1, b.Size)))
+	for chunksOfA := 1; chunksOfA <= max(1, a.MinSize); chunksOfA++ {
+		for chunksOfB := 1; chunksOfB <= max(1, b.MinSize); chunksOfB++ {
+			if math.Abs(ratio*float64(chunksOfB)/float64(chunksOfA)-1) < 0.001 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // Record takes the report for the spec of a state. It stores the server's Ceph clients, fences all others, and may add a note.
@@ -95,21 +112,22 @@ func (s *Session) Record(ctx context.Context, st Store, now State, r *shareserve
 	if s.hasFault = r.Count(share.Unavailable, share.Starting) > 0; s.hasEarlyReplies {
 		r.Notes = append(r.Notes, "Ceph's option mds_early_reply is true, so a failure can lose new or renamed files: set it to false")
 	}
-	if storeFindings(slices.Clone(now.Shares), *r) {
-		_, err := st.Update(ctx, func(now *State) error {
-			if !storeFindings(now.Shares, *r) {
-				return ErrUnchanged
-			}
-			return nil
-		})
-		if err != nil {
+	// The clients come first, because a failover fences only recorded ones.
+	if !maps.Equal(now.Clients, clientsOf(now.Holder, r.Clients)) {
+		if err := st.RecordClients(ctx, now.Holder, r.Clients); err != nil {
 			return err
 		}
 	}
-	if maps.Equal(now.Clients, clientsOf(now.Holder, r.Clients)) {
+	if !storeFindings(slices.Clone(now.Shares), *r) {
 		return nil
 	}
-	return st.RecordClients(ctx, now.Holder, r.Clients)
+	_, err := st.Update(ctx, func(now *State) error {
+		if !storeFindings(now.Shares, *r) {
+			return ErrUnchanged
+		}
+		return nil
+	})
+	return err
 }
 
 // storeFindings copies what the server has found in the volumes, which must outlast its restart.

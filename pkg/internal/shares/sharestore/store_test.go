@@ -43,9 +43,12 @@ func TestOnlyNewSettingsNeedTheNewFormat(t *testing.T) {
 
 func TestTheUsableSpaceLeavesAReserve(t *testing.T) {
 	got := usableSpace([]ceph.PoolInfo{
-		{Name: "used", Stored: 400, MaxAvail: 600}, {Name: "short", MaxAvail: 30}, {Name: "full", MaxAvail: 600, Full: true}, {Name: "unknown"},
+		{Name: "files", Stored: 200, MaxAvail: 600, Size: 3, MinSize: 2}, {Name: "two copies", Stored: 150, MaxAvail: 900, Size: 2, MinSize: 1},
+		{Name: "4+2", Stored: 200, MaxAvail: 1200, Size: 6, MinSize: 5}, {Name: "other disks", Stored: 30, MaxAvail: 70, Size: 3, MinSize: 2},
+		{Name: "short", Stored: 400, MaxAvail: 11}, {Name: "full", MaxAvail: 600, Full: true}, {Name: "unknown"},
 	})
-	if want := map[string]storage.Bytes{"used": 500, "short": 0, "full": 0}; !maps.Equal(got, want) {
+	want := map[string]storage.Bytes{"files": 500, "two copies": 750, "4+2": 1000, "other disks": 60, "short": 0, "full": 0}
+	if !maps.Equal(got, want) {
 		t.Errorf("got %v", got)
 	}
 }
