@@ -167,13 +167,18 @@ func (f family) testVersions(t *testing.T, system bed) {
 }
 
 func (f family) testPods(t *testing.T, _ bed) {
-	f.apply(t, `{apiVersion: v1, kind: Pod, metadata: {name: writer, namespace: family}, spec: {restartPolicy: Never,
-securityContext: {runAsUser: 999, runAsGroup: 999}, volumes: [{name: v, persistentVolumeClaim: {claimName: photos}}],
-containers: [{name: c, image: "holdfast:dev", volumeMounts: [{name: v, mountPath: /v}],
-command: [sh, -ec, "mkdir -m 700 /v/pod; echo log > /v/pod/10:00.log; chmod 600 /v/pod/*"]}]}}`)
-	f.kubectl(t, "wait", "pod/writer", "--for=jsonpath={.status.phase}=Succeeded", "--timeout=9m")
-	f.kubectl(t, "delete", "pod/writer")
+	run := func(security, script string) {
+		f.apply(t, fmt.Sprintf(`{apiVersion: v1, kind: Pod, metadata: {name: writer, namespace: family}, spec: {restartPolicy: Never,
+securityContext: {runAsUser: 999, runAsGroup: 999, %s}, volumes: [{name: v, persistentVolumeClaim: {claimName: photos}}],
+containers: [{name: c, image: "holdfast:dev", volumeMounts: [{name: v, mountPath: /v}], command: [sh, -ec, %q]}]}}`, security, script))
+		f.kubectl(t, "wait", "pod/writer", "--for=jsonpath={.status.phase}=Succeeded", "--timeout=9m")
+		f.kubectl(t, "delete", "pod/writer")
+	}
+	run("", "mkdir -m 700 /v/pod; echo log > /v/pod/10:00.log; chmod 600 /v/pod/*")
 	f.laptop.await(t, "grep log /mnt/photos/pod/10*00.log; truncate -cs 0 /mnt/photos/pod/10*00.log; rm -r /mnt/photos/pod")
+	f.laptop.run(t, "echo client > /mnt/photos/note")
+	run("fsGroup: 555", "echo pod >> /v/note")
+	f.laptop.await(t, "grep pod /mnt/photos/note; echo client >> /mnt/photos/note; rm /mnt/photos/note")
 	photos, media := f.awaitShare(t, "photos", v1alpha1.ReasonWorks), f.awaitShare(t, "media", v1alpha1.ReasonWorks)
 	if !strings.Contains(fmt.Sprint(photos.SMB.Limits), "flock") || photos.Space != v1alpha1.ShareHasSpace || len(photos.Warnings) > 0 {
 		t.Errorf("the status is %+v, with %+v", photos, photos.SMB)

@@ -60,6 +60,9 @@ func (o Volumes) RollbackWarnings(ctx context.Context, v csiclient.Volume) (warn
 			clients = ", which disconnects " + plural.List(e.Clients, 10) + " and loses their unsaved changes"
 		}
 		warnings = append(warnings, fmt.Sprintf("share %s over %s pauses during the rollback%s", e.Name, e.Protocol, clients))
+		if e.Protocol == share.SMB && (e.Clients == nil || len(e.Clients) > 0) {
+			warnings = append(warnings, "those clients also reconnect to their other SMB shares, and lose their locks there")
+		}
 		if e.Protocol == share.NFS {
 			warnings = append(warnings, "NFS clients must then mount the share again, and no longer find the present snapshots in .snap: "+
 				"`"+o.Command+" volume clone --from-snapshot` opens them")

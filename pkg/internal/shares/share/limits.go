@@ -10,5 +10,5 @@ func (s Share) LockLimit(p Protocol) string {
 			"overwrite what such a program changes"
 	}
 	return "SMB clients and programs on a mount or in a pod see each other's byte-range (fcntl) locks, but not the programs' flock locks, " +
-		"or that Windows has a file open"
+		"or that Windows has a file open; a Linux client needs the mount option cache=none"
 }

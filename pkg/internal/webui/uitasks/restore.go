@@ -68,10 +68,11 @@ func (m Machine) cloneSnapshot(ctx context.Context, a action) (task, error) {
 		Run: m.onVolumes(func(ctx context.Context, o volumeops.Volumes, progress func(string)) (r result, _ error) {
 			request, err := s.CloneRequest(ctx, o.Client, a.Name)
 			if err == nil {
+				r.Warnings = volumeops.SpaceWarnings(ctx, o.Client, request)
 				_, err = volumeops.Clone(ctx, o.Client, request, progress)
 			}
 			if s.Driver == storage.CephFS {
-				r.Warnings = []string{volumeops.CephFSCopyLimits}
+				r.Warnings = append(r.Warnings, volumeops.CephFSCopyLimits)
 			}
 			return r, err
 		}),
