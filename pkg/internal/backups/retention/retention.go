@@ -119,14 +119,6 @@ func (r Rule) Due(last, now time.Time) bool {
 	return InFuture(last, now) || used[0].key(last.In(now.Location())) != used[0].key(now)
 }
 
-// Next returns a time in the first period in which an item is due, which is now if one is due already or the rule schedules nothing.
-func (r Rule) Next(last, now time.Time) time.Time {
-	for !r.IsZero() && !r.Due(last, now) {
-		now = now.Add(time.Hour)
-	}
-	return now
-}
-
 // Late reports whether an item is overdue by half of the period, but by at least an hour and at most a day. last is the time of the latest
 // item, or else the time at which the rule was set.
 func (r Rule) Late(last, now time.Time) bool {

@@ -100,18 +100,3 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
-
-func TestNextIsInTheFirstPeriodThatLacksAnItem(t *testing.T) {
-	now := time.Date(2027, 1, 5, 12, 30, 0, 0, time.UTC)
-	for rule, want := range map[retention.Rule]string{
-		{}: "2027-01-05 12", {Hourly: 1}: "2027-01-05 13", {Daily: 7, Yearly: 1}: "2027-01-06 00", {Weekly: 1}: "2027-01-11 00",
-		{Monthly: 1}: "2027-02-01 00", {Yearly: 1}: "2028-01-01 00",
-	} {
-		if got := rule.Next(now, now).Format("2006-01-02 15"); got != want {
-			t.Errorf("%s runs next at %s, want %s", rule, got, want)
-		}
-		if got := rule.Next(time.Time{}, now); !got.Equal(now) {
-			t.Errorf("%s runs first at %v, want at once", rule, got)
-		}
-	}
-}
