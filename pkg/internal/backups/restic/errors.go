@@ -85,7 +85,8 @@ func classify(verb string, code int, stderr string) error {
 		return fault.New(fault.Busy, "restic %s: %s", verb, reason)
 	case has("no space left on device", "disk quota exceeded", "QuotaExceeded", "Insufficient Storage"):
 		return fault.New(fault.Exhausted, "restic %s: out of space: %s", verb, reason)
-	case has("Access Denied", "AccessDenied", "SignatureDoesNotMatch", "InvalidAccessKeyId", "401 Unauthorized", "response (401)"):
+	case has("Access Denied", "AccessDenied", "SignatureDoesNotMatch", "InvalidAccessKeyId", "401 Unauthorized", "response (401)",
+		"request signature we calculated does not match", "you provided does not exist in our records"):
 		return fault.New(fault.Denied, "restic %s: the storage refuses access: %s", verb, reason)
 	case code == exitNoRepository || has("unable to open config file") && has("no such file", "does not exist"):
 		return fault.New(fault.NotFound, "there is no restic repository: %s", reason)

@@ -33,6 +33,11 @@ type Repository struct {
 	Env      []string // NAME=VALUE, such as the keys of S3
 	Flags    []string // global flags, such as --cacert=FILE
 	CacheDir string   // "" disables the cache
+	// IsUntrusted confines restic's writes, because it names its cache after the repository's ID, which a forged repository can make a path.
+	IsUntrusted bool
+	// Host replaces the machine's name in the locks, if this process may do that. restic removes the live lock of another machine with the
+	// same name, because it does not find its process.
+	Host string
 
 	// Abandoned reports whether a lock's process is known to be dead. It may be nil. Without it, restic removes only the locks of dead
 	// processes on the same host, and locks that have not been refreshed for 30 minutes.
@@ -78,13 +83,6 @@ func (r Repository) WithoutWaiting() Repository {
 	return r
 }
 
-// Lock is a lock in the repository.
-type Lock struct {
-	Time     time.Time `json:"time"`
-	Hostname string    `json:"hostname"`
-	PID      int       `json:"pid"`
-}
-
 const lockRetryInterval = 5 * time.Second
 
 // run runs a command. If the repository is locked, it removes the locks of dead processes and tries again. restic takes its lock before it
@@ -120,12 +118,15 @@ func (r Repository) run(ctx context.Context, cmd command.Cmd) error {
 // runOnce also copies the error output to cmd.Stderr, if that is set.
 func (r Repository) runOnce(ctx context.Context, cmd command.Cmd) ([]byte, error) {
 	verb, cache := cmd.Args[0], "--no-cache"
-	if r.CacheDir != "" {
+	usesCache := r.usesCache(verb)
+	if usesCache {
 		cache = "--cache-dir=" + r.CacheDir
 	}
-	stderr := &tail{}
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	stderr, retries := &tail{}, &retryWatch{verb: verb, stop: stop}
 	cmd.Name, cmd.Args = "restic", slices.Concat([]string{cache}, r.Flags, cmd.Args)
-	cmd.Stderr = io.MultiWriter(stderr, cmp.Or(cmd.Stderr, io.Discard))
+	cmd.Stderr = io.MultiWriter(stderr, retries, cmp.Or(cmd.Stderr, io.Discard))
 	cmd.Env = slices.Concat(r.Env, []string{"TZ=UTC", "RESTIC_PROGRESS_FPS=1", "RESTIC_HOST="})
 	location := r.Location
 	if r.pinned != nil {
@@ -135,13 +136,17 @@ func (r Repository) runOnce(ctx context.Context, cmd command.Cmd) ([]byte, error
 		cmd.Env = append(cmd.Env, "RESTIC_REPOSITORY="+location, "RESTIC_PASSWORD="+r.Password.Reveal(),
 			"RESTIC_REPOSITORY_FILE=", "RESTIC_PASSWORD_FILE=", "RESTIC_PASSWORD_COMMAND=")
 	}
-	result, err := r.Runner.Run(ctx, cmd)
+	result, err := r.start(running, cmd, usesCache)
 	var exit *command.ExitError
 	switch {
 	case command.IsMissing(err):
 		return nil, fault.New(fault.Unsupported, "backups need the program restic on this machine: run `apt install restic`")
+	case err != nil && retries.permanent != nil:
+		return nil, retries.permanent
 	case errors.As(err, &exit):
 		return result.Stdout, classify(verb, exit.Code, r.readable(string(stderr.data)))
+	case err != nil && ctx.Err() != nil && retries.last != "":
+		return nil, fmt.Errorf("restic %s was interrupted: %w; its last error was: %s", verb, context.Cause(ctx), r.readable(retries.last))
 	case err != nil && ctx.Err() != nil:
 		return nil, fmt.Errorf("restic %s was interrupted: %w", verb, context.Cause(ctx))
 	}
@@ -205,33 +210,4 @@ func (r Repository) ID(ctx context.Context) (string, error) {
 func (r Repository) list(ctx context.Context, kind string) ([]string, error) {
 	out, err := r.runOnce(ctx, command.Cmd{Args: []string{"list", kind, "--no-lock"}})
 	return strings.Fields(string(out)), err
-}
-
-// Locks lists the repository's locks.
-func (r Repository) Locks(ctx context.Context) (locks []Lock, err error) {
-	ids, err := r.list(ctx, "locks")
-	if err != nil {
-		return nil, err
-	}
-	for _, id := range ids {
-		lock, err := query[Lock](ctx, r, "cat", "lock", id)
-		if err != nil && ctx.Err() != nil {
-			return nil, err
-		}
-		locks = append(locks, lock) // a lock that was just refreshed cannot be read, and stays in the list without a host
-	}
-	return locks, nil
-}
-
-// Unlock removes the locks of dead processes.
-func (r Repository) Unlock(ctx context.Context) error {
-	if _, err := r.runOnce(ctx, command.Cmd{Args: []string{"unlock"}}); err != nil || r.Abandoned == nil {
-		return err
-	}
-	locks, err := r.Locks(ctx)
-	if err != nil || len(locks) == 0 || slices.ContainsFunc(locks, func(l Lock) bool { return l.Hostname == "" || !r.Abandoned(l) }) {
-		return err
-	}
-	_, err = r.runOnce(ctx, command.Cmd{Args: []string{"unlock", "--remove-all"}})
-	return err
 }
