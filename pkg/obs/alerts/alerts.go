@@ -67,7 +67,7 @@ func All() []Alert {
 		{"HoldfastBlind", Critical, "5m", []codes.Code{codes.MonUnreachable, codes.MetricsSilent}, unreachableQuery},
 		{"HoldfastDiskFailing", Warning, "5m", []codes.Code{codes.DiskFailing, codes.DiskGone, codes.OSDDiskDead}, ""},
 		{"HoldfastOSDDown", Warning, "15m", []codes.Code{
-			codes.OSDDown, codes.MonDown, codes.DaemonCrashloop, codes.MachineDown, codes.OSDDiverged,
+			codes.OSDDown, codes.MonDown, codes.DaemonCrashloop, codes.MachineDown, codes.MachineRefused, codes.OSDDiverged,
 		}, ""},
 		{"HoldfastNearFull", Warning, "15m", []codes.Code{codes.PoolNearFull, codes.HostNearFull}, ""},
 		{"HoldfastVolumeFull", Warning, "5m", []codes.Code{codes.VolumeFull, codes.VolumeNearFull}, ""},
@@ -80,7 +80,7 @@ func All() []Alert {
 			checks("", codes.CoordinatorNoLeader, codes.BalancerOn) + "\nor " + memberDownQuery},
 		{"HoldfastCertificateExpires", Warning, "1h", []codes.Code{codes.CertificateExpires}, ""},
 		{"HoldfastBackup", Warning, "30m", []codes.Code{
-			codes.BackupFailed, codes.BackupLate, codes.BackupTestFailed, codes.BackupEmpty, codes.SnapshotFailed,
+			codes.BackupFailed, codes.BackupLate, codes.BackupTestFailed, codes.BackupEmpty, codes.SnapshotFailed, codes.BackupCommandsLost,
 		}, ""},
 		{"HoldfastFullSoon", Warning, "3h", []codes.Code{codes.PoolNearFull}, fullSoonQuery},
 	}

@@ -22,6 +22,7 @@ const (
 	DaemonDown      Code = "HF-DAEMON-DOWN"
 	AddressLost     Code = "HF-ADDRESS-LOST"
 	MachineDown     Code = "HF-MACHINE-DOWN"
+	MachineRefused  Code = "HF-MACHINE-REFUSED"
 	UpgradePending  Code = "HF-UPGRADE-PENDING"
 	DaemonCrashloop Code = "HF-DAEMON-CRASHLOOP"
 	DaemonCrashed   Code = "HF-DAEMON-CRASHED"
@@ -39,6 +40,7 @@ const (
 	CopiesShareNode Code = "HF-COPIES-SHARE-NODE"
 	VolumeOrphans   Code = "HF-VOLUME-ORPHANS"
 	KeysNotExported Code = "HF-KEYS-NOT-EXPORTED"
+	SecretsNotSaved Code = "HF-SECRETS-NOT-SAVED"
 	KeysMissing     Code = "HF-KEYS-MISSING"
 	KeysOld         Code = "HF-KEYS-OLD"
 	KeysExposed     Code = "HF-KEYS-EXPOSED"
@@ -81,6 +83,8 @@ const (
 	BackupTestFailed Code = "HF-BACKUP-TEST-FAILED"
 	BackupEmpty      Code = "HF-BACKUP-EMPTY"
 	BackupLocal      Code = "HF-BACKUP-LOCAL"
+
+	BackupCommandsLost Code = "HF-BACKUP-COMMANDS-LOST"
 
 	ShareDown Code = "HF-SHARE-DOWN"
 )

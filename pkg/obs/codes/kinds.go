@@ -24,7 +24,7 @@ func WhyNotReported(c Code, kind Kind) string {
 	return map[Kind]map[Code]string{
 		OneMachine: {
 			MachineDown: alone, OSDDiverged: alone, VolumeCached: alone, VolumeWaits: alone, KeysExposed: alone,
-			NetworkUnencrypted: alone,
+			NetworkUnencrypted: alone, MachineRefused: alone,
 		},
 		Kubernetes: {
 			ClusterDown: "there is no `holdfast down`", SupervisorDown: "there is no supervisor, and Kubernetes restarts the operator",
@@ -41,6 +41,9 @@ func WhyNotReported(c Code, kind Kind) string {
 			VolumeCached:       "the node plugin does not know which other nodes have mounted a volume",
 			VolumeOrphans:      "it is only a note; the metric holdfast_csi_orphans has the number",
 			KeysNotExported:    "the keys are in Secrets or in a KMS, which `holdfast keys export` does not cover",
+			SecretsNotSaved:    "the user has created the Secrets with the passwords",
+			MachineRefused:     "the nodes have no supervisors",
+			BackupCommandsLost: "a VolumeProtection has no commands",
 			KeysExposed:        "the operator does not know why a node is gone",
 			KeysRotating:       "there is no `holdfast keys rotate`",
 			NetworkUnencrypted: "the encryption is chosen when the cluster is created",

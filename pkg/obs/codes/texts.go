@@ -166,7 +166,8 @@ func storageTexts() map[Code]Text {
 				"Programs that do not share open files are not affected.",
 			Diagnose: "`holdfast volume list` shows the other machines.",
 			Fix: "If your programs share files in this way, use the kernel's client, or run " +
-				"`holdfast ceph config set client fuse_disable_pagecache true`. With that option, reads are slower and a shared mmap fails.",
+				"`holdfast ceph config set client fuse_disable_pagecache true`. With that option, reads are slower and a shared mmap fails. " +
+				"It applies to files that are opened afterwards.",
 			Verify: "Within a minute, `holdfast status` shows no HF-VOLUME-CACHED.",
 		},
 		VolumeWaits: {
@@ -220,6 +221,15 @@ func storageTexts() map[Code]Text {
 			Diagnose: "`ip -brief address` lists the machine's addresses. Check the network cable and the DHCP server.",
 			Fix:      "Give the machine its old address again, or move the cluster: `holdfast down`, then `holdfast up --ceph-addr NEWADDRESS`.",
 			Verify:   "`holdfast status` reports that writes work.",
+		},
+		MachineRefused: {
+			Meaning: "Another machine responds, but one of the two refuses the other's certificate or key. Usually this machine was removed " +
+				"while it was off, and the cluster's keys were replaced.",
+			Impact:   "This machine cannot take part in the cluster. `holdfast rescue` refuses to run here, because it would start a second one.",
+			Diagnose: "`holdfast nodes list` on the other machine shows whether this one is still a member. Compare the clocks too.",
+			Fix: "If this machine was removed, run `holdfast down --wipe --force` here, wipe its disks, and join it again. Reinstall its " +
+				"system first if a thief had it.",
+			Verify: "`holdfast nodes list` shows every machine as up.",
 		},
 		MachineDown: {
 			Meaning:  "A machine of the cluster does not respond, or is in maintenance.",
@@ -368,13 +378,21 @@ func storageTexts() map[Code]Text {
 				"orphan again before it deletes the orphan. An orphan that a client has open is not deleted; stop the client first.",
 			Verify: "`holdfast volume orphans` lists nothing.",
 		},
+		SecretsNotSaved: {
+			Meaning: "You have not confirmed that the last key export, or the password of a backup target, is stored outside of this " +
+				"building. This is a reminder, not a fault.",
+			Impact:   "After a fire or a theft, the backups cannot be read without their password.",
+			Diagnose: "`holdfast keys confirm --dry-run` lists them. `holdfast backup target password NAME` prints a password.",
+			Fix:      "Store them elsewhere, for example in a password manager, and run `holdfast keys confirm`.",
+			Verify:   "`holdfast status` shows no HF-SECRETS-NOT-SAVED.",
+		},
 		KeysNotExported: {
-			Meaning: "The cluster has encrypted volumes or encrypted OSDs whose keys are not in the last `holdfast keys export`. This is a " +
-				"reminder, not a fault.",
+			Meaning: "The cluster has encrypted volumes, encrypted OSDs or backup targets whose keys are not in the last `holdfast keys " +
+				"export`. This is a reminder, not a fault.",
 			Impact: "The keys are in the data directory only. If the system disk dies, this data cannot be decrypted, " +
 				"although its disks are intact.",
-			Diagnose: "The status message shows how many volumes and OSDs are affected. A new key export is needed after each passphrase change " +
-				"and each new encrypted OSD.",
+			Diagnose: "The status message shows what is affected. A new key export is needed after each passphrase change, " +
+				"each new encrypted OSD and each `holdfast keys rotate`.",
 			Fix:    "Run `holdfast keys export FILE`, and store the file on another machine. `holdfast rescue --keys FILE` reads it.",
 			Verify: "`holdfast status` shows no HF-KEYS-NOT-EXPORTED.",
 		},

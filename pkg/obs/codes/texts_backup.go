@@ -21,7 +21,7 @@ func backupTexts() map[Code]Text {
 		},
 		BackupLate: {
 			Meaning: "A volume's scheduled backup is overdue by half of its period (at least an hour, at most a day), or the " +
-				"state of the backups cannot be read.",
+				"state of the backups cannot be read. A removable target may be away for 14 days.",
 			Impact: "Changes since the last good backup are lost if the cluster is lost.",
 			Diagnose: "`holdfast backup status` shows the last good backup, and whether one is running. A directory target is written only " +
 				"by the machine that has it. Check the clock too.",
@@ -46,6 +46,15 @@ func backupTexts() map[Code]Text {
 			Fix: "Restore the last backup that has files. If the volume should be empty, confirm that with `holdfast backup run NAME`, or on " +
 				"Kubernetes with the annotation holdfast.io/backup-now.",
 			Verify: "`holdfast status` shows no HF-BACKUP-EMPTY.",
+		},
+		BackupCommandsLost: {
+			Meaning: "A volume's backups had commands (--before, --after), which only their machine stored. The volume was restored since, or " +
+				"that machine was reinstalled, rescued or removed.",
+			Impact:   "After a restore, the backups lack what the commands prepared, such as a database's dump. Otherwise no backup succeeds.",
+			Diagnose: "`holdfast backup status` names the volumes.",
+			Fix: "Run `holdfast volume protect NAME --before COMMAND --after COMMAND`. If the volume needs no commands, pass an empty text " +
+				"for both.",
+			Verify: "`holdfast status` shows no HF-BACKUP-COMMANDS-LOST.",
 		},
 		BackupLocal: {
 			Meaning:  "A backup target is stored in this cluster: on one of its volumes, or in its own S3 gateway. This is a reminder, not a fault.",
