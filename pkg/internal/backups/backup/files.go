@@ -146,40 +146,52 @@ func PlanPath(ctx context.Context, repo restic.Repository, b Backup, name, into 
 		return "", "", err
 	}
 	stored = path.Join(b.Root(), entry.Path)
-	result = filepath.Join(into, path.Base(stored))
-	switch _, err := os.Lstat(result); {
-	case err == nil:
-		return "", "", fault.New(fault.Exists, "%s exists, and a restore overwrites nothing: choose another directory", Printable(result))
-	case !errors.Is(err, fs.ErrNotExist): // its text would repeat the backup's file name unescaped
-		return "", "", fault.New(fault.Invalid, "cannot restore into %s: %w: choose another directory", Printable(into), errors.Unwrap(err))
-	}
-	return stored, result, nil
+	result, err = FreePlace(stored, into)
+	return stored, result, err
 }
 
-// RestorePath restores one file or directory of a volume into a directory, which it creates if needed, and returns the new path. It
-// overwrites nothing, and the path appears only when it is complete.
+// FreePlace returns the path that an entry gets in a directory, unless that path exists.
+func FreePlace(name, into string) (string, error) {
+	result := filepath.Join(into, path.Base(name))
+	switch _, err := os.Lstat(result); {
+	case err == nil:
+		return "", fault.New(fault.Exists, "%s exists, and a restore overwrites nothing: choose another directory", Printable(result))
+	case !errors.Is(err, fs.ErrNotExist): // its text would repeat the backup's file name unescaped
+		return "", fault.New(fault.Invalid, "cannot restore into %s: %w: choose another directory", Printable(into), errors.Unwrap(err))
+	}
+	return result, nil
+}
+
+// RestorePath restores one file or directory of a volume into a directory, and returns the new path; see Place.
 func RestorePath(ctx context.Context, repo restic.Repository, b Backup, name, into string) (string, error) {
 	name, result, err := PlanPath(ctx, repo, b, name, into)
 	if err != nil {
 		return "", err
 	}
+	return result, Place(name, result, func(work string) error { return repo.Restore(ctx, b.ID, name, work) })
+}
+
+// Place lets extract create an entry with its parents in a temporary directory, and moves the entry to the result of FreePlace. It creates
+// that directory if needed, and overwrites nothing. The path appears only when it is complete.
+func Place(name, result string, extract func(work string) error) error {
+	into := filepath.Dir(result)
 	if err := os.MkdirAll(into, 0o700); err != nil {
-		return "", err
+		return err
 	}
 	work, err := os.MkdirTemp(into, ".holdfast-restore-")
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer os.RemoveAll(work)
-	if err := repo.Restore(ctx, b.ID, name, work); err != nil {
-		return "", err
+	if err := extract(work); err != nil {
+		return err
 	}
 	err = unix.Renameat2(unix.AT_FDCWD, filepath.Join(work, name), unix.AT_FDCWD, result, unix.RENAME_NOREPLACE)
 	if _, missing := os.Lstat(result); errors.Is(err, unix.EINVAL) && missing != nil { // NFS and FUSE do not support the flag
 		err = os.Rename(filepath.Join(work, name), result)
 	}
 	if err != nil {
-		return "", fmt.Errorf("move the restored files into place: %w", err)
+		return fmt.Errorf("move the restored files into place: %w", err)
 	}
-	return result, SyncFilesystem(into)
+	return SyncFilesystem(into)
 }

@@ -282,9 +282,7 @@ func (s *saver) expire(ctx context.Context, now contents) error {
 // expired returns the IDs of a volume's backups that are no longer needed once it has the new one. Backups without files, as of a volume
 // that was wiped, take no place from those that have files.
 func expired(all []Backup, saved Backup, rule retention.Rule, now time.Time) (ids []string) {
-	scheduled := slices.DeleteFunc(slices.Clone(all), func(b Backup) bool {
-		return !b.Scheduled || !b.Volume.Same(saved.Volume) || b.Volume.Lineage != saved.Volume.Lineage
-	})
+	scheduled := ScheduledOf(all, saved.Volume)
 	expire := func(among []Backup, empty bool) {
 		for _, b := range retention.Expired(rule, among, func(b Backup) time.Time { return b.Time }, now) {
 			if b.Empty == empty && b.ID != saved.ID {
@@ -295,6 +293,12 @@ func expired(all []Backup, saved Backup, rule retention.Rule, now time.Time) (id
 	expire(slices.Clone(scheduled), true)
 	expire(slices.DeleteFunc(scheduled, func(b Backup) bool { return b.Empty }), false)
 	return ids
+}
+
+// ScheduledOf returns the backups to which a volume's rule applies.
+func ScheduledOf(all []Backup, v Volume) []Backup {
+	isOther := func(b Backup) bool { return !b.Scheduled || !b.Volume.Same(v) || b.Volume.Lineage != v.Lineage }
+	return slices.DeleteFunc(slices.Clone(all), isOther)
 }
 
 // CountSurplus returns how many of the backups the volume's rule does not keep. They expire with the volume's next backup.

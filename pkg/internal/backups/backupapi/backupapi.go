@@ -31,6 +31,8 @@ const (
 	Files   peer.Stream[FilesRequest, []File]       = "/v1/backup/files"
 	Find    peer.Stream[FilesRequest, []File]       = "/v1/backup/find"
 
+	RestoreFromSnapshot peer.Stream[SnapshotRequest, string] = "/v1/backup/restore-from-snapshot" // returns the new path
+
 	// CheckRestored returns fault.Aborted if the restore of a volume is running or has failed.
 	CheckRestored peer.Method[Marked, peer.None] = "/v1/backup/check-restored"
 )
@@ -59,6 +61,8 @@ type ProtectRequest struct {
 	Backups   *retention.Rule `json:"backups,omitempty"`
 	Target    string          `json:"target,omitempty"`
 	DryRun    bool            `json:"dry_run,omitempty"`
+	// OnlyEarly limits a dry run to Surplus.Early, so that it opens no target for a rule that keeps at least as much.
+	OnlyEarly bool `json:"only_early,omitempty"`
 
 	At             *retention.TimeOfDay `json:"at,omitempty"`
 	Exclude        *[]string            `json:"exclude,omitempty"`
@@ -99,6 +103,8 @@ type Target struct {
 	HadBackups bool `json:"had_backups,omitempty"`
 	// Untrusted is set if the web page has added the target.
 	Untrusted bool `json:"untrusted,omitempty"`
+	// Removable is set for a disk that is only connected now and then.
+	Removable bool `json:"removable,omitempty"`
 	// AppendOnly is set in a list if the target refused deletions during its last backup.
 	AppendOnly bool `json:"append_only,omitempty"`
 }
@@ -125,6 +131,7 @@ type AddRequest struct {
 	Create      bool   `json:"create,omitempty"` // create a missing repository although a password is given
 	ThisMachine bool   `json:"this_machine,omitempty"`
 	Untrusted   bool   `json:"untrusted,omitempty"` // see Target
+	Removable   bool   `json:"removable,omitempty"`
 }
 
 // Added is the response to an AddRequest.
@@ -188,6 +195,14 @@ type RestoreRequest struct {
 	// PathBytes and IntoBytes replace Path and Into, because JSON strings lose the bytes that are not UTF-8.
 	PathBytes []byte `json:"path_bytes,omitempty"`
 	IntoBytes []byte `json:"into_bytes,omitempty"`
+}
+
+// SnapshotRequest restores a file or directory of a snapshot into a directory.
+type SnapshotRequest struct {
+	Snapshot string `json:"snapshot"` // its ID
+	Path     []byte `json:"path"`
+	Into     []byte `json:"into"`
+	DryRun   bool   `json:"dry_run,omitempty"`
 }
 
 // Restored is the result for one volume.

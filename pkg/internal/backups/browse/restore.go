@@ -62,6 +62,21 @@ func Restore(ctx context.Context, t Tree, e Entry, to Destination) (reduced int,
 	return reduced, durable.SyncDir(to.Root)
 }
 
+// RestoreAsRoot copies an entry into a directory exactly as it is, and returns the new path. A dry run only checks that.
+func RestoreAsRoot(ctx context.Context, t Tree, e Entry, into string, dryRun bool) (string, error) {
+	name := filepath.Join(backup.DataDir, e.Path)
+	result, err := backup.FreePlace(name, into)
+	if err != nil || dryRun {
+		return result, err
+	}
+	return result, backup.Place(name, result, func(work string) error {
+		if err := requireSpace(ctx, t, e, work); err != nil {
+			return err
+		}
+		return t.extract(ctx, e, work)
+	})
+}
+
 // requireSpace keeps a restore from filling a volume that is in use. CephFS even lets it exceed the volume's size. Sparse files count with
 // their full size, as they do for that limit.
 func requireSpace(ctx context.Context, t Tree, e Entry, root string) (err error) {
@@ -80,7 +95,7 @@ func requireSpace(ctx context.Context, t Tree, e Entry, root string) (err error)
 		return err
 	}
 	if free := storage.Bytes(stat.Bavail) * storage.Bytes(stat.Frsize); needed > free {
-		return fault.New(fault.Exhausted, "nothing was restored, because the files need %s and the volume has %s free: grow the volume, or "+
+		return fault.New(fault.Exhausted, "nothing was restored, because the files need %s and the destination has %s free: add space, or "+
 			"choose another one", needed, free)
 	}
 	return nil

@@ -37,6 +37,8 @@ func checkRequest(r backupapi.AddRequest) error {
 	case !validName.MatchString(r.Name):
 		return fault.New(fault.Invalid, "%q cannot be the name of a target: use up to 40 lower-case letters, digits and hyphens", r.Name)
 	case filepath.IsAbs(r.Location):
+	case r.Removable:
+		return fault.New(fault.Invalid, "--removable needs a directory on a disk")
 	case scheme != "s3" && scheme != "sftp" && scheme != "rest" || rest == "" || scheme == "rest" && !validURL.MatchString(rest):
 		return fault.New(fault.Invalid, "the location must be a directory, s3:https://HOST/BUCKET, sftp:USER@HOST:DIRECTORY or "+
 			"rest:https://HOST/PATH")
@@ -68,7 +70,7 @@ func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added 
 		return added, err
 	}
 	t := target{Target: backupapi.Target{Name: r.Name, Location: r.Location, Repository: old.Repository}, Access: r.Access}
-	t.Untrusted = r.Untrusted
+	t.Untrusted, t.Removable = r.Untrusted, r.Removable
 	if t.Access.Password = cmp.Or(r.Access.Password, old.Access.Password, rand.Text()); r.ThisMachine || filepath.IsAbs(t.Location) {
 		t.Machine = x.Machine
 	}
@@ -94,12 +96,7 @@ func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added 
 	}
 	t.Repository, t.OnSystemDisk = id, x.isOnSystemDisk(t.Location)
 	t.Local, added.Warnings = x.assess(ctx, t)
-	if old.Machine != "" && old.Machine != t.Machine {
-		added.Warnings = append(added.Warnings, "the target no longer belongs to "+old.Machine)
-	}
-	if len(old.Access.Options) > 0 && len(t.Access.Options) == 0 {
-		added.Warnings = append(added.Warnings, "the target no longer has its options: to keep them, repeat the command with --option")
-	}
+	added.Warnings = append(added.Warnings, droppedSettings(old, t)...)
 	backups, err := backup.List(ctx, repo)
 	if errors.Is(err, restic.ErrDamaged) { // the intact backups must be restorable
 		added.Damaged, added.Warnings = true, append(added.Warnings, errorText(x.reportDamage(ctx, t.Name, err)))
@@ -115,6 +112,19 @@ func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added 
 	}
 	_ = x.editTarget(ctx, t.Name, func(s *targetState) { s.OnSystemDisk = false }) // it may have moved; the next backup also corrects this
 	return added, nil
+}
+
+func droppedSettings(old, t target) (warnings []string) {
+	if old.Machine != "" && old.Machine != t.Machine {
+		warnings = append(warnings, "the target no longer belongs to "+old.Machine)
+	}
+	if len(old.Access.Options) > 0 && len(t.Access.Options) == 0 {
+		warnings = append(warnings, "the target no longer has its options: to keep them, repeat the command with --option")
+	}
+	if old.Removable && !t.Removable {
+		warnings = append(warnings, "the target must now be connected at all times: to change that, repeat the command with --removable")
+	}
+	return warnings
 }
 
 // checkUnique refuses a second name for a repository, because the lease that keeps its runs apart belongs to the name.
@@ -145,7 +155,7 @@ func (x *session) createRepository(ctx context.Context, t target, repo restic.Re
 	}
 	if err := repo.Init(ctx); err != nil {
 		if _, gone := repositoryID(ctx, repo); ctx.Err() == nil && errors.Is(gone, fault.NotFound) {
-			err = errors.Join(err, cephadmin.ConfigKeyRemove(ctx, x.ceph, targetPrefix+t.Name))
+			err = errors.Join(err, cephadmin.ConfigKeyRemove(ctx, x.ceph, TargetPrefix+t.Name))
 		}
 		return "", err
 	}

@@ -88,5 +88,19 @@ func (s *Service) RestoreInto(ctx context.Context, from Source, name string, v c
 	return r, err
 }
 
+func (x *session) restoreFromSnapshot(ctx context.Context, request backupapi.SnapshotRequest) (path string, err error) {
+	x.say("mounting the snapshot")
+	err = x.browseSnapshot(ctx, request.Snapshot, func(ctx context.Context, content Content) error {
+		entry, err := content.Stat(ctx, string(request.Path))
+		if err == nil {
+			x.say("copying the files")
+			path, err = browse.RestoreAsRoot(ctx, content, entry, string(request.Into), request.DryRun)
+		}
+		return err
+	})
+	_ = x.closeSnapshots(context.WithoutCancel(ctx), 0) // the next pass tries again
+	return backup.Printable(path), err
+}
+
 // IsTemporary reports whether a volume only exists while a backup or the web page reads it.
 func IsTemporary(v csiclient.Volume) bool { return v.Context[temporaryKey] != "" }

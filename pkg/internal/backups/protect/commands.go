@@ -98,20 +98,44 @@ func (s *Service) applyCommands(v *volumeState, request backupapi.ProtectRequest
 		return pair, nil
 	case os.Geteuid() != 0:
 		return pair, fault.New(fault.Denied, "only root can set commands")
-	case unknown != nil && (request.Before == nil || request.After == nil):
+	case unknown != nil && !v.CommandsLost && (request.Before == nil || request.After == nil):
 		return pair, unknown
 	}
 	pair = commandPair{
 		Volume: v.Name, Type: v.Type,
 		Before: strings.TrimSpace(*cmp.Or(request.Before, &pair.Before)), After: strings.TrimSpace(*cmp.Or(request.After, &pair.After)),
 	}
-	if v.Commands = (commandsRef{}); pair.Before+pair.After == "" {
+	v.Commands, v.CommandsLost = commandsRef{}, false
+	if pair.Before+pair.After == "" {
 		return pair, nil
 	}
-	if v.Commands = (commandsRef{Machine: s.Machine, File: rand.Text()}); request.DryRun {
+	v.Commands = commandsRef{Machine: s.Machine, File: rand.Text()}
+	if request.DryRun {
 		return pair, nil
 	}
 	return pair, s.writeCommands(v.Commands.File, pair)
+}
+
+// noteLostCommands tells all machines that a volume's commands are gone with their machine, or with its data directory.
+func (x *session) noteLostCommands(ctx context.Context, v volumeState) error {
+	var isLost bool
+	switch on := v.Commands.Machine; {
+	case on == "":
+		return nil
+	case on == x.Machine:
+		_, err := x.commandsOf(v)
+		isLost = err != nil
+	default:
+		isLost = v.CommandsLost || x.HasMachine != nil && !x.HasMachine(on)
+	}
+	if isLost == v.CommandsLost {
+		return nil
+	}
+	return x.editVolume(ctx, v, func(now *volumeState) {
+		if now.Commands == v.Commands {
+			now.CommandsLost = isLost
+		}
+	})
 }
 
 // betweenCommands runs work between a volume's commands. The second one also runs if the first one or the work has failed, because it may

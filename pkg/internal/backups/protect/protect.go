@@ -45,6 +45,8 @@ type Config struct {
 	RequireFormat func(ctx context.Context, format int) error
 	// DescribeShare returns the settings of a volume's SMB or NFS share, or nil. The function may be nil.
 	DescribeShare func(ctx context.Context, volumeID string) (*share.Description, error)
+	// HasMachine reports whether a machine still belongs to the cluster. It may be nil.
+	HasMachine func(name string) bool
 	// Command returns a command line for advice.
 	Command func(words ...string) string
 	Runner  command.Runner
@@ -72,6 +74,8 @@ type Service struct {
 	// commanding is held for reading while commands run, so that a file that is in use is not taken for a stale one.
 	commanding sync.RWMutex
 	restoring  *keylock.Locks // by the volume that receives files
+	repairs    sync.Map       // a *sync.Once for each cache directory
+	otherDisks sync.Map       // see isConnected
 
 	browsing sync.Mutex
 	browsed  map[string]*browsed // by the ID of the snapshot
@@ -262,6 +266,7 @@ func (s *Service) Register(mux *http.ServeMux) {
 	backupapi.Run.Handle(mux, serve(s, (*session).runByHand))
 	backupapi.List.Handle(mux, serve(s, (*session).list))
 	backupapi.Restore.Handle(mux, serve(s, (*session).restore))
+	backupapi.RestoreFromSnapshot.Handle(mux, serve(s, (*session).restoreFromSnapshot))
 	backupapi.CheckRestored.Handle(mux, func(ctx context.Context, v backupapi.Marked) (peer.None, error) {
 		return peer.None{}, s.CheckRestored(ctx, v)
 	})

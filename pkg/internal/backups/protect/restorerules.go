@@ -32,6 +32,7 @@ func (x *session) planRules(ctx context.Context, name string, others []backupapi
 		}
 		return v, nil
 	}
+	v.CommandsLost = old.Commands
 	all, err := x.view(ctx)
 	if err != nil {
 		return v, err

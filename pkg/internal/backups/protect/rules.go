@@ -95,9 +95,10 @@ func (x *session) protect(ctx context.Context, request backupapi.ProtectRequest)
 		result = *v
 		return err
 	}
+	old := result
 	if request.DryRun {
-		if i := slices.IndexFunc(all.volumes, func(v volumeState) bool { return v.key() == result.key() }); i >= 0 {
-			result = all.volumes[i]
+		if i := slices.IndexFunc(all.volumes, func(v volumeState) bool { return v.key() == result.key() && v.ID == lineageOf(r) }); i >= 0 {
+			old, result = all.volumes[i], all.volumes[i]
 		}
 		err = change(&result)
 	} else {
@@ -109,11 +110,7 @@ func (x *session) protect(ctx context.Context, request backupapi.ProtectRequest)
 		o.Before, o.After = commands.Before, commands.After
 	}
 	if err == nil && request.DryRun && request.ChangesExpiry() {
-		rows[0].Surplus = &localapi.Surplus{}
-		rows[0].Surplus.Snapshots, err = x.countSurplusSnapshots(ctx, result)
-		if request.ChangesBackupExpiry() {
-			x.countSurplusBackups(ctx, rows[0].Surplus, x.describeVolume(r, result, all.targets), result)
-		}
+		rows[0].Surplus, err = x.findSurplus(ctx, ruleChange{old, result, x.describeVolume(r, result, all.targets)}, all, request)
 	}
 	return rows, err
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"sync"
 	"time"
@@ -33,8 +32,8 @@ func elapsed(since, now time.Time, interval time.Duration) bool {
 	return now.Sub(since) >= interval || retention.InFuture(since, now)
 }
 
-func (v volumeState) backupDue(now time.Time) bool {
-	h, pause := v.History[v.Target], retryAfter
+func (v volumeState) backupDue(target string, now time.Time) bool {
+	h, pause := v.History[target], retryAfter
 	if h.Damaged { // each attempt reads the whole volume, and then the backup
 		pause = failedTestInterval
 	}
@@ -69,13 +68,14 @@ func (v view) restores() bool {
 // tendTarget does a target's scheduled work. A machine that cannot reach the target only cleans up after the one that can.
 func (x *session) tendTarget(ctx context.Context, t target, v view) error {
 	orphaned := v.states[t.Name].Running != nil // if this machine gets the lease
-	due := func(s volumeState) bool { return s.backupDue(x.Now()) && x.shouldRun(ctx, t, s, orphaned) }
+	due := func(s volumeState) bool { return s.backupDue(t.Name, x.Now()) && x.shouldRun(ctx, t, s, orphaned) }
 	hasWork := slices.ContainsFunc(v.scheduledTo(t.Name), due) || v.testDue(t.Name, x.Now()) || v.pruneDue(t.Name, x.Now())
-	if !orphaned && (!hasWork || !x.reaches(t)) {
+	canWork := hasWork && x.reaches(t) && (!t.Removable || x.isConnected(ctx, t))
+	if !orphaned && !canWork {
 		return nil
 	}
 	return x.holdTarget(ctx, t, nil, func(ctx context.Context) (err error) {
-		if v, err = x.view(ctx); err != nil || !x.reaches(t) { // another machine may have done the work
+		if v, err = x.view(ctx); err != nil || !x.reaches(t) || t.Removable && !canWork { // another machine may have done the work
 			return err
 		}
 		var errs []error
@@ -106,7 +106,8 @@ func (x *session) shouldRun(ctx context.Context, t target, v volumeState, orphan
 		return v.Commands.Machine == x.Machine
 	}
 	h := v.History[t.Name]
-	if t.Machine != "" || orphaned || h.Last.IsZero() || elapsed(h.Last, x.Now(), headStart) && v.backupDue(x.Now().Add(-headStart)) {
+	isOverdue := elapsed(h.Last, x.Now(), headStart) && v.backupDue(t.Name, x.Now().Add(-headStart))
+	if t.Machine != "" || orphaned || h.Last.IsZero() || isOverdue {
 		return true
 	}
 	r, err := x.lookUp(ctx, record.KindVolume, v.driver(), v.Name)
@@ -119,7 +120,7 @@ func (x *session) shouldRun(ctx context.Context, t target, v volumeState, orphan
 
 // holdTarget runs work under a target's lease, after cleaning up what the last holder has left.
 func (x *session) holdTarget(ctx context.Context, t target, waiting func(), work func(context.Context) error) error {
-	host, err := os.Hostname()
+	host, err := restic.HostInLocks(x.hostForLocks())
 	if err != nil {
 		return err
 	}

@@ -121,7 +121,7 @@ func (s *Service) describeVolume(r *volumeapi.Record, v volumeState, targets []t
 	volume := backup.Volume{
 		Cluster: s.FSID, Lineage: v.ID, Name: r.Name, Type: v.Type, Bytes: r.Bytes, Raw: r.Block, Parameters: r.Parameters,
 		Snapshots: v.Snapshots, Backups: v.Backups, Options: v.Options, Target: backup.RuleTarget{Name: v.Target},
-		Commands: v.Commands.Machine != "",
+		Commands: v.Commands.Machine != "" || v.CommandsLost,
 	}
 	if i := slices.IndexFunc(targets, func(t target) bool { return t.Name == v.Target }); i >= 0 {
 		volume.Target.Repository = targets[i].Repository
@@ -145,7 +145,7 @@ func (x *session) shareOf(ctx context.Context, r *volumeapi.Record) *share.Descr
 func (x *session) currentPolicy(ctx context.Context, t target, v volumeState) backup.Policy {
 	state, err := load[targetState](ctx, x.store, targetKey(t.Name))
 	policy := backup.Policy{Damaged: err != nil || state.Damaged}
-	if now, err := load[volumeState](ctx, x.store, v.key()); err == nil && now.ID == v.ID && now.Target == t.Name {
+	if now, err := load[volumeState](ctx, x.store, v.key()); err == nil && now.ID == v.ID && now.isScheduledTo(t) {
 		policy.Keep = now.Backups
 	}
 	return policy

@@ -20,7 +20,7 @@ import (
 func (x *session) tendVolumes(ctx context.Context, volumes []volumeState) error {
 	errs := []error{x.removeStaleMounts(ctx), x.cleanUpCommands(ctx)}
 	for _, v := range volumes {
-		if err := x.tendVolume(ctx, v); err != nil && ctx.Err() == nil {
+		if err := errors.Join(x.tendVolume(ctx, v), x.noteLostCommands(ctx, v)); err != nil && ctx.Err() == nil {
 			errs = append(errs, fmt.Errorf("volume %s: %w", v.Name, err))
 		}
 	}
@@ -79,8 +79,12 @@ func (v volumeState) expiredSnapshots(now time.Time) []scheduledSnapshot {
 	return retention.Expired(v.Snapshots, v.Taken, func(s scheduledSnapshot) time.Time { return s.Time }, v.local(now))
 }
 
+func (v volumeState) snapshotDue(now time.Time) bool {
+	return v.Snapshots.Due(v.lastSnapshot(), v.local(now))
+}
+
 func (v volumeState) snapshotsNeedWork(now time.Time) bool {
-	return v.Snapshots.Due(v.lastSnapshot(), v.local(now)) || len(v.expiredSnapshots(now)) > 0 || v.SnapshotError != "" ||
+	return v.snapshotDue(now) || len(v.expiredSnapshots(now)) > 0 || v.SnapshotError != "" ||
 		slices.ContainsFunc(v.Taken, func(s scheduledSnapshot) bool { return s.ID == "" })
 }
 
@@ -92,7 +96,7 @@ func (x *session) rotateSnapshots(ctx context.Context, v volumeState, volume *vo
 	if v.Taken, err = x.existingSnapshots(ctx, v); err != nil {
 		return err
 	}
-	if v.Snapshots.Due(v.lastSnapshot(), v.local(now)) {
+	if v.snapshotDue(now) {
 		entry := scheduledSnapshot{Name: volumeid.SnapshotName(v.Name, "auto", now), Time: now.UTC()}
 		v.Taken = append(v.Taken, entry)
 		if err := save(); err != nil {

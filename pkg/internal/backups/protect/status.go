@@ -35,7 +35,7 @@ func (s *Service) refresh(ctx context.Context) (v view, err error) {
 func (v view) rows(now time.Time) []localapi.Protected {
 	list := []localapi.Protected{}
 	for _, s := range v.volumes {
-		if !s.Snapshots.IsZero() || !s.Backups.IsZero() || len(s.History) > 0 || s.needsNewestFormat() {
+		if !s.Snapshots.IsZero() || !s.Backups.IsZero() || len(s.History) > 0 || s.needsNewestFormat() || s.CommandsLost {
 			list = append(list, v.rowsOf(s, now)...)
 		}
 	}
@@ -55,21 +55,23 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []localapi.Protected) {
 			Volume: s.Name, Type: s.Type, Snapshots: none, Backups: none, Target: name, LastBackup: h.Last, Error: h.Error, LastTest: h.Tested,
 			TestError: state.TestError, Emptied: h.Emptied, Wiped: h.Wiped, Warning: h.Warning, AppendOnly: state.AppendOnly,
 		}
-		if len(v.scheduledTo(name)) > 0 { // no test is due for a disk that is only connected now and then
+		t := v.target(name)
+		row.Removable = t.Removable
+		if len(v.scheduledTo(name)) > 0 && !t.Removable { // no test is due for a disk that is only connected now and then
 			row.TestError = cmp.Or(row.TestError, state.OpenError)
 		}
 		if state.Running != nil && state.Running.Volume == s.key() {
 			row.RunningOn = state.Running.Machine
 		}
 		if i == 0 {
-			row.Options = s.shownOptions()
+			row.Options, row.CommandsLost = s.shownOptions(), s.CommandsLost
 			row.Snapshots, row.LastSnapshot, row.SnapshotError = s.Snapshots.String(), s.lastSnapshot(), s.SnapshotError
 			if row.SnapshotError == "" && s.Snapshots.Late(latest(row.LastSnapshot, s.SnapshotsSince, now), now) {
 				row.SnapshotError = "the snapshot is overdue"
 			}
 		}
-		if name == s.Target && name != "" {
-			row.Backups, row.Late = s.Backups.String(), s.Backups.Late(latest(h.Last, s.BackupsSince, now), now)
+		if s.isScheduledTo(t) && name != "" {
+			row.Backups, row.Late = s.Backups.String(), t.isLate(s.Backups, latest(h.Last, s.BackupsSince, now), now)
 			if row.Error = cmp.Or(state.CleanupError, row.Error); row.Error == "" && state.PruneError != "" && !state.Damaged {
 				row.Error = "unused space could not be freed (retried daily, and after `holdfast backup run`): " + state.PruneError
 			}
@@ -126,6 +128,9 @@ func (s *Service) Status() (rows []localapi.Protected, checks []localapi.Check) 
 	}
 	rows = v.rows(s.Now())
 	for _, r := range rows {
+		if r.CommandsLost {
+			note(codes.BackupCommandsLost, "the backups of volume %s have lost their commands (--before, --after)", r.Volume)
+		}
 		if r.SnapshotError != "" {
 			note(codes.SnapshotFailed, "scheduled snapshots of volume %s: %s", r.Volume, r.SnapshotError)
 		}
@@ -142,7 +147,8 @@ func (s *Service) Status() (rows []localapi.Protected, checks []localapi.Check) 
 			note(codes.BackupEmpty, "the last backup found volume %s empty, although it had files before", r.Volume)
 		}
 		if r.Late {
-			note(codes.BackupLate, "the backup of volume %s to %s is overdue", r.Volume, r.Target)
+			note(codes.BackupLate, "the backup of volume %s to %s is overdue%s", r.Volume, r.Target,
+				map[bool]string{true: ": connect and mount its disk"}[r.Removable])
 		}
 		if slices.ContainsFunc(v.targets, func(t target) bool { return t.Name == r.Target && t.Local }) {
 			note(codes.BackupLocal, "backup target %s is stored in this cluster, and would be lost with it", r.Target)
@@ -170,7 +176,7 @@ func (s *Service) check(code codes.Code, problems []string) localapi.Check {
 		c.Message += fmt.Sprintf(" (and %d more)", len(problems)-1)
 	}
 	// `backup status` has no advice on these, and no row for a target without volumes.
-	if code == codes.BackupLocal || code == codes.BackupEmpty || code == codes.BackupTestFailed {
+	if code == codes.BackupLocal || code == codes.BackupEmpty || code == codes.BackupTestFailed || code == codes.BackupCommandsLost {
 		c.Action = s.Command("explain", string(code))
 	}
 	if code == codes.BackupLocal {

@@ -59,7 +59,10 @@ func TestProblemsHaveHealthCodes(t *testing.T) {
 			unopenedAfter(30)(v)
 			v.volumes[0].Backups, v.volumes[0].Target = retention.Rule{}, ""
 		}, nil},
-		"a new rule": {history{}, func(v *view) { v.volumes[0].BackupsSince = noon }, nil},
+		"a removable target is away for a week": {history{Last: noon.AddDate(0, 0, -7)}, func(v *view) { v.targets[0].Removable = true }, nil},
+		"and for three":                         {history{Last: noon.AddDate(0, 0, -21)}, func(v *view) { v.targets[0].Removable = true }, []codes.Code{codes.BackupLate}},
+		"the commands are lost":                 {good, func(v *view) { v.volumes[0].CommandsLost = true }, []codes.Code{codes.BackupCommandsLost}},
+		"a new rule":                            {history{}, func(v *view) { v.volumes[0].BackupsSince = noon }, nil},
 		"no snapshot for days": {good, func(v *view) {
 			v.volumes[0].Snapshots, v.volumes[0].SnapshotsSince = retention.Rule{Hourly: 3}, noon.AddDate(0, 0, -2)
 		}, []codes.Code{codes.SnapshotFailed}},
@@ -74,7 +77,7 @@ func TestProblemsHaveHealthCodes(t *testing.T) {
 func TestAFailedBackupIsRetriedAfterAPause(t *testing.T) {
 	v := daily(history{Last: noon.Add(-time.Hour), Error: "full", Failed: noon}).volumes[0]
 	for after, want := range map[time.Duration]bool{time.Minute: false, retryAfter: true, -24 * time.Hour: true} {
-		if v.backupDue(noon.Add(after)) != want {
+		if v.backupDue("usb", noon.Add(after)) != want {
 			t.Errorf("after %s, due is not %v", after, want)
 		}
 	}

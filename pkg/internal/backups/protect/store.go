@@ -46,6 +46,8 @@ type volumeState struct {
 	Target    string         `json:"target,omitempty"`
 	Options   backup.Options `json:"options,omitzero"`
 	Commands  commandsRef    `json:"commands,omitzero"`
+	// CommandsLost stays set until the user sets or removes the commands.
+	CommandsLost bool `json:"commands_lost,omitempty"`
 	// Offset is the time zone of the schedule, in seconds east of UTC. All machines must agree on when a day starts.
 	Offset         int       `json:"offset,omitempty"`
 	SnapshotsSince time.Time `json:"snapshots_since,omitzero"`

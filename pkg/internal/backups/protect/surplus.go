@@ -2,51 +2,132 @@ package protect
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// countSurplusSnapshots counts the snapshots that are gone after the next run of v's rule. It changes nothing.
-func (x *session) countSurplusSnapshots(ctx context.Context, v volumeState) (int, error) {
-	existing, _, err := x.lookUpSnapshots(ctx, v)
-	return v.surplusAmong(existing, x.Now()), err
+// ruleChange is a volume's state before and after a request. This file finds what the change deletes, and changes nothing.
+type ruleChange struct {
+	old, next volumeState
+	volume    backup.Volume // with the new rules
 }
 
-func (v volumeState) surplusAmong(existing []scheduledSnapshot, now time.Time) int {
-	if v.snapshotsNeedWork(now) { // only a run notices that the last snapshot was deleted
-		v.Taken = existing
+func (x *session) findSurplus(ctx context.Context, c ruleChange, all view, request backupapi.ProtectRequest) (*localapi.Surplus, error) {
+	existing, _, err := x.lookUpSnapshots(ctx, c.next)
+	surplus := &localapi.Surplus{Snapshots: c.next.surplusAmong(existing, x.Now()), Early: c.earlySnapshots(existing, x.Now())}
+	if !request.ChangesBackupExpiry() {
+		return surplus, err
 	}
-	next := v.Snapshots.Next(v.lastSnapshot(), v.local(now))
-	v.Taken = append(slices.Clone(existing), scheduledSnapshot{Time: next})
+	if c.next.Target == "" {
+		surplus.Backups = new(0)
+	}
+	var unread []error
+	for _, t := range all.targets {
+		isCounted := t.Name == c.next.Target && !request.OnlyEarly
+		if !c.next.isScheduledTo(t) || !isCounted && !c.mayShortenBackups(t) {
+			continue
+		}
+		found, failed := x.peekBackups(ctx, t)
+		surplus.Early, unread = append(surplus.Early, c.earlyBackups(t, found, x.Now())...), append(unread, failed)
+		next := c.next.local(firstTime(x.Now(), func(at time.Time) bool { return c.next.backupDue(t.Name, at) }))
+		count := backup.CountSurplus(append(found, backup.Backup{Time: next, Volume: c.volume, Scheduled: true}), c.volume, next)
+		if isCounted && (failed == nil || count > 0) {
+			surplus.Backups = &count
+		}
+	}
+	surplus.BackupsError = errorText(errors.Join(unread...))
+	return surplus, err
+}
+
+func (x *session) peekBackups(ctx context.Context, t target) (found []backup.Backup, err error) {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	if t.Removable && x.reaches(t) && !x.isConnected(ctx, t) {
+		return nil, fmt.Errorf("target %s is not connected, and gets the new rule when it returns", t.Name)
+	}
+	err = x.peek(ctx, t, func(repo restic.Repository) (err error) {
+		found, err = backup.List(ctx, repo)
+		return err
+	})
+	return found, err
+}
+
+// firstTime returns the first hour from now on in which one of the scheduler's conditions holds. No period is longer than a year.
+func firstTime(now time.Time, holds func(time.Time) bool) time.Time {
+	for end := now.AddDate(1, 0, 2); now.Before(end) && !holds(now); {
+		now = now.Add(time.Hour)
+	}
+	return now
+}
+
+// surplusAmong counts the snapshots that are gone after the next one has been taken.
+func (v volumeState) surplusAmong(existing []scheduledSnapshot, now time.Time) int {
+	if v.Snapshots.IsZero() {
+		return 0
+	}
+	run := firstTime(now, v.snapshotsNeedWork) // only a run notices that the last snapshot was deleted
+	v.Taken = slices.Clone(existing)
+	next := firstTime(run, v.snapshotDue)
+	v.Taken = append(v.Taken, scheduledSnapshot{Time: next})
 	return len(v.expiredSnapshots(next))
 }
 
-// countSurplusBackups records the number of backups that are gone after the next run of v's rule. It changes nothing.
-func (x *session) countSurplusBackups(ctx context.Context, surplus *localapi.Surplus, volume backup.Volume, v volumeState) {
-	if v.Target == "" {
-		surplus.Backups = new(0)
-		return
+func (c ruleChange) earlySnapshots(existing []scheduledSnapshot, now time.Time) []localapi.EarlyExpiry {
+	var items []localapi.EarlyExpiry
+	for _, s := range existing {
+		items = append(items, localapi.EarlyExpiry{Name: s.Name, Time: s.Time})
 	}
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
-	var found []backup.Backup
-	t, err := x.findTarget(ctx, v.Target)
-	if err == nil {
-		err = x.peek(ctx, t, func(repo restic.Repository) (err error) {
-			found, err = backup.List(ctx, repo)
-			return err
-		})
+	return expiringEarly(items, c.old.Snapshots, c.next.Snapshots, c.next.local(now), c.next.local(now))
+}
+
+// oldBackupRule is zero if nothing expires on the target at present.
+func (c ruleChange) oldBackupRule(t target) retention.Rule {
+	if !c.old.isScheduledTo(t) {
+		return retention.Rule{}
 	}
-	next := v.local(x.Now())
-	if !v.backupDue(next) {
-		next = v.local(v.Backups.Next(v.History[v.Target].Last, v.Options.At.Shift(next)))
+	return c.old.Backups
+}
+
+func (c ruleChange) mayShortenBackups(t target) bool {
+	hasBackups := t.HadBackups || !c.next.History[t.Name].Last.IsZero()
+	return hasBackups && (!c.next.Backups.Covers(c.oldBackupRule(t)) || c.old.Options.At != c.next.Options.At)
+}
+
+func (c ruleChange) earlyBackups(t target, found []backup.Backup, now time.Time) []localapi.EarlyExpiry {
+	var items []localapi.EarlyExpiry
+	for _, b := range backup.ScheduledOf(found, c.volume) {
+		if !b.Empty { // it has nothing to lose, and takes no place from the others
+			items = append(items, localapi.EarlyExpiry{Name: b.ShortID(), Target: t.Name, Time: b.Time})
+		}
 	}
-	count := backup.CountSurplus(append(found, backup.Backup{Time: next, Volume: volume, Scheduled: true}), volume, next)
-	if surplus.BackupsError = errorText(err); err == nil || count > 0 {
-		surplus.Backups = &count
+	now = c.next.local(now)
+	return expiringEarly(items, c.oldBackupRule(t), c.next.Backups, c.old.Options.At.Shift(now), c.next.Options.At.Shift(now))
+}
+
+// expiringEarly returns the items that the new rule keeps for a shorter time. Each rule has the present time in the zone of its periods.
+func expiringEarly(items []localapi.EarlyExpiry, old, next retention.Rule, oldNow, nextNow time.Time) []localapi.EarlyExpiry {
+	var times []time.Time
+	for _, item := range items {
+		times = append(times, item.Time)
 	}
+	var shift time.Duration // another time of day moves all periods a little
+	if oldNow.Format(time.RFC3339) != nextNow.Format(time.RFC3339) {
+		shift = 24 * time.Hour
+	}
+	early, before := []localapi.EarlyExpiry{}, retention.Expiries(old, times, oldNow)
+	for i, at := range retention.Expiries(next, times, nextNow) {
+		if !at.IsZero() && (before[i].IsZero() || before[i].Sub(at) > shift) {
+			items[i].Expires, items[i].InsteadOf = at.UTC(), before[i].UTC()
+			early = append(early, items[i])
+		}
+	}
+	return early
 }

@@ -50,6 +50,13 @@ func checkSurplus(ctx context.Context, t *testing.T, x *session) error {
 	for rule, want := range map[retention.Rule]int{{}: 0, {Daily: 3}: 0, {Daily: 2}: 1, {Daily: 1}: 2, {Monthly: 12}: 1, {Hourly: 2}: 1} {
 		expectSurplus(ctx, t, x, bothRules(rule), fmt.Sprintf("snapshots: %d, backups: %d", want, want))
 	}
+	for rule, want := range map[retention.Rule]int{{Daily: 1}: 4, {Daily: 3, Weekly: 1}: 0} {
+		request := bothRules(rule).Preview()
+		request.Volume = "data"
+		if rows, err := x.protect(ctx, request); err != nil || len(rows[0].Surplus.Early) != want {
+			t.Errorf("%v: want %d snapshots and backups to expire early: %+v, %v", rule, want, rows, err)
+		}
+	}
 	expectSurplus(ctx, t, x, backupapi.ProtectRequest{Snapshots: &retention.Rule{Daily: 1}}, "snapshots: 2")
 	expectSurplus(ctx, t, x, backupapi.ProtectRequest{At: new(retention.TimeOfDay(8 * 60))}, "snapshots: 1, backups: 1")
 
@@ -95,5 +102,29 @@ func TestADeletedSnapshotDoesNotBringTheNextRunForward(t *testing.T) {
 	}}
 	if got := v.surplusAmong(v.Taken[:2], sunday); got != 1 {
 		t.Errorf("Monday's run would delete %d snapshots, want that of last week", got)
+	}
+}
+
+func TestAShorterRuleListsAllThatItDrops(t *testing.T) {
+	var year []scheduledSnapshot
+	for month := 11; month >= 0; month-- {
+		year = append(year, scheduledSnapshot{Name: fmt.Sprint(month), Time: noon.AddDate(0, -month, -1)})
+	}
+	monthly := retention.Rule{Monthly: 12}
+	for _, c := range []struct {
+		old, next retention.Rule
+		want      string
+	}{
+		{monthly, retention.Rule{Daily: 12}, "deletes 12 snapshots that the present one would keep, 1 at once or with its next run, and"},
+		{monthly, retention.Rule{Monthly: 11}, "deletes 12 snapshots"},
+		{retention.Rule{}, retention.Rule{Daily: 1}, "deletes 12 snapshots that the present one would keep, at once"},
+		{monthly, monthly, ""}, {monthly, retention.Rule{}, ""}, {monthly, retention.Rule{Hourly: 24, Monthly: 12}, ""},
+		{monthly, retention.Rule{Weekly: 80}, ""},
+	} {
+		change := ruleChange{old: volumeState{Snapshots: c.old}, next: volumeState{Snapshots: c.next}}
+		lines := backupapi.EarlyWarnings(localapi.Surplus{Early: change.earlySnapshots(year, noon)}, noon)
+		if got := strings.Join(lines, "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("from %v to %v: %q", c.old, c.next, got)
+		}
 	}
 }

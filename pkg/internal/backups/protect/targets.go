@@ -1,7 +1,9 @@
 package protect
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
@@ -10,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/durable"
@@ -18,13 +21,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// targetPrefix is the place of the targets in the monitors' key-value store. They have passwords, and CSI clients can read the pool with
+// TargetPrefix is the place of the targets in the monitors' key-value store. They have passwords, and CSI clients can read the pool with
 // the rest of the state.
-const targetPrefix = "holdfast/backup-target/"
+const TargetPrefix = "holdfast/backup-target/"
 
 type target struct {
 	backupapi.Target
@@ -35,7 +39,7 @@ type target struct {
 func (st store) targets(ctx context.Context) (list []target, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	stored, err := cephadmin.ConfigKeyDump(ctx, st.ceph, targetPrefix)
+	stored, err := cephadmin.ConfigKeyDump(ctx, st.ceph, TargetPrefix)
 	if err != nil {
 		return nil, fmt.Errorf("read the backup targets: %w", err)
 	}
@@ -55,7 +59,7 @@ func (x *session) saveTarget(ctx context.Context, t target) error {
 		return err
 	}
 	x.changed = true
-	return cephadmin.ConfigKeySetSecret(ctx, x.ceph, targetPrefix+t.Name, storage.NewSecret(string(data)))
+	return cephadmin.ConfigKeySetSecret(ctx, x.ceph, TargetPrefix+t.Name, storage.NewSecret(string(data)))
 }
 
 // findTarget returns the target with the name. If the name is empty, it returns the only target.
@@ -87,24 +91,48 @@ const lockWait = 10 * time.Minute
 func (x *session) repository(t target) (restic.Repository, error) {
 	repo := restic.Repository{
 		Runner: x.Runner, Location: t.locationWithLogin(), Password: storage.NewSecret(t.Access.Password), Env: t.Access.Env,
-		CacheDir: x.path("cache"), LockWait: lockWait,
+		CacheDir: x.path("cache"), LockWait: lockWait, Host: x.hostForLocks(),
 		Waiting: func() { x.say("waiting up to %s for another restic that has locked target %s", lockWait, t.Name) },
 	}
 	if !x.reaches(t) {
 		return repo, fault.New(fault.Precondition, "backup target %s is on %s: run the command there. To move the target, "+
 			"connect its disk here and run `%s`", t.Name, t.Machine, x.Command("backup", "target", "add", t.Name, t.Location))
 	}
-	if t.Untrusted { // restic names its cache after the repository's ID, which a forged repository can make a path
-		return repo.WithoutCache(), nil
+	if t.Untrusted { // it must not be able to change the cache of another target
+		repo.CacheDir, repo.IsUntrusted = x.path(ownCaches, t.Name), true
+	}
+	if err := x.prepareCache(repo.CacheDir); err != nil || t.Untrusted {
+		return repo, err
 	}
 	for _, option := range t.Access.Options {
 		repo.Flags = append(repo.Flags, "--option="+option)
 	}
-	if err := os.MkdirAll(repo.CacheDir, 0o700); err != nil || t.Access.CACert == "" {
-		return repo, err
+	if t.Access.CACert == "" {
+		return repo, nil
 	}
 	repo.Flags = append(repo.Flags, "--cacert="+x.path(t.Name+".crt"))
 	return repo, durable.WriteFile(x.path(t.Name+".crt"), []byte(t.Access.CACert), 0o600)
+}
+
+// ownCaches has a cache for each target of the web page.
+const ownCaches = "caches"
+
+// prepareCache creates a cache directory, and repairs it before its first use by this process.
+func (s *Service) prepareCache(dir string) error {
+	repair, _ := s.repairs.LoadOrStore(dir, new(sync.Once))
+	if once, ok := repair.(*sync.Once); ok {
+		once.Do(func() {
+			if err := restic.RepairCache(dir); err != nil {
+				s.Log.Warn("cannot check restic's cache; delete the directory if backups are slow", obs.KeyPath, dir, obs.KeyError, err)
+			}
+		})
+	}
+	return os.MkdirAll(dir, 0o700)
+}
+
+// hostForLocks is unique among the clusters that share a repository, whose machines may all be called "nas".
+func (s *Service) hostForLocks() string {
+	return fmt.Sprintf("%.50s-%.4x", s.Machine, sha256.Sum256([]byte(s.FSID+s.Machine)))
 }
 
 // openTimeout limits the first contact with a target, which restic would retry for a long time.
@@ -170,7 +198,7 @@ func (x *session) checkIdentity(ctx context.Context, t target, repo restic.Repos
 			"without the disk, remove it and add it again", t.Location)
 	case errors.Is(err, restic.ErrWrongPassword):
 		err = fmt.Errorf("%w in %s: check that the right disk is mounted", err, t.Location)
-	case err == nil && id != t.Repository:
+	case isOtherRepository(t, id, err):
 		err = fault.New(fault.Precondition, "%s has another repository than the one that was added: connect the right disk, or add this "+
 			"repository under another name", t.Location)
 	}
@@ -178,6 +206,10 @@ func (x *session) checkIdentity(ctx context.Context, t target, repo restic.Repos
 		return fmt.Errorf("backup target %s: %w", t.Name, err)
 	}
 	return nil
+}
+
+func isOtherRepository(t target, id string, err error) bool {
+	return errors.Is(err, restic.ErrWrongPassword) || err == nil && id != t.Repository
 }
 
 // locationWithLogin puts the login of a REST server into the location, because restic before 0.16.1 has no variables for it.
@@ -226,7 +258,7 @@ func (x *session) removeTarget(ctx context.Context, name string) (backupapi.Targ
 	if err != nil {
 		return t.Target, err
 	}
-	if users := all.scheduledTo(t.Name); len(users) > 0 {
+	if users := slices.DeleteFunc(all.scheduledTo(t.Name), func(v volumeState) bool { return v.Target != t.Name }); len(users) > 0 {
 		return t.Target, fault.New(fault.Busy, "volume %s is backed up to %s: first run `%s`, or choose another target with --to",
 			users[0].Name, t.Name, x.Command("volume", "protect", users[0].Name, "--type", users[0].Type, "--backups", "none"))
 	}
@@ -239,13 +271,21 @@ func (x *session) removeTarget(ctx context.Context, name string) (backupapi.Targ
 				return err
 			}
 		}
-		if err := cephadmin.ConfigKeyRemove(ctx, x.ceph, targetPrefix+t.Name); err != nil {
+		if err := cmp.Or(os.RemoveAll(x.path(ownCaches, t.Name)), cephadmin.ConfigKeyRemove(ctx, x.ceph, TargetPrefix+t.Name)); err != nil {
 			return err
 		}
 		return update(ctx, x, targetKey(t.Name), func(*targetState) error { return errRemove })
 	})
 }
 
-func (v view) scheduledTo(target string) []volumeState {
-	return slices.DeleteFunc(slices.Clone(v.volumes), func(s volumeState) bool { return s.Target != target || s.Backups.IsZero() })
+// target returns only the name of a target that is missing.
+func (v view) target(name string) target {
+	if i := slices.IndexFunc(v.targets, func(t target) bool { return t.Name == name }); i >= 0 {
+		return v.targets[i]
+	}
+	return target{Target: backupapi.Target{Name: name}}
+}
+
+func (v view) scheduledTo(name string) []volumeState {
+	return slices.DeleteFunc(slices.Clone(v.volumes), func(s volumeState) bool { return !s.isScheduledTo(v.target(name)) })
 }
