@@ -129,7 +129,12 @@ func (c *cluster) Mgr(ctx context.Context, cmd map[string]any, input []byte) ([]
 	defer cancel()
 	out, status, err := c.manager.command(bounded, line, input)
 	if err != nil {
-		err = timeoutError(ctx, bounded, "manager (run `ceph mgr fail` to fail over)", managerError(err, status))
+		err = managerError(err, status)
+		if _, isOfVolumes := cmd["vol_name"]; isOfVolumes && ctx.Err() == nil && bounded.Err() != nil {
+			err = c.blameForCephFS(ctx, err)
+		} else {
+			err = timeoutError(ctx, bounded, "manager (run `ceph mgr fail` to fail over)", err)
+		}
 		return nil, fmt.Errorf("manager command %q: %w", cmd["prefix"], err)
 	}
 	return repaired(cmd, out), nil

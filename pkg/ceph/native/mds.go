@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -34,4 +35,17 @@ func (c *cluster) awaitMDS(ctx context.Context, filesystem string) error {
 // isOffline is false for an unknown name, which the manager reports as missing without a wait.
 func isOffline(all []cephadmin.Filesystem, name string) bool {
 	return slices.ContainsFunc(all, func(f cephadmin.Filesystem) bool { return f.MDSMap.Name == name && !f.IsOnline() })
+}
+
+// blameForCephFS explains a timeout of the manager's volumes module. The module is a client of CephFS, so it waits for the capabilities of
+// another client that is cut off. A failover would not help then.
+func (c *cluster) blameForCephFS(ctx context.Context, cause error) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	if late, _ := cephadmin.HealthDetail(ctx, c, "MDS_CLIENT_LATE_RELEASE"); len(late) > 0 { // the other message names the command
+		return fault.New(fault.Unavailable, "the manager waits for a CephFS client (%s): reconnect that machine, or wait up to five minutes "+
+			"for its eviction: %v", strings.Join(late, "; "), cause)
+	}
+	return fault.New(fault.Unavailable, "the manager does not respond, or waits for a CephFS client that is cut off. Within two minutes, "+
+		"`ceph health detail` names such a client; if there is none, run `ceph mgr fail`: %v", cause)
 }

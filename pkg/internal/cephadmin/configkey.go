@@ -1,6 +1,12 @@
 package cephadmin
 
-import "context"
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+)
 
 // ConfigKeyGet returns a value from the monitors' key-value store, or fault.NotFound if the key does not exist.
 func ConfigKeyGet(ctx context.Context, c Conn, key string) ([]byte, error) {
@@ -9,7 +15,21 @@ func ConfigKeyGet(ctx context.Context, c Conn, key string) ([]byte, error) {
 
 // ConfigKeyDump returns the keys that start with the prefix, with their values.
 func ConfigKeyDump(ctx context.Context, c Conn, prefix string) (map[string]string, error) {
-	return monJSON[map[string]string](ctx, c, "config-key dump", args{"key": prefix})
+	all, err := monJSON[map[string]string](ctx, c, "config-key dump", args{"key": prefix})
+	for key, value := range all {
+		if !strings.HasPrefix(value, "<<< binary blob of length ") { // the dump has this text for any value that is not ASCII
+			continue
+		}
+		content, err := ConfigKeyGet(ctx, c, key)
+		if errors.Is(err, fault.NotFound) {
+			delete(all, key)
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		all[key] = string(content)
+	}
+	return all, err
 }
 
 // ConfigKeySet stores a value.

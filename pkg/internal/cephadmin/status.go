@@ -156,3 +156,18 @@ func RecoveryRate(ctx context.Context, c Conn) (int64, error) {
 	load, err := GetLoad(ctx, c)
 	return load.RecoveryRate, err
 }
+
+// HealthDetail returns the details of one health check, or nothing if it is not raised.
+func HealthDetail(ctx context.Context, c Conn, check string) (messages []string, err error) {
+	health, err := monJSON[struct {
+		Checks map[string]struct {
+			Detail []struct {
+				Message string `json:"message"`
+			} `json:"detail"`
+		} `json:"checks"`
+	}](ctx, c, "health", args{"detail": "detail"})
+	for _, d := range health.Checks[check].Detail {
+		messages = append(messages, d.Message)
+	}
+	return messages, err
+}
