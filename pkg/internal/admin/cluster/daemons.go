@@ -28,20 +28,20 @@ func EnsureOSD(ctx context.Context, c cephadmin.Conn, uuid string) (int, error) 
 
 // EnsureMonitorAddresses changes a monitor's addresses in the monitor map, given as [v2:IP:PORT,v1:IP:PORT]. The monitor then restarts
 // itself.
-func EnsureMonitorAddresses(ctx context.Context, c cephadmin.Conn, id, addresses string) error {
+func EnsureMonitorAddresses(ctx context.Context, c cephadmin.Conn, id, addresses string) (isChanged bool, err error) {
 	quorum, err := cephadmin.QuorumStatus(ctx, c)
 	if err != nil {
-		return err
+		return false, err
 	}
 	if len(quorum.Members) < len(quorum.Map.Monitors) {
-		return fault.New(fault.Busy, "mon.%s keeps its addresses while a monitor is out of the quorum", id)
+		return false, fault.New(fault.Busy, "mon.%s keeps its addresses while a monitor is out of the quorum", id)
 	}
 	for _, m := range quorum.Map.Monitors {
 		if m.ID == id && m.Addresses.String() != addresses {
-			return cephadmin.MonSetAddresses(ctx, c, id, addresses)
+			return true, cephadmin.MonSetAddresses(ctx, c, id, addresses)
 		}
 	}
-	return nil
+	return false, nil
 }
 
 // CheckRegistered returns nil once the monitors know a daemon that was started after the OSD map had the given epoch. A manager or an MDS

@@ -12,6 +12,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
+// AwaitsConsent is the reason of a Wait if only the user can finalize an upgrade.
+const AwaitsConsent = "that cannot be undone, so it needs your consent"
+
 // conclude returns the step that follows the last restart.
 func (r Rollout) conclude(ctx context.Context) (Step, error) {
 	if step, waits := awaitHealth(r.All, r.State); waits {
@@ -26,6 +29,9 @@ func (r Rollout) conclude(ctx context.Context) (Step, error) {
 	left, err := cluster.PreviewUpgrade(ctx, r.Ceph, r.Target)
 	if err != nil || !left.Finalizes {
 		return Step{Kind: Done}, err
+	}
+	if r.NeedsConsent {
+		return Step{Kind: Wait, Reason: AwaitsConsent}, nil
 	}
 	running, err := r.running(ctx)
 	if err != nil {

@@ -3,6 +3,8 @@ package reconcile
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
@@ -26,7 +28,18 @@ func (u ServerUpgrade) Next(now *cephadmin.Filesystem) (ranks cluster.Ranks, may
 		ranks = cluster.Ranks{Active: min(ranks.Active, current.Active), Replay: ranks.Replay && current.Replay}
 	}
 	isAlone := current == cluster.Ranks{Active: 1} && len(now.MDSMap.In) <= 1 && len(now.MDSMap.Info) <= 1
-	return ranks, isAlone || len(now.MDSMap.Info) == 0 // if no server is running, the new version may be the fix
+	return ranks, isAlone || len(silentServers(now)) == len(now.MDSMap.Info) // if no server is running, the new version may be the fix
+}
+
+// silentServers names the servers that send no beacons. Without a standby, a dead one stays in the map.
+func silentServers(fs *cephadmin.Filesystem) (names []string) {
+	for _, server := range fs.MDSMap.Info {
+		if server.LaggySince != "" {
+			names = append(names, "mds."+server.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // reduceRanks returns the step that must precede a change of the servers' version, if there is one.
@@ -41,6 +54,8 @@ func (r Rollout) reduceRanks(ctx context.Context) (step Step, isNeeded bool, err
 		case cluster.IsStopped(&fs):
 		case ranks != cluster.RanksOf(&fs):
 			return Step{Kind: ReduceRanks, Reason: reason}, true, nil
+		case !mayChange && len(silentServers(&fs)) > 0:
+			return Step{Kind: Wait, Reason: reason + ", which needs " + strings.Join(silentServers(&fs), ", ") + ": start it"}, true, nil
 		case !mayChange:
 			return Step{Kind: Wait, Reason: reason}, true, nil
 		}

@@ -32,6 +32,8 @@ type Rollout struct {
 	AwaitsMoves bool
 	// RanksFromSpec is set if the caller sets the file systems' ranks itself, with ServerUpgrade.
 	RanksFromSpec bool
+	// NeedsConsent makes the rollout wait with the reason AwaitsConsent, instead of finalizing an upgrade.
+	NeedsConsent bool
 }
 
 // StepKind is the kind of a Step.

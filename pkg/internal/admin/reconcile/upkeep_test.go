@@ -92,3 +92,25 @@ func TestAStuckMonitorRestartsOnlyIfTheClusterCanSpareIt(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUpgradeByRebootsIsNotFinalizedWithoutConsent(t *testing.T) {
+	f := newFakeCeph()
+	f.required = "pacific"
+	runtime, u := &fakeRuntime{rollout: rolloutOn(f)}, newTestUpkeep()
+	runtime.rollout.NeedsConsent = true
+	if err := u.Run(t.Context(), Round{Ceph: f, Runtime: runtime, Target: reef}); err != nil || len(f.changes) > 0 ||
+		u.WhyUnfinished() != AwaitsConsent {
+		t.Errorf("changed %q, and waits because %q: %v", f.changes, u.WhyUnfinished(), err)
+	}
+}
+
+func TestDeadMetadataServersOfTwoRanksMayChangeTheirVersion(t *testing.T) {
+	var fs cephadmin.Filesystem
+	fs.MDSMap.Max, fs.MDSMap.In = 1, []int{0, 1}
+	for _, secondSilentSince := range []string{"", "noon"} {
+		fs.MDSMap.Info = map[string]cephadmin.MDS{"1": {Name: "a", LaggySince: "noon"}, "2": {Name: "b", LaggySince: secondSilentSince}}
+		if _, mayChange := (ServerUpgrade{Outdated: true}).Next(&fs); mayChange != (secondSilentSince != "") {
+			t.Errorf("%+v: %t", fs.MDSMap.Info, mayChange)
+		}
+	}
+}
