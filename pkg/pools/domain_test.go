@@ -148,6 +148,10 @@ func TestAPoolOfUpGetsPGsForNewOSDs(t *testing.T) {
 		if len(none.Steps) > 0 || none.Parent != p.Parent || len(p.Steps) != 1 || !strings.Contains(p.Steps[0].What, "PGs 16 -> 128") {
 			t.Fatalf("%+v; with a policy: %+v", p, none)
 		}
+		limited := suggests(func(string) []byte { return []byte(`{"max_pgs": 100}`) })
+		if len(limited.Steps) != 1 || !strings.Contains(limited.Steps[0].What, "PGs 16 -> 64") {
+			t.Errorf("with a maximum: %+v", limited)
+		}
 		carryOut(t, f, p)
 		if p := suggests(noPolicies); len(p.Steps) > 0 {
 			t.Errorf("afterwards: %s", p.What)

@@ -21,7 +21,7 @@ const shardsPerOSD = 200
 // morePGs returns a new pg_num for each pool that has too few PGs to fill its OSDs evenly. If a name is given, it only considers that pool.
 // Otherwise it considers the data pools with automatic replication. It assumes at least three copies, because the same plan raises the
 // pools to that number.
-func (w world) morePGs(name string) map[string]uint32 {
+func (w world) morePGs(name string, policies func(string) []byte) map[string]uint32 {
 	const copies = 3
 	shards := 0
 	for _, p := range w.osds.Pools {
@@ -35,7 +35,8 @@ func (w world) morePGs(name string) map[string]uint32 {
 		}
 		has, size, osds := int(p.PGs), max(p.Size, copies), w.target().OSDsOf(p)
 		want := placement.EvenPGs(has, size, osds)
-		for want > has && shards+(want-has)*size > shardsPerOSD*osds {
+		limit := w.maxPGs(p, policies)
+		for want > has && (shards+(want-has)*size > shardsPerOSD*osds || limit > 0 && want > limit) {
 			want /= 2
 		}
 		if want > has {
@@ -43,6 +44,13 @@ func (w world) morePGs(name string) map[string]uint32 {
 		}
 	}
 	return more
+}
+
+// maxPGs returns the limit of a pool's policies, or 0.
+func (w world) maxPGs(p *osdmap.Pool, policies func(string) []byte) int {
+	_, class := w.spread(w.rule(p))
+	policy, _ := policyOf(p.Name, class, policies) // hasFixedCopies reports the error
+	return policy.MaxPGs
 }
 
 // Suggest returns the same plan as `holdfast pool raise` if new OSDs allow more copies, or if any pool has too few PGs for its OSDs.
@@ -59,7 +67,7 @@ func (k *Keeper) Suggest(ctx context.Context, policies func(name string) []byte)
 	if len(w.fresh) > 0 {
 		return k.planRaise(ctx, "", policies)
 	}
-	for name := range w.morePGs("") {
+	for name := range w.morePGs("", policies) {
 		if named, err := w.hasFixedCopies(w.pool(name), policies); err != nil {
 			return plan.Plan{}, nil, err
 		} else if !named {

@@ -36,12 +36,17 @@ const SubjectCopies = "copies of pools"
 // Named reports whether a policy specifies a pool's number of copies or tolerated failures. If so, the pool's replication is not adjusted
 // to the hardware automatically. The policies function returns the spec of a policy by name, or nil.
 func Named(pool, class string, policies func(name string) []byte) (bool, error) {
+	p, err := policyOf(pool, class, policies)
+	return p.NamesCopies(), err
+}
+
+func policyOf(pool, class string, policies func(name string) []byte) (placement.Policy, error) {
 	own, err := json.Marshal(placement.Policy{Class: class})
 	if err != nil {
-		return false, fmt.Errorf("encode policy: %w", err)
+		return placement.Policy{}, fmt.Errorf("encode policy: %w", err)
 	}
 	p, _, err := explicitPolicy(&coordinatorv1.PlanPoolRequest{Name: pool, Policy: own}, policies)
-	return p.NamesCopies(), err
+	return p, err
 }
 
 // planRaise plans the copies and PGs of the named pool, or of all pools with automatic replication.
@@ -60,7 +65,7 @@ func (k *Keeper) planRaise(ctx context.Context, name string, policies func(strin
 	}
 	now, more := w.target(), map[string]uint32{}
 	if k.RaisesPGs {
-		more = w.morePGs(name)
+		more = w.morePGs(name, policies)
 	}
 	if some, err := needsRaise(now, name); err != nil {
 		return p, nil, err
