@@ -212,6 +212,26 @@ func TestABrokenAttachmentIsMadeAnewAndAnUnknownOneLeftAlone(t *testing.T) {
 	}
 }
 
+func TestAMountPointIsRemovedAfterARebootOnlyIfItWasCreated(t *testing.T) {
+	r := newRig(t)
+	r.must(os.Mkdir(filepath.Join(r.machine.dir, "existing"), 0o755))
+	for _, boot := range []string{"first", "second", "third"} {
+		clear(r.machine.table)
+		clear(r.machine.attached)
+		r.boot = boot
+		r.must(r.Sweep(t.Context()))
+		r.must(r.stageAs(mounted("", many)))
+		r.must(errors.Join(r.publishAt("created", mounted("", many)), r.publishAt("existing", mounted("", many))))
+	}
+	for name, stays := range map[string]bool{"created": false, "existing": true} {
+		path := filepath.Join(r.machine.dir, name)
+		r.must(r.unpublish(r.volume, path))
+		if _, err := os.Stat(path); (err == nil) != stays {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 func TestAfterARebootNothingCountsAsStaged(t *testing.T) {
 	r := newRig(t)
 	r.must(r.stageAs(mounted("", many)))

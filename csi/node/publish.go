@@ -61,7 +61,7 @@ func (s *Server) publish(ctx context.Context, volume, staging, target string, c 
 		return fault.As(fault.Precondition, fmt.Errorf("the staged volume is broken, stage it again: %w", err))
 	}
 	have, known := v.Published[target]
-	want.Kept = have.Kept || !known && fits(target, v.Block)
+	want.Kept = have.Kept || !known && fits(target, v.Block) && !slices.Contains(v.Created, target)
 	if known && s.isMountedAt(v, target, have.ReadOnly) {
 		if have != want {
 			return fault.New(fault.Exists, "the volume is already published at %s with options %+v, but the request specifies %+v",
@@ -216,10 +216,11 @@ func (s *Server) unpublish(volume, target string) error {
 	if !s.ofThisBoot(v) {
 		return nil
 	}
-	if _, known := v.Published[target]; !known {
+	if _, known := v.Published[target]; !known && !slices.Contains(v.Created, target) {
 		return nil
 	}
 	delete(v.Published, target)
+	v.Created = slices.DeleteFunc(v.Created, func(path string) bool { return path == target })
 	s.cfg.Log.Info("volume unpublished", obs.KeyVolume, volume, obs.KeyPath, target)
 	return s.state.save(v)
 }

@@ -117,6 +117,7 @@ func (s *Server) stage(ctx context.Context, st *staging) (*staged, error) {
 		return nil, err
 	}
 	st.wasAttached = old != nil
+	created := old.createdTargets()
 	if !s.ofThisBoot(old) {
 		old = nil
 	}
@@ -134,7 +135,7 @@ func (s *Server) stage(ctx context.Context, st *staging) (*staged, error) {
 	}
 	v := &staged{
 		Volume: st.volume, Boot: s.boot, Cluster: st.handle.Cluster, Staging: st.target, Block: st.cap.block,
-		Mode: st.cap.mode.String(), ReadOnly: st.cap.readOnly(), Published: map[string]published{},
+		Mode: st.cap.mode.String(), ReadOnly: st.cap.readOnly(), Published: map[string]published{}, Created: created,
 	}
 	if old != nil {
 		v.Published = old.Published // the pods' target mounts remain after the staging mount has broken
@@ -200,6 +201,13 @@ func (s *Server) restage(ctx context.Context, st *staging, old *staged, fenced *
 		return false, err
 	}
 	if old.Device != nil {
+		for target := range old.Published { // a raw mount would lead to the next volume that gets the device's number
+			if old.Block {
+				if err := s.mounts.Drop(target); err != nil {
+					return false, err
+				}
+			}
+		}
 		if err := s.cfg.Devices.Forget(ctx, *old.Device); err != nil {
 			return false, err
 		}

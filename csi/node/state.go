@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/holdfast-storage/holdfast/csi/attach"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
@@ -27,6 +28,8 @@ type staged struct {
 	Device    *attach.Device       `json:"device,omitempty"` // set for an RBD volume
 	Mount     *attach.Mount        `json:"mount,omitempty"`  // set for a CephFS volume
 	Published map[string]published `json:"published,omitempty"`
+	// Created lists the target paths that the service created before the volume was staged again, as after a reboot.
+	Created []string `json:"created,omitempty"`
 
 	withoutLog bool // mount without replaying the journal
 }
@@ -38,6 +41,21 @@ type published struct {
 	Block    bool   `json:"block,omitempty"`
 	// Kept is set if the directory or file existed before the volume was published. Unpublishing does not remove such a path.
 	Kept bool `json:"kept,omitempty"`
+}
+
+// createdTargets returns the target paths that the service has created and not removed. v may be nil.
+func (v *staged) createdTargets() (paths []string) {
+	if v == nil {
+		return nil
+	}
+	paths = slices.Clone(v.Created)
+	for path, p := range v.Published {
+		if !p.Kept {
+			paths = append(paths, path)
+		}
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
 }
 
 // mounter names the attacher, for logs and metrics.
