@@ -118,7 +118,13 @@ func NewCA(cluster string, now time.Time) (Pair, error) {
 }
 
 // Issue creates a certificate for one identity, valid for both TLS clients and servers.
-func (ca Pair) Issue(id Identity, now time.Time) (Pair, error) {
+func (ca Pair) Issue(id Identity, now time.Time) (Pair, error) { return ca.IssueFor(id, now, Life) }
+
+// ViewerLife is the lifetime of a read-only certificate that a user copies to another machine, where nothing renews it.
+const ViewerLife = 5 * 365 * 24 * time.Hour
+
+// IssueFor is Issue with another lifetime. No certificate outlasts its CA.
+func (ca Pair) IssueFor(id Identity, now time.Time, life time.Duration) (Pair, error) {
 	if err := id.check(); err != nil {
 		return Pair{}, err
 	}
@@ -130,6 +136,7 @@ func (ca Pair) Issue(id Identity, now time.Time) (Pair, error) {
 	if err != nil {
 		return Pair{}, err
 	}
+	template.NotAfter = earlier(now.Add(life), parent.NotAfter)
 	key, err := newKey()
 	if err != nil {
 		return Pair{}, err

@@ -2,10 +2,13 @@ package coordinator
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -50,6 +53,7 @@ func (s *Server) CreateToken(ctx context.Context, r *coordinatorv1.CreateTokenRe
 	if err != nil {
 		return nil, err
 	}
+	token.Secret = storage.NewSecret(token.Secret.Reveal() + s.markOfCA())
 	expires := s.now().Add(r.GetTtl().AsDuration()).UTC()
 	if err := s.commit(ctx, "", &fsm.Admit{Hash: token.Hash(), Token: fsm.Token{Role: string(id.Role), Name: id.Name, Expires: expires}},
 		nil); err != nil {
@@ -58,6 +62,9 @@ func (s *Server) CreateToken(ctx context.Context, r *coordinatorv1.CreateTokenRe
 	text, err := token.Reveal()
 	return &coordinatorv1.Token{Token: text, Expires: timestamppb.New(expires)}, err
 }
+
+// markOfCA ends the secret of a token, so that a new CA cancels all tokens. The stored hash covers it. Tokens of older versions have none.
+func (s *Server) markOfCA() string { return fmt.Sprintf(".%.8x", sha256.Sum256(s.CA.Cert)) }
 
 // Limits for clients without a certificate.
 const (
@@ -125,6 +132,9 @@ func (s *Server) join(ctx context.Context, q coordinatorapi.JoinRequest) (a coor
 	}
 	if s.CA == nil {
 		return a, s.errNoCAKey()
+	}
+	if strings.Contains(q.Secret, ".") && !strings.HasSuffix(q.Secret, s.markOfCA()) {
+		return a, fault.New(fault.Denied, "the cluster's CA was replaced after this join token was created: create a new one")
 	}
 	id := certs.Identity{Role: certs.Role(q.Role), Name: q.Name}
 	cert, err := s.CA.SignRequest(id, q.Request, s.now())

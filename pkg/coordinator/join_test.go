@@ -125,3 +125,16 @@ func TestASecretThatIsNoTokensLeavesNoTraceInTheLog(t *testing.T) {
 		t.Errorf("too often: %v, and %d entries", err, log.entries)
 	}
 }
+
+func TestANewCACancelsTheJoinTokens(t *testing.T) {
+	s, log, token := door(t)
+	ca, err := certs.NewCA("rotated", time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.CA = &ca
+	_, err = s.join(t.Context(), coordinatorapi.JoinRequest{Role: "agent", Name: "n7", Secret: token.Secret.Reveal()})
+	if !errors.Is(err, fault.Denied) || log.entries != 0 {
+		t.Errorf("%v, and %d entries", err, log.entries)
+	}
+}
