@@ -48,6 +48,8 @@ type Machine struct {
 	Ceph string `json:"ceph,omitempty"`
 	// Outdated lists the daemons that were started before that version was installed.
 	Outdated []string `json:"outdated,omitempty"`
+	// Refusal explains the state MachineRefusing.
+	Refusal string `json:"refusal,omitempty"`
 	// AgentChecks lists the problems that the agent of another machine reports, such as a failing disk.
 	AgentChecks []Check `json:"agent_checks,omitempty"`
 }
@@ -56,7 +58,8 @@ type Machine struct {
 const (
 	MachineUp          = "up"
 	MachineStarting    = "starting"
-	MachineDown        = "down" // its supervisor does not respond
+	MachineRefusing    = "refusing" // its supervisor responds, but one of the two machines refuses the other
+	MachineDown        = "down"     // its supervisor does not respond
 	MachineJoining     = "joining"
 	MachineWaiting     = "waiting for maintenance"
 	MachineMaintenance = "maintenance"

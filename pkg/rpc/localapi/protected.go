@@ -25,6 +25,10 @@ type Protected struct {
 	Wiped   bool `json:"wiped,omitempty"`
 	// AppendOnly is set if the target refuses deletions, so that no backup expires.
 	AppendOnly bool `json:"append_only,omitempty"`
+	// CommandsLost is set if the backups had commands around their snapshots, and a restore or a reinstalled machine has lost them.
+	CommandsLost bool `json:"commands_lost,omitempty"`
+	// Removable is set if the target is only connected now and then.
+	Removable bool `json:"removable,omitempty"`
 	// Warning has the warnings of the last backup.
 	Warning string         `json:"warning,omitempty"`
 	Options *BackupOptions `json:"options,omitempty"`
@@ -40,6 +44,18 @@ type Surplus struct {
 	Backups *int `json:"backups,omitempty"`
 	// BackupsError is set if the target could not be read completely, so that there may be more such backups.
 	BackupsError string `json:"backups_error,omitempty"`
+	// Early lists the snapshots and backups that the new rules keep for a shorter time than the present ones, also beyond the next run. It
+	// is nil in the response of an older supervisor.
+	Early []EarlyExpiry `json:"early,omitzero"`
+}
+
+// EarlyExpiry is a snapshot or a backup that a change of the rules deletes earlier.
+type EarlyExpiry struct {
+	Name      string    `json:"name"`
+	Target    string    `json:"target,omitempty"` // empty for a snapshot
+	Time      time.Time `json:"time"`
+	Expires   time.Time `json:"expires"`
+	InsteadOf time.Time `json:"instead_of,omitzero"` // zero if it would not expire
 }
 
 // BackupOptions are the settings of a volume's backups in addition to their rule.

@@ -19,6 +19,7 @@ type Rescue struct {
 	Pools            []string     `json:"pools"`
 	Warnings         []string     `json:"warnings"`            // data that may stay unreadable
 	Lost             []string     `json:"lost"`                // settings that the user has to configure again
+	Kept             []string     `json:"kept,omitempty"`      // settings that survive the rebuild of the monitors
 	SetAside         string       `json:"set_aside,omitempty"` // the directory that receives outdated files
 	Token            string       `json:"token"`
 }

@@ -22,6 +22,8 @@ type File struct {
 	OldPassphrase []byte            `json:"old_passphrase,omitempty"`
 	KMS           []byte            `json:"kms,omitempty"`  // csi/kms.json
 	OSDs          map[string]string `json:"osds,omitempty"` // LUKS keys by the OSD's UUID
+	// SettingsKey opens the copy of the backup targets and other settings on the OSDs. Older versions neither write nor read it.
+	SettingsKey string `json:"settings_key,omitempty"`
 }
 
 const (

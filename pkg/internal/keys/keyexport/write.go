@@ -54,7 +54,8 @@ func (p Previous) hasMoreThan(f File) bool {
 			return true
 		}
 	}
-	return p.FSID != f.FSID || p.HasOtherPassphrase(f) || len(p.KMS) > 0 && !bytes.Equal(p.KMS, f.KMS)
+	return p.FSID != f.FSID || p.HasOtherPassphrase(f) || len(p.KMS) > 0 && !bytes.Equal(p.KMS, f.KMS) ||
+		p.SettingsKey != "" && p.SettingsKey != f.SettingsKey
 }
 
 // Replace writes f to path, in place of the previous file. The keys of OSDs that only the previous export has are carried over, because

@@ -59,17 +59,52 @@ func Change(ctx context.Context, dir string, next storage.Secret, volumes Volume
 	if err := Validate(next); err != nil {
 		return nil, err
 	}
+	lock, err := lockFiles(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer lock.Close()
+	return change(ctx, dir, next, volumes, func(path string, value storage.Secret) error {
+		return durable.WriteFile(path, []byte(value.Reveal()), 0o600)
+	})
+}
+
+func lockFiles(dir string) (*filelock.File, error) {
 	lock, err := filelock.Open(filepath.Dir(Path(dir)), os.O_RDONLY, 0)
 	if err != nil {
 		return nil, fmt.Errorf("lock the passphrase: %w", err)
 	}
-	defer lock.Close()
 	if err := lock.TryLock(filelock.Exclusive); err != nil {
+		_ = lock.Close()
 		return nil, fault.New(fault.Busy, "another command is changing the passphrase: wait for it to finish (%w)", err)
 	}
-	return change(ctx, dir, next, volumes, func(path string, value storage.Secret) error {
-		return durable.WriteFile(path, []byte(value.Reveal()), 0o600)
-	})
+	return lock, nil
+}
+
+// Admit stores a passphrase in place of the previous one, so that the keys which the caller then wraps with it still open. The current
+// passphrase stays.
+func Admit(ctx context.Context, dir string, next storage.Secret, volumes Volumes) error {
+	if err := Validate(next); err != nil {
+		return err
+	}
+	lock, err := lockFiles(dir)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	stored, err := Read(dir)
+	if err != nil || next.Reveal() == stored.Current.Reveal() {
+		return err
+	}
+	if old := stored.Old.Reveal(); old != "" && old != next.Reveal() { // no key may depend on the passphrase that is overwritten
+		if _, err := converge(ctx, volumes, stored); err != nil {
+			return err
+		}
+	}
+	if err := durable.WriteFile(OldPath(dir), []byte(next.Reveal()), 0o600); err != nil {
+		return err
+	}
+	return volumes.Publish(ctx)
 }
 
 func change(

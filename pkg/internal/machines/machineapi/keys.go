@@ -34,6 +34,8 @@ type RotationPlan struct {
 	Clients   []string `json:"clients,omitempty"`   // they need a new file
 	Users     []string `json:"users,omitempty"`     // the Ceph users that Holdfast has not created
 	Connected []string `json:"connected,omitempty"` // the connections from machines that are not members, as USER from IP
+	// ShareClients describes the connections to SMB and NFS shares, which are interrupted.
+	ShareClients []string `json:"share_clients,omitempty"`
 }
 
 // RotationProgress is the state of a rotation on all machines.
@@ -42,6 +44,17 @@ type RotationProgress struct {
 	Waits []string `json:"waits,omitempty"`
 	// MissingMounts describes the volumes that are not mounted again yet. The machines keep trying.
 	MissingMounts []string `json:"missing_mounts,omitempty"`
+	// MissingShares describes the shares that do not respond again yet.
+	MissingShares []string `json:"missing_shares,omitempty"`
 	// TicketsExpire is when Ceph refuses the tickets that were issued for an old key, or created from a stolen monitor's store.
 	TicketsExpire time.Time `json:"tickets_expire,omitzero"`
+}
+
+// ConfirmSaved records that the last key export and the passwords of the backup targets are stored elsewhere. It returns the names of
+// those that were not confirmed before.
+const ConfirmSaved peer.Method[ConfirmRequest, []string] = "/v1/keys/confirm"
+
+// ConfirmRequest is the request of ConfirmSaved.
+type ConfirmRequest struct {
+	DryRun bool `json:"dry_run,omitempty"`
 }

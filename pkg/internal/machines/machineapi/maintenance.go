@@ -76,3 +76,13 @@ func RecordMaintenance(ctx context.Context, c *coordinatorapi.Client, node, why 
 		})
 	return err
 }
+
+// RestartWarning returns "" unless a machine's daemons would start with another version of Ceph than they run now.
+func RestartWarning(all *localapi.Machines, name string) string {
+	m := all.Find(name)
+	if m == nil || len(m.Outdated) == 0 {
+		return ""
+	}
+	return "the daemons of " + name + " will start with the installed Ceph " + m.Ceph + ", before those of the other machines and out of " +
+		"Ceph's order: run `holdfast upgrade` first, if you can"
+}

@@ -26,3 +26,6 @@ type EncryptionStep struct {
 	Clients    []string `json:"clients,omitempty"`     // those that are not connected now could not be checked
 	Pause      string   `json:"pause,omitempty"`       // why a restart would pause the volumes
 }
+
+// MoveMetrics applies the address of `holdfast up --listen` to a running supervisor.
+const MoveMetrics peer.Method[string, peer.None] = "/v1/listen"

@@ -115,6 +115,9 @@ func (r *Roster) Readmit(secret storage.Secret, m Machine, now time.Time) error 
 	listed.NoMonitor = m.NoMonitor || former.NoMonitor
 	if former.Key != m.Key {
 		r.Revoked = append(r.Revoked, former.Key)
+		if former.NextKey != "" {
+			r.Revoked = append(r.Revoked, former.NextKey)
+		}
 		r.dropInvitationsOf(m.Name)
 	}
 	for i, monitor := range r.Ceph.Monitors {

@@ -108,7 +108,12 @@ type Machine struct {
 	Stays bool `json:"stays,omitempty"`
 	// Layouts lists the pool layouts that the user has confirmed for the machine's departure. An older program may drop it.
 	Layouts string `json:"layouts,omitempty"`
+	// NextKey replaces Key when the machine switches to the secrets of a rotation. It is only set if all machines support it.
+	NextKey string `json:"next_key,omitempty"`
 }
+
+// HasKey reports whether a key identifies the machine.
+func (m Machine) HasKey(key string) bool { return key == m.Key || key != "" && key == m.NextKey }
 
 // Ports are a machine's TCP ports.
 type Ports struct {
@@ -230,8 +235,10 @@ func (r *Roster) FollowMonitors() {
 // Remove revokes a machine's key, drops its invitations, and takes its stateless daemons away.
 func (r *Roster) Remove(m *Machine) {
 	m.Stage, m.Maintenance = Removed, Maintenance{}
-	if !slices.Contains(r.Revoked, m.Key) {
-		r.Revoked = append(r.Revoked, m.Key)
+	for _, key := range []string{m.Key, m.NextKey} {
+		if key != "" && !slices.Contains(r.Revoked, key) {
+			r.Revoked = append(r.Revoked, key)
+		}
 	}
 	r.dropInvitationsOf(m.Name)
 	its := func(name string) bool { return name == m.Name }

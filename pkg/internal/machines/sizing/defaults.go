@@ -55,7 +55,8 @@ osd op num threads per shard = 1
 `
 	smallWriteBuffers = "bluestore rocksdb options = compression=kNoCompression,max_write_buffer_number=4," +
 		"min_write_buffer_number_to_merge=1,recycle_log_file_num=2,write_buffer_size=4194304,max_background_jobs=2," +
-		"level0_file_num_compaction_trigger=4,max_bytes_for_level_base=16777216\n"
+		"level0_file_num_compaction_trigger=4,max_bytes_for_level_base=16777216," +
+		"max_total_wal_size=67108864\n" // without it, the log may grow to four times the buffers of all 12 column families
 	// shortPGLogs save memory, but an OSD that has missed more writes needs a backfill.
 	shortPGLogs = `osd min pg log entries = 50
 osd max pg log entries = 100
@@ -78,6 +79,12 @@ const (
 	minDataForWriteBuffers   = 32 * storage.GiB
 	minDBForWriteBuffers     = 4 * storage.GiB
 )
+
+// fitsWriteBuffers reports whether an OSD stays within its share with Ceph's write buffers. Without tcmalloc, Ceph cannot measure its
+// memory, and keeps the caches at their maximum (PriorityCache.cc), so the buffers come on top of the target.
+func (m Machine) fitsWriteBuffers() bool {
+	return !m.LacksTcmalloc || m.Memory.perOSD()/5*4 >= m.Memory.Cache(daemon.OSD)+storage.GiB
+}
 
 // Defaults returns the options in which a daemon differs from Ceph's defaults, apart from ceph.conf.
 func (m Machine) Defaults(r daemon.Ref) []cephconf.Option {
@@ -103,7 +110,7 @@ func (m Machine) osdDefaults(r daemon.Ref) string {
 	hasSpace := disk.DB >= minDBForWriteBuffers || disk.DB == 0 && disk.Data >= minDataForWriteBuffers
 	if !isOnDisk || m.Memory.IsLow() {
 		text += smallCaches + smallWriteBuffers
-	} else if !hasSpace || m.Cache(r) < minMemoryForWriteBuffers {
+	} else if !hasSpace || m.Cache(r) < minMemoryForWriteBuffers || !m.fitsWriteBuffers() {
 		text += smallWriteBuffers
 	}
 	// A PG's primary trims the logs of all copies, so an OSD in a file needs long logs if another OSD is on a disk.

@@ -1,9 +1,11 @@
 package sizing
 
 import (
+	"debug/elf"
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -23,6 +25,8 @@ type Machine struct {
 	Memory   Memory
 	IsMember bool
 	Disks    map[daemon.Ref]Disk // of the OSDs that are not in files
+	// LacksTcmalloc is set if ceph-osd is not linked to that allocator, as on Debian 12.
+	LacksTcmalloc bool
 	// Err is why the memory or the limit is unknown. The daemons then keep the small caches.
 	Err error
 }
@@ -71,6 +75,18 @@ func deviceSize(root, path string) storage.Bytes {
 	return storage.Bytes(sectors) * 512
 }
 
+// lacksTcmalloc is true if that is unknown.
+func lacksTcmalloc(program string) bool {
+	path, _ := exec.LookPath(program)
+	file, err := elf.Open(path)
+	if err != nil {
+		return true
+	}
+	defer file.Close()
+	libraries, _ := file.ImportedLibraries()
+	return !slices.ContainsFunc(libraries, func(name string) bool { return strings.HasPrefix(name, "libtcmalloc") })
+}
+
 // isDemo reports whether the whole cluster is in files on this machine.
 func (m Machine) isDemo() bool { return !m.IsMember && len(m.Disks) == 0 }
 
@@ -104,7 +120,9 @@ func WithDefaults(cmd command.Cmd, paths daemon.Paths, r daemon.Ref) command.Cmd
 		return cmd
 	}
 	var args []string
-	for _, o := range Read(paths).Defaults(r) {
+	m := Read(paths)
+	m.LacksTcmalloc = r.Kind == daemon.OSD && lacksTcmalloc("ceph-osd")
+	for _, o := range m.Defaults(r) {
 		args = append(args, "--default-"+o.Name+"="+o.Value)
 	}
 	cmd.Env = append(slices.Clone(cmd.Env), "CEPH_ARGS="+strings.Join(args, " "))

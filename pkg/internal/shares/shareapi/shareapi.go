@@ -2,6 +2,7 @@
 package shareapi
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -167,4 +168,17 @@ func (o Overview) Of(name string, p share.Protocol) []Endpoint {
 // OfVolume returns the endpoints of a volume's share.
 func (o Overview) OfVolume(name string) []Endpoint {
 	return slices.DeleteFunc(slices.Clone(o.Shares), func(e Endpoint) bool { return e.Volume != name })
+}
+
+// Connections has a line for each share that has clients, or may have some.
+func (o Overview) Connections() (lines []string) {
+	for _, e := range o.Shares {
+		switch {
+		case len(e.Clients) > 0:
+			lines = append(lines, fmt.Sprintf("share %s (%s): %s", e.Name, e.Protocol, strings.Join(e.Clients, ", ")))
+		case e.Clients == nil:
+			lines = append(lines, fmt.Sprintf("share %s (%s): its clients are unknown", e.Name, e.Protocol))
+		}
+	}
+	return lines
 }
