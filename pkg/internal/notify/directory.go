@@ -59,16 +59,33 @@ func (d Directory) Targets(context.Context) (list []Target, err error) {
 		if errors.Is(err, fs.ErrNotExist) { // removed meanwhile
 			continue
 		}
-		var f targetFile
-		if err == nil && json.Unmarshal(data, &f) != nil { // the decoder's error may quote a secret
-			err = fault.New(fault.Invalid, "%s is damaged: add the notification target again with --replace", d.path(entry.Name()))
-		}
-		list = append(list, Target{
-			Name: name, Settings: f.Settings, Err: err,
-			Password: storage.NewSecret(f.Password), URL: storage.NewSecret(f.URL), Token: storage.NewSecret(f.Token),
-		})
+		t := d.decodeTarget(name, data)
+		t.Err = cmp.Or(err, t.Err)
+		list = append(list, t)
 	}
 	return list, nil
+}
+
+func (d Directory) decodeTarget(name string, data []byte) Target {
+	var f targetFile
+	var err error
+	if json.Unmarshal(data, &f) != nil { // the decoder's error may quote a secret
+		err = fault.New(fault.Invalid, "%s is damaged: add the notification target again with --replace", d.path(name+targetSuffix))
+	}
+	return Target{
+		Name: name, Settings: f.Settings, Err: err,
+		Password: storage.NewSecret(f.Password), URL: storage.NewSecret(f.URL), Token: storage.NewSecret(f.Token),
+	}
+}
+
+func (d Directory) writeTarget(name string, data []byte) error {
+	if err := d.create(); err != nil {
+		return err
+	}
+	if err := durable.WriteFile(d.path(name+targetSuffix), data, 0o600); err != nil {
+		return fmt.Errorf("store the target %s: %w", name, err)
+	}
+	return nil
 }
 
 // Load implements Store.
@@ -82,7 +99,7 @@ func (d Directory) Load(context.Context) ([]byte, error) {
 
 // Save implements Store.
 func (d Directory) Save(_ context.Context, data []byte) error {
-	if err := os.Mkdir(d.path(""), 0o700); err != nil && !errors.Is(err, fs.ErrExist) { // the user may have deleted it
+	if err := d.create(); err != nil { // the user may have deleted it
 		return err
 	}
 	return durable.WriteFile(d.path("state.json"), data, 0o600)
@@ -135,11 +152,8 @@ func (d Directory) Add(ctx context.Context, t Target, replace, dryRun bool) (Sta
 	if err != nil {
 		return status, fmt.Errorf("encode the target %s: %w", t.Name, err)
 	}
-	if err := errors.Join(os.MkdirAll(d.path(""), 0o700), durable.SyncDir(d.DataDir)); err != nil {
-		return status, fmt.Errorf("create the directory for notification targets: %w", err)
-	}
-	if err := durable.WriteFile(d.path(t.Name+targetSuffix), data, 0o600); err != nil {
-		return status, fmt.Errorf("store the target %s: %w", t.Name, err)
+	if err := d.writeTarget(t.Name, data); err != nil {
+		return status, err
 	}
 	d.reloadSupervisor(ctx)
 	return status, nil
