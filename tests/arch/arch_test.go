@@ -34,7 +34,7 @@ var layers = [][]string{
 		"pkg/internal/backups/backupjob", "pkg/internal/backups/claimbackup", "pkg/internal/disks/osdfile",
 		"pkg/internal/supervisor/child", "pkg/internal/supervisor/gateway", "pkg/internal/supervisor/listen", "pkg/internal/supervisor/members",
 		"pkg/internal/supervisor/mounts", "pkg/internal/supervisor/page", "pkg/internal/machines/sizing", "pkg/internal/machines/bench",
-		"pkg/internal/supervisor/rotation", "pkg/internal/kube/cephclaims", "pkg/internal/kube/crushlabels",
+		"pkg/internal/supervisor/rotation", "pkg/internal/supervisor/settings", "pkg/internal/kube/cephclaims", "pkg/internal/kube/crushlabels",
 		"pkg/internal/supervisor/shares", "pkg/internal/shares/shareserver", "pkg/internal/shares/sharestore", "pkg/internal/shares/claimshare",
 		"pkg/internal/backups/browse", "pkg/internal/machines/volumeops", "pkg/internal/webui/uitasks"},
 	// Adapters, each of which wraps one external dependency.
@@ -104,7 +104,7 @@ var neighbours = map[string][]string{
 	"pkg/process":               {"deploy", "csi/attach/keeper", "pkg/replaced", "pkg/rpc/localapi", "pkg/internal/machines/datadir"},
 	"pkg/cephd": { // for the list of monitors, and the daemons' stores and sockets
 		"pkg/operator/pods", "pkg/rescue", "pkg/internal/admin/reconcile", "pkg/internal/machines/roster", "pkg/internal/supervisor/members",
-		"pkg/internal/kube/cephclaims", "pkg/internal/shares/shareserver",
+		"pkg/internal/kube/cephclaims", "pkg/internal/shares/shareserver", "pkg/internal/supervisor/mounts",
 	},
 	"pkg/internal/machines/roster": {
 		"pkg/internal/supervisor/members", "pkg/internal/supervisor/rotation", "pkg/internal/supervisor/shares",

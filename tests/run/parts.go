@@ -88,7 +88,7 @@ var computing = []string{
 	"./pkg/placement/...", "./pkg/cli", "./pkg/vdisk/...", "./deploy/internal/licenses",
 	"./pkg/api/...", "./pkg/coordinator/fsm", "./pkg/crush/...", "./pkg/fault", "./pkg/fleet", "./pkg/health",
 	"./pkg/internal/certificates/acmedns/...", "./pkg/internal/certificates/certstore", "./pkg/internal/certificates/tlscert/...",
-	"./pkg/internal/cephadmin", "./pkg/internal/admin/cluster", "./pkg/internal/kube/kubectl", "./pkg/internal/keys/passphrase",
+	"./pkg/internal/cephadmin/...", "./pkg/internal/admin/cluster", "./pkg/internal/kube/kubectl", "./pkg/internal/keys/passphrase",
 	"./pkg/internal/keys/csiuser", "./pkg/internal/admin/pgstate",
 	"./pkg/internal/admin/cephconf", "./pkg/internal/machines/sizing", "./pkg/internal/machines/bench",
 	"./pkg/internal/notify/...", "./pkg/internal/admin/cephjson", "./pkg/internal/admin/dumpfile", "./pkg/internal/text/sizes",

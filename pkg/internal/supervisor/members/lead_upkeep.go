@@ -9,7 +9,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // repair does the recurring repairs. The pass is their reconcile.UpkeepRuntime.
@@ -29,6 +32,17 @@ func (p *pass) repair(ctx context.Context) error {
 		}
 	}
 	return err
+}
+
+// UpgradeChecks reports on the leader that all daemons run a new version, and that `holdfast upgrade` has not finalized it.
+func (s *Member) UpgradeChecks() []localapi.Check {
+	if !s.Leads() || s.Upkeep.WhyUnfinished() != reconcile.AwaitsConsent {
+		return nil
+	}
+	return []localapi.Check{{
+		Code: string(codes.UpgradePending), Severity: localapi.HealthWarn, Action: datadir.Command(s.Dir, "upgrade"),
+		Message: "all daemons run the installed Ceph, but the upgrade is not finalized: " + reconcile.AwaitsConsent,
+	}}
 }
 
 // installedCeph returns the version that this machine reports to the others.
@@ -59,6 +73,7 @@ func (p *pass) Rollout(ctx context.Context) (r reconcile.Rollout, err error) {
 		return r, err
 	}
 	r, _, err = p.memberRollout(ctx, p.installedCeph(ctx))
+	r.NeedsConsent = true // reboots may have started a new version
 	return r, err
 }
 

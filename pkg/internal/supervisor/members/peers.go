@@ -3,7 +3,6 @@ package members
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -60,6 +59,8 @@ type Report struct {
 	BackupFormat int `json:"backup_format,omitempty"`
 	ShareFormat  int `json:"share_format,omitempty"`
 
+	// StandsIn is set if the supervisor sends the notifications of machines that are down. Older versions do not.
+	StandsIn bool `json:"stands_in,omitempty"`
 	Programs
 }
 
@@ -119,27 +120,32 @@ func (w *peerWatch) state(m roster.Machine) PeerState {
 	return w.states[m.Key]
 }
 
+// followKeys keeps the last contact with each machine whose key a rotation has replaced.
+func (w *peerWatch) followKeys(old, next *roster.Roster) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, m := range old.Machines {
+		if state, isKnown := w.states[m.Key]; isKnown && next.Machine(m.Name) != nil && next.Machine(m.Name).Key == m.NextKey {
+			w.states[m.NextKey] = state
+		}
+	}
+}
+
 // ClientOf returns the client for a machine's supervisor, which must present the key that the roster lists.
 func (s *Member) ClientOf(m roster.Machine) *http.Client {
 	w, address := &s.peers, m.At(m.Ports.Supervisor)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if c := w.clients[m.Key+address]; c != nil {
+	if c := w.clients[m.Key+m.NextKey+address]; c != nil {
 		return c
 	}
 	config := s.Cert.Client(certs.HTTP, certs.Member, m.Name)
-	verifyChain := config.VerifyConnection
-	config.VerifyConnection = func(c tls.ConnectionState) error {
-		if certs.KeyHashOf(c.PeerCertificates[0]) != m.Key {
-			return fault.New(fault.Denied, "another machine than %s responds at %s", m.Name, address)
-		}
-		return verifyChain(c)
-	}
+	config.VerifyConnection = s.verifyPeer(m, config.VerifyConnection)
 	if w.clients == nil {
 		w.clients = map[string]*http.Client{}
 	}
-	w.clients[m.Key+address] = &http.Client{Transport: peer.Transport(address, config)}
-	return w.clients[m.Key+address]
+	w.clients[m.Key+m.NextKey+address] = &http.Client{Transport: peer.Transport(address, config)}
+	return w.clients[m.Key+m.NextKey+address]
 }
 
 // OnEach runs a function for each machine at the same time. The errors name their machines.
@@ -309,7 +315,7 @@ func (s *Member) Serve(mux *http.ServeMux) http.Handler {
 		switch {
 		case slices.Contains(known.Revoked, key):
 			revoked.ServeHTTP(w, r)
-		case slices.ContainsFunc(known.Machines, func(m roster.Machine) bool { return m.Key == key }):
+		case slices.ContainsFunc(known.Machines, func(m roster.Machine) bool { return m.HasKey(key) }):
 			mux.ServeHTTP(w, r)
 		default:
 			peer.Fail(w, fault.New(fault.Denied, "%s does not know the calling machine", s.Name))

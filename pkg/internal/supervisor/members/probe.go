@@ -26,7 +26,7 @@ func SupervisorResponds(ctx context.Context, m roster.Machine) bool {
 	}
 	defer conn.Close()
 	secured, ok := conn.(*tls.Conn)
-	return ok && certs.KeyHashOf(secured.ConnectionState().PeerCertificates[0]) == m.Key
+	return ok && m.HasKey(certs.KeyHashOf(secured.ConnectionState().PeerCertificates[0]))
 }
 
 // cephBanner starts the greeting of both of Ceph's protocols.

@@ -39,6 +39,7 @@ func (s *Member) Adopt(r *roster.Roster) error {
 	if err := WriteRoster(s.Dir, r); err != nil {
 		return err
 	}
+	s.peers.followKeys(s.Roster(), r)
 	if old := s.current.Swap(r); dropsMonitor(old, r) {
 		s.monitorRemoved.Store(new(time.Now()))
 	}
@@ -104,7 +105,7 @@ func (s *Member) tryChangeRoster(
 	next.Revision = max(next.Revision, stored.Revision) + 1
 	update := coordinatorapi.Roster{Revision: next.Revision, Data: next.Encode(), Revoked: next.Revoked}
 	for _, m := range base.Machines {
-		if now := next.Machine(m.Name); now == nil || now.Key != m.Key {
+		if now := next.Machine(m.Name); now == nil || !m.HasKey(now.Key) {
 			update.Gone = append(update.Gone, m.Name)
 		}
 	}

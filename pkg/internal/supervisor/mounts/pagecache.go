@@ -3,10 +3,13 @@ package mounts
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync/atomic"
 
+	"github.com/holdfast-storage/holdfast/csi/attach/keeper"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
@@ -39,8 +42,8 @@ func (p *PageCache) Update(ctx context.Context, m Machine) {
 
 // Machine is the member on which the volumes are mounted.
 type Machine struct {
-	Name, Dir string
-	Connect   Connector
+	Name, Dir, AttachDir string
+	Connect              Connector
 }
 
 // CacheNotes returns a note for each volume from which the machine may read old data, and one if the check is incomplete. An ID selects
@@ -73,10 +76,25 @@ func (m Machine) notesOf(ctx context.Context, volumes []csiclient.Volume, incomp
 	if err != nil {
 		notes, incomplete = nil, fmt.Errorf("read the option %s: %w", disablePageCache, err)
 	} else if isPageCacheOff(options) {
-		return nil
+		return m.notesOfRunningMounts(ctx, volumes)
 	}
 	if incomplete != nil {
 		notes = append(notes, cacheNote("it is unknown whether programs may read old data from volumes of ceph-fuse: "+incomplete.Error()))
+	}
+	return notes
+}
+
+// notesOfRunningMounts reports each ceph-fuse that has not picked up the stored option, for example because it has lost its monitors.
+func (m Machine) notesOfRunningMounts(ctx context.Context, volumes []csiclient.Volume) (notes []localapi.Check) {
+	for _, v := range volumes {
+		if len(v.OtherMachines(m.Name)) == 0 {
+			continue
+		}
+		value, _ := cephd.GetClientOption(ctx, filepath.Join(m.AttachDir, keeper.ID(v.ID), "asok"), disablePageCache) // "" is not "true"
+		if value != "true" {
+			notes = append(notes, cacheNote(fmt.Sprintf("volume %q: its ceph-fuse on %s has not confirmed the option %s, so programs may read "+
+				"old data: unmount the volume, and mount it again", v.Name, m.Name, disablePageCache)))
+		}
 	}
 	return notes
 }

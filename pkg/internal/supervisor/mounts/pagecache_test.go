@@ -27,7 +27,7 @@ func machineWith(c configDump) Machine {
 	return Machine{Name: "m1", Connect: func(context.Context) (ceph.Cluster, error) { return c, nil }}
 }
 
-func TestAVolumeOnSeveralMachinesIsNotedUntilThePageCacheIsOff(t *testing.T) {
+func TestAVolumeOnSeveralMachinesIsNotedUntilItsMountHasNoPageCache(t *testing.T) {
 	option := func(section, mask, value string) string {
 		return `{"name": "fuse_disable_pagecache", "section": "` + section + `", "mask": "` + mask + `", "value": "` + value + `"}`
 	}
@@ -46,7 +46,8 @@ func TestAVolumeOnSeveralMachinesIsNotedUntilThePageCacheIsOff(t *testing.T) {
 	} {
 		got := machineWith(configDump{text: "[" + test.options + "]"}).notesOf(t.Context(), shared, nil)
 		isNoted := len(got) == 1 && strings.Contains(got[0].Message, `"shared"`) && strings.HasSuffix(got[0].Message, "changed on m2")
-		if isNoted != test.isNoted || !isNoted && len(got) > 0 {
+		isUnconfirmed := len(got) == 1 && strings.Contains(got[0].Message, "has not confirmed") // no ceph-fuse runs here
+		if isNoted != test.isNoted || isNoted == isUnconfirmed {
 			t.Errorf("%s: got %v", name, got)
 		}
 	}

@@ -24,10 +24,18 @@ type Connector func(context.Context) (ceph.Cluster, error)
 
 // Ensure sets the option, unless no volume needs it or an administrator has chosen a value.
 func (d *DurableReplies) Ensure(ctx context.Context, connect Connector) error {
+	return d.EnsureFor(ctx, connect, func() (bool, error) {
+		sources, err := fuseSources()
+		return len(sources) > 0, err
+	})
+}
+
+// EnsureFor is Ensure for the mounts that a function finds.
+func (d *DurableReplies) EnsureFor(ctx context.Context, connect Connector, hasFuse func() (bool, error)) error {
 	if d.done.Load() {
 		return nil
 	}
-	if sources, err := fuseSources(); len(sources) == 0 {
+	if isNeeded, err := hasFuse(); !isNeeded {
 		return err
 	}
 	c, err := connect(ctx)

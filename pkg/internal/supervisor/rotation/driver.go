@@ -215,7 +215,7 @@ func (r *Rotator) newSecrets(ctx context.Context, c cephadmin.Conn, users []ceph
 	if r.Members != nil {
 		j.Revoked = r.Members.Roster().Revoked
 		for _, m := range all {
-			j.Members = append(j.Members, m.Key)
+			j.Members = append(j.Members, cmp.Or(m.Keys.Current, m.Key))
 		}
 	}
 	return j, err
@@ -223,16 +223,21 @@ func (r *Rotator) newSecrets(ctx context.Context, c cephadmin.Conn, users []ceph
 
 // prepareAll does everything before the commit.
 func (r *Rotator) prepareAll(ctx context.Context, j Journal, remount bool) error {
-	if err := r.askAll(ctx, stepRequest{Step: stepPrepare, Journal: j}).err(); err != nil {
+	prepared := r.askAll(ctx, stepRequest{Step: stepPrepare, Journal: j})
+	if err := prepared.err(); err != nil {
 		return err
 	}
-	if err := r.cancelInvitations(ctx); err != nil {
+	if err := r.announce(ctx, prepared); err != nil {
 		return err
 	}
-	if err := r.askAll(ctx, stepRequest{Step: stepPause, Remount: remount}).err(); err != nil {
+	pause := stepRequest{Step: stepPause, Remount: remount}
+	if r.Members != nil {
+		pause.Roster = r.Members.Roster()
+	}
+	if err := r.askAll(ctx, pause).err(); err != nil {
 		return err
 	}
-	if err := r.Ceph.ReplaceS3Administrator(ctx); err != nil {
+	if err := r.Ceph.ReplaceServiceKeys(ctx); err != nil {
 		return err
 	}
 	all := r.askAll(ctx, stepRequest{Step: stepReport})
@@ -245,17 +250,6 @@ func (r *Rotator) prepareAll(ctx context.Context, j Journal, remount bool) error
 		return fault.New(fault.Aborted, "a machine was removed meanwhile: repeat the command")
 	}
 	return r.checkMachines(all)
-}
-
-// cancelInvitations prevents a join during the rotation, and one with a token that a thief has created.
-func (r *Rotator) cancelInvitations(ctx context.Context) error {
-	if r.Members == nil {
-		return nil
-	}
-	return r.Members.ChangeRoster(ctx, "cancelled the invitations for a key rotation", func(list *roster.Roster) error {
-		list.Cancel(list.OpenInvitations(time.Now()))
-		return nil
-	})
 }
 
 // commit reads the users again, so that it restores neither a user nor caps that were removed during the pause.

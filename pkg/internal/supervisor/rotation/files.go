@@ -22,6 +22,7 @@ type Files struct {
 	CA             string // the CA's directory. Its siblings are the directories of the services' certificates
 	Member         string // the directory of the supervisor's certificate; "" unless the machine is a member
 	CoordinatorKey string
+	ListedKey      string // the machine's NextKey in its roster; only Switch uses it
 }
 
 // Switch gives the machine's files the new secrets if a rotation was committed, and reports whether it did. The caller must have started
@@ -36,7 +37,7 @@ func Switch(f Files, stopAll func() error) (bool, error) {
 		return false, err
 	}
 	// The files come first, because an agent that the user has started may restart an OSD at any time.
-	if err := errors.Join(f.replaceKeys(j), f.replaceCA(j)); err != nil {
+	if err := errors.Join(f.replaceKeys(j), f.replaceCA(j), f.switchMemberKey()); err != nil {
 		return false, fmt.Errorf("store the new keys: %w", err)
 	}
 	if err := stopAll(); err != nil {

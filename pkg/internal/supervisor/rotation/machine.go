@@ -35,6 +35,10 @@ type Machine interface {
 	CheckRestart(ctx context.Context) (mounted []string, err error)
 	// MissingMounts describes the volumes that should be mounted and are not.
 	MissingMounts() []string
+	// MissingShares describes the cluster's shares that do not respond.
+	MissingShares() []string
+	// ShareClients lists who is connected to the cluster's shares.
+	ShareClients(ctx context.Context) []string
 	// Pause stops the CSI services until the next Restart. It unmounts volumes that are in use only if remount is set.
 	Pause(ctx context.Context, remount bool) error
 	// Restart replaces the supervisor by a new one, which mounts the volumes again.
@@ -49,13 +53,14 @@ type Ceph interface {
 	Connect(ctx context.Context) (cluster.ClientCluster, error)
 	// AcceptsAdminKey reports whether the monitors accept a key for client.admin now.
 	AcceptsAdminKey(ctx context.Context, key storage.Secret) bool
-	// ReplaceS3Administrator replaces the key with which Holdfast manages the S3 users, if the cluster has one.
-	ReplaceS3Administrator(ctx context.Context) error
+	// ReplaceServiceKeys replaces the keys with which Holdfast manages the S3 users, and encrypts the copy of the settings.
+	ReplaceServiceKeys(ctx context.Context) error
 }
 
 // Members is a member's view of the other machines.
 type Members interface {
 	Roster() *roster.Roster
+	Adopt(*roster.Roster) error
 	ClientOf(m roster.Machine) *http.Client
 	ChangeRoster(ctx context.Context, action string, change func(*roster.Roster) error) error
 }
@@ -95,8 +100,10 @@ type state struct {
 	IsPaused  bool   `json:"is_paused,omitempty"`
 	HasFailed bool   `json:"has_failed,omitempty"` // see errOldKeys
 	Trouble   string `json:"trouble,omitempty"`
-	// MissingMounts is set only if IsUp is.
-	MissingMounts []string `json:"missing_mounts,omitempty"`
+	// These are set only if IsUp is.
+	MissingMounts []string   `json:"missing_mounts,omitempty"`
+	MissingShares []string   `json:"missing_shares,omitempty"`
+	Keys          memberKeys `json:"keys,omitzero"`
 	// Mounted is set only in the response to stepCheck.
 	Mounted []string `json:"mounted,omitempty"`
 }
@@ -120,6 +127,8 @@ type stepRequest struct {
 	Step    string  `json:"step"`
 	Journal Journal `json:"journal,omitzero"` // only stepPrepare has more than the ID
 	Remount bool    `json:"remount,omitempty"`
+	// Roster has the next keys. With stepPause, every machine stores it before the commit.
+	Roster *roster.Roster `json:"roster,omitempty"`
 }
 
 const (
@@ -141,9 +150,7 @@ func (r *Rotator) takeStep(ctx context.Context, request stepRequest) (now state,
 	case stepPrepare:
 		err = r.prepare(request.Journal)
 	case stepPause:
-		r.lastDriven.Store(new(time.Now()))
-		err = r.Machine.Pause(context.WithoutCancel(ctx), request.Remount)
-		r.isPaused.Store(err == nil)
+		err = r.pause(ctx, request)
 	case stepCommit:
 		err = r.recordCommit(request.Journal.ID)
 	case stepAbort:
@@ -157,12 +164,33 @@ func (r *Rotator) takeStep(ctx context.Context, request stepRequest) (now state,
 	j, err := r.journal()
 	now.ID, now.Stage, now.IsUp, now.IsDriving, now.IsPaused = j.ID, j.Stage, r.Machine.IsUp(), r.isDriving.Load(), r.isPaused.Load()
 	if now.IsUp {
-		now.MissingMounts = r.Machine.MissingMounts()
+		now.MissingMounts, now.MissingShares = r.Machine.MissingMounts(), r.Machine.MissingShares()
+	}
+	if err == nil {
+		now.Keys, err = r.readKeys()
 	}
 	if t := r.trouble.Load(); t != nil && t.id == j.ID && j.isOpen() {
 		now.Trouble, now.HasFailed = t.err.Error(), errors.Is(t.err, errOldKeys)
 	}
 	return now, err
+}
+
+func (r *Rotator) pause(ctx context.Context, request stepRequest) error {
+	if request.Roster != nil && r.Members != nil {
+		if err := r.Members.Adopt(request.Roster); err != nil {
+			return err
+		}
+	}
+	r.lastDriven.Store(new(time.Now()))
+	err := r.Machine.Pause(context.WithoutCancel(ctx), request.Remount)
+	r.isPaused.Store(err == nil)
+	return err
+}
+
+func (r *Rotator) readKeys() (memberKeys, error) {
+	r.writing.Lock()
+	defer r.writing.Unlock()
+	return r.memberKeys()
 }
 
 // change runs a function on the journal, unless another rotation has replaced the one with this ID, or it has left this stage.
@@ -193,7 +221,7 @@ func (r *Rotator) prepare(next Journal) error {
 	if j.Stage == Committed {
 		return fault.New(fault.Busy, "an earlier key rotation is still in progress: repeat the command")
 	}
-	if err := next.write(r.Dir); err != nil {
+	if err := errors.Join(r.createNextKey(), next.write(r.Dir)); err != nil {
 		return err
 	}
 	return r.setTrust(next.CA.Cert)
@@ -285,7 +313,8 @@ func (r *Rotator) isInCeph(ctx context.Context, j Journal) bool {
 
 // finish does the last step, once all machines have switched.
 func (r *Rotator) finish(ctx context.Context, j Journal) error {
-	for _, m := range r.askAll(ctx, stepRequest{Step: stepReport}) {
+	all := r.askAll(ctx, stepRequest{Step: stepReport})
+	for _, m := range all {
 		if slices.Contains(j.Members, m.Key) && !m.hasSwitched(j.ID) {
 			return fault.New(fault.Unavailable, "%s has not restarted with the new keys", m.Name)
 		}
@@ -298,6 +327,7 @@ func (r *Rotator) finish(ctx context.Context, j Journal) error {
 	}
 	if r.Members != nil {
 		err := r.Members.ChangeRoster(ctx, "replaced the keys", func(list *roster.Roster) error {
+			recordSwitches(list, all)
 			list.Exposed = slices.DeleteFunc(list.Exposed, func(e roster.Exposure) bool { return slices.Contains(j.Revoked, e.Key) })
 			return nil
 		})

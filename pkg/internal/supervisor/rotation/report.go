@@ -47,6 +47,7 @@ func (r *Rotator) describe(
 		}
 	}
 	plan.Clients = slices.Compact(slices.Sorted(slices.Values(plan.Clients)))
+	plan.ShareClients = r.Machine.ShareClients(ctx)
 	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
 	defer cancel()
 	plan.Connected, err = cluster.ConnectionsFromOutside(ctx, c, own)
@@ -59,6 +60,7 @@ func (r *Rotator) Progress(ctx context.Context, id string) (progress machineapi.
 		for _, text := range m.MissingMounts {
 			progress.MissingMounts = append(progress.MissingMounts, m.Name+": "+text)
 		}
+		progress.MissingShares = slices.Compact(slices.Sorted(slices.Values(append(progress.MissingShares, m.MissingShares...))))
 		switch {
 		case m.err != nil && !errors.Is(m.err, peer.ErrNoResponse):
 			progress.Waits = append(progress.Waits, fmt.Sprintf("%s: %v", m.Name, m.err))

@@ -51,9 +51,10 @@ type world struct {
 type host struct {
 	cluster.ClientCluster
 
-	w     *world
-	name  string
-	files Files
+	w        *world
+	name     string
+	files    Files
+	firstKey string
 
 	// The world's lock guards these fields.
 	rotator                                *Rotator // nil while the machine is off
@@ -92,7 +93,9 @@ func newWorld(t *testing.T) *world {
 		pair, err := w.first.CA.Issue(certs.Identity{Role: certs.Member, Name: name}, time.Now())
 		w.must(errors.Join(err, certs.WriteCA(h.files.CA, w.first.CA), certs.Write(h.files.Member, w.first.CA.Cert, pair),
 			certs.Write(filepath.Join(dir, "c", "agent"), w.first.CA.Cert, pair)))
-		w.machines, w.list.Machines = append(w.machines, h), append(w.list.Machines, roster.Machine{Name: name, Key: "key-" + name})
+		h.firstKey, err = hashOfKeyIn(h.files.Member)
+		w.must(err)
+		w.machines, w.list.Machines = append(w.machines, h), append(w.list.Machines, roster.Machine{Name: name, Key: h.firstKey})
 		h.boot()
 	}
 	return w
@@ -107,8 +110,14 @@ func (w *world) must(err error) {
 
 // boot starts a new supervisor.
 func (h *host) boot() {
+	listed := h.w.list.Machine(h.name)
+	h.files.ListedKey = listed.NextKey
 	_, err := Switch(h.files, func() error { return nil })
-	h.w.must(err)
+	keys, unread := h.files.memberKeys()
+	h.w.must(errors.Join(err, unread))
+	if !listed.HasKey(keys.Current) {
+		h.w.t.Fatalf("%s starts with a key that the others refuse", h.name)
+	}
 	h.rotator = &Rotator{Files: h.files, Name: h.name, FSID: "id", Machine: h, Ceph: h, Members: h, Log: slog.New(slog.DiscardHandler)}
 	h.isMounted, h.wantsRestart = true, false
 }
@@ -150,7 +159,10 @@ func (*host) MissingMounts() []string                        { return nil }
 func (*host) IsUp() bool                                     { return true }
 func (*host) ReloadTrust() error                             { return nil }
 func (h *host) Restart()                                     { _ = h.event(func() { h.wantsRestart = true }) }
-func (h *host) ReplaceS3Administrator(context.Context) error { return h.event(func() {}) }
+func (*host) MissingShares() []string                        { return nil }
+func (*host) ShareClients(context.Context) []string          { return nil }
+func (*host) Adopt(*roster.Roster) error                     { return nil }
+func (h *host) ReplaceServiceKeys(context.Context) error     { return h.event(func() {}) }
 func (*host) CheckRestart(context.Context) ([]string, error) { return []string{"/mnt/data"}, nil }
 
 func (h *host) Pause(context.Context, bool) error {
@@ -256,6 +268,10 @@ func (w *world) checkRotated() {
 			shared[name] = string(data)
 			return err
 		}))
+		keys, err := h.files.memberKeys()
+		if listed := w.list.Machine(h.name); err != nil || keys.Current == h.firstKey || listed.Key != keys.Current || listed.NextKey != "" {
+			w.t.Errorf("%s has the keys %+v, and is listed as %+v: %v", h.name, keys, listed, err)
+		}
 		if left := h.codes(); len(left) > 0 {
 			w.t.Errorf("%s reports %q", h.name, left)
 		}

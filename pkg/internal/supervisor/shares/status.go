@@ -142,6 +142,15 @@ func (s *Service) list(ctx context.Context, _ peer.None) (shareapi.Overview, err
 	return o, err
 }
 
+// Connections describes who is connected to the shares, for a command that interrupts them.
+func (s *Service) Connections(ctx context.Context) []string {
+	v, err := s.observe(ctx, true)
+	if err != nil {
+		return []string{"the clients of any shares (" + err.Error() + ")"}
+	}
+	return v.overview().Connections()
+}
+
 // applyTimeout is how long a command waits for the servers.
 const applyTimeout = time.Minute
 

@@ -132,10 +132,10 @@ func (s *Service) removeUser(ctx context.Context, r shareapi.UserRequest) (o sha
 	return s.settle(ctx)
 }
 
-// passwordPrefix is followed by the UID. The hashes are in the monitors, because the CSI controller can read the pool of the state.
-const passwordPrefix = "holdfast-shares/password/"
+// PasswordPrefix is followed by the UID. The hashes are in the monitors, because the CSI controller can read the pool of the state.
+const PasswordPrefix = "holdfast-shares/password/"
 
-func passwordKey(u share.User) string { return passwordPrefix + strconv.Itoa(u.UID) }
+func passwordKey(u share.User) string { return PasswordPrefix + strconv.Itoa(u.UID) }
 
 // hashes returns the hashes of the users' passwords, by UID.
 func (c Config) hashes(ctx context.Context, users []share.User) (map[int]string, error) {
@@ -143,7 +143,7 @@ func (c Config) hashes(ctx context.Context, users []share.User) (map[int]string,
 	if err != nil {
 		return nil, err
 	}
-	stored, err := cephadmin.ConfigKeyDump(ctx, admin, passwordPrefix)
+	stored, err := cephadmin.ConfigKeyDump(ctx, admin, PasswordPrefix)
 	if err != nil {
 		return nil, fmt.Errorf("read the passwords of the shares' users: %w", err)
 	}
