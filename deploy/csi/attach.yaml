@@ -20,7 +20,7 @@ spec:
       automountServiceAccountToken: false
       priorityClassName: system-node-critical
       hostNetwork: true # a pod network would disappear with the pod; also, Ceph sees the node's address
-      hostPID: true # ceph-fuse reads a caller's further groups, such as a pod's fsGroup, from /proc
+      hostPID: true # ceph-fuse reads a caller's supplementary groups, such as a pod's fsGroup, from /proc
       dnsPolicy: ClusterFirstWithHostNet
       terminationGracePeriodSeconds: 10
       tolerations: [{operator: Exists}]

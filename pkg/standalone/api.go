@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/revoked"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
@@ -38,12 +39,14 @@ func (s *Supervisor) serve(ctx context.Context) (*servers, error) {
 	public, err := metrics.Listen(ctx, s.state.Listen, s.issuer.machineIdentity)
 	if err != nil {
 		local.Close()
-		return nil, s.listenError(err)
+		return nil, listenError(s.state.Listen, err)
 	}
 	all := &servers{log: func(err error) { s.tools.Log.Error("server stopped", obs.KeyError, err) }}
 	base := func(net.Listener) context.Context { return ctx }
-	all.start(&http.Server{Handler: s.localHandler(), BaseContext: base, ReadHeaderTimeout: shutdownGrace}, local)
-	all.start(&http.Server{Handler: s.publicHandler(), BaseContext: base, ReadHeaderTimeout: shutdownGrace}, public)
+	server := &http.Server{Handler: s.publicHandler(), BaseContext: base, ReadHeaderTimeout: shutdownGrace}
+	s.metricsPort.listener, s.metricsPort.serve = public, func(l net.Listener) { all.serve(server, l) }
+	all.start(&http.Server{Handler: s.settings.afterChanges(s.localHandler()), BaseContext: base, ReadHeaderTimeout: shutdownGrace}, local)
+	all.start(server, public)
 	if s.isMember() {
 		if err := s.servePeers(ctx, all); err != nil {
 			all.close()
@@ -55,8 +58,12 @@ func (s *Supervisor) serve(ctx context.Context) (*servers, error) {
 
 func (a *servers) start(server *http.Server, l net.Listener) {
 	a.list = append(a.list, server)
+	a.serve(server, l)
+}
+
+func (a *servers) serve(server *http.Server, l net.Listener) {
 	a.wg.Go(func() {
-		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
 			a.log(err)
 		}
 	})
@@ -93,9 +100,11 @@ func (s *Supervisor) localHandler() http.Handler {
 	mux.HandleFunc("POST "+localapi.PathCSIFiles, s.csi.handleCSIFiles)
 	mux.HandleFunc("GET "+localapi.PathKeys, s.handleKeys)
 	mux.HandleFunc("POST "+localapi.PathKeys, s.handleKeysExported)
+	machineapi.MoveMetrics.Handle(mux, s.moveMetrics)
 	if s.isClient() {
 		return mux
 	}
+	machineapi.ConfirmSaved.Handle(mux, s.confirmSaved)
 	s.registerClients(mux)
 	s.registerMachines(mux)
 	s.protection.Register(mux)

@@ -72,9 +72,11 @@ func (s *Supervisor) assemble() {
 	}
 	upkeep := newUpkeep(log, s.isMember())
 	s.observer.upkeep, s.member.Upkeep = upkeep, upkeep
-	s.sharing = &mounts.Shared{Machine: mounts.Machine{Name: s.state.Member, Dir: s.dir, Connect: s.access.connect}}
+	s.sharing = &mounts.Shared{Machine: mounts.Machine{Name: s.state.Member, Dir: s.dir, AttachDir: s.attachDir(), Connect: s.access.connect}}
+	s.settings = newSettingsSync(s.installation, s.access, s.life)
 	s.notifier, s.protection, s.shares = s.newNotifier(), s.newProtection(), s.newShares()
-	s.startup.awaitShares = s.shares.Await
+	s.startup.awaitShares, s.startup.restoreSettings = s.shares.Await, s.settings.restore
+	s.observer.restartDaemons = s.follower.restartDaemons
 
 	s.s3 = gateway.New(gateway.Config{
 		Ceph: s.config, CADir: s.coordinatorDir(caDir), Children: s.children, Runner: s.tools.Runner, Log: log,

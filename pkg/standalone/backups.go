@@ -36,6 +36,7 @@ func (s *Supervisor) newProtection() *protect.Service {
 		DataDir: s.dir, FSID: s.state.FSID, Machine: s.state.NodeName, Connect: s.access.connect, IsOwnS3: s.isOwnS3,
 		RequireFormat: s.requireFormat(func(r members.Report) int { return r.BackupFormat }),
 		DescribeShare: func(ctx context.Context, id string) (*share.Description, error) { return s.shares.Describe(ctx, id) },
+		HasMachine:    s.hasMachine,
 		Ready:         func() bool { return s.state.CSI && s.life.isUp() },
 		Command:       facts{dir: s.dir}.command, Runner: command.Child{}, Now: time.Now, Log: s.tools.Log,
 	})

@@ -37,18 +37,19 @@ const (
 // startup has the steps that start a machine, and what its earlier steps have found.
 type startup struct {
 	*installation
-	processes   *processes
-	life        *lifecycle
-	children    *child.Table
-	keys        *keyRenewal
-	access      *cephAccess
-	csi         *csiConfig
-	s3Host      *gatewayHost
-	inspector   *osdInspector
-	issuer      *issuer
-	follower    *rosterFollower
-	mounts      *mounts.Watch
-	awaitShares func(context.Context) (problems []string)
+	processes       *processes
+	life            *lifecycle
+	children        *child.Table
+	keys            *keyRenewal
+	access          *cephAccess
+	csi             *csiConfig
+	s3Host          *gatewayHost
+	inspector       *osdInspector
+	issuer          *issuer
+	follower        *rosterFollower
+	mounts          *mounts.Watch
+	restoreSettings func(context.Context) error
+	awaitShares     func(context.Context) (problems []string)
 
 	bootedAfter map[string]int // the map's epoch before this process started each OSD
 	oldMgr      uint64         // the ID of the active manager before this process started one; 0: none
@@ -99,6 +100,9 @@ func (s *startup) steps() []step {
 		// Write these files even if the CSI services are disabled, because they may run elsewhere, such as in Kubernetes.
 		{name: "CSI files", check: neverDone, do: s.csi.writeCSIFiles},
 	}...)
+	if s.state.Rescue.Stage == rescueStarting {
+		list = append(list, step{name: "settings", check: neverDone, do: s.restoreSettings})
+	}
 	if s.state.CSI {
 		list = append(list, step{name: "CSI services", check: neverDone, do: s.processes.startCSI, verify: s.processes.awaitCSI},
 			step{name: "mounts", check: neverDone, do: s.mountVolumes})

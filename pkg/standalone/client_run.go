@@ -90,11 +90,12 @@ func (cc *csiConfig) updateMonitors(ctx context.Context) error {
 
 var v1Address = regexp.MustCompile(`,v1:[^,]*\d`)
 
+func lacksV1(osd osdEntry) bool { return !strings.Contains(osd.Addresses.String(), "v1:") }
+
 // usableMonitors drops the monitors' v1 addresses if an OSD does not offer that protocol, as after `holdfast network encrypt`. A kernel
 // that gets such an address uses v1 for the OSDs too.
 func usableMonitors(monitors []string, osds osdMap) (list []string) {
-	lacksV1 := func(osd osdEntry) bool { return isUp(osd) && !strings.Contains(osd.Addresses.String(), "v1:") }
-	if !slices.ContainsFunc(osds.OSDs, lacksV1) {
+	if !slices.ContainsFunc(osds.OSDs, func(osd osdEntry) bool { return isUp(osd) && lacksV1(osd) }) {
 		return monitors
 	}
 	for _, m := range monitors {

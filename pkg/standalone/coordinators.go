@@ -157,7 +157,7 @@ func (s *Supervisor) renew(ctx context.Context) {
 		if err := s.s3.Renew(ctx); err != nil && ctx.Err() == nil {
 			s.tools.Log.Error("could not renew the S3 certificate", obs.KeyError, err)
 		}
-		for _, store := range []*certs.Store{s.issuer.metricsCert, s.member.Cert} {
+		for _, store := range []*certs.Store{s.issuer.metricsCert.Load(), s.member.Cert} {
 			if store == nil {
 				continue
 			}

@@ -5,23 +5,17 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
-	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -36,7 +30,7 @@ func (s *Supervisor) handleDown(w http.ResponseWriter, r *http.Request) {
 	}
 	send := sender(w)
 	warnings, err := s.processes.checkStrayFiles(request)
-	sendWarnings(send, warnings)
+	sendWarnings(send, append(warnings, s.attachments.unitWarnings(r.Context())...))
 	if err == nil {
 		err = s.checkMountsForStop(r.Context(), request)
 	}
@@ -163,19 +157,4 @@ func (ps *processes) stopOrder() [][]program {
 		order = append(order, byKind[kind])
 	}
 	return slices.DeleteFunc(order, func(g []program) bool { return len(g) == 0 })
-}
-
-// listenError explains why the --listen address is unavailable.
-func (s *Supervisor) listenError(err error) error {
-	if errors.Is(err, unix.EADDRINUSE) {
-		_, port, _ := net.SplitHostPort(s.state.Listen)
-		n, _ := strconv.Atoi(port)
-		return fault.New(fault.Busy, "--listen %s is in use%s: choose another address with --listen 127.0.0.1:PORT", s.state.Listen,
-			listen.Holder(n))
-	}
-	if errors.Is(err, unix.EADDRNOTAVAIL) {
-		return fault.New(fault.Precondition,
-			"--listen %s is not an address of this machine: add that address, or choose another one with --listen IP:PORT", s.state.Listen)
-	}
-	return fmt.Errorf("listen on %s: %w", s.state.Listen, err)
 }

@@ -16,8 +16,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
-// unexported counts the encrypted volumes and OSDs whose keys are not in the last export.
-type unexported struct{ volumes, osds int }
+// unexported counts the encrypted volumes, encrypted OSDs and backup targets whose keys are not in the last export.
+type unexported struct {
+	volumes, osds, targets int
+	unconfirmed            string // see secretsToSave
+}
 
 // exportWatch caches the number of unexported keys. Counting lists all volumes, so the result is reused (see wait.RecountPause).
 type exportWatch struct {
@@ -65,8 +68,19 @@ func (s *Supervisor) countUnexported(ctx context.Context) (count unexported, rea
 	if err != nil {
 		return count, 0, err
 	}
-	record, _ := os.ReadFile(exportedPath(s.dir)) // without this file, nothing counts as exported
-	exported := func(secret []byte) bool { return strings.Contains(string(record), fingerprint(secret)) }
+	saved, err := s.access.readSaved(ctx)
+	if err != nil {
+		return count, 0, err
+	}
+	record, _ := os.ReadFile(exportedPath(s.dir)) // it is missing unless this machine has exported the keys
+	exported := func(secret []byte) bool {
+		return strings.Contains(string(record)+saved[exportedKey], fingerprint(secret))
+	}
+	if targets, _ := s.protection.Targets(); keys.SettingsKey == "" || !exported([]byte(keys.SettingsKey)) { // a check reports the error
+		count.targets = len(targets)
+	}
+	_, unconfirmed, _ := s.secretsToSave(saved)
+	count.unconfirmed = strings.Join(unconfirmed, ", ")
 	for _, key := range keys.OSDs {
 		if !exported([]byte(key)) {
 			count.osds++
@@ -98,14 +112,19 @@ func (s *Supervisor) countUnexported(ctx context.Context) (count unexported, rea
 
 // exportChecks returns a reminder to export the keys. The reminder does not change the cluster's health.
 func (f facts) exportChecks() []localapi.Check {
-	if f.unexported == (unexported{}) {
-		return nil
+	var losses []string
+	if u := f.unexported; u.volumes+u.osds > 0 {
+		losses = append(losses, fmt.Sprintf("encrypted data (volumes and snapshots: %d, OSDs: %d)", u.volumes, u.osds))
 	}
-	return []localapi.Check{{
+	if f.unexported.targets > 0 {
+		losses = append(losses, "the backup targets with their passwords")
+	}
+	if len(losses) == 0 {
+		return f.savedChecks()
+	}
+	return append([]localapi.Check{{
 		Code: string(codes.KeysNotExported), Severity: localapi.SeverityInfo,
-		Message: fmt.Sprintf("encrypted data will be lost if the data directory is lost, because its keys have not been exported (volumes and "+
-			"snapshots: %d, OSDs: %d)",
-			f.unexported.volumes, f.unexported.osds),
-		Action: fmt.Sprintf("run `%s`, and store the file on another machine", f.command("keys", "export", "FILE")),
-	}}
+		Message: "the keys have not been exported, so the loss of the data directory would take " + strings.Join(losses, " and "),
+		Action:  fmt.Sprintf("run `%s`, and store the file on another machine", f.command("keys", "export", "FILE")),
+	}}, f.savedChecks()...)
 }

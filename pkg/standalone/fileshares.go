@@ -37,6 +37,7 @@ type fileShares interface {
 	Register(mux *http.ServeMux)
 	ServePeers(mux *http.ServeMux)
 	Checks() []localapi.Check
+	Connections(ctx context.Context) []string
 	Volumes() []csiclient.Volume
 	Pause(ctx context.Context) error
 	Resume()

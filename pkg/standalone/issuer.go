@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
@@ -16,8 +17,8 @@ import (
 type issuer struct {
 	*installation
 
-	certifying  sync.Mutex   // serialises the writes of certificates
-	metricsCert *certs.Store // the metrics endpoint's certificate, if other machines can reach it
+	certifying  sync.Mutex                  // serialises the writes of certificates
+	metricsCert atomic.Pointer[certs.Store] // the metrics endpoint's certificate, if other machines can reach it
 }
 
 // certify creates the CA, and issues any certificate that is missing, is about to expire, or lacks a host name. The services load new
@@ -90,6 +91,6 @@ func (i *issuer) machineIdentity() (*certs.Store, error) {
 		return nil, err
 	}
 	store, err := certs.Open(i.coordinatorDir(agentDir))
-	i.metricsCert = store
+	i.metricsCert.Store(store)
 	return store, err
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/passphrase"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/settings"
 )
 
 // keyFile is a key export, with the methods that concern the data directory.
@@ -60,6 +61,11 @@ func storedKeys(dir, fsid string) (keyFile, error) {
 	if k.KMS, err = os.ReadFile(kmsPath(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return k, fmt.Errorf("read the KMS configuration: %w", err)
 	}
+	key, err := os.ReadFile(settings.KeyPath(dir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return k, fmt.Errorf("read the key of the settings: %w", err)
+	}
+	k.SettingsKey = string(key)
 	return k, nil
 }
 
@@ -69,6 +75,9 @@ func (k keyFile) fingerprints() []byte {
 	lines := []string{fingerprint(k.Passphrase), fingerprint(k.KMS)}
 	for _, uuid := range slices.Sorted(maps.Keys(k.OSDs)) {
 		lines = append(lines, fingerprint([]byte(k.OSDs[uuid])))
+	}
+	if k.SettingsKey != "" {
+		lines = append(lines, fingerprint([]byte(k.SettingsKey)))
 	}
 	return []byte(strings.Join(lines, "\n") + "\n")
 }
@@ -90,6 +99,9 @@ func (s *Supervisor) handleKeys(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), monTimeout)
 	defer cancel()
+	if !s.isClient() {
+		_ = s.settings.update(ctx) // a full cluster must export its other keys, and the loop reports the error
+	}
 	k, err := s.access.currentKeys(ctx)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -102,6 +114,9 @@ func (s *Supervisor) handleKeysExported(w http.ResponseWriter, r *http.Request) 
 	k, err := parseKeyFile(r.Body)
 	if err == nil {
 		err = k.recordExport(s.dir)
+	}
+	if err == nil && !s.isClient() {
+		err = s.access.setSaved(r.Context(), exportedKey, string(k.fingerprints()))
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)

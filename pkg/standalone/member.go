@@ -83,7 +83,7 @@ func (l *loader) loadMember(ctx context.Context, o Options) error {
 	if l.member.Cert, err = certs.Open(l.coordinatorDir(memberDir)); err != nil {
 		return err
 	}
-	if l.member.Cert.KeyHash() != l.self().Key {
+	if !l.self().HasKey(l.member.Cert.KeyHash()) {
 		return fault.New(fault.Precondition, "the key in %s is not the one with which this machine joined: restore that directory, or remove "+
 			"the machine (`holdfast nodes remove %s` on another one) and join again", l.coordinatorDir(memberDir), shell.Quote(l.state.Member))
 	}
@@ -101,6 +101,7 @@ func (l *loader) configureOwnMonitors() {
 // clusterConfig returns the configuration with the monitors of all machines.
 func (in *installation) clusterConfig() daemon.Config {
 	config := in.config
+	config.Encrypted = in.state.Encrypted
 	if in.isMember() {
 		config.Monitors, config.Encrypted = nil, in.roster().Ceph.Encrypted
 		for _, m := range in.roster().Ceph.Monitors {
@@ -115,7 +116,7 @@ func (in *installation) monitorAddresses() []string {
 	if in.isMember() {
 		return in.roster().Ceph.Endpoints()
 	}
-	return in.config.MonitorAddresses()
+	return in.clusterConfig().MonitorAddresses()
 }
 
 func (in *installation) hasAllMonitors() bool {

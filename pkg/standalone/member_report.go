@@ -92,7 +92,7 @@ func (m *ownMachine) Restart(ctx context.Context, refs []daemon.Ref) error {
 func (m *ownMachine) Describe(ctx context.Context, fresh bool) members.Report {
 	report := members.Report{
 		Paused: m.own.paused.Load(), HasActiveOSD: m.own.hasActiveOSD.Load(), BackupFormat: protect.NewestFormat,
-		ShareFormat: sharestore.NewestFormat, Programs: m.programs(ctx, fresh),
+		ShareFormat: sharestore.NewestFormat, StandsIn: true, Programs: m.programs(ctx, fresh),
 	}
 	if problems := m.own.problems.Load(); problems != nil {
 		report.Problems = *problems

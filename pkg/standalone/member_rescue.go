@@ -65,7 +65,11 @@ func (q *quorumRescue) rescueQuorum(ctx context.Context, request machineapi.Chan
 		}
 		plan, err = q.planCoordinatorRescue(ctx)
 		change.Warnings = []string{"the monitors work, but most coordinators are lost; volumes pause while the other monitors are replaced"}
-	} else {
+	}
+	if refusal := q.member.CheckNoneRefuses(ctx); refusal != nil {
+		return machineapi.Change{}, fmt.Errorf("nothing was changed, because a rescue would start a second cluster: %w", refusal)
+	}
+	if !quorum {
 		plan, err = q.planRescue(ctx, silent)
 	}
 	if err != nil {

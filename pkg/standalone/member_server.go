@@ -80,8 +80,11 @@ func (s *Supervisor) registerMachines(mux *http.ServeMux) {
 			peer.Fail(w, fault.New(fault.Precondition, "this cluster has only one machine: `holdfast invite` adds more"))
 		})
 		machineapi.Invitations.Handle(mux, invitationsOfOneMachine)
-		machineapi.Encrypt.Handle(mux, func(context.Context, machineapi.EncryptionRequest) (step machineapi.EncryptionStep, _ error) {
-			return step, fault.New(fault.Precondition, "this cluster has never invited a machine, and its traffic is not encrypted: run `%s` "+
+		machineapi.Encrypt.Handle(mux, func(_ context.Context, r machineapi.EncryptionRequest) (step machineapi.EncryptionStep, _ error) {
+			if s.state.Encrypted && !r.Off {
+				return machineapi.EncryptionStep{Encrypted: true, Done: true}, nil
+			}
+			return step, fault.New(fault.Precondition, "this cluster has never invited a machine, so its encryption cannot change: run `%s` "+
 				"once, even if only clients will use the network, and repeat this command", datadir.Command(s.dir, "invite", "--ttl", "1s"))
 		})
 		machineapi.Upgrade.Handle(mux, func(context.Context, machineapi.UpgradeRequest) (step machineapi.UpgradeStep, _ error) {

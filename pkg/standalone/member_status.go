@@ -38,6 +38,7 @@ func (s *Supervisor) machines(ctx context.Context, seen observation, failed erro
 		for _, ref := range append(members.DaemonsOf(r, m), members.OSDsOn(seen.Snapshot, m.Name)...) {
 			one.Roles = append(one.Roles, ref.Name())
 		}
+		one.Refusal = state.Refusal()
 		if state.IsUp() {
 			one.Ceph, one.Outdated = state.Report.Ceph, state.Report.Outdated
 			all.Work = append(all.Work, state.Report.Work...)
@@ -68,6 +69,8 @@ func machineState(m roster.Machine, state members.PeerState, runsDaemons bool) s
 		return localapi.MachineJoining
 	case m.Stage == roster.Removed:
 		return localapi.MachineRemoved
+	case state.Refusal() != "":
+		return localapi.MachineRefusing
 	case m.Paused() && (!state.IsUp() && !runsDaemons || state.IsUp() && state.Report.Paused):
 		return localapi.MachineMaintenance
 	case !state.IsUp() && state.Err != nil:
@@ -116,7 +119,7 @@ func summarize(all *localapi.Machines, r *roster.Roster, data cluster.HostTolera
 }
 
 func isAbsent(m localapi.Machine) bool {
-	return m.State == localapi.MachineDown || m.State == localapi.MachineMaintenance
+	return m.State == localapi.MachineDown || m.State == localapi.MachineRefusing || m.State == localapi.MachineMaintenance
 }
 
 // absentMachines returns the machines that are down or in maintenance.
@@ -174,6 +177,11 @@ func (f facts) memberChecks() (list []localapi.Check) {
 				Code: string(codes.MachineDown), Severity: localapi.HealthWarn, Action: f.machineDownAction(m.Name),
 				Message: fmt.Sprintf("machine %s (%s) does not respond", m.Name, m.Address),
 			})
+		case localapi.MachineRefusing:
+			list = append(list, localapi.Check{
+				Code: string(codes.MachineRefused), Severity: localapi.HealthWarn, Action: f.refusalAction(),
+				Message: fmt.Sprintf("machine %s (%s) %s", m.Name, m.Address, m.Refusal),
+			})
 		case localapi.MachineMaintenance:
 			list = append(list, localapi.Check{
 				Code: string(codes.MachineDown), Severity: localapi.HealthWarn, Message: "machine " + m.Name + " is in maintenance",
@@ -200,11 +208,21 @@ func (f facts) memberChecks() (list []localapi.Check) {
 	return append(list, check)
 }
 
+// refusalAction returns "" unless a machine refuses this one.
+func (f facts) refusalAction() string {
+	if i := slices.IndexFunc(f.machines.List, func(m localapi.Machine) bool { return m.State == localapi.MachineRefusing }); i >= 0 {
+		return f.machines.List[i].Name + " refuses this machine: " + members.RefusalAdvice
+	}
+	return ""
+}
+
 // machineDownAction returns the least dangerous step that helps while a machine does not respond.
 func (f facts) machineDownAction(name string) string {
 	start := fmt.Sprintf("start %s and run `holdfast up` there, or check its network", name)
 	resting := slices.IndexFunc(f.machines.List, func(m localapi.Machine) bool { return m.State == localapi.MachineMaintenance })
 	switch {
+	case f.err != nil && f.refusalAction() != "": // the cluster may be running without this machine
+		return f.refusalAction()
 	case resting >= 0:
 		other := f.machines.List[resting].Name
 		return fmt.Sprintf("end the maintenance of %s: start it if it is off, and run `%s`. Then %s",
@@ -247,6 +265,9 @@ func (f facts) memberAction(code codes.Code) string {
 		code == codes.DataUnavailable && (f.singleCopyHelps() || len(f.absentMachines()) > 0)
 	if f.machines == nil || !explained {
 		return ""
+	}
+	if action := f.refusalAction(); action != "" && code == codes.MonUnreachable {
+		return action
 	}
 	isDown := func(m localapi.Machine) bool { return m.State == localapi.MachineDown }
 	if i := slices.IndexFunc(f.machines.List, isDown); i >= 0 && f.lostAddress == "" {

@@ -172,8 +172,7 @@ func (s *startup) awaitQuorum(ctx context.Context) error {
 		}
 		if missing := s.missingForQuorum(ctx); len(missing) > 0 && s.state.Formed {
 			if deadline = time.Now().Add(monTimeout); !told {
-				s.life.notify(fmt.Sprintf("this machine has started, but the cluster cannot work until more machines are up (no response from %s). "+
-					"Startup then finishes automatically, and mounts the volumes", strings.Join(missing, ", ")))
+				s.life.notify(s.whyNoQuorum(ctx, missing))
 				s.life.publish(localapi.Event{State: localapi.EventReady})
 			}
 			told = true
@@ -185,6 +184,14 @@ func (s *startup) awaitQuorum(ctx context.Context) error {
 	}
 }
 
+func (s *startup) whyNoQuorum(ctx context.Context, missing []string) string {
+	if err := s.member.CheckNoneRefuses(ctx); err != nil {
+		return err.Error()
+	}
+	return fmt.Sprintf("this machine has started, but the cluster cannot work until more machines are up (no response from %s). "+
+		"Startup then finishes automatically, and mounts the volumes", strings.Join(missing, ", "))
+}
+
 func (s *startup) isAnnounced(context.Context) (bool, error) {
 	listed := s.roster().Machine(s.state.Member)
 	return listed != nil && listed.Stage != roster.Joining && listed.Address == s.state.Address, nil
@@ -194,7 +201,7 @@ func (s *startup) isAnnounced(context.Context) (bool, error) {
 func (s *startup) announce(ctx context.Context) error {
 	action := fmt.Sprintf("machine %s is at %s", s.state.Member, s.state.Address)
 	return s.member.ChangeMachine(ctx, s.state.Member, action, func(_ *roster.Roster, m *roster.Machine) error {
-		if m.Key != s.member.Cert.KeyHash() {
+		if !m.HasKey(s.member.Cert.KeyHash()) {
 			return errors.Join(s.recordRemoval(), members.RemovedError(s.dir)) // a later join has taken the name
 		}
 		if m.Address = s.state.Address; m.Stage == roster.Joining {
@@ -282,7 +289,19 @@ func (s *startup) ensureMemberUsers(ctx context.Context) error {
 func (s *startup) awaitMemberHealth(ctx context.Context) error {
 	_ = wait.Within(ctx, healthTimeout/2, "", "", func(ctx context.Context) (bool, error) { // the status reports the result
 		r, err := s.access.cephReport(ctx)
-		return err == nil && (r.serving() && r.mdsActive() || len(s.member.SilentMachines(ctx)) > 0), err
+		return err == nil && (r.serving() && s.hasLiveMDS(ctx) || len(s.member.SilentMachines(ctx)) > 0), err
 	})
 	return ctx.Err()
+}
+
+// hasLiveMDS asks this machine's own MDS, because after a power cut the map shows its predecessor as active.
+func (s *startup) hasLiveMDS(ctx context.Context) bool {
+	fs, err := s.mdsMap(ctx)
+	own := s.self().MetadataServer()
+	for key, server := range fs.MDSMap.Info {
+		if server.Name == own.ID && !cephd.IsMDSActive(ctx, s.paths, own) {
+			delete(fs.MDSMap.Info, key)
+		}
+	}
+	return err == nil && fs.Active() > 0
 }

@@ -4,17 +4,21 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/bench"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -64,6 +68,17 @@ func (a *attachments) checkMounts(request localapi.DownRequest) error {
 		strings.Join(u.Visible(), "\n  "), later)
 }
 
+func (a *attachments) unitWarnings(ctx context.Context) (warnings []string) {
+	ctx, cancel := context.WithTimeout(ctx, statusPollTimeout)
+	defer cancel()
+	u, _ := a.mountHost().Usage() // checkMounts reports the error
+	for _, unit := range a.mountHost().UnorderedUnits(ctx, u) {
+		warnings = append(warnings, fmt.Sprintf("%s uses a volume, but may start before it is mounted and stop after it is gone: run "+
+			"`systemctl edit %s`, and add After=holdfast.service below [Unit]", unit, shell.Quote(unit)))
+	}
+	return warnings
+}
+
 // release unmounts and detaches all volumes.
 func (a *attachments) release(ctx context.Context, request localapi.DownRequest) error {
 	err := a.mountHost().Release(ctx, request.Force)
@@ -100,6 +115,24 @@ func (s *Supervisor) watchMounts(ctx context.Context) {
 	default:
 		s.mounts.Run(ctx, cluster, nil)
 	}
+}
+
+// watchFuseClients applies mounts.DurableReplies to the ceph-fuse of other machines, such as clients and nodes of Kubernetes.
+func (s *Supervisor) watchFuseClients(ctx context.Context) {
+	wait.Repeat(ctx, 10*time.Second, func() error {
+		server := mdsRef()
+		if s.isMember() {
+			server = s.self().MetadataServer()
+		}
+		ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+		defer cancel()
+		return s.sharing.Replies.EnsureFor(ctx, s.access.connect, func() (bool, error) {
+			hosts, _ := cephd.FuseClients(ctx, s.paths, server) // only an active MDS has sessions
+			return slices.ContainsFunc(hosts, isAddressLost), nil
+		})
+	}, func(err error) {
+		s.tools.Log.Warn("could not configure the MDS for ceph-fuse; will retry", obs.KeyError, err)
+	})
 }
 
 // removeBenchVolumes removes the volume of each `holdfast bench` that was killed, until ctx is done.

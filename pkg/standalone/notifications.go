@@ -16,11 +16,7 @@ import (
 const quietStart = 5 * time.Minute
 
 func (s *Supervisor) newNotifier() *notify.Notifier {
-	site := notify.Site{Name: notify.MachineName(), Command: facts{dir: s.dir}.command}
-	return notify.New(notify.Config{
-		Site: site, Store: notify.Directory{DataDir: s.dir, Site: site}, Log: s.tools.Log,
-		Observe: s.notifySources,
-	})
+	return notify.New(notify.Config{Site: s.settings.targets.Site, Store: s.settings.targets, Log: s.tools.Log, Observe: s.notifySources})
 }
 
 // notifySources reads the checks and plans of the supervisor, the agents and the coordinators, except during an ordinary start or stop.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
@@ -49,6 +50,9 @@ type observer struct {
 	inspector   *osdInspector
 	attachments *attachments
 
+	restartDaemons func(context.Context, []daemon.Ref) error
+
+	moved    time.Time // when releaseKeptAddress last changed a monitor; used only by run
 	ceph     cluster.Observer
 	admitted []string     // the RBD pools at the last update of the CSI users' caps; used only by run
 	modules  moduleWatch  // used only by run
@@ -180,6 +184,9 @@ func (ob *observer) collect(ctx context.Context) (seen observation, err error) {
 		observe = cluster.ObserveMonitors
 	}
 	if seen.Snapshot, err = observe(ctx, c); err != nil {
+		if ob.isClient() { // an open connection whose key was replaced only times out, but a new one is refused
+			c.Renew()
+		}
 		return seen, err
 	}
 	if seen.Copies.Err != nil {

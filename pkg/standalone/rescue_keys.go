@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/passphrase"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/settings"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -63,6 +64,7 @@ func (r *rescuer) readOSDKeys(ctx context.Context) {
 func (r *rescuer) providesKeys() bool {
 	kept, _ := os.ReadFile(exportedKMSPath(r.DataDir)) // most clusters do not have this file
 	return r.providesPassphrase() ||
+		r.given.SettingsKey != "" && r.given.SettingsKey != r.stored.SettingsKey && !r.given.isRecorded(r.DataDir) ||
 		len(r.given.KMS) > 0 && !bytes.Equal(r.given.KMS, r.stored.KMS) && !bytes.Equal(r.given.KMS, kept) ||
 		slices.ContainsFunc(r.members(), func(m cephadmin.OSD) bool { return r.given.OSDs[m.UUID] != "" && r.stored.OSDs[m.UUID] == "" })
 }
@@ -121,6 +123,7 @@ func (r *rescuer) restoreKeys(context.Context) error {
 		{passphrase.OldPath(r.DataDir), old}, // write this file first: it may hold the current passphrase
 		{passphrase.Path(r.DataDir), current},
 		{kms, r.given.KMS},
+		{settings.RescuedKeyPath(r.DataDir), []byte(r.given.SettingsKey)},
 	}); err != nil {
 		return err
 	}

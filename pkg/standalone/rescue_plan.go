@@ -188,6 +188,7 @@ func (r *rescuer) stateFromMap() (*State, error) {
 	s.FSID, s.NodeName, s.OSDs = r.fsid, cmp.Or(hostOf(r.tree, members[i].ID), s.NodeName), nil
 	for _, m := range members {
 		s.OSDs = append(s.OSDs, r.osdState(m))
+		s.Encrypted = s.Encrypted || len(m.Addresses.List) > 0 && lacksV1(m)
 	}
 	return s, nil
 }

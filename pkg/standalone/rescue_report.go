@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/settings"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -39,7 +40,11 @@ func (r *rescuer) report() localapi.Rescue {
 		report.Pools = append(report.Pools, p.Name)
 	}
 	report.Warnings = append(report.Warnings, r.warnings(report.OSDs)...)
-	report.Lost = append(report.Lost, r.losses()...)
+	if r.rebuild {
+		has := settings.Situation{HasKey: r.given.SettingsKey+r.stored.SettingsKey != "", HasDirectory: r.state.Rescue.SetAside != ""}
+		kept, lost := has.Outcome()
+		report.Kept, report.Lost = kept, append(lost, r.furtherLosses()...)
+	}
 	approved := []string{r.fsid, strconv.Itoa(r.osdMap.Epoch), strconv.FormatBool(r.rebuild)}
 	for _, o := range report.OSDs {
 		approved = append(approved, o.UUID, o.State)
@@ -116,17 +121,8 @@ func (r *rescuer) warnings(osds []localapi.RescuedOSD) (list []string) {
 	return list
 }
 
-// losses lists the settings that are lost because only the monitors or the data directory stored them.
-func (r *rescuer) losses() (list []string) {
-	if !r.rebuild {
-		return nil
-	}
-	list = []string{
-		"settings made with `ceph config` and `ceph fs set`, values in `ceph config-key`, and the list of enabled manager modules are lost",
-		"backup targets are lost, so no backup runs: add each again with `holdfast backup target add NAME LOCATION --password-file FILE`",
-		"Ceph users that you created and capabilities that you added are lost",
-		"the coordinators' plans, policies and history are lost: if you have a backup, restore it with `holdfast coordinator restore`",
-	}
+// furtherLosses lists what only some clusters lose with their monitors.
+func (r *rescuer) furtherLosses() (list []string) {
 	if slices.ContainsFunc(r.osdMap.Pools, func(p cephadmin.Pool) bool {
 		return p.Applications["cephfs"]["metadata"] != "" && p.Name != daemon.PoolMeta
 	}) {
@@ -135,17 +131,8 @@ func (r *rescuer) losses() (list []string) {
 	}
 	s3 := cmp.Or(r.state.S3, &GatewayState{Off: true})
 	if r.state.Rescue.SetAside != "" {
-		return append(list, "changes to mounts, keys, notification targets, certificates and the flags of `holdfast up` are lost if they are "+
-			"newer than this copy of the data directory")
+		return list
 	}
-	list = append(list,
-		"the keys of Ceph users and the CA are replaced: give Kubernetes and other clients the new csi/kubernetes.yaml, ceph.conf and "+
-			"certificates",
-		"the mount points of volumes are lost: run `holdfast volume mount` again",
-		"notification targets and heartbeats are lost, so no notifications are sent: run `holdfast notify add` again",
-		"the web page's settings, logins, events and certificate are lost: run `holdfast ui` again",
-		fmt.Sprintf("the flags of `holdfast up` are reset: the rescued cluster has one "+
-			"monitor, at %s", r.state.config(r.DataDir).MonitorAddresses()[0]))
 	if !s3.Off {
 		list = append(list, fmt.Sprintf("the address and certificate of the S3 gateway are reset: it listens on %s until you run `holdfast up "+
 			"--s3-listen`", s3.Listen))

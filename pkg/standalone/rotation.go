@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/rotation"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/settings"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -26,7 +27,7 @@ import (
 func (in *installation) secretFiles() rotation.Files {
 	f := rotation.Files{Dir: in.dir, CA: in.coordinatorDir(caDir), CoordinatorKey: in.coordinatorKey()}
 	if in.isMember() {
-		f.Member = in.coordinatorDir(memberDir)
+		f.Member, f.ListedKey = in.coordinatorDir(memberDir), in.self().NextKey
 	}
 	return f
 }
@@ -34,7 +35,7 @@ func (in *installation) secretFiles() rotation.Files {
 func (s *Supervisor) newRotator() *rotation.Rotator {
 	host := &rotationHost{
 		installation: s.installation, life: s.life, processes: s.processes, attachments: s.attachments, access: s.access, s3: s.s3,
-		protection: s.protection, mounts: s.mounts, shares: s.shares,
+		protection: s.protection, mounts: s.mounts, shares: s.shares, settings: s.settings.copy,
 	}
 	r := &rotation.Rotator{
 		Files: s.secretFiles(), Name: s.state.NodeName, Address: s.state.Address, FSID: s.state.FSID, Machine: host, Ceph: host, Log: s.tools.Log,
@@ -76,6 +77,7 @@ type rotationHost struct {
 	protection  protection
 	mounts      *mounts.Watch
 	shares      fileShares
+	settings    *settings.Copy
 }
 
 func (h *rotationHost) IsUp() bool { return h.life.isUp() }
@@ -88,6 +90,15 @@ func (h *rotationHost) MissingMounts() (list []string) {
 	}
 	return list
 }
+
+func (h *rotationHost) MissingShares() (list []string) {
+	for _, check := range h.shares.Checks() {
+		list = append(list, check.Message)
+	}
+	return list
+}
+
+func (h *rotationHost) ShareClients(ctx context.Context) []string { return h.shares.Connections(ctx) }
 
 func (h *rotationHost) Restart() {
 	if !h.life.isStopping() { // the next `up` continues
@@ -144,7 +155,7 @@ func (h *rotationHost) AcceptsAdminKey(ctx context.Context, key storage.Secret) 
 	return err == nil
 }
 
-func (h *rotationHost) ReplaceS3Administrator(ctx context.Context) error {
+func (h *rotationHost) ReplaceServiceKeys(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, monTimeout)
 	defer cancel()
 	c, err := h.access.connect(ctx)
@@ -158,5 +169,5 @@ func (h *rotationHost) ReplaceS3Administrator(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("replace the key of the S3 administrator: %w", err)
 	}
-	return nil
+	return h.settings.ReplaceKey(ctx)
 }

@@ -15,8 +15,10 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/floating"
@@ -136,6 +138,7 @@ func (s *State) firstRoster(key string, supervisorPort int) *roster.Roster {
 		Format: roster.Format, Version: roster.Version{Revision: 1}, Ceph: cephd.Cluster{FSID: s.FSID, Formed: true},
 		Machines: []roster.Machine{me}, Managers: []string{me.Name}, MetadataServers: []string{me.Name},
 	}
+	r.SetEncrypted(s.Encrypted)
 	for _, m := range s.Mons {
 		r.Ceph.Monitors = append(r.Ceph.Monitors, cephd.Monitor{ID: m.ID, Node: me.Name, Address: me.Address, V2: m.V2, V1: m.V1})
 		r.Ceph.Last = m.ID
@@ -188,6 +191,21 @@ func (k KeptAddress) isNeededBy(attachers []process.Process) bool {
 	return slices.ContainsFunc(attachers, func(p process.Process) bool { return p.Age() > time.Since(k.Since)-time.Second })
 }
 
+// dropLoopback returns true once the monitor has only its current address, and is in the quorum with it. With Ceph 16, a monitor can stay
+// out after `mon set-addrs`. It is then restarted. If that does not help either, the leader replaces it like any failed monitor.
+func (ob *observer) dropLoopback(ctx context.Context, c cephadmin.Conn, m cephd.Monitor) (bool, error) {
+	ref := m.Daemon().Ref
+	if !ob.moved.IsZero() && time.Since(ob.moved) > monTimeout && cephd.Ready(ctx, ob.paths, ref) != nil {
+		ob.moved = time.Time{}
+		return false, ob.restartDaemons(ctx, []daemon.Ref{ref})
+	}
+	isChanged, err := cluster.EnsureMonitorAddresses(ctx, c, m.ID, ob.config.Addresses(m.Daemon()))
+	if isChanged {
+		ob.moved = time.Now()
+	}
+	return err == nil && !isChanged, err
+}
+
 // releaseKeptAddress stops the monitors from listening on loopback, once the last attacher that knew only that address has exited.
 func (ob *observer) releaseKeptAddress(ctx context.Context) error {
 	ob.mu.Lock()
@@ -207,7 +225,7 @@ func (ob *observer) releaseKeptAddress(ctx context.Context) error {
 		return err
 	}
 	for _, m := range ob.roster().MonitorsOn(ob.self()) {
-		if err := cluster.EnsureMonitorAddresses(ctx, c, m.ID, ob.config.Addresses(m.Daemon())); err != nil {
+		if isDone, err := ob.dropLoopback(ctx, c, m); !isDone {
 			return err
 		}
 	}

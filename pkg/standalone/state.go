@@ -38,6 +38,9 @@ type State struct {
 	Moving          bool        `json:"moving,omitempty"` // the monitors' stores may still have a former address
 	Kept            KeptAddress `json:"kept_address,omitzero"`
 
+	// Encrypted is set if the network was encrypted before a rescue left one machine. A member has the setting in its roster.
+	Encrypted bool `json:"encrypted,omitempty"`
+
 	replaced bool // the file has the state for the next supervisor, and must not be written again
 }
 

@@ -39,7 +39,7 @@ func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration)
 	st := &localapi.Status{
 		FSID: s.state.FSID, DataDir: s.dir, CephConf: s.paths.Conf(),
 		CSI:        localapi.CSI{RBDSocket: s.rbdSocket(), CephFSSocket: s.cephfsSocket(), Dir: s.csiDir()},
-		MetricsURL: localapi.MetricsURL(s.state.Listen),
+		MetricsURL: localapi.MetricsURL(s.metricsAddress()),
 		ObservedAt: seen.At, AgeSeconds: time.Since(seen.At).Seconds(), Volumes: volumes,
 		Checks: []localapi.Check{}, Pools: []localapi.Pool{}, OSDs: localapi.OSDs{List: []localapi.OSD{}},
 	}
@@ -86,7 +86,7 @@ func (s *Supervisor) readMachine(ctx context.Context, f *facts) {
 	}
 	if s.isMember() {
 		f.holds, f.cached = s.history().Holds(), s.sharing.PageCache.Notes()
-		f.network = s.network.Checks()
+		f.network, f.unfinalized = s.network.Checks(), s.member.UpgradeChecks()
 	} else if !s.isClient() {
 		f.outdated = s.processes.outdated()
 	}

@@ -52,6 +52,7 @@ type Supervisor struct {
 	notifier    *notify.Notifier
 	protection  protection
 	shares      fileShares
+	settings    *settingsSync
 	rotator     *rotation.Rotator
 
 	// Only a member uses these parts.
@@ -61,13 +62,14 @@ type Supervisor struct {
 	rescue   *quorumRescue
 	network  *members.Encryption
 
-	probe     cluster.WriteProbe
-	probing   *keylock.Locks // one probe at a time
-	exports   exportWatch
-	locked    lockedWatch
-	hangs     hangWatch
-	caches    *cacheWatch
-	clientsMu sync.Mutex // serialises the requests about the cluster's clients
+	probe       cluster.WriteProbe
+	probing     *keylock.Locks // one probe at a time
+	exports     exportWatch
+	locked      lockedWatch
+	hangs       hangWatch
+	metricsPort metricsPort
+	caches      *cacheWatch
+	clientsMu   sync.Mutex // serialises the requests about the cluster's clients
 }
 
 // Open runs the preflight checks, locks the directory, and loads or creates the cluster's state. It returns fault.Busy if a supervisor
@@ -189,7 +191,7 @@ func (s *Supervisor) loops() []func(context.Context) {
 	} else { // among members, the leader does the repairs
 		list = append(list, s.observer.repair)
 	}
-	list = append(list, s.caches.run, s.removeBenchVolumes, s.rotator.Run, s.shares.Run)
+	list = append(list, s.caches.run, s.removeBenchVolumes, s.rotator.Run, s.shares.Run, s.settings.run, s.watchFuseClients)
 	return append(list, s.renew, s.s3.Run, s.ui.Run, s.watchHangs, s.watchCertificates, s.protection.Run, s.watchLockedVolumes)
 }
 

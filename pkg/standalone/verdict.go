@@ -49,6 +49,7 @@ type facts struct {
 	hung         []localapi.Check
 	rotation     []localapi.Check
 	network      []localapi.Check
+	unfinalized  []localapi.Check
 	backups      []localapi.Check
 	shares       []localapi.Check
 	unexported   unexported
@@ -88,7 +89,7 @@ func (f facts) machineChecks() (list []localapi.Check) {
 	} else if f.state == localapi.StateStarting && f.client == nil && !f.observed.At.IsZero() && len(f.observed.OSDMap.Pools) == 0 {
 		add(codes.DataUnknown, localapi.HealthWarn, "wait until the startup has finished", "the cluster has no pools for a test write yet")
 	}
-	list = slices.Concat(list, f.memberChecks(), f.upgradeChecks(), f.deadDiskChecks(), f.holdChecks(), f.filesystemChecks())
+	list = slices.Concat(list, f.memberChecks(), f.upgradeChecks(), f.unfinalized, f.deadDiskChecks(), f.holdChecks(), f.filesystemChecks())
 	for _, d := range f.daemons {
 		switch {
 		case f.hasDeadDisk(d.Name): // the restarts are only a consequence of the dead disk

@@ -1,0 +1,154 @@
+package standalone
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/protect"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/settings"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/shares"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
+)
+
+const (
+	settingsInterval = 30 * time.Second
+	settingsTimeout  = 15 * time.Second
+)
+
+// settingsSync lets the settings survive this machine: it exchanges the notification targets with the monitors, and keeps the copy on the
+// OSDs current.
+type settingsSync struct {
+	*installation
+	access *cephAccess
+	life   *lifecycle
+
+	copy    *settings.Copy
+	targets *notify.Shared
+	changed chan struct{}
+	mu      sync.Mutex // one update at a time
+}
+
+func newSettingsSync(in *installation, access *cephAccess, life *lifecycle) *settingsSync {
+	y := &settingsSync{installation: in, access: access, life: life, changed: make(chan struct{}, 1)}
+	y.copy = &settings.Copy{
+		Dir: in.dir, FSID: in.state.FSID, Connect: access.connect, Log: in.tools.Log,
+		Prefixes: []string{protect.TargetPrefix, shares.PasswordPrefix, notify.PublishedPrefix, savedPrefix},
+	}
+	site := notify.Site{Name: notify.MachineName(), Command: facts{dir: in.dir}.command}
+	y.targets = &notify.Shared{Directory: notify.Directory{DataDir: in.dir, Site: site}, Machine: in.state.NodeName, Down: y.downMembers}
+	if in.isMember() {
+		y.targets.Machine = in.state.Member
+	}
+	return y
+}
+
+// downMembers chooses the first member by name that is up to send the messages of those that are down.
+func (y *settingsSync) downMembers(ctx context.Context) (down []string, isChosen bool) {
+	if !y.isMember() {
+		return nil, false
+	}
+	isChosen = true
+	for _, m := range y.member.Others() {
+		if state := y.member.StateOf(ctx, m); !state.IsUp() && state.Err != nil {
+			down = append(down, m.Name)
+		} else if m.Name < y.state.Member && state.Report.StandsIn {
+			isChosen = false
+		}
+	}
+	return down, isChosen
+}
+
+func (in *installation) hasMachine(name string) bool {
+	if !in.isMember() {
+		return name == in.state.NodeName
+	}
+	m := in.roster().Machine(name)
+	return m != nil && m.Stage != roster.Removed
+}
+
+func (y *settingsSync) update(ctx context.Context) error {
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, settingsTimeout)
+	defer cancel()
+	c, err := y.access.connect(ctx)
+	if err != nil {
+		return err
+	}
+	// Only the leader is sure to know a machine that has just joined.
+	isGone := func(machine string) bool { return !y.hasMachine(machine) && (!y.isMember() || y.member.Leads()) }
+	return errors.Join(y.targets.Exchange(ctx, c, isGone), y.publishExport(ctx, c), y.copy.Update(ctx))
+}
+
+// publishExport tells the other members of an export that an earlier version has recorded only here.
+func (y *settingsSync) publishExport(ctx context.Context, c cephadmin.Conn) error {
+	record, missing := os.ReadFile(exportedPath(y.dir))
+	if missing != nil {
+		return nil //nolint:nilerr // nothing was exported
+	}
+	saved, err := cephadmin.ConfigKeyDump(ctx, c, savedPrefix)
+	if err != nil || saved[exportedKey] != "" {
+		return err
+	}
+	return y.access.setSaved(ctx, exportedKey, string(record))
+}
+
+// restore is the startup step after a rescue. If it fails, the loop tries again.
+func (y *settingsSync) restore(ctx context.Context) error {
+	given, _ := os.ReadFile(settings.RescuedKeyPath(y.dir))
+	err := y.update(ctx)
+	if err == nil {
+		err = y.update(ctx) // the monitors have the notification targets only now
+	}
+	if now, _ := os.ReadFile(settings.KeyPath(y.dir)); err != nil {
+		y.life.notify("the backup targets and other settings are not restored yet; this is retried: " + err.Error())
+	} else if len(given) > 0 && !slices.Equal(given, now) {
+		y.life.notify("the backup targets, the passwords of SMB users and the notification targets were NOT restored: the export is older " +
+			"than the last `holdfast keys rotate`, or their copy is damaged. Repeat the rescue with a newer export, or set them again")
+	}
+	return ctx.Err()
+}
+
+func (y *settingsSync) run(ctx context.Context) {
+	for pause, last := time.Second, ""; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-y.changed:
+		case <-time.After(pause):
+		}
+		if !y.life.isUp() {
+			continue
+		}
+		pause = settingsInterval
+		if err := y.update(ctx); err == nil {
+			last = ""
+		} else if ctx.Err() == nil && err.Error() != last {
+			last = err.Error()
+			y.tools.Log.Warn("could not copy the settings for a rescue; will retry", obs.KeyError, err)
+		}
+	}
+}
+
+// afterChanges starts an update after each call that may have changed a setting.
+func (y *settingsSync) afterChanges(next http.Handler) http.Handler {
+	paths := []string{"/v1/backup/", "/v1/shares/", "/v1/notify/", "/v1/keys"}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		next.ServeHTTP(w, r)
+		if slices.ContainsFunc(paths, func(prefix string) bool { return strings.HasPrefix(r.URL.Path, prefix) }) {
+			select {
+			case y.changed <- struct{}{}:
+			default:
+			}
+		}
+	})
+}
