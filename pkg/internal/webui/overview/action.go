@@ -85,6 +85,8 @@ type Result struct {
 	Started  bool     `json:"started,omitempty"`
 	Summary  string   `json:"summary,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
+	// Unconfirmed is set if nothing was done, because the user must first accept the Warnings. It is the Confirmation that does so.
+	Unconfirmed string `json:"unconfirmed,omitempty"`
 	// Password and Location belong to a new repository.
 	Password Secret `json:"password,omitempty"`
 	Location string `json:"location,omitempty"`

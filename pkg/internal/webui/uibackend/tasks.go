@@ -2,7 +2,9 @@ package uibackend
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"time"
@@ -18,6 +20,8 @@ type Task struct {
 	Title string
 	// Loss is set if the user must confirm the task.
 	Loss *overview.Loss
+	// Warnings must be accepted first. The acceptance applies to one Title.
+	Warnings []string
 	// IsJob makes the task run in the background, without a time limit.
 	IsJob bool
 	Run   func(ctx context.Context, progress func(string)) (overview.Result, error)
@@ -43,6 +47,9 @@ func (b *Backend) prepare(ctx context.Context, a overview.Action) (Task, error) 
 func (b *Backend) runTask(ctx context.Context, t Task, a overview.Action) (overview.Result, error) {
 	if t.Loss != nil && strings.TrimSpace(a.Confirmation) != strings.TrimSpace(t.Loss.Confirmation) {
 		return overview.Result{}, fault.New(fault.Denied, "you did not type %s: nothing was destroyed", t.Loss.Confirmation)
+	}
+	if accepted := fmt.Sprintf("%.8x", sha256.Sum256([]byte(t.Title))); len(t.Warnings) > 0 && a.Confirmation != accepted {
+		return overview.Result{Unconfirmed: accepted, Warnings: t.Warnings}, nil
 	}
 	if t.IsJob {
 		return overview.Result{Started: true}, b.startJob(ctx, t, a.User, a.Volume)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -65,7 +66,7 @@ func (m Machine) removeBackupTarget(ctx context.Context, a action) (task, error)
 	}, err
 }
 
-func (m Machine) setSchedule(_ context.Context, _ volumeops.Volumes, v csiclient.Volume, a action) (t task, err error) {
+func (m Machine) setSchedule(ctx context.Context, _ volumeops.Volumes, v csiclient.Volume, a action) (t task, err error) {
 	snapshots, snapshotsErr := retention.Parse(a.Schedule.Snapshots)
 	backups, backupsErr := retention.Parse(a.Schedule.Backups)
 	request := backupapi.ProtectRequest{Volume: v.ID, Snapshots: &snapshots, Backups: &backups, At: new(retention.TimeOfDay)}
@@ -80,7 +81,14 @@ func (m Machine) setSchedule(_ context.Context, _ volumeops.Volumes, v csiclient
 		_, err := backupapi.ProtectWithOptions.Call(ctx, m.supervisor(), request)
 		return result{}, err
 	}
-	return t, cmp.Or(snapshotsErr, backupsErr, err)
+	if err := cmp.Or(snapshotsErr, backupsErr, err); err != nil {
+		return t, err
+	}
+	rows, err := backupapi.ProtectWithOptions.Call(ctx, m.supervisor(), request.Preview())
+	if err == nil {
+		t.Warnings = backupapi.EarlyWarnings(*rows[0].Surplus, time.Now())
+	}
+	return t, err
 }
 
 func (m Machine) backUp(_ context.Context, _ volumeops.Volumes, v csiclient.Volume, a action) (task, error) {

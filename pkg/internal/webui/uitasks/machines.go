@@ -59,7 +59,12 @@ func (m Machine) maintain(_ context.Context, a action) (task, error) {
 			defer client.Close()
 			return machineapi.RecordMaintenance(ctx, client, a.Node, why)
 		}
-		return result{}, request.Run()
+		var r result
+		all, err := machineapi.List.Call(ctx, m.supervisor(), peer.None{})
+		if err == nil && a.Stop && machineapi.RestartWarning(all, a.Node) != "" {
+			r.Warnings = []string{machineapi.RestartWarning(all, a.Node)}
+		}
+		return r, request.Run()
 	}
 	return t, nil
 }

@@ -33,6 +33,9 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, v *view) {
 	case err == nil:
 		result, err = s.Backend.Act(ctx, action)
 	}
+	if err == nil && result.Unconfirmed != "" {
+		v.Question, err = result, errors.New(v.language.text("error.unconfirmed"))
+	}
 	v.state = s.feed.within(r.Context(), 0)
 	if err != nil {
 		s.Log.Warn("action failed", "verb", action.Verb, obs.KeyName, action.User, obs.KeyError, err)

@@ -54,6 +54,8 @@ type view struct {
 	Region        template.HTML
 	// Unconfirmed is the size to which a volume was not grown, because the user must confirm it first.
 	Unconfirmed storage.Bytes
+	// Question is the result of an action whose warnings the user must accept first.
+	Question overview.Result
 	// Outcome is the result of an action that has more to report than its notice.
 	Outcome overview.Result
 	// Details has the data of details.go, or Unread explains why it is missing.

@@ -59,6 +59,8 @@ func (v *view) backupState(p localapi.Protected) badge {
 		return badge{bad, "backup.failed"}
 	case p.Late:
 		return badge{careful, "backup.late"}
+	case p.CommandsLost:
+		return badge{careful, "code.HF-BACKUP-COMMANDS-LOST"}
 	case p.Emptied:
 		return badge{careful, "backup.empty"}
 	case slices.ContainsFunc(v.BackupTargets, func(t overview.BackupTarget) bool { return t.Name == p.Target && t.Local }):

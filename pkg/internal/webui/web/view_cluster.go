@@ -91,6 +91,7 @@ func (v *view) MachineBadge(state string) badge {
 	known, exists := map[string]badge{
 		localapi.MachineUp:          v.badge(fine, "machine.up"),
 		localapi.MachineDown:        v.badge(bad, "machine.down"),
+		localapi.MachineRefusing:    v.badge(bad, "machine.refusing"),
 		localapi.MachineStarting:    v.badge(careful, "machine.starting"),
 		localapi.MachineJoining:     v.badge(careful, "machine.joining"),
 		localapi.MachineWaiting:     v.badge(careful, "machine.waiting"),
