@@ -62,6 +62,10 @@ func emitProtected(cmd *cobra.Command, list []localapi.Protected) error {
 		if p.Options != nil {
 			notes = append(notes, "backups of "+p.Volume+": "+describeOptions(*p.Options))
 		}
+		if p.CommandsLost {
+			problems = append(problems, fmt.Sprintf("the backups of %s have lost their commands: set them with `%s volume protect %s --before "+
+				"COMMAND --after COMMAND`, or pass '' for both", p.Volume, self(cmd), shell.Quote(p.Volume)))
+		}
 		if note := appendOnlyNote(p.Target); p.AppendOnly && !slices.Contains(notes, note) {
 			notes = append(notes, note)
 		}
@@ -111,6 +115,7 @@ func protectedState(p localapi.Protected) string {
 	}
 	add(p.Error != "", "backup failed")
 	add(p.Late, "late")
+	add(p.CommandsLost, "commands lost")
 	add(p.Emptied, "no files")
 	add(p.TestError != "", "test failed")
 	add(p.SnapshotError != "", "snapshot failed")

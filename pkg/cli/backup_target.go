@@ -72,6 +72,9 @@ func backupTargetAdd() *cobra.Command {
 					printBackupSheet(w, added)
 				}
 			})
+			if o.Removable && !added.Removable {
+				added.Warnings = append(added.Warnings, "the supervisor has an older version, and has ignored --removable")
+			}
 			printTargetAdded(cmd, added)
 			return err
 		},
@@ -83,6 +86,7 @@ func backupTargetAdd() *cobra.Command {
 	flags.StringVar(&o.caFile, "cacert", "", "`FILE` with the certificate of the CA that has signed the server's certificate")
 	flags.StringArrayVar(&o.Access.Options, "option", nil,
 		"an extended option of restic, such as s3.storage-class=STANDARD_IA; can be repeated")
+	flags.BoolVar(&o.Removable, "removable", false, "the disk is not always connected: backups wait for it, and are late after 14 days")
 	flags.BoolVar(&o.ThisMachine, "this-machine", false, "only this machine can reach the target; always true for a directory")
 	addOutputFlag(cmd)
 	return cmd
@@ -211,6 +215,8 @@ func backupTargetList() *cobra.Command {
 					note = "incomplete: add it again"
 				case one.Local:
 					note = "stored in this cluster"
+				case one.Removable:
+					note = "removable"
 				case one.AppendOnly:
 					note = "append-only: nothing expires"
 				}

@@ -108,7 +108,11 @@ func readMembers(list []string) ([][2]string, error) {
 
 // issueCertificate writes a certificate for an identity into a directory.
 func issueCertificate(ca certs.Pair, id certs.Identity, dir string) error {
-	pair, err := ca.Issue(id, time.Now())
+	life := certs.Life
+	if id.Role == certs.Viewer {
+		life = certs.ViewerLife
+	}
+	pair, err := ca.IssueFor(id, time.Now(), life)
 	if err != nil {
 		return err
 	}
@@ -122,7 +126,7 @@ func issueCertificate(ca certs.Pair, id certs.Identity, dir string) error {
 func coordinatorCertificateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "certificate DIR", Short: "Create or renew the certificate of a process or a user",
-		Long:    "A running process uses the new certificate without a restart.",
+		Long:    "A running process uses the new certificate without a restart. It is valid for 90 days, and that of a viewer for five years.",
 		Args:    cobra.ExactArgs(1),
 		Example: "  holdfast coordinator certificate /etc/holdfast/certs --ca /root/holdfast/ca --role agent --name n1",
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -35,7 +35,7 @@ func findNAS(cmd *cobra.Command, m nas.Machine) (sets []*nas.Set, unread []error
 
 func disksMount() *cobra.Command {
 	var dir string
-	var dryRun bool
+	var dryRun, wait bool
 	cmd := &cobra.Command{
 		Use: "mount [NAS]", Short: "Mount the disks of a Synology, QNAP or mdadm NAS read-only, to copy their data",
 		Args: cobra.MaximumNArgs(1),
@@ -44,9 +44,14 @@ func disksMount() *cobra.Command {
 			"mounts the others, explains why, and fails.\n\n" +
 			"NAS is the ID or the host name that `holdfast disks list` shows. It is only needed if disks of more than one NAS are attached. " +
 			"The mounts last until `holdfast disks umount` or a reboot.",
-		Example: "  holdfast disks mount --dry-run\n  holdfast disks mount DiskStation --at /mnt/old",
+		Example: "  holdfast disks mount --wait\n  holdfast disks mount --dry-run\n  holdfast disks mount DiskStation --at /mnt/old",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m := nasMachine(disk.Config{})
+			if wait {
+				if err := awaitNAS(cmd, m); err != nil {
+					return err
+				}
+			}
 			sets, unread, err := findNAS(cmd, m)
 			if err != nil {
 				return err
@@ -63,8 +68,23 @@ func disksMount() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&dir, "at", "/mnt/nas", "directory below which the volumes are mounted")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the arrays and volumes")
+	cmd.Flags().BoolVar(&wait, "wait", false, "keep the system from starting arrays, and ask for the disks; use it before you attach them")
+	cmd.MarkFlagsMutuallyExclusive("wait", "dry-run")
 	addOutputFlag(cmd)
 	return cmd
+}
+
+// awaitNAS leaves the assembly suspended whatever happens, because the disks may be attached.
+func awaitNAS(cmd *cobra.Command, m nas.Machine) error {
+	if !isInteractive(cmd) {
+		return fault.New(fault.Invalid, "--wait asks for the disks, so it needs a terminal")
+	}
+	if err := m.SuspendAssembly(cmd.Context()); err != nil {
+		return err
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "The system starts no more arrays until `%s disks umount` or a reboot.\n", self(cmd))
+	prompt(cmd, "Attach all disks of the NAS, wait until they have spun up, and press Enter: ")
+	return cmp.Or(cmd.Context().Err(), m.AwaitDisks(cmd.Context()))
 }
 
 func mountNAS(cmd *cobra.Command, m nas.Machine, s *nas.Set, dir string, dryRun bool) error {
@@ -195,6 +215,11 @@ func disksUnmount() *cobra.Command {
 					continue
 				}
 				if err := m.Unmount(cmd.Context(), id); err != nil {
+					return err
+				}
+			}
+			if !dryRun && len(m.Started()) == 0 {
+				if err := m.ResumeAssembly(cmd.Context()); err != nil {
 					return err
 				}
 			}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
@@ -75,6 +77,9 @@ func runDown(cmd *cobra.Command, consent destroyConsent) error {
 	if request.Wipe && id.Client == "" {
 		warnOfBackupPasswords(cmd, dir)
 	}
+	if id.Client == "" {
+		warnOfClients(cmd, dir, id.Member, request.All)
+	}
 	if isDryRun(cmd) {
 		previewDown(cmd, subject, request.Wipe, all)
 		return nil
@@ -83,9 +88,6 @@ func runDown(cmd *cobra.Command, consent destroyConsent) error {
 		if err := confirmWipe(cmd, dir, consent, all); err != nil {
 			return err
 		}
-	}
-	if id.Client == "" && (id.Member == "" || request.All) {
-		warnOfClients(cmd, dir)
 	}
 	show := newProgress(cmd.ErrOrStderr())
 	err = stopCluster(cmd, dir, id, request, show.event)
@@ -137,10 +139,23 @@ func stopCluster(cmd *cobra.Command, dir string, id localapi.Identity, request l
 }
 
 // warnOfClients names the clients that are connected. It neither refuses nor waits long, because `down` also runs at shutdown.
-func warnOfClients(cmd *cobra.Command, dir string) {
+func warnOfClients(cmd *cobra.Command, dir, member string, all bool) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), 2*time.Second)
 	defer cancel()
-	clients, _ := listClients(ctx, dir)
+	stopsCluster := member == "" || all
+	var shares shareapi.Overview
+	var calls sync.WaitGroup
+	calls.Go(func() { shares, _ = shareapi.List.Call(ctx, unixhttp.NewClient(localapi.Socket(dir)), peer.None{}) })
+	var clients []localapi.ClientInfo
+	if stopsCluster {
+		clients, _ = listClients(ctx, dir)
+	}
+	calls.Wait()
+	if stopsCluster || shares.Machine == member {
+		for _, line := range shares.Connections() {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: these lose their connections and locks: %s\n", line)
+		}
+	}
 	for _, c := range clients {
 		if len(c.Machines) > 0 {
 			fmt.Fprintf(cmd.ErrOrStderr(), "warning: client %s is connected from %s: its volumes do not work while the cluster is down\n",

@@ -7,8 +7,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -31,7 +34,7 @@ func keysCommand() *cobra.Command {
 		Long: "The keys of encrypted volumes and encrypted OSDs are in --data-dir only. `holdfast rescue` needs a copy of them " +
 			"after that directory is lost.",
 	}
-	cmd.AddCommand(keysExportCommand(), clusterOnly(keysRotateCommand()))
+	cmd.AddCommand(keysExportCommand(), clusterOnly(keysConfirmCommand()), clusterOnly(keysRotateCommand()))
 	return cmd
 }
 
@@ -40,11 +43,11 @@ func keysExportCommand() *cobra.Command {
 	var overwrite bool
 	cmd := &cobra.Command{
 		Use:   "export FILE",
-		Short: "Write the passphrase of encrypted volumes and the keys of encrypted OSDs to a file",
+		Short: "Write the keys of encrypted volumes, encrypted OSDs and the cluster's settings to a file",
 		Long: "Store the file on another machine: `holdfast rescue --keys FILE` needs it if the system disk dies. The file is not " +
 			"encrypted, and has mode 0600. On a client, `holdfast client import --keys FILE` reads it. " +
-			"Anyone who has the file and the disks can read your data.\n\n" +
-			"Export again after you change the passphrase or add an encrypted OSD; `holdfast status` reminds you. The cluster must be up.\n\n" +
+			"Anyone who has the file and the disks can read your data and your backups.\n\n" +
+			"`holdfast status` reminds you when a new export is needed. The cluster must be up.\n\n" +
 			"An export never destroys a key. It refuses to replace a file whose passphrase a volume needs and the cluster lacks. " +
 			"If the file has other keys that the cluster lacks, it is first copied to FILE.1.",
 		Example: "  holdfast keys export /mnt/usb/holdfast.keys",
@@ -68,6 +71,34 @@ func keysExportCommand() *cobra.Command {
 	}
 	replace.addFlags(cmd, &overwrite)
 	addDryRunFlag(cmd)
+	return cmd
+}
+
+func keysConfirmCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "confirm", Short: "Confirm that the key export and the passwords of the backup targets are stored elsewhere", Args: cobra.NoArgs,
+		Long: "Nothing in the cluster survives a fire, and backups cannot be read without their passwords. The status reminds you of each " +
+			"new export and target until you run this command. `holdfast backup target password NAME` prints a password.",
+		Example: "  holdfast keys confirm --dry-run\n  holdfast keys confirm",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			names, err := callSupervisor(cmd, machineapi.ConfirmSaved, machineapi.ConfirmRequest{DryRun: isDryRun(cmd)})
+			if err != nil {
+				return err
+			}
+			return emit(cmd, map[string][]string{"secrets": append([]string{}, names...)}, nil, func(w io.Writer) {
+				switch {
+				case len(names) == 0:
+					fmt.Fprintln(w, "there is nothing to confirm")
+				case isDryRun(cmd):
+					fmt.Fprintln(w, "not confirmed yet:", strings.Join(names, ", "))
+				default:
+					fmt.Fprintln(w, "confirmed as stored elsewhere:", strings.Join(names, ", "))
+				}
+			})
+		},
+	}
+	addDryRunFlag(cmd)
+	addOutputFlag(cmd)
 	return cmd
 }
 

@@ -89,9 +89,6 @@ func keptSecrets(holdfast string) (list []keptSecret) {
 		{"the passwords and logins of backup targets", "change the logins at the provider, and run `{} backup target add` for a new repository"},
 		{"the secrets of notification targets", "revoke them at the provider, and run `{} notify add` again"},
 		{"the logins of the web page", "run `{} ui logout --all`"},
-		{"unused tokens of `coordinator token create`", "they expire within seven days"},
-		{"the private TLS keys of the remaining members", "if a copy of a member's data directory has leaked, take that machine out with " +
-			"`{} leave`, rotate again, and join it again"},
 	} {
 		list = append(list, keptSecret{s[0], strings.ReplaceAll(s[1], "{}", holdfast)})
 	}
@@ -129,6 +126,10 @@ func rotateKeys(cmd *cobra.Command, request machineapi.RotationRequest, yes bool
 // reportRotation fails if a volume is still unmounted, so that a script does not start the volume's programs.
 func reportRotation(cmd *cobra.Command, result rotationResult) error {
 	err := emit(cmd, result, nil, func(w io.Writer) { printRotated(w, self(cmd), result) })
+	if err == nil && len(result.MissingMounts) == 0 && len(result.MissingShares) > 0 {
+		return fault.New(fault.Precondition, "the keys were replaced, but not all shares are back (%s): do not repeat the rotation, and see "+
+			"`%s share list`", strings.Join(result.MissingShares, "; "), self(cmd))
+	}
 	if err != nil || len(result.MissingMounts) == 0 {
 		return err
 	}
@@ -202,6 +203,8 @@ func followRotation(cmd *cobra.Command, id string) (progress machineapi.Rotation
 			busy = time.Now()
 		} else if len(progress.MissingMounts) > 0 {
 			lines = []string{"mounting the volumes again"}
+		} else if len(progress.MissingShares) > 0 {
+			lines = []string{"starting the shares again"}
 		}
 		for _, line := range lines {
 			if !slices.Contains(shown, line) {
@@ -213,7 +216,7 @@ func followRotation(cmd *cobra.Command, id string) (progress machineapi.Rotation
 			fmt.Fprintf(cmd.ErrOrStderr(), "  still waiting: %s; start any machine that is off\n", strings.Join(lines, "; "))
 			reported = time.Now()
 		}
-		return progress.Done && (len(progress.MissingMounts) == 0 || time.Since(busy) > remountTimeout), err
+		return progress.Done && (len(progress.MissingMounts)+len(progress.MissingShares) == 0 || time.Since(busy) > remountTimeout), err
 	})
 	if err != nil && !errors.Is(err, fault.Aborted) {
 		err = fmt.Errorf("the rotation has not finished, and continues on the machines that are up: see `%s status`, and repeat this command "+
@@ -227,11 +230,14 @@ func printRotationPlan(w io.Writer, plan machineapi.RotationPlan) {
 		fmt.Fprintln(w, "~ follow the rotation that has already started")
 		return
 	}
-	fmt.Fprintln(w, "~ replace the CA, its certificates, and the keys of all of Ceph's daemons and users; cancel open invitations")
+	fmt.Fprintln(w, "~ replace the CA, its certificates, and the keys of all of Ceph's daemons and users; cancel open invitations and tokens")
 	fmt.Fprintf(w, "~ restart the daemons of %s together: volumes, shares, S3 and the web page are unavailable for about a minute, and "+
 		"running backups are interrupted\n", strings.Join(plan.Machines, ", "))
 	for _, mount := range plan.Mounted {
 		fmt.Fprintf(w, "! %s must be unmounted; --remount does that, and mounts it again\n", mount)
+	}
+	for _, line := range plan.ShareClients {
+		fmt.Fprintf(w, "! these lose their connections and locks: %s\n", line)
 	}
 	for _, name := range plan.Clients {
 		fmt.Fprintf(w, "! client %s will need a new file: unmount its volumes first\n", name)
@@ -270,6 +276,7 @@ func printRotated(w io.Writer, holdfast string, r rotationResult) {
 	for _, name := range r.Users {
 		fmt.Fprintf(w, "  get the new key with `%s ceph auth get %s`, or remove the user if you do not know it\n", holdfast, shell.Quote(name))
 	}
+	fmt.Fprintf(w, "  run `%s keys export FILE`: an earlier export no longer restores the backup targets\n", holdfast)
 	fmt.Fprintln(w, "  give S3 clients, browsers, Prometheus and Kubernetes the new CA and keys: see docs/guides/replacing-keys.md")
 	printKeptSecrets(w, r.NotReplaced)
 }

@@ -78,6 +78,8 @@ func requireResponding(cmd *cobra.Command, node string) error {
 		return fault.New(fault.NotFound, "the cluster has no machine named %q: `%s nodes list` shows the names", node, self(cmd))
 	case m.State == localapi.MachineDown:
 		return silentMachine(node)
+	case m.State == localapi.MachineRefusing:
+		return fault.New(fault.Unavailable, "machine %s %s: see `%s status`", node, m.Refusal, self(cmd))
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -180,8 +181,21 @@ func nodesMaintenance() *cobra.Command {
 	return cmd
 }
 
+// acceptsPendingUpgrade only warns a script.
+func acceptsPendingUpgrade(cmd *cobra.Command, machine string) bool {
+	all, err := callSupervisor(cmd, machineapi.List, peer.None{})
+	if err != nil || machineapi.RestartWarning(all, machine) == "" { // the request reports the error
+		return true
+	}
+	fmt.Fprintln(cmd.ErrOrStderr(), "warning:", machineapi.RestartWarning(all, machine))
+	return !isInteractive(cmd) || agreesToPreview(cmd)
+}
+
 func runMaintenance(cmd *cobra.Command, m machineapi.Maintenance) error {
 	m.IsMember = isMemberCommand(cmd)
+	if m.IsMember && m.Stop && !acceptsPendingUpgrade(cmd, m.Machine) {
+		return unconfirmed(cmd)
+	}
 	m.Maintain = func(request machineapi.MaintainRequest) error {
 		_, err := callSupervisor(cmd, machineapi.Maintain, request)
 		return err

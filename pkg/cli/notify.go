@@ -7,7 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -78,7 +81,15 @@ func runNotifyList(cmd *cobra.Command, _ []string) error {
 	if err != nil {
 		return err
 	}
-	if len(list) == 0 {
+	others := dir.OfOtherMachines()
+	for _, machine := range slices.Sorted(maps.Keys(others)) {
+		var names []string
+		for _, t := range others[machine] {
+			names = append(names, t.Name)
+		}
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: %s has the targets %s, which you can change there\n", machine, strings.Join(names, ", "))
+	}
+	if len(list)+len(others) == 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "there are no targets for notifications: see `%s notify add --help`\n", self(cmd))
 	}
 	return emitTargets(cmd, list)

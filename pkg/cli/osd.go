@@ -26,7 +26,7 @@ func osdCommand() *cobra.Command {
 			"\n\nIn a cluster of several machines, --node selects another machine's agent.",
 	}
 	addCoordinatorFlags(cmd)
-	cmd.AddCommand(withNodeFlag(osdList()), withNodeFlag(osdActivate()), osdRestoreFile())
+	cmd.AddCommand(withNodeFlag(osdList()), withNodeFlag(osdActivate()), osdRestoreFile(), osdMoveToDisks())
 	for _, v := range osdVerbs {
 		cmd.AddCommand(withNodeFlag(osdChange(v)))
 	}
@@ -56,6 +56,7 @@ func agentOf(cmd *cobra.Command) (*agentapi.Client, error) {
 func osdList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the OSDs on this machine's disks, including OSDs of other clusters",
+		Long: "The table also has this machine's OSDs in files. JSON and YAML have only those on disks.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client, err := agentOf(cmd)
@@ -67,7 +68,11 @@ func osdList() *cobra.Command {
 				return err
 			}
 			table := &Table{Header: []string{"OSD", "STATE", "IN", "CLASS", "SIZE", "DISK", "NAME", "STARTED BY", "CLUSTER", "UUID", "DB"}, Wide: 3}
-			for _, o := range list {
+			var files []agentapi.OSD // scripts expect only disks in the JSON
+			if remoteNode(cmd) == "" {
+				files, _ = osdsInFiles(cmd) // an agent may run without a supervisor
+			}
+			for _, o := range append(files, list...) {
 				id := "?"
 				if o.ID >= 0 {
 					id = strconv.Itoa(o.ID)
@@ -81,8 +86,8 @@ func osdList() *cobra.Command {
 					orDash(o.UUID), db,
 				})
 			}
-			if len(list) == 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "note: OSDs in files are not listed here; `%s ceph -- osd tree` shows all OSDs\n", self(cmd))
+			if len(files) > 0 {
+				fmt.Fprintf(cmd.ErrOrStderr(), "note: `%s osd move-to-disks` moves the OSDs in files to disks\n", self(cmd))
 			}
 			return emit(cmd, list, table, nil)
 		},

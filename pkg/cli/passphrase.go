@@ -4,6 +4,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -107,23 +108,22 @@ func passphraseChangeText(dir string, keys int) string {
 		plural.Count(keys, "key"), shell.Quote(filepath.Join(dir, "csi", "kubernetes.yaml")))
 }
 
-// rewrapHint explains how to activate the passphrase that the keys were just wrapped with. It returns "" if that passphrase is already
-// active.
-func rewrapHint(dir string, effective, used map[string]string) string {
+// prepareRewrap lets this machine open the keys that are about to be wrapped with a passphrase. It returns the next step for the user, or
+// "" if that passphrase is active.
+func prepareRewrap(ctx context.Context, volumes passphrase.Volumes, dir string, effective, used map[string]string) (string, error) {
 	if used[kms.Passphrase] == effective[kms.Passphrase] {
-		return ""
+		return "", nil
 	}
-	warning := "warning: the new passphrase is not active on this machine, so the volumes whose keys now use it will fail at their next " +
-		"mount.\n"
-	if _, err := os.Stat(passphrase.Path(dir)); err != nil { // the cluster was not created by `holdfast up`
-		return warning + fmt.Sprintf("next: in %s, set %s to the new passphrase and %s to the old one\n",
-			shell.Quote(filepath.Join(dir, "csi", "secrets.yaml")), kms.Passphrase, kms.OldPassphrase)
+	if _, err := passphrase.Read(dir); errors.Is(err, fault.NotFound) { // the cluster was not created by `holdfast up`
+		return fmt.Sprintf("warning: the new passphrase is not active on this machine, so the volumes whose keys now use it will fail at "+
+			"their next mount.\nnext: in %s, set %s to the new passphrase and %s to the old one\n",
+			shell.Quote(filepath.Join(dir, "csi", "secrets.yaml")), kms.Passphrase, kms.OldPassphrase), nil
 	}
-	// The hint tells the user to write the new passphrase to the old passphrase's file. This works because change-passphrase first unwraps
-	// every key with either stored passphrase. The active passphrase's file must not change, because some keys may still be wrapped with it.
-	return warning + fmt.Sprintf("next: (umask 077; printf %%s 'NEW' > %s) # NEW is the new passphrase\n"+
-		"next: holdfast volume change-passphrase --data-dir %s # enter the new passphrase\n",
-		shell.Quote(passphrase.OldPath(dir)), shell.Quote(dir))
+	if err := passphrase.Admit(ctx, dir, storage.NewSecret(used[kms.Passphrase]), volumes); err != nil {
+		return "", fmt.Errorf("nothing was wrapped with the new passphrase, because the volumes would not open after a reboot: %w", err)
+	}
+	return fmt.Sprintf("The cluster has stored the new passphrase as its second one, so these volumes keep opening. Other volumes keep the "+
+		"first.\nnext: holdfast volume change-passphrase --data-dir %s # makes the new passphrase that of all volumes\n", shell.Quote(dir)), nil
 }
 
 // readNewPassphrase reads a file or standard input, or prompts on a terminal.

@@ -43,25 +43,26 @@ func (w wrappedBy) Rewrap(ctx context.Context, id string, with passphrase.Pair) 
 	return err
 }
 
-func TestTheStepsAfterARewrapPutThePassphraseInForce(t *testing.T) {
+func TestVolumesOpenAfterARewrapToANewPassphrase(t *testing.T) {
 	dir, old, fresh := t.TempDir(), map[string]string{kms.Passphrase: "previous"}, map[string]string{kms.Passphrase: "fresh"}
-	if message := rewrapHint(dir, old, fresh); !strings.Contains(message, "csi/secrets.yaml") {
-		t.Errorf("without a stored passphrase: %q", message)
+	volumes := wrappedBy{"rewrapped": "previous", "other": "oldest"}
+	if message, err := prepareRewrap(t.Context(), volumes, dir, old, fresh); err != nil || !strings.Contains(message, "csi/secrets.yaml") {
+		t.Errorf("without a stored passphrase: %q, %v", message, err)
 	}
 	path := passphrase.Path(dir)
-	if err := errors.Join(os.Mkdir(filepath.Dir(path), 0o700), os.WriteFile(path, []byte("previous"), 0o600)); err != nil {
+	if err := errors.Join(os.Mkdir(filepath.Dir(path), 0o700), os.WriteFile(path, []byte("previous"), 0o600),
+		os.WriteFile(passphrase.OldPath(dir), []byte("oldest"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if message := rewrapHint(dir, old, old); message != "" {
-		t.Errorf("with the passphrase in force: %q", message)
+	if message, err := prepareRewrap(t.Context(), volumes, dir, old, old); err != nil || message != "" {
+		t.Errorf("with the active passphrase: %q, %v", message, err)
 	}
-	message := rewrapHint(dir, old, fresh)
-	_, rest, _ := strings.Cut(message, "printf %s 'NEW' > ")
-	file, _, _ := strings.Cut(rest, ")")
-	if err := os.WriteFile(file, []byte("fresh"), 0o600); err != nil || !strings.Contains(message, "change-passphrase --data-dir "+dir) {
-		t.Fatalf("%q: %v", message, err)
+	message, err := prepareRewrap(t.Context(), volumes, dir, old, fresh)
+	second, _ := os.ReadFile(passphrase.OldPath(dir))
+	if err != nil || string(second) != "fresh" || volumes["other"] != "previous" || !strings.Contains(message, "change-passphrase") {
+		t.Fatalf("%q, with the second passphrase %q and the volumes %v: %v", message, second, volumes, err)
 	}
-	volumes := wrappedBy{"rewrapped": "fresh", "other": "previous"}
+	volumes["rewrapped"] = "fresh"
 	_, changeErr := passphrase.Change(t.Context(), dir, storage.NewSecret("fresh"), volumes)
 	stored, err := passphrase.Read(dir)
 	if err := errors.Join(changeErr, err); err != nil || stored.Current.Reveal() != "fresh" ||

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -104,7 +105,7 @@ func volumeRewrap() *cobra.Command {
 		Long: "Every encrypted volume has its own key. Holdfast stores the key only in encrypted (wrapped) form, and the passphrase decrypts " +
 			"it. After you change the passphrase, `rewrap` encrypts the keys of a volume and its snapshots, or of all volumes, " +
 			"with the new passphrase.\n\n" +
-			"For a cluster created by `holdfast up`, use `holdfast volume change-passphrase`, which also activates the new passphrase.\n\n" +
+			"A cluster created by `holdfast up` stores the new passphrase as its second one. `holdfast volume change-passphrase` activates it.\n\n" +
 			"The data and its key do not change. Someone who has the key, or the old passphrase and an old copy of the wrapped key, " +
 			"can still read the data. To prevent this, copy the data to a new volume.\n\n" +
 			"--secrets-file gives the new passphrase as encryptionPassphrase and the old one as encryptionPassphraseOld. " +
@@ -192,17 +193,28 @@ func rewrap(ctx context.Context, cmd *cobra.Command, c *csiclient.Client, wanted
 	if err := errors.Join(dirErr, err); err != nil {
 		return err
 	}
-	table, next := &Table{Header: []string{"NAME", "KIND", "KMS", "OUTCOME"}}, ""
+	table, hint, next := &Table{Header: []string{"NAME", "KIND", "KMS", "OUTCOME"}}, "", ""
+	if slices.ContainsFunc(wanted, func(r volumeapi.Record) bool { return r.Encryption == kms.Default }) {
+		if hint, err = prepareRewrap(ctx, &wrappedVolumes{client: c, dir: dir, progress: cmd.ErrOrStderr()}, dir, effective, secrets); err != nil {
+			return err
+		}
+	}
 	list := []rewrapOutcome{}
 	var failed error
 	for _, r := range wanted {
 		o := rewrapOutcome{Name: r.Name, Kind: r.Kind, KMS: r.Encryption}
 		outcome := "rewrapped"
-		if _, err := c.Admin().Rewrap(ctx, volumeapi.RewrapRequest{ID: r.ID, Secrets: secrets}); err != nil {
+		_, err := c.Admin().Rewrap(ctx, volumeapi.RewrapRequest{ID: r.ID, Secrets: secrets})
+		if errors.Is(err, fault.Denied) && hint != "" && secrets[kms.OldPassphrase] == effective[kms.OldPassphrase] {
+			moved := maps.Clone(secrets) // prepareRewrap has given the keys of the replaced passphrase to the active one
+			moved[kms.OldPassphrase] = effective[kms.Passphrase]
+			_, err = c.Admin().Rewrap(ctx, volumeapi.RewrapRequest{ID: r.ID, Secrets: moved})
+		}
+		if err != nil {
 			o.Error, outcome = err.Error(), "! unchanged: "+err.Error()
 			failed = fmt.Errorf("rewrap %s %s: %w", r.Kind, r.Name, err)
 		} else if r.Encryption == kms.Default {
-			next = rewrapHint(dir, effective, secrets)
+			next = hint
 		}
 		list = append(list, o)
 		table.Rows = append(table.Rows, []string{o.Name, o.Kind, o.KMS, outcome})

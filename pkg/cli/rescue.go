@@ -166,6 +166,9 @@ func printRescue(w io.Writer, found localapi.Rescue) {
 	if found.SetAside != "" {
 		fmt.Fprintf(w, "Files that the rescue replaces are kept in %s.\n", found.SetAside)
 	}
+	if len(found.Kept) > 0 {
+		fmt.Fprintf(w, "\nkept:\n- %s\n", strings.Join(found.Kept, "\n- "))
+	}
 	if len(found.Lost) > 0 {
 		fmt.Fprintf(w, "\nlost:\n- %s\n", strings.Join(found.Lost, "\n- "))
 	}

@@ -22,13 +22,13 @@ import (
 func volumeSnapshot() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "snapshot", Aliases: []string{"snap"},
-		Short: "Take, list and delete snapshots of volumes",
+		Short: "Take, list and delete snapshots of volumes, and restore files from them",
 		Long: "A snapshot preserves the content of a volume at one point in time. Snapshots are crash-consistent. " +
 			"Data that programs have not written to the volume yet is not " +
 			"in the snapshot, as after a power failure. A snapshot stays when its volume is deleted. `holdfast volume clone` creates a volume " +
 			"from a snapshot.",
 	}
-	cmd.AddCommand(snapshotCreate(), snapshotList(), snapshotDelete())
+	cmd.AddCommand(snapshotCreate(), snapshotList(), clusterOnly(snapshotRestore()), snapshotDelete())
 	return cmd
 }
 

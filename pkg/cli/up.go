@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -33,7 +34,7 @@ var upFlags = [...]struct{ name, value, usage string }{
 	{"mons", "N", "number of monitors: 1, 3 or 5 (default 1)"},
 	{"coordinators", "N", "number of coordinators: 1, 3 or 5 (default 1)"},
 	{"listen", "HOST:PORT", "address for metrics and health checks (default: a free port of 127.0.0.1); if HOST is not a loopback address, " +
-		"clients need a certificate"},
+		"clients need a certificate; also works on a running cluster"},
 	{"ceph-addr", "IP", "address on which Ceph's daemons listen (default 127.0.0.1); a new address moves a stopped cluster"},
 	{"port-base", "PORT", "first TCP port of the range that the cluster uses (default: chosen automatically)"},
 	{"memory", "SIZE", memoryUsage + "; also works on a running cluster"},
@@ -96,6 +97,12 @@ func runUp(cmd *cobra.Command, _ []string) error {
 		applied := len(baseArgs(dir)) + len(s3Args(s3))
 		if cmd.Flags().Changed("memory") {
 			applied, err = applied+2, errors.Join(err, limitMemory(cmd, dir))
+		}
+		if listen, _ := cmd.Flags().GetString("listen"); cmd.Flags().Changed("listen") {
+			_, moved := callSupervisor(cmd, machineapi.MoveMetrics, listen)
+			if !errors.Is(moved, fault.Unsupported) { // an older supervisor needs a restart
+				applied, err = applied+2, errors.Join(err, moved)
+			}
 		}
 		if len(upArgs(cmd, dir)) > applied {
 			fmt.Fprintln(cmd.ErrOrStderr(), "note:", whyFlagsAreIgnored(cmd))

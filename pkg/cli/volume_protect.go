@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -25,8 +26,8 @@ func volumeProtect() *cobra.Command {
 			"the " +
 			"schedule: daily=7,weekly=4 runs once a day, and keeps the last 7 days and the last 4 weeks. The first run starts at once," +
 			" unless the current period has a backup already.\n\n" +
-			"Only what the schedule has created expires. A rule that keeps less deletes the surplus; \"none\" stops the schedule and deletes " +
-			"nothing. Without flags, the command shows the volume's rules. What a command does not name stays as it is.\n\n" +
+			"Only what the schedule has created expires. If a rule keeps less, the command shows what it will delete, and asks on a " +
+			"terminal. \"none\" stops the schedule and deletes nothing. Without flags, the command shows the volume's rules. What a command does not name stays as it is.\n\n" +
 			"--before and --after run as root on this machine, around the snapshot of each backup. If one fails, the backup fails. They " +
 			"are not stored in backups.",
 		Example: "  holdfast volume protect data --snapshots hourly=24,daily=7,weekly=4 --backups daily=30,monthly=12 --to usb\n" +
@@ -50,24 +51,8 @@ func volumeProtect() *cobra.Command {
 			if err := readBackupOptions(cmd, &request); err != nil {
 				return err
 			}
-			changes, call := request.HasRules(), backupapi.Protect
-			if request.HasOptions() {
-				changes, call = true, backupapi.ProtectWithOptions
-			}
-			request.Volume, request.DryRun = args[0], request.DryRun || !changes
-			rows, err := callSupervisor(cmd, call, request)
-			if err != nil {
-				return err
-			}
-			if err = emitProtected(cmd, rows); changes && request.DryRun {
-				if request.ChangesExpiry() && len(rows) > 0 { // the first row has the rules
-					warnOfSurplus(cmd.ErrOrStderr(), rows[0])
-				}
-				fmt.Fprintln(cmd.ErrOrStderr(), "dry run: nothing was changed")
-			} else if changes {
-				fmt.Fprintf(cmd.ErrOrStderr(), "next: %s backup status\n", self(cmd))
-			}
-			return err
+			request.Volume = args[0]
+			return protectVolume(cmd, request)
 		},
 	}
 	flags := cmd.Flags()
@@ -76,10 +61,57 @@ func volumeProtect() *cobra.Command {
 	flags.StringVar(&request.Target, "to", "", "`TARGET` of the backups (default: the only one)")
 	addBackupOptions(cmd)
 	flags.BoolVar(&request.DryRun, "dry-run", false, "only show the rules that the volume would have, and what they would delete")
+	flags.Bool("yes", false, "do not ask on a terminal if the rule keeps less")
 	addOutputFlag(cmd)
 	return cmd
 }
 
+func protectVolume(cmd *cobra.Command, request backupapi.ProtectRequest) error {
+	changes, call := request.HasRules(), backupapi.Protect
+	if request.HasOptions() {
+		changes, call = true, backupapi.ProtectWithOptions
+	}
+	request.DryRun = request.DryRun || !changes
+	if request.ChangesExpiry() && !request.DryRun {
+		rows, err := callSupervisor(cmd, call, request.Preview())
+		if err != nil {
+			return err
+		}
+		agreed, _ := cmd.Flags().GetBool("yes")
+		if warnOfEarlyExpiry(cmd.ErrOrStderr(), rows[0]) && !agreed && isInteractive(cmd) && !agreesToPreview(cmd) {
+			return unconfirmed(cmd)
+		}
+	}
+	rows, err := callSupervisor(cmd, call, request)
+	if err != nil {
+		return err
+	}
+	err = emitProtected(cmd, rows)
+	if changes && request.DryRun {
+		if request.ChangesExpiry() && !warnOfEarlyExpiry(cmd.ErrOrStderr(), rows[0]) { // the first row has the rules
+			warnOfSurplus(cmd.ErrOrStderr(), rows[0])
+		}
+		fmt.Fprintln(cmd.ErrOrStderr(), "dry run: nothing was changed")
+	} else if changes {
+		fmt.Fprintf(cmd.ErrOrStderr(), "next: %s backup status\n", self(cmd))
+	}
+	return err
+}
+
+// warnOfEarlyExpiry reports whether the rules may keep less than the present ones.
+func warnOfEarlyExpiry(w io.Writer, p localapi.Protected) bool {
+	if p.Surplus == nil || p.Surplus.Early == nil { // an older supervisor only counts the next run
+		warnOfSurplus(w, p)
+		return true
+	}
+	warnings := backupapi.EarlyWarnings(*p.Surplus, time.Now())
+	for _, line := range warnings {
+		fmt.Fprintln(w, "warning:", line)
+	}
+	return len(warnings) > 0
+}
+
+// warnOfSurplus describes the next run.
 func warnOfSurplus(w io.Writer, p localapi.Protected) {
 	if p.Surplus == nil {
 		fmt.Fprintln(w, "warning: it is unknown what the rules would delete, because the supervisor has an older version")

@@ -1,0 +1,64 @@
+//go:build linux
+
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+func snapshotRestore() *cobra.Command {
+	var path, into string
+	cmd := &cobra.Command{
+		Use: "restore SNAPSHOT --path PATH --into DIRECTORY", Short: "Copy a file or directory out of a snapshot",
+		Long: "The copy keeps owners, modes, times, links and extended attributes, and overwrites nothing. `holdfast volume rollback` " +
+			"returns a whole volume to a snapshot.",
+		Example: "  holdfast volume snapshot restore monday --path docs/tax.pdf --into /tmp/found",
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeSnapshots,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if path == "" || into == "" {
+				return fault.New(fault.Invalid, "name a file or directory with --path, and its destination with --into. For the whole "+
+					"volume, use `%[1]s volume rollback` or `%[1]s volume clone --from-snapshot`", self(cmd))
+			}
+			dir, err := pathid.Abs(into)
+			if err != nil {
+				return err
+			}
+			request := backupapi.SnapshotRequest{Path: []byte(path), Into: []byte(dir), DryRun: isDryRun(cmd)}
+			err = withClient(cmd, func(ctx context.Context, c *csiclient.Client, driver storage.Driver) error {
+				s, err := volumeops.FindSnapshot(ctx, c, driver, args[0])
+				request.Snapshot = s.ID
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			result, err := streamSupervisor(cmd, backupapi.RestoreFromSnapshot, request)
+			if err != nil {
+				return err
+			}
+			return emit(cmd, map[string]string{"path": result}, nil, func(w io.Writer) {
+				if request.DryRun {
+					fmt.Fprintf(w, "+ %s (dry run: nothing was restored)\n", result)
+				} else {
+					fmt.Fprintln(w, "restored", result)
+				}
+			})
+		},
+	}
+	cmd.Flags().StringVar(&path, "path", "", "`PATH` in the volume, from its root")
+	cmd.Flags().StringVar(&into, "into", "", "`DIRECTORY` on this machine")
+	addDryRunFlag(cmd)
+	addOutputFlag(cmd)
+	return cmd
+}
