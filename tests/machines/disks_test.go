@@ -1,10 +1,13 @@
 package machines
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/tests/loop"
 )
@@ -26,6 +29,9 @@ func (m *machine) disk(size string) string {
 	l.must(err)
 	name := "holdfast-test-" + filepath.Base(file.Name())
 	l.must(os.Symlink(device, filepath.Join(m.home, "by-id", name)))
+	names, err := os.Open(filepath.Join(m.home, "by-id"))
+	l.must(err)
+	l.must(errors.Join(names.Sync(), names.Close()))
 	return filepath.Join(byID, name)
 }
 
@@ -50,20 +56,45 @@ func (m *machine) startAgentFor(disk, listed string) {
 	})
 }
 
-// addSystemDisks gives each machine's directory a file system of its own, which a test can fill. It reboots the machines.
+// addSystemDisks gives each machine's directory a file system of its own. A test can fill it, and a power cut loses what was not synced
+// there. It reboots the machines.
 func (l *lab) addSystemDisks() {
 	l.t.Helper()
 	for _, m := range l.machines {
 		m.off()
-		image := filepath.Join(l.dir, m.name+"-system")
-		out, err := exec.Command("sh", "-c", `truncate --size 16G "$0" && mkfs.ext4 -q -m 0 -E lazy_journal_init -d "$1" "$0" &&
-			mount -o loop,noinit_itable "$0" "$1"`, image, m.home).CombinedOutput()
-		if err != nil {
-			l.t.Fatalf("mount a system disk: %v\n%s", err, out)
-		}
+		m.systemDisk = filepath.Join(l.dir, m.name+"-system")
+		m.onHost(`truncate --size 16G "$0" && mkfs.ext4 -q -m 0 -E lazy_journal_init -d "$1" "$0"`)
+		m.mountSystemDisk()
 		l.mounts = append(l.mounts, m.home)
 	}
 	for _, m := range l.machines {
 		m.on()
 	}
+}
+
+// onHost runs a script that gets the image of the system disk and its mount point.
+func (m *machine) onHost(script string) {
+	m.lab.t.Helper()
+	if out, err := exec.Command("sh", "-c", script, m.systemDisk, m.home).CombinedOutput(); err != nil {
+		m.lab.t.Fatalf("%s: %v\n%s", script, err, out)
+	}
+}
+
+// mountSystemDisk turns off ext4's flush after a rename, which would hide a missing fsync. It uses a new loop device, because a machine
+// that is just booting may still have a copy of the last mount. That device goes away with its last mount.
+func (m *machine) mountSystemDisk() {
+	m.lab.t.Helper()
+	device, err := loop.Attach(m.systemDisk)
+	m.lab.must(err)
+	m.onHost(`mount -o noinit_itable,noauto_da_alloc ` + device + ` "$1" && losetup --detach ` + device)
+}
+
+// stopSystemDisk makes the file system fail without writing its journal or its dirty pages.
+func (m *machine) stopSystemDisk() error {
+	const shutdown, noLogFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN
+	root, err := os.Open(m.home)
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.IoctlSetPointerInt(int(root.Fd()), shutdown, noLogFlush), root.Close())
 }

@@ -21,12 +21,13 @@ type machine struct {
 	// bin is the first directory in the PATH of the machine's commands. It starts empty.
 	bin string
 
-	lab     *lab
-	number  int
-	home    string  // contains dir and bin; hidden from the other machines
-	boot    *holder // nil while the machine is off
-	blocked map[int]bool
-	writers int
+	lab        *lab
+	number     int
+	home       string  // contains dir and bin; hidden from the other machines
+	systemDisk string  // the image of home, if it has a file system of its own
+	boot       *holder // nil while the machine is off
+	blocked    map[int]bool
+	writers    int
 }
 
 func (l *lab) newMachine(number int) *machine {
@@ -72,11 +73,18 @@ func (m *machine) off() {
 	unplugged := m.lab.network.ip("link delete " + m.name)
 	// While the mount namespace exists, the kernel still reports the full paths of the loop devices' files.
 	mounts, err := os.Open("/proc/" + m.boot.pid() + "/ns/mnt")
+	if m.systemDisk != "" {
+		err = errors.Join(err, m.stopSystemDisk())
+	}
 	stopped := m.boot.stop()
 	m.boot = nil
 	detached := loop.DetachBelow(m.home, func() { _ = mounts.Close() })
 	if err := errors.Join(unplugged, err, stopped, detached); err != nil {
 		m.lab.t.Fatalf("power off %s: %v", m.name, err)
+	}
+	if m.systemDisk != "" {
+		m.lab.must(unix.Unmount(m.home, unix.MNT_DETACH))
+		m.mountSystemDisk()
 	}
 }
 

@@ -116,6 +116,13 @@ func (o *owner) protectVolume() {
 	o.visit("storage", "photos")
 	o.submit("#schedule", "Save schedule", "The schedule was saved", "backups-daily", "9", "backups-monthly", "12")
 	o.nas.prints("daily=9,monthly=12", "volume", "protect", "photos")
+	o.nas.awaitShell("holdfast volume snapshot list photos | grep -q photos-auto-.*ready")
+	o.visit("storage", "photos")
+	o.submit("#schedule", "Save schedule", "deletes 1 snapshot that the present one would keep", "snapshots-daily", "2")
+	o.nas.prints("hourly=24,daily=7", "volume", "protect", "photos")
+	browser.Evaluate[bool](o.Browser, `document.querySelector("#schedule [name=confirmation]").checked = true`)
+	o.submit("#schedule", "Save schedule", "The schedule was saved")
+	o.nas.prints("hourly=24,daily=2", "volume", "protect", "photos")
 	o.visit("")
 	o.Await("1 volume is backed up on schedule")
 	if found, _, _ := o.nas.run("grep", "-rlF", "-e", password, "-e", sharePassword, o.nas.dir+"/log", o.nas.dir+"/ui"); found != "" {

@@ -12,8 +12,8 @@ import (
 
 // This file reads what a machine reports on its web page and in its messages.
 
-// webhookAddress is in the machine's own network namespace.
-const webhookAddress = "127.0.0.1:8099"
+// webhookPort is in the machine's own network namespace.
+const webhookPort = ":8099"
 
 // receiveWebhooks is a process that writes the bodies of all requests to a file.
 func receiveWebhooks(path string) error {
@@ -27,15 +27,28 @@ func receiveWebhooks(path string) error {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 		}
 	}
-	return (&http.Server{Addr: webhookAddress, ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(store)}).ListenAndServe()
+	return (&http.Server{Addr: webhookPort, ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(store)}).ListenAndServe()
 }
 
 // receiveMessages adds a notification target, and returns the file that its messages arrive in.
 func (m *machine) receiveMessages() string {
 	m.lab.t.Helper()
+	return m.addWebhook(m, "127.0.0.1")
+}
+
+// receiveMessagesOf is receiveMessages for a target of another member. It waits until this machine has a copy of that target.
+func (m *machine) receiveMessagesOf(owner *machine) string {
+	m.lab.t.Helper()
+	file := m.addWebhook(owner, m.address)
+	m.awaitShell("holdfast notify list 2>&1 | grep -q 'has the targets hook'")
+	return file
+}
+
+func (m *machine) addWebhook(owner *machine, host string) string {
+	m.lab.t.Helper()
 	const file = "/run/messages"
 	m.start("", "env", roleVariable+"=webhook", m.lab.self, file)
-	m.must("sh", "-c", "echo http://"+webhookAddress+" | holdfast notify add hook --type json --delay 1s")
+	owner.must("sh", "-c", "echo http://"+host+webhookPort+" | holdfast notify add hook --type json --delay 1s --allow-http")
 	return file
 }
 

@@ -24,6 +24,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
+const memberKey = "coordinator/member/tls.key"
+
 type cephUser struct {
 	Name string            `json:"entity"`
 	Key  string            `json:"key"`
@@ -160,8 +162,11 @@ func TestKeysOfAStolenMachineAreReplaced(t *testing.T) {
 	oldS3, err := objectstore.Load(m2.dir)
 	l.must(err)
 
+	messages := m1.receiveMessagesOf(stolen)
 	stolen.off()
+	m1.awaitCode("another member sends the messages of the machine that is down", codes.MachineDown, "cat", messages)
 	checkLoot(t, stolen.storedSecrets(), before)
+	oldKeys := map[*machine][]byte{m1: m1.storedSecrets()[memberKey], m2: m2.storedSecrets()[memberKey]}
 	m2.refused("holdfast nodes remove m3", "keys", "rotate", "--remount", "--yes")
 	l.eventually(settleLimit, "Ceph has noticed the theft", func() (bool, string) {
 		_, stderr, err := m2.run("holdfast", "nodes", "remove", "m3", "--dry-run")
@@ -183,7 +188,7 @@ func TestKeysOfAStolenMachineAreReplaced(t *testing.T) {
 	m2.refused("--remount", "keys", "rotate", "--yes")
 	token := m1.invite()
 	writers[laptop].stop()
-	laptop.holdfast("down", "--force")
+	laptop.holdfast("volume", "umount", "data-m4")
 	started := time.Now()
 	l.must(m2.answer("y", "keys", "rotate", "--remount"))
 	t.Log(time.Since(started))
@@ -207,18 +212,40 @@ func TestKeysOfAStolenMachineAreReplaced(t *testing.T) {
 		return err == nil, stderr
 	})
 	m2.holdfast("bucket", "user", "create", "family")
+	l.eventually(settleLimit, "the client names its keys as the cause", func() (bool, string) {
+		next := laptop.status().Verdict.Next
+		return strings.Contains(next, "keys were replaced"), next
+	})
+	laptop.holdfast("down", "--force")
 	importClient()
+	laptop.mount("data-m4", "")
 	for m, w := range writers {
 		m.verify("/mnt/data-"+m.name, w)
 		m.must("dd", "if=/dev/zero", "of=/mnt/data-"+m.name+"/new", "count=1", "conv=fsync")
 	}
 	for _, m := range []*machine{m1, m2} {
 		m.checkRotated(before, oldCA)
+		for path, data := range m.storedSecrets() {
+			if bytes.Equal(data, oldKeys[m]) {
+				t.Errorf("%s: %s is the old private key", m.name, path)
+			}
+		}
 		m.await("the rotation is over", func(s localapi.Status) bool {
 			return !hasCheck(s, codes.KeysExposed) && !hasCheck(s, codes.KeysRotating)
 		})
 	}
 
+	stolen.prints("has another CA", "up")
+	stolen.awaitCheck(codes.MachineRefused, true)
+	if s := stolen.status(); hasCheck(s, codes.MachineDown) || strings.Contains(s.Verdict.Next, "rescue") {
+		t.Errorf("the removed machine reports %+v, and advises: %s", s.Checks, s.Verdict.Next)
+	}
+	stolen.refused("would start a second cluster", "rescue", "--dry-run")
+	if list := m1.holdfast("notify", "list") + m2.holdfast("notify", "list"); strings.Count(list, "\nhook ") != 1 {
+		t.Errorf("the target of the removed machine should now belong to one other:\n%s", list)
+	}
+	m1.holdfast("keys", "export", filepath.Join(l.dir, "keys"))
+	m2.prints("the last key export", "keys", "confirm", "--dry-run")
 	stolen.wipe("--force")
 	if _, _, err := stolen.runInput(token, "holdfast", "join"); err == nil {
 		t.Fatal("a token from before the rotation still works")

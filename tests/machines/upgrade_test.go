@@ -240,10 +240,11 @@ func TestUpgradeByRebootsAndNewKeys(t *testing.T) {
 			t.Fatalf("up: %v\n%s%s", err, stdout, stderr)
 		}
 	}
-	l.eventually(settleLimit, "the upgrade has finished", func() (bool, string) {
-		dump := m1.ceph("osd", "dump")
-		return strings.Contains(dump, "require_osd_release "+daemon.Release(next)), dump
+	m3.await("the upgrade waits for its command", func(s localapi.Status) bool {
+		return slices.ContainsFunc(s.Checks, func(c localapi.Check) bool { return strings.Contains(c.Message, "is not finalized") })
 	})
+	m1.holdfast("upgrade")
+	m1.requireRelease(next)
 
 	block, files := m3.write(m3.mount("data", "rbd")), m3.write(m3.mount("shared", "cephfs"))
 	for _, m := range l.all() {

@@ -162,8 +162,9 @@ func TestRescueAfterTheSystemDiskDied(t *testing.T) {
 	flags := append([]string{"--keys", keys}, c.disks...)
 	c.refused([]string{"not a complete export"}, "rescue", "--keys", letter)
 	found := c.survey(flags...)
-	if lost := strings.Join(found.Lost, "\n"); !strings.Contains(lost, "notify add") || !strings.Contains(lost, "backup target add") {
-		t.Errorf("the targets are not listed as lost: %s", lost)
+	lost := strings.Join(c.survey(c.disks...).Lost, "\n")
+	if !strings.Contains(lost, "notify add") || !strings.Contains(lost, "backup target add") {
+		t.Errorf("without the keys, the targets are not listed as lost: %s", lost)
 	}
 	if found.FSID != fsid || !slices.Equal(states(found), []string{localapi.OSDFound}) || len(found.Lost) == 0 || len(found.Warnings) > 0 {
 		t.Errorf("the dry run found %+v", found)

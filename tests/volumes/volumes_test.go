@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -351,6 +352,11 @@ func TestAKeyIsWrappedByANewPassphrase(t *testing.T) {
 	}
 	fresh := rand.Text()
 	rewrapTo(fresh, old)
+	b.mount(t, v) // the cluster has stored the new passphrase
+	b.run(t, "umount", v.ID)
+	if err := errors.Join(os.WriteFile(path, original, 0o600), os.Remove(filepath.Join(b.Dir, "keys", "encryption.passphrase.old"))); err != nil {
+		t.Fatal(err)
+	}
 	// On a node with a stale secret, the error explains what is lost and what to try.
 	b.refused(t, []string{"a different passphrase", "encryptionPassphraseOld"}, "mount", v.ID, filepath.Join(t.TempDir(), "at"))
 	if err := os.WriteFile(path, bytes.ReplaceAll(original, []byte(old), []byte(fresh)), 0o600); err != nil {
