@@ -27,7 +27,8 @@ func volumeProtect() *cobra.Command {
 			"schedule: daily=7,weekly=4 runs once a day, and keeps the last 7 days and the last 4 weeks. The first run starts at once," +
 			" unless the current period has a backup already.\n\n" +
 			"Only what the schedule has created expires. If a rule keeps less, the command shows what it will delete, and asks on a " +
-			"terminal. \"none\" stops the schedule and deletes nothing. Without flags, the command shows the volume's rules. What a command does not name stays as it is.\n\n" +
+			"terminal. \"none\" stops the schedule and deletes nothing. Without flags, the command shows the volume's rules. " +
+			"What a command does not name stays as it is.\n\n" +
 			"--before and --after run as root on this machine, around the snapshot of each backup. If one fails, the backup fails. They " +
 			"are not stored in backups.",
 		Example: "  holdfast volume protect data --snapshots hourly=24,daily=7,weekly=4 --backups daily=30,monthly=12 --to usb\n" +

@@ -51,19 +51,25 @@ func checkRequest(r backupapi.AddRequest) error {
 	return nil
 }
 
-// addTarget stores a new repository's password before it creates the repository, so that an interrupted call can be repeated.
-func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added backupapi.Added, err error) {
+func (x *session) checkNewTarget(ctx context.Context, r backupapi.AddRequest) error {
 	if err := checkRequest(r); err != nil {
-		return added, err
+		return err
 	}
 	if filepath.IsAbs(r.Location) && pathid.Within(r.Location, x.DataDir) {
-		return added, fault.New(fault.Invalid, "%s is in the cluster's data directory, and would be lost with it: choose another disk",
-			r.Location)
+		return fault.New(fault.Invalid, "%s is in the cluster's data directory, and would be lost with it: choose another disk", r.Location)
 	}
 	if r.Untrusted && !filepath.IsAbs(r.Location) && x.RequireFormat != nil { // the released versions with format 1 ignore Untrusted
 		if err := x.RequireFormat(ctx, NewestFormat); err != nil {
-			return added, fmt.Errorf("all machines must support targets of the web page: %w", err)
+			return fmt.Errorf("all machines must support targets of the web page: %w", err)
 		}
+	}
+	return nil
+}
+
+// addTarget stores a new repository's password before it creates the repository, so that an interrupted call can be repeated.
+func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added backupapi.Added, err error) {
+	if err := x.checkNewTarget(ctx, r); err != nil {
+		return added, err
 	}
 	old, err := x.findTarget(ctx, r.Name)
 	if err != nil && !errors.Is(err, fault.NotFound) {
@@ -102,6 +108,11 @@ func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added 
 		added.Damaged, added.Warnings = true, append(added.Warnings, errorText(x.reportDamage(ctx, t.Name, err)))
 	} else if err != nil {
 		return added, err
+	}
+	if t.Removable && !old.Removable {
+		if err := x.checkRulesKeep(ctx, t.Name, backups); err != nil {
+			return added, err
+		}
 	}
 	t.HadBackups = len(backups) > 0
 	if added.Target, added.Backups = t.Target, len(backups); r.Access.Password == "" && old.Repository == "" {

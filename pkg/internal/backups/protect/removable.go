@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 )
 
@@ -19,6 +21,25 @@ func (v volumeState) isScheduledTo(t target) bool {
 	return !v.Backups.IsZero() && (v.Target == t.Name || t.Removable && !v.History[t.Name].Last.IsZero())
 }
 
+// checkRulesKeep refuses to make a target removable if a volume's present rule would then drop backups that a longer rule has left there.
+func (x *session) checkRulesKeep(ctx context.Context, name string, found []backup.Backup) error {
+	all, err := x.view(ctx)
+	for _, v := range all.volumes {
+		var former retention.Rule
+		for _, b := range found {
+			if b.Scheduled && volumeKey(b.Volume.Type, b.Volume.Name) == v.key() {
+				former = b.Volume.Backups
+			}
+		}
+		if v.Target != name && !v.Backups.IsZero() && !v.Backups.Covers(former) {
+			return fault.New(fault.Precondition, "volume %s has backups here by the rule %s, and its shorter rule would apply to a removable "+
+				"target too: add the target without --removable, run `%s`, which lists what it deletes, and then repeat this command",
+				v.Name, former, x.Command("volume", "protect", v.Name, "--to", name))
+		}
+	}
+	return err
+}
+
 func (t target) isLate(rule retention.Rule, last, now time.Time) bool {
 	return rule.Late(last, now) && (!t.Removable || elapsed(last, now, longAbsence))
 }
@@ -26,7 +47,7 @@ func (t target) isLate(rule retention.Rule, last, now time.Time) bool {
 // isConnected reports whether a removable target's directory has its repository. Another disk may be mounted there; it is opened only once.
 func (x *session) isConnected(ctx context.Context, t target) bool {
 	config, err := os.ReadFile(filepath.Join(t.Location, "config"))
-	key := t.Repository + string(config)
+	key := t.Repository + t.Access.Password + string(config)
 	if _, isOther := x.otherDisks.Load(key); err != nil || isOther {
 		return false
 	}

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
@@ -55,6 +57,10 @@ func TestRemovableTargetsAreBackedUpWhenTheyAppear(t *testing.T) {
 		after(6, "a")
 		after(10, "", string(codes.BackupLate))
 		after(1, "b")
+		old := backup.Backup{Scheduled: true, Volume: backup.Volume{Name: "data", Type: "cephfs", Backups: retention.Rule{Monthly: 12}}}
+		if refused := x.checkRulesKeep(ctx, "c", []backup.Backup{old}); !errors.Is(refused, fault.Precondition) {
+			t.Errorf("a disk with a year of backups: %v", refused)
+		}
 		return errors.Join(err, set)
 	})
 	if err != nil {

@@ -60,9 +60,13 @@ func TestProblemsHaveHealthCodes(t *testing.T) {
 			v.volumes[0].Backups, v.volumes[0].Target = retention.Rule{}, ""
 		}, nil},
 		"a removable target is away for a week": {history{Last: noon.AddDate(0, 0, -7)}, func(v *view) { v.targets[0].Removable = true }, nil},
-		"and for three":                         {history{Last: noon.AddDate(0, 0, -21)}, func(v *view) { v.targets[0].Removable = true }, []codes.Code{codes.BackupLate}},
-		"the commands are lost":                 {good, func(v *view) { v.volumes[0].CommandsLost = true }, []codes.Code{codes.BackupCommandsLost}},
-		"a new rule":                            {history{}, func(v *view) { v.volumes[0].BackupsSince = noon }, nil},
+		"and for three": {
+			history{Last: noon.AddDate(0, 0, -21)}, func(v *view) { v.targets[0].Removable = true }, []codes.Code{codes.BackupLate},
+		},
+		"the commands are lost": {
+			good, func(v *view) { v.volumes[0].CommandsLost = true }, []codes.Code{codes.BackupCommandsLost},
+		},
+		"a new rule": {history{}, func(v *view) { v.volumes[0].BackupsSince = noon }, nil},
 		"no snapshot for days": {good, func(v *view) {
 			v.volumes[0].Snapshots, v.volumes[0].SnapshotsSince = retention.Rule{Hourly: 3}, noon.AddDate(0, 0, -2)
 		}, []codes.Code{codes.SnapshotFailed}},

@@ -47,7 +47,8 @@ func TestUnlockSendsNoSignalToAProgramWithAReusedPID(t *testing.T) {
 		pid        int
 		host, want string
 	}{
-		{other.Process.Pid, host, "unlock --remove-all;"}, {1 << 30, host, "unlock;unlock --remove-all;"}, {other.Process.Pid, "other", "unlock;"},
+		{other.Process.Pid, host, "unlock --remove-all;"}, {1 << 30, host, "unlock;unlock --remove-all;"},
+		{other.Process.Pid, "other", "unlock;"},
 	} {
 		var unlocks string
 		r := Repository{Runner: runner(func(_ context.Context, cmd command.Cmd) (command.Result, error) {
@@ -90,7 +91,8 @@ func TestAPermanentErrorIsNotRetried(t *testing.T) {
 	for reason, want := range map[string]error{
 		"The specified bucket does not exist": fault.NotFound, "The access key ID you provided does not exist in our records.": fault.Denied,
 		"The request signature we calculated does not match the signature you provided.": fault.Denied,
-		"x509: certificate signed by unknown authority":                                  nil, "dial tcp 127.0.0.1:1: connect: connection refused": context.Canceled,
+		"x509: certificate signed by unknown authority":                                  nil,
+		"dial tcp 127.0.0.1:1: connect: connection refused":                              context.Canceled,
 	} {
 		limited, giveUp := context.WithCancel(t.Context())
 		_, err := Repository{Runner: runner(func(ctx context.Context, cmd command.Cmd) (command.Result, error) {
@@ -102,7 +104,9 @@ func TestAPermanentErrorIsNotRetried(t *testing.T) {
 			return command.Result{}, ctx.Err()
 		})}.ID(limited)
 		hasWaited := limited.Err() != nil
-		if giveUp(); !strings.Contains(fmt.Sprint(err), reason) || want != nil && !errors.Is(err, want) || hasWaited != errors.Is(want, context.Canceled) {
+		giveUp()
+		if !strings.Contains(fmt.Sprint(err), reason) || want != nil && !errors.Is(err, want) ||
+			hasWaited != errors.Is(want, context.Canceled) {
 			t.Errorf("%s: %v", reason, err)
 		}
 	}

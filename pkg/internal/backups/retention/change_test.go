@@ -30,7 +30,9 @@ func TestExpiriesAgreeWithTheSchedule(t *testing.T) {
 			t.Errorf("%v:\n got %v\nwant %v", rule, got, want)
 		}
 	}
-	for rule, want := range map[Rule]string{{Weekly: 2}: "2027-01-18", {Monthly: 2}: "2027-03-01", {Yearly: 2}: "2029-01-01", {}: "0001-01-01"} {
+	for rule, want := range map[Rule]string{
+		{Weekly: 2}: "2027-01-18", {Monthly: 2}: "2027-03-01", {Yearly: 2}: "2029-01-01", {}: "0001-01-01",
+	} {
 		if got := Expiries(rule, items, now)[len(items)-1].Format(time.DateOnly); got != want {
 			t.Errorf("%v keeps the current period until %s, want %s", rule, got, want)
 		}
