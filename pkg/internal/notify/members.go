@@ -132,6 +132,7 @@ func (s *Shared) Exchange(ctx context.Context, c cephadmin.Conn, isGone func(mac
 		case CheckName(name) != nil:
 		case machine == s.Machine:
 			own[name] = stored[key]
+		case isGone(machine) && !s.decodeTarget(name, []byte(stored[key])).isPortable(): // it waits for its machine to join again
 		case isGone(machine):
 			orphans = append(orphans, key)
 			err = errors.Join(err, s.adopt(ctx, name, stored[key]))
@@ -150,7 +151,7 @@ func (s *Shared) Exchange(ctx context.Context, c cephadmin.Conn, isGone func(mac
 
 func (s *Shared) adopt(ctx context.Context, name, content string) error {
 	own, err := s.Directory.Targets(ctx)
-	if t := s.decodeTarget(name, []byte(content)); err != nil || !t.isPortable() || t.isAmong(own) {
+	if t := s.decodeTarget(name, []byte(content)); err != nil || t.isAmong(own) {
 		return err
 	}
 	return s.writeTarget(freeName(name, own), []byte(content))

@@ -45,7 +45,8 @@ func (c *members) install(name string) {
 func (c *members) add(machine, name string, kind Type, url string) {
 	c.t.Helper()
 	target := Target{Name: name, Settings: Settings{Type: kind}, URL: storage.NewSecret(url)}
-	if err := errors.Join(target.Validate(), c.all[machine].writeTarget(name, []byte(`{"type": "`+string(kind)+`", "url": "`+url+`"}`))); err != nil {
+	content := []byte(`{"type": "` + string(kind) + `", "url": "` + url + `"}`)
+	if err := errors.Join(target.Validate(), c.all[machine].writeTarget(name, content)); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -99,4 +100,7 @@ func TestTargetsSurviveTheirMachine(t *testing.T) {
 	if others := c.all["m3"].OfOtherMachines(); len(others) != 1 || len(others["m2"]) != 2 {
 		t.Errorf("m3 knows %v", others)
 	}
+	c.gone = nil
+	c.install("m1")
+	c.expect("m1", "alive relay")
 }
