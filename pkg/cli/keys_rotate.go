@@ -79,8 +79,8 @@ type keptSecret struct {
 	Remedy string `json:"remedy"`
 }
 
-func keptSecrets(holdfast string) (list []keptSecret) {
-	for _, s := range [][2]string{
+func keptSecrets(holdfast string, plan machineapi.RotationPlan) (list []keptSecret) {
+	all := [][2]string{
 		{"the passphrase of encrypted volumes", "run `{} volume change-passphrase`. A volume's own key stays, so copy the files of those " +
 			"that matter to new encrypted volumes"},
 		{"the LUKS keys of encrypted OSDs", "replace one OSD after another: `{} osd remove ID`, then `{} osd prepare DISK --encrypt`"},
@@ -89,17 +89,23 @@ func keptSecrets(holdfast string) (list []keptSecret) {
 		{"the passwords and logins of backup targets", "change the logins at the provider, and run `{} backup target add` for a new repository"},
 		{"the secrets of notification targets", "revoke them at the provider, and run `{} notify add` again"},
 		{"the logins of the web page", "run `{} ui logout --all`"},
-	} {
+		{"join tokens that an older Holdfast has created", "they expire within seven days"},
+	}
+	if !plan.ReplacesMemberKeys {
+		all = append(all, [2]string{"the members' private TLS keys, if one of them runs an older Holdfast", "upgrade it, and rotate again"})
+	}
+	for _, s := range all {
 		list = append(list, keptSecret{s[0], strings.ReplaceAll(s[1], "{}", holdfast)})
 	}
 	return list
 }
 
 func rotateKeys(cmd *cobra.Command, request machineapi.RotationRequest, yes bool) (err error) {
-	result := rotationResult{NotReplaced: keptSecrets(self(cmd))}
+	var result rotationResult
 	if result.RotationPlan, err = callSupervisor(cmd, machineapi.RotateKeys, machineapi.RotationRequest{DryRun: true}); err != nil {
 		return err
 	}
+	result.NotReplaced = keptSecrets(self(cmd), result.RotationPlan)
 	if request.DryRun || !yes && result.ID == "" {
 		if err := confirmRotation(cmd, result, request); err != nil || request.DryRun {
 			return err

@@ -195,7 +195,8 @@ func rewrap(ctx context.Context, cmd *cobra.Command, c *csiclient.Client, wanted
 	}
 	table, hint, next := &Table{Header: []string{"NAME", "KIND", "KMS", "OUTCOME"}}, "", ""
 	if slices.ContainsFunc(wanted, func(r volumeapi.Record) bool { return r.Encryption == kms.Default }) {
-		if hint, err = prepareRewrap(ctx, &wrappedVolumes{client: c, dir: dir, progress: cmd.ErrOrStderr()}, dir, effective, secrets); err != nil {
+		volumes := &wrappedVolumes{client: c, dir: dir, progress: cmd.ErrOrStderr()}
+		if hint, err = prepareRewrap(ctx, volumes, dir, effective, secrets); err != nil {
 			return err
 		}
 	}

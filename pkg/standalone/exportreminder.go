@@ -20,6 +20,7 @@ import (
 type unexported struct {
 	volumes, osds, targets int
 	unconfirmed            string // see secretsToSave
+	whyNotCopied           string // no export restores settings that are not on the OSDs
 }
 
 // exportWatch caches the number of unexported keys. Counting lists all volumes, so the result is reused (see wait.RecountPause).
@@ -86,7 +87,9 @@ func (s *Supervisor) countUnexported(ctx context.Context) (count unexported, rea
 			count.osds++
 		}
 	}
-	if !s.state.CSI || exported(keys.Passphrase) && exported(keys.KMS) {
+	// After `volume rewrap`, some volumes open only with the second passphrase.
+	hasPassphrases := exported(keys.Passphrase) && (len(keys.OldPassphrase) == 0 || exported(keys.OldPassphrase))
+	if !s.state.CSI || hasPassphrases && exported(keys.KMS) {
 		return count, 0, nil
 	}
 	counts, err := volumeapi.NewClient(volumeapi.Socket(s.dir)).Counts(ctx)
@@ -96,11 +99,7 @@ func (s *Supervisor) countUnexported(ctx context.Context) (count unexported, rea
 				n = max(0, n-1)
 			}
 		}
-		needs := keys.KMS
-		if id == kms.Default {
-			needs = keys.Passphrase
-		}
-		if !exported(needs) {
+		if id == kms.Default && !hasPassphrases || id != kms.Default && !exported(keys.KMS) {
 			count.volumes += n
 		}
 	}
@@ -118,6 +117,13 @@ func (f facts) exportChecks() []localapi.Check {
 	}
 	if f.unexported.targets > 0 {
 		losses = append(losses, "the backup targets with their passwords")
+	}
+	if why := f.unexported.whyNotCopied; why != "" && len(losses) == 0 {
+		return append([]localapi.Check{{
+			Code: string(codes.KeysNotExported), Severity: localapi.SeverityInfo,
+			Message: "the settings cannot be copied to the OSDs, so a rescue would lose their latest changes: " + why,
+			Action:  "resolve the other problems; the copy is retried",
+		}}, f.savedChecks()...)
 	}
 	if len(losses) == 0 {
 		return f.savedChecks()

@@ -76,8 +76,10 @@ func (k keyFile) fingerprints() []byte {
 	for _, uuid := range slices.Sorted(maps.Keys(k.OSDs)) {
 		lines = append(lines, fingerprint([]byte(k.OSDs[uuid])))
 	}
-	if k.SettingsKey != "" {
-		lines = append(lines, fingerprint([]byte(k.SettingsKey)))
+	for _, secret := range [][]byte{k.OldPassphrase, []byte(k.SettingsKey)} {
+		if len(secret) > 0 {
+			lines = append(lines, fingerprint(secret))
+		}
 	}
 	return []byte(strings.Join(lines, "\n") + "\n")
 }

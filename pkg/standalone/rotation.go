@@ -155,7 +155,7 @@ func (h *rotationHost) AcceptsAdminKey(ctx context.Context, key storage.Secret) 
 	return err == nil
 }
 
-func (h *rotationHost) ReplaceServiceKeys(ctx context.Context) error {
+func (h *rotationHost) ReplaceServiceKeys(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, monTimeout)
 	defer cancel()
 	c, err := h.access.connect(ctx)
@@ -169,5 +169,5 @@ func (h *rotationHost) ReplaceServiceKeys(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("replace the key of the S3 administrator: %w", err)
 	}
-	return h.settings.ReplaceKey(ctx)
+	return h.settings.PrepareRotation(ctx, id)
 }

@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/protect"
@@ -35,13 +37,21 @@ type settingsSync struct {
 	targets *notify.Shared
 	changed chan struct{}
 	mu      sync.Mutex // one update at a time
+	failure atomic.Pointer[lastingError]
+}
+
+// lastingError is the last of an unbroken series of errors.
+type lastingError struct {
+	text  string
+	since time.Time
 }
 
 func newSettingsSync(in *installation, access *cephAccess, life *lifecycle) *settingsSync {
 	y := &settingsSync{installation: in, access: access, life: life, changed: make(chan struct{}, 1)}
 	y.copy = &settings.Copy{
 		Dir: in.dir, FSID: in.state.FSID, Connect: access.connect, Log: in.tools.Log,
-		Prefixes: []string{protect.TargetPrefix, shares.PasswordPrefix, notify.PublishedPrefix, savedPrefix},
+		IsRotated: func(id string) bool { return in.secretFiles().HasSwitched(id) },
+		Prefixes:  []string{protect.TargetPrefix, shares.PasswordPrefix, notify.PublishedPrefix, savedPrefix},
 	}
 	site := notify.Site{Name: notify.MachineName(), Command: facts{dir: in.dir}.command}
 	y.targets = &notify.Shared{Directory: notify.Directory{DataDir: in.dir, Site: site}, Machine: in.state.NodeName, Down: y.downMembers}
@@ -104,7 +114,10 @@ func (y *settingsSync) publishExport(ctx context.Context, c cephadmin.Conn) erro
 
 // restore is the startup step after a rescue. If it fails, the loop tries again.
 func (y *settingsSync) restore(ctx context.Context) error {
-	given, _ := os.ReadFile(settings.RescuedKeyPath(y.dir))
+	given, missing := os.ReadFile(settings.RescuedKeyPath(y.dir))
+	if missing != nil {
+		given, _ = os.ReadFile(settings.KeyPath(y.dir)) // from a backup of the data directory
+	}
 	err := y.update(ctx)
 	if err == nil {
 		err = y.update(ctx) // the monitors have the notification targets only now
@@ -112,14 +125,14 @@ func (y *settingsSync) restore(ctx context.Context) error {
 	if now, _ := os.ReadFile(settings.KeyPath(y.dir)); err != nil {
 		y.life.notify("the backup targets and other settings are not restored yet; this is retried: " + err.Error())
 	} else if len(given) > 0 && !slices.Equal(given, now) {
-		y.life.notify("the backup targets, the passwords of SMB users and the notification targets were NOT restored: the export is older " +
-			"than the last `holdfast keys rotate`, or their copy is damaged. Repeat the rescue with a newer export, or set them again")
+		y.life.notify("the backup targets, the passwords of SMB users and the notification targets were NOT restored: their key is older " +
+			"than the last `holdfast keys rotate`, or their copy is damaged. Repeat the rescue with --keys and a newer export, or set them again")
 	}
 	return ctx.Err()
 }
 
 func (y *settingsSync) run(ctx context.Context) {
-	for pause, last := time.Second, ""; ; {
+	for pause := time.Second; ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -130,13 +143,22 @@ func (y *settingsSync) run(ctx context.Context) {
 			continue
 		}
 		pause = settingsInterval
+		last := cmp.Or(y.failure.Load(), &lastingError{since: time.Now()})
 		if err := y.update(ctx); err == nil {
-			last = ""
-		} else if ctx.Err() == nil && err.Error() != last {
-			last = err.Error()
+			y.failure.Store(nil)
+		} else if ctx.Err() == nil && err.Error() != last.text {
+			y.failure.Store(&lastingError{err.Error(), last.since})
 			y.tools.Log.Warn("could not copy the settings for a rescue; will retry", obs.KeyError, err)
 		}
 	}
+}
+
+// whyNotCopied returns "" unless the updates have failed for longer than a restart or a failover takes.
+func (y *settingsSync) whyNotCopied() string {
+	if last := y.failure.Load(); last != nil && time.Since(last.since) > 5*time.Minute {
+		return last.text
+	}
+	return ""
 }
 
 // afterChanges starts an update after each call that may have changed a setting.

@@ -66,6 +66,7 @@ func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration)
 	}
 	untested := s.areKeysUntested()
 	f.unexported = s.unexportedKeys(ctx, err == nil && st.State == localapi.StateUp, extraAge)
+	f.unexported.whyNotCopied = s.settings.whyNotCopied()
 	f.locked, f.lockedErr = s.locked.snapshot(), s.locked.lastError()
 	if untested && f.unexported.volumes > 0 { // these volumes may need an import instead of an export
 		f.unexported.volumes, f.lockedErr = 0, cmp.Or(f.lockedErr, errKeysUntested)

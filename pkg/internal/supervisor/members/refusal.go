@@ -49,8 +49,8 @@ func (p PeerState) Refusal() string {
 }
 
 // RefusalAdvice is the next step after a Refusal.
-const RefusalAdvice = "run `holdfast nodes list` there. If this machine was removed, run `holdfast down --wipe --force` here, and join it " +
-	"again; reinstall its system first if a thief had it. Otherwise check the clocks of both"
+const RefusalAdvice = "run `holdfast nodes list` there. If this machine was removed, run `holdfast down --wipe --force` here, and " +
+	"join it again; reinstall its system first if a thief had it. Otherwise check the clocks of both"
 
 // CheckNoneRefuses returns an error if another member has refused the last contact.
 func (s *Member) CheckNoneRefuses(ctx context.Context) error {

@@ -20,7 +20,8 @@ func (h Host) UnorderedUnits(ctx context.Context, u Usage) []string {
 	if len(units) == 0 {
 		return nil
 	}
-	result, err := h.Runner.Run(ctx, command.Cmd{Name: "systemctl", Args: []string{"show", "--property=Before", "--value", "holdfast.service"}})
+	show := command.Cmd{Name: "systemctl", Args: []string{"show", "--property=Before", "--value", "holdfast.service"}}
+	result, err := h.Runner.Run(ctx, show)
 	ordered := strings.Fields(string(result.Stdout))
 	if err != nil || len(ordered) == 0 { // the unit is not installed
 		return nil

@@ -237,7 +237,7 @@ func (r *Rotator) prepareAll(ctx context.Context, j Journal, remount bool) error
 	if err := r.askAll(ctx, pause).err(); err != nil {
 		return err
 	}
-	if err := r.Ceph.ReplaceServiceKeys(ctx); err != nil {
+	if err := r.Ceph.ReplaceServiceKeys(ctx, j.ID); err != nil {
 		return err
 	}
 	all := r.askAll(ctx, stepRequest{Step: stepReport})

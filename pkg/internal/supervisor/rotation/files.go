@@ -74,6 +74,12 @@ func (f Files) journal() (Journal, error) {
 	return j, err
 }
 
+// HasSwitched reports whether the machine's files have the keys of the rotation with this ID.
+func (f Files) HasSwitched(id string) bool {
+	j, err := f.journal()
+	return err == nil && state{ID: j.ID, Stage: j.Stage}.hasSwitched(id)
+}
+
 // CheckSettled refuses while the secrets in the machine's files are about to be replaced, so that no new machine gets them.
 func (f Files) CheckSettled() error {
 	j, err := f.journal()

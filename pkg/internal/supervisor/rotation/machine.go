@@ -53,8 +53,8 @@ type Ceph interface {
 	Connect(ctx context.Context) (cluster.ClientCluster, error)
 	// AcceptsAdminKey reports whether the monitors accept a key for client.admin now.
 	AcceptsAdminKey(ctx context.Context, key storage.Secret) bool
-	// ReplaceServiceKeys replaces the keys with which Holdfast manages the S3 users, and encrypts the copy of the settings.
-	ReplaceServiceKeys(ctx context.Context) error
+	// ReplaceServiceKeys replaces the key with which Holdfast manages the S3 users, and prepares the next key for the copy of the settings.
+	ReplaceServiceKeys(ctx context.Context, rotation string) error
 }
 
 // Members is a member's view of the other machines.

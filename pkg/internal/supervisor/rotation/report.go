@@ -47,6 +47,7 @@ func (r *Rotator) describe(
 		}
 	}
 	plan.Clients = slices.Compact(slices.Sorted(slices.Values(plan.Clients)))
+	plan.ReplacesMemberKeys = r.Members == nil || !all.any(func(s state) bool { return s.Keys.Current == "" })
 	plan.ShareClients = r.Machine.ShareClients(ctx)
 	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
 	defer cancel()

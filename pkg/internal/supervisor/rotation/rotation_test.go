@@ -155,15 +155,15 @@ func (w *world) pass(seconds int) {
 	}
 }
 
-func (*host) MissingMounts() []string                        { return nil }
-func (*host) IsUp() bool                                     { return true }
-func (*host) ReloadTrust() error                             { return nil }
-func (h *host) Restart()                                     { _ = h.event(func() { h.wantsRestart = true }) }
-func (*host) MissingShares() []string                        { return nil }
-func (*host) ShareClients(context.Context) []string          { return nil }
-func (*host) Adopt(*roster.Roster) error                     { return nil }
-func (h *host) ReplaceServiceKeys(context.Context) error     { return h.event(func() {}) }
-func (*host) CheckRestart(context.Context) ([]string, error) { return []string{"/mnt/data"}, nil }
+func (*host) MissingMounts() []string                            { return nil }
+func (*host) IsUp() bool                                         { return true }
+func (*host) ReloadTrust() error                                 { return nil }
+func (h *host) Restart()                                         { _ = h.event(func() { h.wantsRestart = true }) }
+func (*host) MissingShares() []string                            { return nil }
+func (*host) ShareClients(context.Context) []string              { return nil }
+func (*host) Adopt(*roster.Roster) error                         { return nil }
+func (h *host) ReplaceServiceKeys(context.Context, string) error { return h.event(func() {}) }
+func (*host) CheckRestart(context.Context) ([]string, error)     { return []string{"/mnt/data"}, nil }
 
 func (h *host) Pause(context.Context, bool) error {
 	if h.isBusy {

@@ -53,6 +53,8 @@ type Copy struct {
 	Prefixes  []string // of the entries in the monitors' key-value store
 	Connect   func(context.Context) (ceph.Cluster, error)
 	Log       *slog.Logger
+	// IsRotated reports whether this machine has switched to the keys of a rotation.
+	IsRotated func(id string) bool
 
 	mu sync.Mutex
 }
@@ -69,22 +71,10 @@ func (s *Copy) Update(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if key, err = s.followRotation(ctx, c, key); err != nil {
+		return err
+	}
 	return s.save(ctx, c, key)
-}
-
-// ReplaceKey makes earlier exports useless for the settings.
-func (s *Copy) ReplaceKey(ctx context.Context) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	c, err := s.Connect(ctx)
-	if err != nil {
-		return err
-	}
-	old, err := s.ensureKey(ctx, c)
-	if err != nil {
-		return err
-	}
-	return s.switchKey(ctx, c, old, newKey())
 }
 
 func (s *Copy) switchKey(ctx context.Context, c ceph.Cluster, old, next key) error {
@@ -94,8 +84,15 @@ func (s *Copy) switchKey(ctx context.Context, c ceph.Cluster, old, next key) err
 	if err := s.storeKey(ctx, c, next); err != nil || old == "" {
 		return err
 	}
-	return withLease(ctx, c, old, func(objects ceph.Objects, lease ceph.Lease) error {
-		return objects.RemoveLocked(ctx, old.object(), lease)
+	return removeCopy(ctx, c, old)
+}
+
+func removeCopy(ctx context.Context, c ceph.Cluster, k key) error {
+	if _, err := c.Objects(daemon.PoolRecords, namespace).Read(ctx, k.object()); errors.Is(err, fault.NotFound) {
+		return nil
+	}
+	return withLease(ctx, c, k, func(objects ceph.Objects, lease ceph.Lease) error {
+		return objects.RemoveLocked(ctx, k.object(), lease)
 	})
 }
 

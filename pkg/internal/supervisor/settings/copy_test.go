@@ -48,7 +48,8 @@ func (s *site) rescue(exported []byte) {
 	s.keys = keytest.Store{}
 	s.copy = &Copy{
 		Dir: s.t.TempDir(), FSID: "id", Prefixes: []string{"holdfast/target/"}, Log: slog.New(slog.DiscardHandler),
-		Connect: func(context.Context) (ceph.Cluster, error) { return s, nil },
+		Connect:   func(context.Context) (ceph.Cluster, error) { return s, nil },
+		IsRotated: func(id string) bool { return id == "done" },
 	}
 	s.must(os.Mkdir(filepath.Dir(KeyPath(s.copy.Dir)), 0o700))
 	s.start(exported)
@@ -100,7 +101,15 @@ func TestSettingsAreRestoredOnlyWithTheirKey(t *testing.T) {
 func TestAReplacedKeyRestoresNothing(t *testing.T) {
 	s := newSite(t)
 	stolen := s.export()
-	s.must(s.copy.ReplaceKey(t.Context()))
+	for _, id := range []string{"abandoned", "done"} {
+		if !bytes.Equal(s.export(), stolen) {
+			t.Fatal("an abandoned rotation has replaced the key")
+		}
+		s.must(s.copy.PrepareRotation(t.Context(), id))
+		s.start(nil)
+	}
+	s.must(s.copy.save(t.Context(), s, key(stolen))) // as a slow member would
+	s.start(nil)
 	current := s.export()
 	s.rescue(stolen)
 	s.expect(keytest.Store{})
