@@ -130,3 +130,6 @@ func runWith(
 		return result, fmt.Errorf("%s: %w", c, err)
 	}
 }
+
+// Path returns the file that running a program of this name would execute.
+func Path(name string) (string, error) { return exec.LookPath(name) }

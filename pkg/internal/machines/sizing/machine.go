@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -77,7 +76,7 @@ func deviceSize(root, path string) storage.Bytes {
 
 // lacksTcmalloc is true if that is unknown.
 func lacksTcmalloc(program string) bool {
-	path, _ := exec.LookPath(program)
+	path, _ := command.Path(program)
 	file, err := elf.Open(path)
 	if err != nil {
 		return true

@@ -166,7 +166,8 @@ func TestWithoutTcmallocTheWriteBuffersCountOnTopOfTheCaches(t *testing.T) {
 	for total, hasSmallBuffers := range map[storage.Bytes]bool{20 * gib: true, 48 * gib: true, 64 * gib: false} {
 		m := withDisks(total, 4, Disk{Data: 4000 * gib})
 		m.LacksTcmalloc = true
-		if options := valueOf(m, daemon.OSDRef(0), "bluestore_rocksdb_options"); strings.Contains(options, "max_total_wal_size") != hasSmallBuffers {
+		options := valueOf(m, daemon.OSDRef(0), "bluestore_rocksdb_options")
+		if strings.Contains(options, "max_total_wal_size") != hasSmallBuffers {
 			t.Errorf("%s: %q", total, options)
 		}
 	}
