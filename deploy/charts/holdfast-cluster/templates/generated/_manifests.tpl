@@ -458,11 +458,14 @@ spec:
           "HF-MACHINE-DOWN" }}Start the machine and run `holdfast up` there, or end
           its maintenance with `holdfast nodes maintenance NAME --end`. If it is lost,
           run `holdfast nodes remove NAME`; if the others have no quorum without it,
-          run `holdfast rescue` first.{{ "{{" }} else if eq $labels.code "HF-OSD-DIVERGED"
-          }}To save that data, move the disks to a machine that cannot reach the cluster,
-          and run `holdfast rescue` there. Otherwise run `holdfast osd remove ID`
-          on its machine, with the token that also wipes the disk, and add the disk
-          with `holdfast osd prepare`.{{ "{{" }} end }}'
+          run `holdfast rescue` first.{{ "{{" }} else if eq $labels.code "HF-MACHINE-REFUSED"
+          }}If this machine was removed, run `holdfast down --wipe --force` here,
+          wipe its disks, and join it again. Reinstall its system first if a thief
+          had it.{{ "{{" }} else if eq $labels.code "HF-OSD-DIVERGED" }}To save that data,
+          move the disks to a machine that cannot reach the cluster, and run `holdfast
+          rescue` there. Otherwise run `holdfast osd remove ID` on its machine, with
+          the token that also wipes the disk, and add the disk with `holdfast osd
+          prepare`.{{ "{{" }} end }}'
         impact: '{{ "{{" }} if eq $labels.code "HF-OSD-DOWN" }}The copies on this OSD are
           missing, so the data has less redundancy. Writes stop for data that has
           fewer copies left than min_size.{{ "{{" }} else if eq $labels.code "HF-MON-DOWN"
@@ -471,13 +474,16 @@ spec:
           daemon. The supervisor waits longer before each restart, up to 30 s.{{ "{{" }} else
           if eq $labels.code "HF-MACHINE-DOWN" }}Its copies of the data are unavailable.
           The other lines of `holdfast status` say whether writes continue.{{ "{{" }} else
-          if eq $labels.code "HF-OSD-DIVERGED" }}Its copies are missing. What was
-          written in the second cluster is only on such OSDs. Starting one would crash
-          the others.{{ "{{" }} end }}'
+          if eq $labels.code "HF-MACHINE-REFUSED" }}This machine cannot take part
+          in the cluster. `holdfast rescue` refuses to run here, because it would
+          start a second one.{{ "{{" }} else if eq $labels.code "HF-OSD-DIVERGED" }}Its copies
+          are missing. What was written in the second cluster is only on such OSDs.
+          Starting one would crash the others.{{ "{{" }} end }}'
         runbook_url: '{{ "{{" }} if eq $labels.code "HF-OSD-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-disk-dies{{ "{{" }}
           else if eq $labels.code "HF-MON-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mon-down{{ "{{" }}
           else if eq $labels.code "HF-DAEMON-CRASHLOOP" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-daemon-crashloop{{ "{{" }}
           else if eq $labels.code "HF-MACHINE-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-machine-down{{ "{{" }}
+          else if eq $labels.code "HF-MACHINE-REFUSED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-machine-refused{{ "{{" }}
           else if eq $labels.code "HF-OSD-DIVERGED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-osd-diverged{{ "{{" }}
           end }}'
         summary: '{{ "{{" }} if eq $labels.code "HF-OSD-DOWN" }}At least one OSD is not running,
@@ -486,11 +492,14 @@ spec:
           $labels.code "HF-DAEMON-CRASHLOOP" }}A daemon has exited three times or
           more within ten minutes.{{ "{{" }} else if eq $labels.code "HF-MACHINE-DOWN" }}A
           machine of the cluster does not respond, or is in maintenance.{{ "{{" }} else if
-          eq $labels.code "HF-OSD-DIVERGED" }}An OSD has run in a second copy of the
-          cluster, which formed while `holdfast rescue` could not reach its machine,
+          eq $labels.code "HF-MACHINE-REFUSED" }}Another machine responds, but one
+          of the two refuses the other''s certificate or key. Usually this machine
+          was removed while it was off, and the cluster''s keys were replaced.{{ "{{" }} else
+          if eq $labels.code "HF-OSD-DIVERGED" }}An OSD has run in a second copy of
+          the cluster, which formed while `holdfast rescue` could not reach its machine,
           or its history cannot be compared with the cluster''s. Holdfast keeps it
           stopped.{{ "{{" }} end }}'
-      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-OSD-DOWN|HF-MON-DOWN|HF-DAEMON-CRASHLOOP|HF-MACHINE-DOWN|HF-OSD-DIVERGED"})
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-OSD-DOWN|HF-MON-DOWN|HF-DAEMON-CRASHLOOP|HF-MACHINE-DOWN|HF-MACHINE-REFUSED|HF-OSD-DIVERGED"})
         > 0
       for: 15m
       labels:
@@ -687,7 +696,9 @@ spec:
           last backup that has files. If the volume should be empty, confirm that
           with `holdfast backup run NAME`, or on Kubernetes with the annotation holdfast.io/backup-now.{{ "{{" }}
           else if eq $labels.code "HF-SNAPSHOT-FAILED" }}Fix the cause in the message.
-          The snapshot is retried automatically.{{ "{{" }} end }}'
+          The snapshot is retried automatically.{{ "{{" }} else if eq $labels.code "HF-BACKUP-COMMANDS-LOST"
+          }}Run `holdfast volume protect NAME --before COMMAND --after COMMAND`. If
+          the volume needs no commands, pass an empty text for both.{{ "{{" }} end }}'
         impact: '{{ "{{" }} if eq $labels.code "HF-BACKUP-FAILED" }}Earlier backups are unchanged.
           Changes since the last good backup are lost if the cluster is lost.{{ "{{" }} else
           if eq $labels.code "HF-BACKUP-LATE" }}Changes since the last good backup
@@ -697,26 +708,32 @@ spec:
           has read all data.{{ "{{" }} else if eq $labels.code "HF-BACKUP-EMPTY" }}The volume
           may have been wiped. Its earlier backups do not expire while it is empty.{{ "{{" }}
           else if eq $labels.code "HF-SNAPSHOT-FAILED" }}The volume works, but it
-          cannot be rolled back to a recent state.{{ "{{" }} end }}'
+          cannot be rolled back to a recent state.{{ "{{" }} else if eq $labels.code "HF-BACKUP-COMMANDS-LOST"
+          }}After a restore, the backups lack what the commands prepared, such as
+          a database''s dump. Otherwise no backup succeeds.{{ "{{" }} end }}'
         runbook_url: '{{ "{{" }} if eq $labels.code "HF-BACKUP-FAILED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-backup-failed{{ "{{" }}
           else if eq $labels.code "HF-BACKUP-LATE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-backup-late{{ "{{" }}
           else if eq $labels.code "HF-BACKUP-TEST-FAILED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-backup-test-failed{{ "{{" }}
           else if eq $labels.code "HF-BACKUP-EMPTY" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-backup-empty{{ "{{" }}
           else if eq $labels.code "HF-SNAPSHOT-FAILED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-snapshot-failed{{ "{{" }}
+          else if eq $labels.code "HF-BACKUP-COMMANDS-LOST" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-backup-commands-lost{{ "{{" }}
           end }}'
         summary: '{{ "{{" }} if eq $labels.code "HF-BACKUP-FAILED" }}The last backup of a
           volume failed. Common causes are a target that is full, unmounted or unreachable,
           and a wrong password.{{ "{{" }} else if eq $labels.code "HF-BACKUP-LATE" }}A volume''s
           scheduled backup is overdue by half of its period (at least an hour, at
-          most a day), or the state of the backups cannot be read.{{ "{{" }} else if eq $labels.code
-          "HF-BACKUP-TEST-FAILED" }}A test, a backup, a restore or a listing has found
-          damage on a backup target: its files are unreadable, missing or changed.
-          Or the weekly test could not open the target.{{ "{{" }} else if eq $labels.code
-          "HF-BACKUP-EMPTY" }}A scheduled backup found a volume empty that had files
-          before. A raw volume has only zeros.{{ "{{" }} else if eq $labels.code "HF-SNAPSHOT-FAILED"
-          }}A scheduled snapshot could not be created or expired, or is overdue.{{ "{{" }}
-          end }}'
-      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-BACKUP-FAILED|HF-BACKUP-LATE|HF-BACKUP-TEST-FAILED|HF-BACKUP-EMPTY|HF-SNAPSHOT-FAILED"})
+          most a day), or the state of the backups cannot be read. A removable target
+          may be away for 14 days.{{ "{{" }} else if eq $labels.code "HF-BACKUP-TEST-FAILED"
+          }}A test, a backup, a restore or a listing has found damage on a backup
+          target: its files are unreadable, missing or changed. Or the weekly test
+          could not open the target.{{ "{{" }} else if eq $labels.code "HF-BACKUP-EMPTY" }}A
+          scheduled backup found a volume empty that had files before. A raw volume
+          has only zeros.{{ "{{" }} else if eq $labels.code "HF-SNAPSHOT-FAILED" }}A scheduled
+          snapshot could not be created or expired, or is overdue.{{ "{{" }} else if eq $labels.code
+          "HF-BACKUP-COMMANDS-LOST" }}A volume''s backups had commands (--before,
+          --after), which only their machine stored. The volume was restored since,
+          or that machine was reinstalled, rescued or removed.{{ "{{" }} end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-BACKUP-FAILED|HF-BACKUP-LATE|HF-BACKUP-TEST-FAILED|HF-BACKUP-EMPTY|HF-SNAPSHOT-FAILED|HF-BACKUP-COMMANDS-LOST"})
         > 0
       for: 30m
       labels:
