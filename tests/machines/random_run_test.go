@@ -200,8 +200,7 @@ func (r *randomRun) watchStatus(m *machine) {
 
 // report logs the size of the run. After a failure it keeps the steps and the history.
 func (r *randomRun) report() {
-	r.t.Logf("%d operations and %d faults; %d commands were repeated. The machines share a page cache, so a power cut loses no data that "+
-		"has reached a local disk's cache", len(r.steps)-r.faults, r.faults, r.repeated)
+	r.t.Logf("%d operations and %d faults; %d commands were repeated", len(r.steps)-r.faults, r.faults, r.repeated)
 	if !r.t.Failed() {
 		return
 	}

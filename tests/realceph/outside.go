@@ -46,7 +46,7 @@ func Own(t testing.TB, dir string, args ...string) Cluster {
 			t.Error(err)
 		}
 	})
-	return open(t, dir)
+	return Open(t, dir)
 }
 
 // Parameters are the StorageClass parameters of a driver ("rbd", "cephfs").

@@ -50,7 +50,10 @@ func systemParts() []part {
 		},
 		{
 			name: "daemons", shows: "real monitors, their recovery from OSDs, and the operator's objects in real Ceph", minutes: 4, cores: 0.7,
-			run: []command{test("-race -timeout 30m", "./pkg/cephd", "./pkg/rescue"), test("-timeout 30m", "./pkg/operator")},
+			run: []command{
+				test("-race -timeout 30m", "./pkg/cephd", "./pkg/rescue"), test("-timeout 30m", "./pkg/operator"),
+				test("-timeout 10m -run TestReal", "./pkg/internal/admin/reconcile"),
+			},
 		},
 		{
 			name: "releases", shows: "clusters of Ceph 18 and 20, and one that goes from 16 to 20", minutes: 2.8, cores: 0.6,

@@ -162,6 +162,9 @@ func TestClient(t *testing.T) {
 		c.create(kind, "--type", kind)
 		c.must("volume", "snapshot", "create", kind, kind)
 	}
+	s.await("the MDS journals before it replies to the client's ceph-fuse", func(*localapi.Status) bool {
+		return strings.TrimSpace(s.tool(t, "", "ceph", "config", "get", "mds", "mds_early_reply")) == "false"
+	})
 	c.checkRollback("cephfs")
 	c.requireVolumes(kinds...)
 	s.requireVolumes("private", "rbd")

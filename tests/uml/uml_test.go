@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -71,6 +72,31 @@ func TestNodeThroughTheKernelsClients(t *testing.T) {
 		}
 		l.passes(t, ctx, g)
 	})
+	t.Run("an encrypted network", func(t *testing.T) {
+		l.encrypt(t, ctx)
+		g, err := machine.Boot(ctx, "secure", l.argv(suite, "^(TestTheKernelsClientsAreChosen|TestSecureMode)$"), l.env())
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.passes(t, ctx, g)
+	})
+}
+
+// encrypt makes the daemons refuse every connection that is not in secure mode.
+func (l *lab) encrypt(t *testing.T, ctx context.Context) {
+	t.Helper()
+	holdfast := []string{realceph.Binary(t, "holdfast"), "--data-dir", l.ceph()}
+	var out []byte
+	var err error
+	for _, args := range []string{"invite --ttl 1s", "network encrypt --yes --allow-pause", "ceph -- tell osd.0 config get ms_service_mode"} {
+		if out, err = l.command(ctx, slices.Concat(holdfast, strings.Fields(args))...).CombinedOutput(); err != nil {
+			t.Fatalf("holdfast %s: %v\n%s", args, err, out)
+		}
+	}
+	if !strings.Contains(string(out), `"secure"`) {
+		t.Fatalf("osd.0 accepts %s", out)
+	}
+	l.handOver()
 }
 
 // TestNodesWhoseKernelKnowsOlderKeysOnly accesses a new Ceph 20 cluster from a node with a kernel older than Linux 7.0 and Ceph 16 client
@@ -194,17 +220,7 @@ func (l *lab) compile(static bool, argv ...string) {
 // handOver writes the cluster details that the guest needs.
 func (l *lab) handOver() {
 	l.t.Helper()
-	conf, err := os.ReadFile(filepath.Join(l.ceph(), "ceph.conf"))
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	setting := func(key string) string {
-		m := regexp.MustCompile(`(?m)^` + key + `\s*=\s*(.+)$`).FindSubmatch(conf)
-		if m == nil {
-			l.t.Fatalf("ceph.conf has no %q", key)
-		}
-		return strings.TrimSpace(string(m[1]))
-	}
+	entry := realceph.Open(l.t, l.ceph()).Entry
 	user := func(name string) handover.User {
 		keyring, err := os.ReadFile(filepath.Join(l.ceph(), "keys", "client."+name+".keyring"))
 		m := regexp.MustCompile(`key\s*=\s*(\S+)`).FindSubmatch(keyring)
@@ -214,7 +230,7 @@ func (l *lab) handOver() {
 		return handover.User{User: name, Key: string(m[1])}
 	}
 	data, err := json.Marshal(handover.Cluster{
-		FSID: setting("fsid"), Monitors: []string{setting("mon host")}, Provisioner: user("hf-csi-provisioner"), Node: user("hf-csi-node"),
+		FSID: string(entry.ID), Monitors: entry.Monitors, Provisioner: user("hf-csi-provisioner"), Node: user("hf-csi-node"),
 	})
 	if err == nil {
 		err = os.WriteFile(filepath.Join(l.dir, "cluster.json"), data, 0o600)

@@ -354,7 +354,8 @@ func TestAKeyIsWrappedByANewPassphrase(t *testing.T) {
 	rewrapTo(fresh, old)
 	b.mount(t, v) // the cluster has stored the new passphrase
 	b.run(t, "umount", v.ID)
-	if err := errors.Join(os.WriteFile(path, original, 0o600), os.Remove(filepath.Join(b.Dir, "keys", "encryption.passphrase.old"))); err != nil {
+	second := filepath.Join(b.Dir, "keys", "encryption.passphrase.old")
+	if err := errors.Join(os.WriteFile(path, original, 0o600), os.Remove(second)); err != nil {
 		t.Fatal(err)
 	}
 	// On a node with a stale secret, the error explains what is lost and what to try.

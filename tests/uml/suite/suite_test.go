@@ -102,3 +102,14 @@ func TestReadAffinity(t *testing.T) {
 		}
 	})
 }
+
+// TestSecureMode needs a cluster whose network is encrypted. The kernel reaches its daemons only if it is given an ms_mode.
+func TestSecureMode(t *testing.T) {
+	nodetest.WhileMounted(t, env(t, "/run/hf"), func() {
+		for _, file := range []string{"/sys/bus/rbd/devices/0/config_info", "/proc/mounts"} {
+			if data, err := os.ReadFile(file); !strings.Contains(string(data), "ms_mode=") { // config_info can contain the key
+				t.Errorf("%s has no ms_mode (%v)", file, err)
+			}
+		}
+	})
+}
