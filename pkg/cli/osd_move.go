@@ -47,7 +47,8 @@ func osdMoveToDisks() *cobra.Command {
 	var request agentapi.OSDRequest
 	var yes bool
 	cmd := &cobra.Command{
-		Use: "move-to-disks DISK...", Short: "Move a trial cluster from its files to disks", Args: cobra.MinimumNArgs(1),
+		Use: "move-to-disks DISK...", Aliases: []string{"move-to-disk"}, Args: cobra.MinimumNArgs(1),
+		Short: "Move a trial cluster from its files to disks",
 		Long: "The command creates an OSD on each disk, removes this machine's OSDs in files one at a time, and then raises the pools' " +
 			"copies and PGs if the disks allow more. Volumes stay in use, and the data keeps all its copies. If the command is interrupted, " +
 			"repeat it.",

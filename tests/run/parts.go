@@ -102,5 +102,6 @@ var computing = []string{
 	"./pkg/internal/backups/backupjob/...", "./tests/bench/start", "./tests/charts", "./tests/kube/backup", "./tests/model",
 	"./pkg/internal/disks/diskgrow", "./pkg/internal/disks/osdhold", "./tests/arch", "./tests/dist", "./tests/image", "./tests/kept/...",
 	"./tests/run", "./tests/bench/settings", "./pkg/internal/certificates/revoked", "./pkg/internal/shares/...",
-	"./pkg/internal/backups/browse", "./pkg/internal/machines/volumeops", "./pkg/internal/webui/uitasks",
+	"./pkg/internal/backups/browse", "./pkg/internal/backups/restic", "./pkg/internal/machines/volumeops",
+	"./pkg/internal/webui/uitasks",
 }

@@ -71,7 +71,7 @@ func (s *Shared) Targets(ctx context.Context) ([]Target, error) {
 	}
 	for _, machine := range slices.Sorted(maps.Keys(others)) {
 		for _, t := range others[machine] {
-			if time.Since(s.covered[machine]) <= handBack && t.isPortable() && !t.isAmong(list) && !t.isAmong(served) {
+			if time.Since(s.covered[machine]) <= handBack && !t.isAmong(list) && !t.isAmong(served) {
 				t.Name = freeName(t.Name, list)
 				list = append(list, t)
 			}
@@ -105,7 +105,7 @@ func freeName(name string, taken []Target) string {
 	return free
 }
 
-// OfOtherMachines returns the targets that the other members have published, by machine.
+// OfOtherMachines returns the targets of the other members for which this one can stand in, by machine.
 func (d Directory) OfOtherMachines() map[string][]Target {
 	var files map[string]string
 	data, _ := os.ReadFile(d.path(othersFile))
@@ -132,7 +132,7 @@ func (s *Shared) Exchange(ctx context.Context, c cephadmin.Conn, isGone func(mac
 		case CheckName(name) != nil:
 		case machine == s.Machine:
 			own[name] = stored[key]
-		case isGone(machine) && !s.decodeTarget(name, []byte(stored[key])).isPortable(): // it waits for its machine to join again
+		case !s.decodeTarget(name, []byte(stored[key])).isPortable(): // only its own machine can use it, also after joining again
 		case isGone(machine):
 			orphans = append(orphans, key)
 			err = errors.Join(err, s.adopt(ctx, name, stored[key]))

@@ -37,7 +37,8 @@ func newMembers(t *testing.T) *members {
 }
 
 func (c *members) install(name string) {
-	c.all[name] = &Shared{Directory: Directory{DataDir: c.t.TempDir()}, Machine: name, Down: func(context.Context) ([]string, bool) {
+	directory := Directory{DataDir: c.t.TempDir(), Site: testSite()}
+	c.all[name] = &Shared{Directory: directory, Machine: name, Down: func(context.Context) ([]string, bool) {
 		return c.down, name == "m2"
 	}}
 }

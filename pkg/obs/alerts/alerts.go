@@ -94,7 +94,7 @@ func Quiet() []codes.Code {
 		codes.OpsSlow, codes.CephOther, codes.DiskWorn, codes.ArrayMismatch, codes.KeysOld, codes.UpgradePending,
 		codes.NoRedundancy, codes.CopiesFew, codes.VolumeOrphans, codes.KeysNotExported, codes.KeysMissing,
 		codes.NotifyFailing, codes.BackupLocal, codes.VolumeCached, codes.VolumeWaits, codes.MemoryLow, codes.KeysExposed, codes.KeysRotating,
-		codes.NetworkUnencrypted,
+		codes.NetworkUnencrypted, codes.SecretsNotSaved,
 	}
 }
 
