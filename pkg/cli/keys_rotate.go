@@ -205,11 +205,12 @@ func followRotation(cmd *cobra.Command, id string) (progress machineapi.Rotation
 		}
 		progress, responded = now, time.Now()
 		lines := progress.Waits
-		if !progress.Done {
+		switch {
+		case !progress.Done:
 			busy = time.Now()
-		} else if len(progress.MissingMounts) > 0 {
+		case len(progress.MissingMounts) > 0:
 			lines = []string{"mounting the volumes again"}
-		} else if len(progress.MissingShares) > 0 {
+		case len(progress.MissingShares) > 0:
 			lines = []string{"starting the shares again"}
 		}
 		for _, line := range lines {

@@ -123,6 +123,8 @@ func (s *Server) join(ctx context.Context, q coordinatorapi.JoinRequest) (a coor
 		return a, &raftnode.NotLeader{Leader: s.members.Leader()}
 	case !known:
 		return a, fault.New(fault.Denied, "the join token is unknown or has expired: create a new one")
+	case s.CA != nil && strings.Contains(q.Secret, ".") && !strings.HasSuffix(q.Secret, s.markOfCA()):
+		return a, fault.New(fault.Denied, "the cluster's CA was replaced after this join token was created: create a new one")
 	}
 	if err := s.limits.allow("the number of join requests", s.now()); err != nil {
 		return a, err
@@ -132,9 +134,6 @@ func (s *Server) join(ctx context.Context, q coordinatorapi.JoinRequest) (a coor
 	}
 	if s.CA == nil {
 		return a, s.errNoCAKey()
-	}
-	if strings.Contains(q.Secret, ".") && !strings.HasSuffix(q.Secret, s.markOfCA()) {
-		return a, fault.New(fault.Denied, "the cluster's CA was replaced after this join token was created: create a new one")
 	}
 	id := certs.Identity{Role: certs.Role(q.Role), Name: q.Name}
 	cert, err := s.CA.SignRequest(id, q.Request, s.now())

@@ -3,6 +3,7 @@ package standalone
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -107,6 +108,9 @@ func alertCases() []alertCase {
 		{"a machine does not respond", "HoldfastOSDDown", codes.MachineDown, func(c *scene) {
 			c.addMember(members.Report{}, errors.New("no route to host"))
 		}},
+		{"a machine has another CA", "HoldfastOSDDown", codes.MachineRefused, func(c *scene) {
+			c.addMember(members.Report{}, x509.UnknownAuthorityError{})
+		}},
 		{"an OSD has another history", "HoldfastOSDDown", codes.OSDDiverged, func(c *scene) {
 			c.addMember(members.Report{}, nil)
 			dir := c.s.paths.Data(daemon.OSDRef(0))
@@ -156,6 +160,7 @@ func alertCases() []alertCase {
 		{"the test of a backup fails", "HoldfastBackup", codes.BackupTestFailed, backupsHave(codes.BackupTestFailed)},
 		{"a volume was wiped", "HoldfastBackup", codes.BackupEmpty, backupsHave(codes.BackupEmpty)},
 		{"a snapshot fails", "HoldfastBackup", codes.SnapshotFailed, backupsHave(codes.SnapshotFailed)},
+		{"a backup's commands are lost", "HoldfastBackup", codes.BackupCommandsLost, backupsHave(codes.BackupCommandsLost)},
 		{"a pool fills up", "HoldfastFullSoon", "", func(c *scene) { c.fill(75); c.later = func() { c.fill(80) } }},
 	}
 }

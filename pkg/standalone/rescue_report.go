@@ -42,8 +42,8 @@ func (r *rescuer) report() localapi.Rescue {
 	report.Warnings = append(report.Warnings, r.warnings(report.OSDs)...)
 	if r.rebuild {
 		has := settings.Situation{HasKey: r.given.SettingsKey+r.stored.SettingsKey != "", HasDirectory: r.state.Rescue.SetAside != ""}
-		kept, lost := has.Outcome()
-		report.Kept, report.Lost = kept, append(lost, r.furtherLosses()...)
+		report.Kept, report.Lost = has.Outcome()
+		report.Lost = append(report.Lost, r.furtherLosses()...)
 	}
 	approved := []string{r.fsid, strconv.Itoa(r.osdMap.Epoch), strconv.FormatBool(r.rebuild)}
 	for _, o := range report.OSDs {

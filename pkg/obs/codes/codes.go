@@ -40,7 +40,7 @@ const (
 	CopiesShareNode Code = "HF-COPIES-SHARE-NODE"
 	VolumeOrphans   Code = "HF-VOLUME-ORPHANS"
 	KeysNotExported Code = "HF-KEYS-NOT-EXPORTED"
-	SecretsNotSaved Code = "HF-SECRETS-NOT-SAVED"
+	SecretsNotSaved Code = "HF-SECRETS-NOT-SAVED" //nolint:gosec // a health code, not a credential
 	KeysMissing     Code = "HF-KEYS-MISSING"
 	KeysOld         Code = "HF-KEYS-OLD"
 	KeysExposed     Code = "HF-KEYS-EXPOSED"

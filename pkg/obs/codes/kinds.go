@@ -26,7 +26,7 @@ func WhyNotReported(c Code, kind Kind) string {
 			MachineDown: alone, OSDDiverged: alone, VolumeCached: alone, VolumeWaits: alone, KeysExposed: alone,
 			NetworkUnencrypted: alone, MachineRefused: alone,
 		},
-		Kubernetes: {
+		Kubernetes: { //nolint:gosec // sentences, not credentials
 			ClusterDown: "there is no `holdfast down`", SupervisorDown: "there is no supervisor, and Kubernetes restarts the operator",
 			UpIncomplete: "the condition Ready has the reason", UpgradePending: "the task in the CephCluster's status shows the progress",
 			DaemonCrashloop: pods, CSIDown: pods,

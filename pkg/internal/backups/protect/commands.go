@@ -119,10 +119,10 @@ func (s *Service) applyCommands(v *volumeState, request backupapi.ProtectRequest
 // noteLostCommands tells all machines that a volume's commands are gone with their machine, or with its data directory.
 func (x *session) noteLostCommands(ctx context.Context, v volumeState) error {
 	var isLost bool
-	switch on := v.Commands.Machine; {
-	case on == "":
+	switch on := v.Commands.Machine; on {
+	case "":
 		return nil
-	case on == x.Machine:
+	case x.Machine:
 		_, err := x.commandsOf(v)
 		isLost = err != nil
 	default:

@@ -81,8 +81,8 @@ func lacksTcmalloc(program string) bool {
 	if err != nil {
 		return true
 	}
-	defer file.Close()
 	libraries, _ := file.ImportedLibraries()
+	_ = file.Close()
 	return !slices.ContainsFunc(libraries, func(name string) bool { return strings.HasPrefix(name, "libtcmalloc") })
 }
 
