@@ -53,7 +53,7 @@ func checkSurplus(ctx context.Context, t *testing.T, x *session) error {
 	for rule, want := range map[retention.Rule]int{{Daily: 1}: 4, {Daily: 3, Weekly: 1}: 0} {
 		request := bothRules(rule).Preview()
 		request.Volume = "data"
-		if rows, err := x.protect(ctx, request); err != nil || len(rows[0].Surplus.Early) != want {
+		if rows, err := x.protect(ctx, request); err != nil || len(*rows[0].Surplus.Early) != want {
 			t.Errorf("%v: want %d snapshots and backups to expire early: %+v, %v", rule, want, rows, err)
 		}
 	}
@@ -122,7 +122,7 @@ func TestAShorterRuleListsAllThatItDrops(t *testing.T) {
 		{monthly, retention.Rule{Weekly: 80}, ""},
 	} {
 		change := ruleChange{old: volumeState{Snapshots: c.old}, next: volumeState{Snapshots: c.next}}
-		lines := backupapi.EarlyWarnings(localapi.Surplus{Early: change.earlySnapshots(year, noon)}, noon)
+		lines := backupapi.EarlyWarnings(localapi.Surplus{Early: new(change.earlySnapshots(year, noon))}, noon)
 		if got := strings.Join(lines, "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("from %v to %v: %q", c.old, c.next, got)
 		}
