@@ -46,27 +46,9 @@ func (c *cluster) said(v version) map[string]string {
 	c.t.Helper()
 	all := map[string]string{}
 	for _, l := range lists() {
-		if l.command == "status" {
-			all[l.command] = c.writableStatus(v)
-		} else {
-			all[l.command] = c.holdfast(v, slices.Concat(strings.Fields(l.command), []string{"-o", "json"})...)
-		}
+		all[l.command] = c.holdfast(v, slices.Concat(strings.Fields(l.command), []string{"-o", "json"})...)
 	}
 	return all
-}
-
-// writableStatus returns the first status in which no PG blocks writes. A PG does so for a moment whenever Ceph or a plan remaps it.
-func (c *cluster) writableStatus(v version) string {
-	c.t.Helper()
-	for end := time.Now().Add(limit); ; time.Sleep(time.Second) {
-		status := c.holdfast(v, "status", "-o", "json")
-		if !strings.Contains(status, `"partly blocked`) {
-			return status
-		}
-		if time.Now().After(end) {
-			c.t.Fatalf("writes stay blocked: %s", status)
-		}
-	}
 }
 
 // saysStill fails the test if the given version omits or changes anything that the earlier output contained.

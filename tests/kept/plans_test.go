@@ -3,7 +3,6 @@ package kept
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 
@@ -48,24 +47,10 @@ func (c *cluster) plan(v version) plans {
 	if p.PausedBy == "" || p.Status.Step >= p.Status.Steps-1 {
 		c.t.Fatalf("the plan is not paused in the middle: %+v", p)
 	}
-	c.awaitCleanPGs()
+	// A plan pauses only between two steps. Until then, the running wave remaps one PG after another, with clean intervals in which it
+	// waits for the throttle. Each PG is inactive for a moment, and the status would differ between two calls.
+	c.await(v, drain.ID, "has ended its wave", func(p planned) bool { return p.Status.Phase == executor.Held })
 	return plans{waits: waits.ID, paused: drain.ID}
-}
-
-// awaitCleanPGs waits for the end of the wave that a paused plan has started. Each PG of it is inactive for a moment when it has moved, and
-// the status would then differ between two calls. Ceph's figures lag, so they must stay the same for some seconds.
-func (c *cluster) awaitCleanPGs() {
-	c.t.Helper()
-	allClean := regexp.MustCompile(`^\d+ pgs: \d+ active\+clean;`)
-	for end, clean := time.Now().Add(limit), 0; clean < 5; time.Sleep(time.Second) {
-		stat := c.holdfast(c.today, "ceph", "--", "pg", "stat")
-		if clean++; !allClean.MatchString(stat) {
-			clean = 0
-		}
-		if time.Now().After(end) {
-			c.t.Fatalf("the paused plan's data keeps moving: %s", stat)
-		}
-	}
 }
 
 // await polls a plan until it meets a condition.
