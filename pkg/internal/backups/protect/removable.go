@@ -31,7 +31,7 @@ func (x *session) checkRulesKeep(ctx context.Context, name string, found []backu
 				former = b.Volume.Backups
 			}
 		}
-		if v.Target != name && !v.Backups.IsZero() && !v.Backups.Covers(former) {
+		if v.Target != name && !former.IsZero() && !v.Backups.Covers(former) {
 			return fault.New(fault.Precondition, "volume %s has backups here by the rule %s, and its shorter rule would apply to a removable "+
 				"target too: add the target without --removable, run `%s`, which lists what it deletes, and then repeat this command",
 				v.Name, former, x.Command("volume", "protect", v.Name, "--to", name))
@@ -60,4 +60,8 @@ func (x *session) isConnected(ctx context.Context, t target) bool {
 		return false
 	}
 	return true
+}
+
+func (t target) errNotConnected() error {
+	return fault.New(fault.Unavailable, "its disk is not connected: mount it, so that the repository is in %s", t.Location)
 }

@@ -51,6 +51,9 @@ func TestRemovableTargetsAreBackedUpWhenTheyAppear(t *testing.T) {
 				}
 			}
 		}
+		if _, absent := x.runByHand(ctx, backupapi.RunRequest{Volume: "data"}); !errors.Is(absent, fault.Unavailable) {
+			t.Errorf("a backup without the disk: %v", absent)
+		}
 		after(3, "")
 		after(1, "a")
 		after(7, "b")
@@ -61,7 +64,7 @@ func TestRemovableTargetsAreBackedUpWhenTheyAppear(t *testing.T) {
 		if refused := x.checkRulesKeep(ctx, "c", []backup.Backup{old}); !errors.Is(refused, fault.Precondition) {
 			t.Errorf("a disk with a year of backups: %v", refused)
 		}
-		return errors.Join(err, set)
+		return errors.Join(err, set, x.checkRulesKeep(ctx, "c", nil))
 	})
 	if err != nil {
 		t.Fatal(err)

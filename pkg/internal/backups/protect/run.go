@@ -157,6 +157,9 @@ func (x *session) awaitTarget(ctx context.Context, t target, work func(context.C
 	if _, err := x.repository(t); err != nil {
 		return err
 	}
+	if t.Removable && !x.isConnected(ctx, t) { // nothing has failed, so nothing is recorded
+		return fmt.Errorf("backup target %s: %w", t.Name, t.errNotConnected())
+	}
 	return x.holdTarget(ctx, t, sync.OnceFunc(func() { x.say("waiting for other work on target %s", t.Name) }), work)
 }
 

@@ -193,6 +193,8 @@ func (x *session) checkIdentity(ctx context.Context, t target, repo restic.Repos
 	switch {
 	case t.Repository == "":
 		err = fault.New(fault.Precondition, "it was not added completely: repeat `%s`", x.Command("backup", "target", "add"))
+	case errors.Is(err, fault.NotFound) && t.Removable:
+		err = t.errNotConnected()
 	case errors.Is(err, fault.NotFound) && filepath.IsAbs(t.Location):
 		err = fault.New(fault.Unavailable, "there is no repository in %s: check that its disk is mounted. If the target was added "+
 			"without the disk, remove it and add it again", t.Location)
