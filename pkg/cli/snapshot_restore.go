@@ -21,8 +21,8 @@ func snapshotRestore() *cobra.Command {
 	var path, into string
 	cmd := &cobra.Command{
 		Use: "restore SNAPSHOT --path PATH --into DIRECTORY", Short: "Copy a file or directory out of a snapshot",
-		Long: "The copy keeps owners, modes, times, links and extended attributes, and overwrites nothing. `holdfast volume rollback` " +
-			"returns a whole volume to a snapshot.",
+		Long: "The copy keeps owners, modes, times, links and extended attributes, and overwrites nothing. If DIRECTORY is new, only root " +
+			"can enter it, because the file's own parents no longer protect it. `holdfast volume rollback` returns a whole volume to a snapshot.",
 		Example: "  holdfast volume snapshot restore monday --path docs/tax.pdf --into /tmp/found",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeSnapshots,
 		RunE: func(cmd *cobra.Command, args []string) error {

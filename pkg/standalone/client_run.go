@@ -132,7 +132,8 @@ func (s *Supervisor) followAddress(ctx context.Context) {
 
 // connectAction returns the next step for a client that cannot connect to its cluster.
 func connectAction(file clientfile.File, err error) string {
-	again := "run `holdfast client export " + shell.Quote(string(file.Name)) + "` on the cluster's machine, and import the new file"
+	again := "run `holdfast client export " + shell.Quote(string(file.Name)) + " --overwrite` on the cluster's machine, " +
+		"and import the new file"
 	keyType, _ := daemon.TypeOfKey(file.ProvisionerKey.Reveal()) // Parse has checked the key
 	switch {
 	case keyType != daemon.AES && (errors.Is(err, fault.Denied) || errors.Is(err, fault.Invalid)):

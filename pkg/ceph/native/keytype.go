@@ -20,8 +20,8 @@ func explainKey(err error, key storage.Secret) error {
 		return fmt.Errorf("%w (check that the key is correct. Keys of type %s need client libraries of Ceph 19.2.6, 20.2.4 or newer on this "+
 			"machine; for older libraries, create a compatible key with `ceph auth rotate --key-type %s`)", err, t, daemon.AES)
 	case daemon.AES:
-		return fmt.Errorf("%w (is the key correct? A cluster of Ceph 19.2.6, 20.2.4 or newer may reject all keys of type %s: "+
-			"`ceph mon dump` lists auth_allowed_ciphers)", err, t)
+		return fmt.Errorf("%w (the cluster refuses the key: it is wrong, or was replaced or revoked, so get the current one. A cluster of "+
+			"Ceph 19.2.6, 20.2.4 or newer may also reject all keys of type %s: `ceph mon dump` lists auth_allowed_ciphers)", err, t)
 	default:
 		return err
 	}

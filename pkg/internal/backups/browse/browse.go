@@ -105,5 +105,6 @@ func (p *Page) add(e Entry) {
 }
 
 func errNoPath(name string) error {
-	return fault.New(fault.NotFound, "%s did not exist at that time: choose another snapshot or backup", backup.Printable(name))
+	return fault.New(fault.NotFound, "%s did not exist at that time: choose another snapshot or backup, or check the path, "+
+		"which starts at the volume's root", backup.Printable(name))
 }

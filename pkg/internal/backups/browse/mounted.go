@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -34,6 +35,9 @@ func (m Mounted) Stat(_ context.Context, name string) (Entry, error) {
 	name = path.Clean("/" + name)
 	e := Entry{Path: "/", Type: Dir}
 	for element := range strings.SplitSeq(name[1:], "/") {
+		if e.Type == "symlink" {
+			return Entry{}, fault.New(fault.NotFound, "%s is a symbolic link: give the path to which it points", backup.Printable(e.Path))
+		}
 		if e.Type != Dir {
 			return Entry{}, errNoPath(name)
 		}

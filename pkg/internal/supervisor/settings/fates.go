@@ -65,7 +65,8 @@ func All() []Setting {
 
 		{InDirectory, "the keys of Ceph users and the CA", "give Kubernetes, Prometheus and other clients the new csi/kubernetes.yaml, " +
 			"ceph.conf and certificates", []string{"keys rotate", "coordinator certificate"}},
-		{InDirectory, "the mount points of volumes", "run `holdfast volume mount`", []string{"volume mount", "volume umount"}},
+		{InDirectory, "the mount points of volumes", "run `holdfast volume mount`; to delete an old one, first run `chattr -i` on it",
+			[]string{"volume mount", "volume umount"}},
 		{InDirectory, "the commands of backups (--before, --after)", "`holdfast backup status` names the volumes that had some", nil},
 		{InDirectory, "the web page's settings, logins and events, and the certificates of `holdfast ui certificate`", "run `holdfast ui`",
 			[]string{"ui", "up --s3-listen", "up --s3-certificate"}},
@@ -92,8 +93,10 @@ type Situation struct {
 func (s Situation) Outcome() (kept, lost []string) {
 	for _, one := range All() {
 		switch {
-		case one.Place == OnOSDs, one.Place == InCopy && s.HasKey:
+		case one.Place == OnOSDs:
 			kept = append(kept, one.What)
+		case one.Place == InCopy && s.HasKey: // only the running cluster can read the copy
+			kept = append(kept, one.What+", unless the keys were exported before the last `holdfast keys rotate`")
 		case one.Place == InCopy:
 			lost = append(lost, one.What+", unless you pass a current export with --keys, now or later: "+one.Remedy)
 		case one.Place == InDirectory && s.HasDirectory:
