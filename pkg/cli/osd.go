@@ -56,7 +56,7 @@ func agentOf(cmd *cobra.Command) (*agentapi.Client, error) {
 func osdList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the OSDs on this machine's disks, including OSDs of other clusters",
-		Long: "The table also has this machine's OSDs in files. JSON and YAML have only those on disks.",
+		Long: "The table also has this machine's OSDs in files. The formats for scripts have only those on disks.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client, err := agentOf(cmd)
@@ -68,8 +68,9 @@ func osdList() *cobra.Command {
 				return err
 			}
 			table := &Table{Header: []string{"OSD", "STATE", "IN", "CLASS", "SIZE", "DISK", "NAME", "STARTED BY", "CLUSTER", "UUID", "DB"}, Wide: 3}
-			var files []agentapi.OSD // scripts expect only disks in the JSON
-			if remoteNode(cmd) == "" {
+			var files []agentapi.OSD // scripts expect only disks
+			format, _ := cmd.Flags().GetString("output")
+			if remoteNode(cmd) == "" && (format == "" || format == "wide") {
 				files, _ = osdsInFiles(cmd) // an agent may run without a supervisor
 			}
 			for _, o := range append(files, list...) {
