@@ -153,7 +153,7 @@ func (b *bed) leftNow(t *testing.T) []string {
 		if err != nil {
 			t.Fatalf("%v: %v", argv, err)
 		}
-		all = append(all, strings.Fields(realceph.WithoutProbe(string(out)))...)
+		all = append(all, strings.Fields(realceph.OfVolumes(string(out)))...)
 	}
 	var volumes []struct{ Name string }
 	if err := json.Unmarshal([]byte(b.ceph(t, "fs", "subvolume", "ls", "cephfs", "--group_name", "csi", "-f", "json")), &volumes); err != nil {

@@ -52,7 +52,7 @@ func (s *suite) leftInCeph(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	records := realceph.WithoutProbe(string(listing))
+	records := realceph.OfVolumes(string(listing))
 	if len(images)+len(trash)+len(subvolumes)+len(records) == 0 {
 		return ""
 	}

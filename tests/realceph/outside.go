@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -155,7 +156,7 @@ func (c Cluster) Left(t testing.TB) []string {
 			add("object", object)
 		}
 	}
-	add("record", strings.Fields(WithoutProbe(c.Tool(t, "rados", "-p", ".holdfast", "ls", "--all")))...)
+	add("record", strings.Fields(OfVolumes(c.Tool(t, "rados", "-p", ".holdfast", "ls", "--all")))...)
 	var subvolumes []struct{ Name string }
 	list, err := c.TryTool("ceph", "fs", "subvolume", "ls", "cephfs", "--group_name", "csi", "-f", "json")
 	if err == nil { // the group is created with the first subvolume
@@ -170,7 +171,7 @@ func (c Cluster) Left(t testing.TB) []string {
 	return left
 }
 
-// WithoutProbe removes the object of the supervisor's write probe from the output of `rados ls --all`. That object belongs to no volume.
-func WithoutProbe(listing string) string {
-	return strings.Replace(listing, "probe\tlast-write\n", "", 1)
-}
+var supervisorObject = regexp.MustCompile(`(?m)^(probe\tlast-write|settings\t[0-9a-f]{32})\n`)
+
+// OfVolumes removes the supervisor's write probe and its copy of the settings from the output of `rados ls --all`.
+func OfVolumes(listing string) string { return supervisorObject.ReplaceAllString(listing, "") }
