@@ -88,7 +88,9 @@ func (l *lab) encrypt(t *testing.T, ctx context.Context) {
 	holdfast := []string{realceph.Binary(t, "holdfast"), "--data-dir", l.ceph()}
 	var out []byte
 	var err error
-	for _, args := range []string{"invite --ttl 1s", "network encrypt --yes --allow-pause", "ceph -- tell osd.0 config get ms_service_mode"} {
+	// Ceph still lists the sessions of the guest that crashed, and the command cannot know that they are dead.
+	const encrypt = "network encrypt --yes --allow-pause --force"
+	for _, args := range []string{"invite --ttl 1s", encrypt, "ceph -- tell osd.0 config get ms_service_mode"} {
 		if out, err = l.command(ctx, slices.Concat(holdfast, strings.Fields(args))...).CombinedOutput(); err != nil {
 			t.Fatalf("holdfast %s: %v\n%s", args, err, out)
 		}
