@@ -38,8 +38,8 @@ func EarlyWarnings(s localapi.Surplus, now time.Time) (lines []string) {
 		for _, e := range items {
 			dates = append(dates, e.Time.Local().Format("2006-01-02 15:04"))
 		}
-		lines = append(lines, fmt.Sprintf("the new rule deletes %s that the present one would keep, %s: %s", what, describeExpiry(items, now),
-			plural.List(dates, maxListed)))
+		lines = append(lines, fmt.Sprintf("the new rule deletes %s that the present one would keep, %s (created on %s)", what,
+			describeExpiry(items, now), plural.List(dates, maxListed)))
 	}
 	if s.BackupsError != "" {
 		lines = append(lines, "it is unknown how many backups would expire: "+s.BackupsError)
