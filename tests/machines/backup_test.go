@@ -112,7 +112,7 @@ func TestBackupsComeBack(t *testing.T) {
 	}
 	m.awaitBackups("tested backups", len(names), func(p localapi.Protected) bool { return isTested(p) && !p.LastSnapshot.IsZero() })
 	m.awaitNoRemains()
-	m.prints(`(?s)would delete 1 snapshot.*at least 1 older backup on target usb`,
+	m.prints(`(?s)deletes 1 snapshot that.*deletes 1 backup on target usb that`,
 		"volume", "protect", "data", "--snapshots", "hourly=1", "--backups", "hourly=1", "--dry-run")
 	m.prints(`(?m)shared +usb +5 +5 `, "backup", "run", "shared") // no file is read again
 	// The age of the other backups depends on how fast the machine is.

@@ -139,6 +139,10 @@ func TestNetworkEncryption(t *testing.T) {
 	if mode := late.ceph("daemon", "osd.3", "config", "get", "ms_service_mode"); !strings.Contains(mode, `"secure"`) {
 		t.Errorf("the OSD of a new machine has %s", mode)
 	}
+	l.eventually(settleLimit, "the data has moved to the new OSD, and any daemon can restart", func() (bool, string) {
+		plan, pgs := m1.holdfast("network", "encrypt", "--off", "--dry-run", "-o", "json"), m1.ceph("pg", "stat")
+		return !strings.Contains(plan, `"pause"`) && regexp.MustCompile(`^\d+ pgs: \d+ active\+clean;`).MatchString(pgs), plan + pgs
+	})
 	l.must(m1.answer("y", "network", "encrypt", "--off"))
 	checkCaptures(true)
 	for m, w := range writers {

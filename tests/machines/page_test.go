@@ -116,13 +116,6 @@ func (o *owner) protectVolume() {
 	o.visit("storage", "photos")
 	o.submit("#schedule", "Save schedule", "The schedule was saved", "backups-daily", "9", "backups-monthly", "12")
 	o.nas.prints("daily=9,monthly=12", "volume", "protect", "photos")
-	o.nas.awaitShell("holdfast volume snapshot list photos | grep -q photos-auto-.*ready")
-	o.visit("storage", "photos")
-	o.submit("#schedule", "Save schedule", "deletes 1 snapshot that the present one would keep", "snapshots-daily", "2")
-	o.nas.prints("hourly=24,daily=7", "volume", "protect", "photos")
-	browser.Evaluate[bool](o.Browser, `document.querySelector("#schedule [name=confirmation]").checked = true`)
-	o.submit("#schedule", "Save schedule", "The schedule was saved")
-	o.nas.prints("hourly=24,daily=2", "volume", "protect", "photos")
 	o.visit("")
 	o.Await("1 volume is backed up on schedule")
 	if found, _, _ := o.nas.run("grep", "-rlF", "-e", password, "-e", sharePassword, o.nas.dir+"/log", o.nas.dir+"/ui"); found != "" {
@@ -205,6 +198,19 @@ func (o *owner) rollBack() {
 	o.submit("#NFS", "Create share", "cannot allow NFS clients to write", "networks", labNetwork)
 }
 
+// shortenSchedule checks that a rule which keeps less is saved only after a confirmation.
+func (o *owner) shortenSchedule() {
+	o.visit("storage", "photos")
+	o.submit("#schedule", "Save schedule", "The schedule was saved", "snapshots-daily", "7")
+	o.nas.awaitShell("holdfast volume snapshot list photos | grep -q photos-auto-.*ready")
+	o.visit("storage", "photos")
+	o.submit("#schedule", "Save schedule", "deletes 1 snapshot that the present one would keep", "snapshots-daily", "2")
+	o.nas.prints("daily=7 ", "volume", "protect", "photos")
+	browser.Evaluate[bool](o.Browser, `document.querySelector("#schedule [name=confirmation]").checked = true`)
+	o.submit("#schedule", "Save schedule", "The schedule was saved")
+	o.nas.prints("daily=2 ", "volume", "protect", "photos")
+}
+
 func (o *owner) tidyUp() {
 	o.visit("storage", "db", "Delete volume")
 	o.shows("All data in this volume is lost")
@@ -214,8 +220,9 @@ func (o *owner) tidyUp() {
 	o.visit("storage", "photos", "Browse")
 	o.visit("confirm" + browser.Evaluate[string](o.Browser, "location.search") + "&verb=delete-snapshot")
 	o.submit("", "Delete snapshot", "The snapshot was deleted", "confirmation", "monday-p")
+	o.shortenSchedule()
 	o.visit("storage", "photos")
-	o.submit("#schedule", "Save schedule", "The schedule was saved", "backups-daily", "0", "backups-monthly", "0")
+	o.submit("#schedule", "Save schedule", "The schedule was saved", "snapshots-daily", "0", "backups-daily", "0", "backups-monthly", "0")
 	o.visit("backups", "Show backups", "Delete")
 	id := o.textOf("#confirmation")
 	o.submit("", "Delete backup", "The task has started", "confirmation", id)
