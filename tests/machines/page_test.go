@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -133,7 +134,11 @@ func (o *owner) recoverFiles() {
 			o.t.Errorf("%s: downloaded %q", links, got)
 		}
 		o.visit("download" + root + "&path=/docs/outside/hostname")
-		o.shows("did not exist")
+		if slices.Contains(links, "All backups") {
+			o.shows("did not exist")
+		} else {
+			o.shows("is a symbolic link")
+		}
 		o.visit("files"+root, "docs/")
 		if archive := o.download("as ZIP"); !strings.Contains(archive, "data/docs/"+taxReturn) || strings.Contains(archive, "outside/") {
 			o.t.Errorf("%s: the archive has the wrong files", links)
