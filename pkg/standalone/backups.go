@@ -27,6 +27,7 @@ type protection interface {
 	Status() ([]localapi.Protected, []localapi.Check)
 	Interrupt(ctx context.Context, pause time.Duration)
 	RemoveStaleMounts(ctx context.Context) error
+	Refresh(ctx context.Context) error
 	Targets() ([]backupapi.Target, error)
 	uitasks.Backups
 }

@@ -46,6 +46,8 @@ func (a *cephAccess) setSaved(ctx context.Context, key, value string) error {
 	return nil
 }
 
+func (in *installation) hasBackups() bool { return in.state.CSI && !in.isClient() }
+
 // secretsToSave returns the fingerprints of all secrets that belong elsewhere, and the names of those that are not confirmed.
 func (s *Supervisor) secretsToSave(saved map[string]string) (fingerprints, unconfirmed []string, err error) {
 	add := func(name, identity string) {
@@ -57,7 +59,7 @@ func (s *Supervisor) secretsToSave(saved map[string]string) (fingerprints, uncon
 	if record := saved[exportedKey]; record != "" {
 		add("the last key export", record)
 	}
-	if !s.state.CSI || s.isClient() {
+	if !s.hasBackups() {
 		return fingerprints, unconfirmed, nil
 	}
 	targets, err := s.protection.Targets()
@@ -73,6 +75,9 @@ func (s *Supervisor) confirmSaved(ctx context.Context, request machineapi.Confir
 	ctx, cancel := context.WithTimeout(ctx, monTimeout)
 	defer cancel()
 	saved, err := s.access.readSaved(ctx)
+	if err == nil && s.hasBackups() { // the targets are unknown after a start, and another machine may have added one
+		err = s.protection.Refresh(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}

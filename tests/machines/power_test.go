@@ -21,7 +21,7 @@ func storingCommands() []storingCommand {
 		{`holdfast volume create data --size 320MiB --parameter encrypted=true && holdfast volume mount data "$0/data"`, `mountpoint "$0/data"`},
 		{`printf second | holdfast volume change-passphrase`, `grep -qx second "$0/hf/keys/encryption.passphrase" && mountpoint "$0/data"`},
 		{`holdfast backup target add usb "$0/usb"`, `holdfast backup run data && find "$0/hf/backup-work" -path '*/index/*' -type f | grep .`},
-		{`holdfast volume protect data --backups daily=3 --before 'echo dump'`, `holdfast volume protect data | grep 'echo dump'`},
+		{`holdfast volume protect data --backups daily=3 --before 'echo dump'`, `holdfast volume protect data 2>&1 | grep 'echo dump'`},
 		{`holdfast keys export "$0/keys"`, `grep settings_key "$0/keys" && holdfast keys confirm --dry-run | grep 'key export'`},
 		{`holdfast keys confirm`, `holdfast keys confirm --dry-run > "$0/out" && ! grep 'key export' "$0/out"`},
 		{`echo http://127.0.0.1:1 | holdfast notify add hook --type json`, `holdfast notify list | grep 127.0.0.1:1`},

@@ -185,6 +185,12 @@ func (s *Service) check(code codes.Code, problems []string) localapi.Check {
 	return c
 }
 
+// Refresh reads the state from the cluster, so that Targets and Status are current.
+func (s *Service) Refresh(ctx context.Context) error {
+	_, err := s.refresh(ctx)
+	return err
+}
+
 // Targets returns the last known targets, and an error if they or the rows of Status may be outdated. It does not wait for the cluster.
 func (s *Service) Targets() ([]backupapi.Target, error) {
 	s.mu.Lock()
