@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -50,11 +51,17 @@ func checkSurplus(ctx context.Context, t *testing.T, x *session) error {
 	for rule, want := range map[retention.Rule]int{{}: 0, {Daily: 3}: 0, {Daily: 2}: 1, {Daily: 1}: 2, {Monthly: 12}: 1, {Hourly: 2}: 1} {
 		expectSurplus(ctx, t, x, bothRules(rule), fmt.Sprintf("snapshots: %d, backups: %d", want, want))
 	}
-	for rule, want := range map[retention.Rule]int{{Daily: 1}: 4, {Daily: 3, Weekly: 1}: 0} {
+	// The volume has no files, so its backups have nothing to lose. TestBackupsComeBack has backups that expire early.
+	for rule, want := range map[retention.Rule]int{{Daily: 1}: 2, {Daily: 3, Weekly: 1}: 0} {
 		request := bothRules(rule).Preview()
 		request.Volume = "data"
-		if rows, err := x.protect(ctx, request); err != nil || len(*rows[0].Surplus.Early) != want {
-			t.Errorf("%v: want %d snapshots and backups to expire early: %+v, %v", rule, want, rows, err)
+		rows, err := x.protect(ctx, request)
+		if err != nil {
+			return err
+		}
+		isBackup := func(e localapi.EarlyExpiry) bool { return e.Target != "" }
+		if early := *rows[0].Surplus.Early; len(early) != want || slices.ContainsFunc(early, isBackup) {
+			t.Errorf("%v: want %d snapshots to expire early: %+v", rule, want, early)
 		}
 	}
 	expectSurplus(ctx, t, x, backupapi.ProtectRequest{Snapshots: &retention.Rule{Daily: 1}}, "snapshots: 2")
