@@ -44,12 +44,13 @@ func (c *cluster) plan(v version) plans {
 	c.await(v, drain.ID, "has done a step", func(p planned) bool { return p.Status.Step > 0 })
 	c.holdfast(v, "plan", "pause", string(drain.ID))
 	p := read[planned](c, v, "plan", "show", string(drain.ID))
-	if p.PausedBy == "" || p.Status.Step >= p.Status.Steps-1 {
+	if p.PausedBy == "" || p.Status.Step >= p.Status.Steps-2 {
 		c.t.Fatalf("the plan is not paused in the middle: %+v", p)
 	}
 	// A plan pauses only between two steps. Until then, the running wave remaps one PG after another, with clean intervals in which it
 	// waits for the throttle. Each PG is inactive for a moment, and the status would differ between two calls.
-	c.await(v, drain.ID, "has ended its wave", func(p planned) bool { return p.Status.Phase == executor.Held })
+	// The journal has no record of the pause, so only the number of the step shows that the wave has ended.
+	c.await(v, drain.ID, "has ended its wave", func(now planned) bool { return now.Status.Step > p.Status.Step })
 	return plans{waits: waits.ID, paused: drain.ID}
 }
 
