@@ -5,11 +5,11 @@ import (
 	"errors"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
 // namedMonitors responds like Ceph's client to monitors whose names describe their behavior.
@@ -43,7 +43,7 @@ func TestADeadMonitorDoesNotHideThatTheOthersRefuseTheKey(t *testing.T) {
 		{[]string{"dead", "dead"}, monTimeout, fault.Unavailable},
 		{[]string{"refusing", "slow"}, monTimeout, nil},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), c.limit)
 			defer cancel()
 			if _, err := dialOrFindRefusal(ctx, namedMonitors{}, ceph.Endpoint{Monitors: c.monitors}, ceph.Credentials{}); !errors.Is(err, c.want) {
