@@ -23,7 +23,7 @@ type cephAccess struct {
 }
 
 func (a *cephAccess) dialAsClient(ctx context.Context, file clientfile.File, user daemon.Entity) (ceph.Cluster, error) {
-	return dialOrFindRefusal(ctx, a.tools.Dialer,
+	return a.tools.Dialer.Dial(ctx,
 		ceph.Endpoint{ID: storage.ClusterID(file.FSID), Monitors: file.Monitors}, ceph.Credentials{User: user.User(), Key: user.Key})
 }
 

@@ -294,7 +294,7 @@ func (s *startup) awaitMemberHealth(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// hasLiveMDS asks this machine's own MDS, because after a power cut the map shows its predecessor as active.
+// hasLiveMDS queries this machine's own MDS, because after a power cut the map shows its predecessor as active.
 func (s *startup) hasLiveMDS(ctx context.Context) bool {
 	fs, err := s.mdsMap(ctx)
 	own := s.self().MetadataServer()

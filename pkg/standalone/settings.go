@@ -99,7 +99,7 @@ func (y *settingsSync) update(ctx context.Context) error {
 	return errors.Join(y.targets.Exchange(ctx, c, isGone), y.publishExport(ctx, c), y.copy.Update(ctx))
 }
 
-// publishExport tells the other members of an export that an earlier version has recorded only here.
+// publishExport notifies the other members of an export that an earlier version has recorded only here.
 func (y *settingsSync) publishExport(ctx context.Context, c cephadmin.Conn) error {
 	record, missing := os.ReadFile(exportedPath(y.dir))
 	if missing != nil {

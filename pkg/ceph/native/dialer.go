@@ -63,6 +63,7 @@ type slot struct {
 	ready   chan struct{}
 	cluster *cluster
 	err     error
+	probe   refusalProbe
 
 	// The Dialer's lock guards these fields.
 	client     string    // the cluster's ID and the user
@@ -93,7 +94,7 @@ func (d *Dialer) Dial(ctx context.Context, to ceph.Endpoint, as ceph.Credentials
 	case <-s.ready:
 		return s.cluster, s.asError(to, as)
 	case <-ctx.Done():
-		return nil, fmt.Errorf("connect to cluster %s: %w", to.ID, ctx.Err())
+		return nil, fmt.Errorf("connect to cluster %s: %w", to.ID, s.probe.explain(ctx.Err()))
 	}
 }
 
@@ -119,6 +120,7 @@ func (d *Dialer) slotFor(to ceph.Endpoint, as ceph.Credentials) (*slot, error) {
 	role, _, _ := csiuser.Parse("client." + as.User) // a CSI user with renewed keys has another name
 	s := &slot{ready: make(chan struct{}), client: string(to.ID) + "\x00" + role, dialed: time.Now()}
 	d.slots[key] = s
+	s.probe.start(&d.calls, s.ready, to.Monitors, func(monitor string) error { return d.tryMonitor(monitor, as) })
 	d.calls.Add(1)
 	go func() {
 		defer d.calls.Done()
@@ -126,7 +128,7 @@ func (d *Dialer) slotFor(to ceph.Endpoint, as ceph.Credentials) (*slot, error) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		if err != nil {
-			s.err = err
+			s.err = s.probe.explain(err)
 			delete(d.slots, key)
 		} else {
 			s.cluster = &cluster{
@@ -142,6 +144,15 @@ func (d *Dialer) slotFor(to ceph.Endpoint, as ceph.Credentials) (*slot, error) {
 		close(s.ready)
 	}()
 	return s, nil
+}
+
+// tryMonitor connects to one monitor, and closes the connection.
+func (d *Dialer) tryMonitor(monitor string, as ceph.Credentials) error {
+	conn, err := d.connect(ceph.Endpoint{Monitors: []string{monitor}}, as, d.timeouts.Mon)
+	if err == nil {
+		conn.Shutdown()
+	}
+	return err
 }
 
 // forget drops a connection whose client is blocklisted, so that the next Dial reconnects. The old connection closes when its running calls

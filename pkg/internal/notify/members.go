@@ -30,7 +30,7 @@ import (
 const PublishedPrefix = "holdfast/notify/"
 
 const (
-	// publishedFile lists the targets that this directory has published. It tells a removed target from one that a reinstallation has lost.
+	// publishedFile lists the targets that this directory has published. It distinguishes a removed target from one lost in a reinstallation.
 	publishedFile = ".published"
 	othersFile    = ".others"
 	// handBack is how long a member keeps sending after the owner has returned, so that it reports the end of the outage too.

@@ -116,7 +116,7 @@ func (s *Service) applyCommands(v *volumeState, request backupapi.ProtectRequest
 	return pair, s.writeCommands(v.Commands.File, pair)
 }
 
-// noteLostCommands tells all machines that a volume's commands are gone with their machine, or with its data directory.
+// noteLostCommands notifies all machines that a volume's commands are gone with their machine, or with its data directory.
 func (x *session) noteLostCommands(ctx context.Context, v volumeState) error {
 	var isLost bool
 	switch on := v.Commands.Machine; on {

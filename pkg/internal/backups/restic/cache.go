@@ -12,7 +12,7 @@ import (
 )
 
 // RepairCache removes the files that a power cut has damaged in a cache directory, because restic does not sync them. With a damaged
-// version file, it would run without its cache for good. No restic may be using the directory.
+// version file, it would run without its cache from then on. No restic may be using the directory.
 func RepairCache(dir string) error {
 	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() || isIntact(path) {

@@ -17,7 +17,7 @@ import (
 
 // restic has no options for its host name or for the places that it may write to. It inherits both from the thread that starts it.
 
-// onOwnThread runs work on a thread that ends with it, so the work may change the thread for good.
+// onOwnThread runs work on a thread that ends with it, so the work may change the thread permanently.
 func onOwnThread(work func()) {
 	done := make(chan struct{})
 	go func() {
