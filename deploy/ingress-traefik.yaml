@@ -11,7 +11,7 @@ metadata:
 spec:
   # With spec.ui.certificateSecretName, use a name and the CA of that certificate instead.
   serverName: ceph-ui.holdfast-system.svc
-  rootCAsSecrets: [ceph-ui-own-tls]
+  rootCAs: [{secret: ceph-ui-own-tls}] # before Traefik 3.4, write rootCAsSecrets: [ceph-ui-own-tls]
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress

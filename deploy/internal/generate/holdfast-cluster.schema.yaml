@@ -32,6 +32,7 @@ properties:
               required: [name]
               properties: {name: {type: string}, path: {type: string, pattern: '^/'}, pathType: {enum: [PathPrefix, Exact, RegularExpression]}}
             parentRefs: {type: array, items: {type: object}}
+            requestTimeout: {type: string, pattern: '^([0-9]{1,5}(h|m|s|ms)){0,4}$'}
             annotations: *strings
             labels: *strings
           backendTLSPolicy: *flag

@@ -53,6 +53,8 @@ and Argo CD's sync options are combined. */}}
   {{- $metadata := dict "name" .service "namespace" .root.Release.Namespace }}
   {{- $object := dict "apiVersion" "networking.k8s.io/v1" "kind" "Ingress" "metadata" $metadata "spec" $spec }}
   {{- $annotations := deepCopy (.values.annotations | default dict) }}
+  {{- /* ingress-nginx refuses uploads above 1 MiB by default. */}}
+  {{- if .unlimitedBody }}{{ $_ = merge $annotations (dict "nginx.ingress.kubernetes.io/proxy-body-size" "0") }}{{ end }}
   {{- if eq .port "https" }}{{ $_ = merge $annotations (dict "nginx.ingress.kubernetes.io/backend-protocol" "HTTPS") }}{{ end }}
   {{- include "holdfast.object" (dict "object" $object "values" (dict "annotations" $annotations "labels" .values.labels)) }}
 {{- end }}
@@ -63,6 +65,8 @@ and Argo CD's sync options are combined. */}}
   {{- if not .values.parentRefs }}{{ fail (print "the HTTPRoute " .service " needs parentRefs: name your Gateway") }}{{ end }}
   {{- $path := dict "type" ($host.pathType | default "PathPrefix") "value" ($host.path | default "/") }}
   {{- $rule := dict "matches" (list (dict "path" $path)) "backendRefs" (list (dict "name" .service "port" (int .port))) }}
+  {{- /* Envoy Gateway ends a download after 15 seconds by default. */}}
+  {{- with dig "requestTimeout" "0s" .values }}{{ $_ := set $rule "timeouts" (dict "request" .) }}{{ end }}
   {{- $spec := dict "parentRefs" .values.parentRefs "hostnames" (list $host.name) "rules" (list $rule) }}
   {{- $metadata := dict "name" .service "namespace" .root.Release.Namespace }}
   {{- $object := dict "apiVersion" "gateway.networking.k8s.io/v1" "kind" "HTTPRoute" "metadata" $metadata "spec" $spec }}

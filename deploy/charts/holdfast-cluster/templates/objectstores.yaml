@@ -9,7 +9,7 @@
     {{- $port := coalesce .ingress.port $plain $secure | int }}
     {{- if not (has $port (list $plain $secure)) }}{{ fail (printf "ingress.port: the store %s has no port %d" .name $port) }}{{ end }}
     {{- include "holdfast.ingress" (dict "root" $ "values" .ingress "service" (print $.Values.clusterName "-rgw-" .name)
-      "port" (eq $port $secure | ternary "https" "http")) }}
+      "port" (eq $port $secure | ternary "https" "http") "unlimitedBody" true) }}
   {{- end }}
   {{- if and .route (dig "route" "enabled" true .) }}
     {{- include "holdfast.route" (dict "root" $ "values" .route "service" (print $.Values.clusterName "-rgw-" .name)

@@ -100,11 +100,17 @@ func hasPlainPort(gateway *node) bool {
 	return !gateway.get("port").isZero() || gateway.get("port") == nil && gateway.get("sslCertificateRef") == nil
 }
 
+// bodySizeAnnotation lifts the limit of 1 MiB that ingress-nginx has for uploads.
+const bodySizeAnnotation = "nginx.ingress.kubernetes.io/proxy-body-size"
+
 // ingressManifest returns the Ingress of an object, as Holdfast's chart creates it.
 func (c *conversion) ingressManifest(o *object) any {
 	spec, port := o.ingress.clone(), "https"
 	if spec.take("port") == nil && o.kind == "CephObjectStore" && hasPlainPort(o.body.get("gateway")) { // only a TLS port is spelled out
 		port = "http"
+	}
+	if o.kind == "CephObjectStore" && spec.get("annotations", bodySizeAnnotation) == nil {
+		spec.ensure("annotations").set(bodySizeAnnotation, "0")
 	}
 	host, metadata := spec.take("host"), c.publishedMetadata(o, spec.take("labels"), spec.take("annotations"))
 	plain, _ := spec.plain().(fields) // normalize has checked the type

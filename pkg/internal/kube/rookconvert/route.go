@@ -60,7 +60,10 @@ func (c *conversion) routeManifests(o *object) []any {
 		"apiVersion": gatewayAPI, "kind": "HTTPRoute", "metadata": c.publishedMetadata(o, o.route.get("labels"), o.route.get("annotations")),
 		"spec": fields{
 			"parentRefs": o.route.get("parentRefs").plain(), "hostnames": []any{host.get("name").str()},
-			"rules": []any{fields{"matches": []any{fields{"path": path}}, "backendRefs": []any{fields{"name": service, "port": port}}}},
+			"rules": []any{fields{
+				"matches": []any{fields{"path": path}}, "backendRefs": []any{fields{"name": service, "port": port}},
+				"timeouts": fields{"request": "0s"},
+			}},
 		},
 	}}
 	if o.kind != "CephCluster" {

@@ -209,6 +209,8 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
+  annotations:
+    nginx.ingress.kubernetes.io/proxy-body-size: "0"
   name: ceph-rgw-s3
   namespace: holdfast-system
 spec:

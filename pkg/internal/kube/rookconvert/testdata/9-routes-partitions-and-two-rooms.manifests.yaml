@@ -145,6 +145,8 @@ spec:
     - path:
         type: PathPrefix
         value: /
+    timeouts:
+      request: 0s
 ---
 apiVersion: gateway.networking.k8s.io/v1
 kind: BackendTLSPolicy
@@ -182,3 +184,5 @@ spec:
     - path:
         type: PathPrefix
         value: /
+    timeouts:
+      request: 0s
