@@ -101,7 +101,7 @@ type RestoredClaim struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=4
 	AccessModes []corev1.PersistentVolumeAccessMode `json:"accessModes,omitempty"`
-	// Labels are the claim's labels, for example those that a VolumeProtection selects.
+	// Labels defaults to the labels of the claim that was backed up, so that its VolumeProtection selects it again.
 	//
 	// +optional
 	Labels map[string]string `json:"labels,omitempty"`
@@ -169,4 +169,6 @@ type OriginalClaim struct {
 	// +optional
 	// +listType=atomic
 	AccessModes []corev1.PersistentVolumeAccessMode `json:"accessModes,omitempty"`
+	// +optional
+	Labels map[string]string `json:"labels,omitempty"`
 }

@@ -70,10 +70,11 @@ type RuleTarget struct {
 	Repository string `json:"repository"` // restic's ID
 }
 
-// Claim has the fields of a PersistentVolumeClaim that Kubernetes does not let a manifest change later.
+// Claim has the fields of a PersistentVolumeClaim that Kubernetes does not let a manifest change later, and its labels.
 type Claim struct {
-	Request     string   `json:"request,omitempty"` // a quantity, such as 1G
-	AccessModes []string `json:"access_modes,omitempty"`
+	Request     string            `json:"request,omitempty"` // a quantity, such as 1G
+	AccessModes []string          `json:"access_modes,omitempty"`
+	Labels      map[string]string `json:"labels,omitempty"`
 }
 
 // Same reports whether two descriptions belong to the same volume of the same cluster.

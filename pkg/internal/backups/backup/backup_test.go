@@ -246,7 +246,7 @@ func TestTheStoredTagsAreRead(t *testing.T) {
 			Cluster: "c", Name: "my data,1", Type: "rbd", Bytes: storage.MiB, Raw: true, Filesystem: "xfs",
 			Parameters: map[string]string{"encrypted": "true"}, Snapshots: retention.Rule{Hourly: 24, Daily: 7}, Backups: retention.Rule{Daily: 30},
 			Target: RuleTarget{"usb", "0a"}, Options: Options{150, []string{"/a b"}, 65536}, Commands: true,
-			Claim: Claim{"1G", []string{"ReadWriteOnce"}},
+			Claim: Claim{"1G", []string{"ReadWriteOnce"}, map[string]string{"example.org/backup": "yes", "empty": ""}},
 		},
 	}
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(Backup{}, sample{}, flushed{}, traits{})); diff != "" {

@@ -76,6 +76,9 @@ func (b Backup) tags() []string {
 	for _, mode := range v.Claim.AccessModes {
 		tags.add(true, tag("claim.mode", mode))
 	}
+	for _, name := range slices.Sorted(maps.Keys(v.Claim.Labels)) {
+		tags.add(true, tag("claim.label", name+"="+v.Claim.Labels[name]))
+	}
 	if v.Share != nil {
 		text, _ := json.Marshal(v.Share) // it has only names, numbers and addresses
 		tags.add(true, tag("share", string(text)))
@@ -172,6 +175,12 @@ func (v *Volume) readTag(name, value string) {
 		if json.Unmarshal([]byte(value), &v.Share) != nil {
 			v.Share = nil
 		}
+	case "claim.label":
+		if v.Claim.Labels == nil {
+			v.Claim.Labels = map[string]string{}
+		}
+		key, text, _ := strings.Cut(value, "=")
+		v.Claim.Labels[key] = text
 	case "claim.mode":
 		v.Claim.AccessModes = append(v.Claim.AccessModes, value)
 	}

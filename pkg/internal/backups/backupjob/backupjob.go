@@ -55,7 +55,9 @@ type Request struct {
 	Full      bool              `json:"full,omitempty"`      // the test reads all data
 	Selector  backup.Selector   `json:"selector,omitzero"`   // of the backup to find or restore
 	Namespace string            `json:"namespace,omitempty"` // whose backups Find prefers
-	Dense     bool              `json:"dense,omitempty"`     // see backup.RestoreDevice
+	// MayBePlaceholder is true if the claim has no backup yet, and neither a restore nor the user has confirmed its content.
+	MayBePlaceholder bool `json:"mayBePlaceholder,omitempty"`
+	Dense            bool `json:"dense,omitempty"` // see backup.RestoreDevice
 }
 
 // Report is the result of a Job.
@@ -100,6 +102,10 @@ const maxReport = 4096
 
 // encode shortens the message until the report fits, because Kubernetes would otherwise truncate the JSON.
 func (r Report) encode() ([]byte, error) {
+	const maxLabels = maxReport / 2
+	if labels, _ := json.Marshal(r.Claim.Labels); len(labels) > maxLabels { //nolint:errchkjson // strings
+		r.Claim.Labels, r.Warning = nil, "the claim had too many labels to restore them: set spec.claim.labels; "+r.Warning
+	}
 	for {
 		data, err := json.Marshal(r)
 		if err != nil || len(data) <= maxReport || r.Message+r.Warning == "" {

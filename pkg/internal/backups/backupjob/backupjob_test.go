@@ -198,3 +198,18 @@ func TestALongReportFitsATerminationMessage(t *testing.T) {
 		t.Errorf("the report has %d bytes: %s", len(data), data)
 	}
 }
+
+func TestTheFirstBackupAfterATotalLossIsHeld(t *testing.T) {
+	root, _ := newContainer(t)
+	save := func(namespace, uid string, mayBePlaceholder bool) Report {
+		b := backup.Backup{Time: time.Now(), Volume: backup.Volume{Name: "data", Cluster: Writer(namespace, uid, "daily")}}
+		return runIn(t, root, Request{Action: Backup, HasDirectory: true, Backup: b, MayBePlaceholder: mayBePlaceholder})
+	}
+	reports := []Report{save("shop", "old", true), save("blog", "other", true)}
+	wantFailure(t, save("shop", "new", true), AnnotationNewData)
+	for i, report := range append(reports, save("shop", "new", false), save("shop", "new", true)) {
+		if !report.Done {
+			t.Errorf("backup %d: %+v", i, report)
+		}
+	}
+}

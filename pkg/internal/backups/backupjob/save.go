@@ -1,6 +1,7 @@
 package backupjob
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,13 +9,24 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
 )
 
 func (j *job) save(ctx context.Context) (err error) {
 	b, source := j.Backup, j.path(VolumeDir)
+	if j.MayBePlaceholder {
+		list, err := backup.List(ctx, j.repo)
+		if errors.Is(err, restic.ErrDamaged) { // the backup reports that
+			err = nil
+		}
+		if err := cmp.Or(err, checkNoPredecessor(list, b)); err != nil {
+			return err
+		}
+	}
 	if b.Volume.Raw {
 		source, b.Volume.Options.Exclude = j.path(Device), nil
 		if b.Volume.Bytes, err = backup.DeviceSize(source); err != nil { // it may differ from the claim's capacity
@@ -42,6 +54,24 @@ func (j *job) save(ctx context.Context) (err error) {
 	r.Emptied, r.Wiped, r.AppendOnly = result.Emptied, result.Wiped, result.AppendOnly
 	j.log.Info("backup is complete", "id", result.ShortID(), "files", result.Files, "added", result.Added.String())
 	return nil
+}
+
+// AnnotationNewData confirms, on a claim or its VolumeProtection, that the claim's backups may follow those of an earlier cluster.
+const AnnotationNewData = "holdfast.io/new-data"
+
+// checkNoPredecessor refuses a first backup if an earlier namespace of the same name has backed up that claim. After a total loss, an
+// application that starts before the restore creates an empty claim, whose backup would then be the one that a restore chooses.
+func checkNoPredecessor(list []backup.Backup, b backup.Backup) error {
+	namespaceUID := func(b backup.Backup) string { return b.Volume.Cluster[strings.LastIndex(b.Volume.Cluster, "/")+1:] }
+	list = slices.DeleteFunc(slices.Clone(list), func(old backup.Backup) bool {
+		return old.Volume.Name != b.Volume.Name || namespaceOf(old) != namespaceOf(b)
+	})
+	if len(list) == 0 || slices.ContainsFunc(list, func(old backup.Backup) bool { return namespaceUID(old) == namespaceUID(b) }) {
+		return nil
+	}
+	return fault.New(fault.Precondition, "the first backup is held, because an earlier cluster or namespace has backed up a claim of this "+
+		"name, last on %s. Delete the claim and restore it with a VolumeRestore. If it has the right data, annotate it or the VolumeProtection "+
+		"with %s=yes", list[len(list)-1].Time.UTC().Format(time.RFC3339), AnnotationNewData)
 }
 
 // test restores samples of the given backups and checks the repository. It prunes only a repository that has passed.

@@ -88,6 +88,10 @@ func (p *protection) step(ctx context.Context, r run) (*backupjob.Report, error)
 		return nil, err
 	}
 	request.KeepAll = p.Status.Repository.Damaged // the older backups may be the only intact ones
+	if claim := p.claims[status.Name]; claim != nil && status.LastBackupID == "" {
+		request.MayBePlaceholder = claim.Annotations[annotationRestore] == "" && claim.Annotations[backupjob.AnnotationNewData] != "yes" &&
+			p.Annotations[backupjob.AnnotationNewData] != "yes"
+	}
 	request.Backup = backup.Backup{Time: r.Started.UTC(), Scheduled: r.Scheduled, Volume: backup.Volume{
 		Cluster: backupjob.Writer(p.Namespace, string(namespace.UID), p.Name), Name: status.Name, Type: status.Type,
 		Lineage: string(status.UID), Snapshots: ruleOf(p.Spec.Snapshots), Backups: ruleOf(p.Spec.Backups), Options: optionsOf(p.Spec),
@@ -133,7 +137,7 @@ func (p *protection) claimSnapshot(
 		size = restoreSize
 	}
 	volume.Bytes, volume.Raw = storage.Bytes(size.Value()), isBlock(source)
-	volume.Claim.Request = source.Spec.Resources.Requests.Storage().String()
+	volume.Claim.Request, volume.Claim.Labels = source.Spec.Resources.Requests.Storage().String(), source.Labels
 	for _, mode := range source.Spec.AccessModes {
 		volume.Claim.AccessModes = append(volume.Claim.AccessModes, string(mode))
 	}

@@ -61,7 +61,7 @@ func (s *restore) rebind(ctx context.Context, volume *corev1.PersistentVolume, c
 	}
 	if claim == nil {
 		claim = &corev1.PersistentVolumeClaim{Spec: s.claimSpec(class.Provisioner), ObjectMeta: metav1.ObjectMeta{
-			Namespace: s.Namespace, Name: s.Spec.Claim.Name, Labels: s.Spec.Claim.Labels, Annotations: map[string]string{},
+			Namespace: s.Namespace, Name: s.Spec.Claim.Name, Labels: s.claimLabels(), Annotations: map[string]string{},
 		}}
 		maps.Copy(claim.Annotations, s.Spec.Claim.Annotations)
 		claim.Annotations[annotationRestore] = s.Name

@@ -2,6 +2,7 @@ package claimbackup
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -52,10 +53,32 @@ func originalClaim(stored backup.Claim) *v1alpha1.OriginalClaim {
 	slices.SortFunc(claim.AccessModes, func(a, b corev1.PersistentVolumeAccessMode) int { // a manifest cannot even change the order
 		return slices.Index(stored.AccessModes, string(a)) - slices.Index(stored.AccessModes, string(b))
 	})
-	if claim.Request == nil && len(claim.AccessModes) == 0 {
+	if len(validation.ValidateLabels(stored.Labels, field.NewPath("labels"))) == 0 {
+		claim.Labels = stored.Labels
+	}
+	if claim.Request == nil && len(claim.AccessModes)+len(claim.Labels) == 0 {
 		return nil
 	}
 	return &claim
+}
+
+// claimLabels returns the new claim's labels, which default to the original's. A copy under another name does not get those by which a
+// deployment tool recognises its objects, because the tool would delete it.
+func (s *restore) claimLabels() map[string]string {
+	found := s.Status.Backup
+	if s.Spec.Claim.Labels != nil || found.Claim == nil {
+		return s.Spec.Claim.Labels
+	}
+	omitted := []string{"holdfast.io/"}
+	if found.Volume != s.Spec.Claim.Name {
+		omitted = append(omitted, "app.kubernetes.io/instance", "app.kubernetes.io/managed-by", "applyset.kubernetes.io/", "argocd.argoproj.io/",
+			"helm.toolkit.fluxcd.io/", "kustomize.toolkit.fluxcd.io/", "kapp.k14s.io/")
+	}
+	labels := maps.Clone(found.Claim.Labels)
+	maps.DeleteFunc(labels, func(key, _ string) bool {
+		return slices.ContainsFunc(omitted, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+	})
+	return labels
 }
 
 // claimSpec describes the new claim. By default it is like the original, so that the application's manifest applies to it.

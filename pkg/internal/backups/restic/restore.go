@@ -20,6 +20,9 @@ func (r Repository) Restore(ctx context.Context, id, path, into string) error {
 	if version.RestoresHoles() {
 		args = append(args, "--sparse")
 	}
+	if version.ExcludesAttributes() { // a confined process may neither set nor remove this attribute, and the mount provides it anyway
+		args = append(args, "--exclude-xattr=security.selinux")
+	}
 	if path != "" {
 		args = append(args, "--include="+Literal(path))
 	}
@@ -56,6 +59,9 @@ func (v Version) String() string { return fmt.Sprintf("%d.%d.%d", v.Major, v.Min
 
 // RestoresHoles reports whether restored sparse files stay sparse.
 func (v Version) RestoresHoles() bool { return v.Major > 0 || v.Minor >= 15 }
+
+// ExcludesAttributes reports whether a restore can leave out extended attributes.
+func (v Version) ExcludesAttributes() bool { return v.Major > 0 || v.Minor >= 18 }
 
 // KeepsLinks reports whether symbolic links keep targets that are not UTF-8, and their extended attributes.
 func (v Version) KeepsLinks() bool { return v.Major > 0 || v.Minor >= 16 }
