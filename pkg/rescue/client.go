@@ -19,6 +19,8 @@ import (
 type Client struct {
 	http    *http.Client
 	address string
+	// KeepRelease keeps the node from opening the stores of an older release of Ceph, which would start an upgrade.
+	KeepRelease bool
 }
 
 // Role is the role in the certificates of both the client and the node.
@@ -37,7 +39,15 @@ func Dial(address string, as *certs.Store) *Client {
 // Report returns the node's stores and OSDs. It returns fault.Busy if a monitor runs there, and fault.Exhausted if the node lacks the space
 // or memory to read them.
 func (c *Client) Report(ctx context.Context) (r Report, err error) {
+	if c.KeepRelease {
+		return r, c.get(ctx, pathReport+"?"+queryKeepRelease, &r)
+	}
 	return r, c.get(ctx, pathReport, &r)
+}
+
+// Unlock opens the node's encrypted OSDs with their LUKS keys, by UUID.
+func (c *Client) Unlock(ctx context.Context, keys map[string][]byte) error {
+	return c.call(ctx, http.MethodPost, pathUnlock, keys, &struct{}{})
 }
 
 // Identity returns the cluster's keys.
@@ -54,6 +64,7 @@ func (c *Client) get(ctx context.Context, path string, into any) error {
 
 // Collect asks the node to add its OSDs' maps to the monitors' database. It has no timeout.
 func (c *Client) Collect(ctx context.Context, what Collection) (done Collected, err error) {
+	what.KeepRelease = c.KeepRelease
 	return done, c.call(ctx, http.MethodPost, pathCollect, what, &done)
 }
 

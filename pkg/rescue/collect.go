@@ -30,6 +30,8 @@ type Collection struct {
 	Name string `json:"name"`
 	// From is the HOST:PORT of the previous node, which has the partly collected database; "" for the first node.
 	From string `json:"from,omitempty"`
+	// KeepRelease is Client.KeepRelease.
+	KeepRelease bool `json:"keep_release,omitempty"`
 }
 
 // Collected is a node's response to a Collection.
@@ -88,7 +90,7 @@ func (n *Node) collect(ctx context.Context, c Collection) (done Collected, err e
 		return done, err
 	}
 	for _, o := range list {
-		id, err := n.add(ctx, o)
+		id, err := n.add(ctx, o, c.KeepRelease)
 		if err != nil && (ctx.Err() != nil || errors.Is(err, errRelease)) {
 			return done, err
 		}
@@ -108,7 +110,7 @@ func (n *Node) collect(ctx context.Context, c Collection) (done Collected, err e
 // prime creates an OSD's directory from its disk's label, and returns its ID.
 func (n *Node) prime(ctx context.Context, o OSD, dir string) (id int, err error) {
 	if o.Device == "" {
-		return 0, fault.New(fault.Precondition, "the OSD is encrypted, and its key was stored only in the monitors' database")
+		return 0, fault.New(fault.Precondition, "the OSD is encrypted, and its key is lost")
 	}
 	if _, err := n.Runner.Run(ctx, command.Cmd{
 		Name: "ceph-bluestore-tool", Args: []string{"prime-osd-dir", "--dev", o.Device, "--path", dir, "--no-mon-config"},
@@ -169,7 +171,7 @@ func (n *Node) markAllOSDsReady(ctx context.Context) error {
 }
 
 // add adds an OSD's maps to the database. It has to stop the OSD first. The agent restarts the OSD once the monitors are running again.
-func (n *Node) add(ctx context.Context, o OSD) (id int, err error) {
+func (n *Node) add(ctx context.Context, o OSD, keepRelease bool) (id int, err error) {
 	dir, err := os.MkdirTemp("", "osd-")
 	if err != nil {
 		return 0, fmt.Errorf("create a directory for an OSD: %w", err)
@@ -186,7 +188,7 @@ func (n *Node) add(ctx context.Context, o OSD) (id int, err error) {
 		return id, err
 	}
 	defer release()
-	if err := n.checkOSDRelease(ctx, o, id); err != nil {
+	if err := n.checkOSDRelease(ctx, o, id, keepRelease); err != nil {
 		return id, err
 	}
 	keyring, err := n.keyOf(ctx, id)

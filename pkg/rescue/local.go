@@ -25,7 +25,7 @@ func (n *Node) Gather(ctx context.Context, list []OSD) (database string, failed 
 	}
 	failed = make([]error, len(list))
 	for i, o := range list {
-		_, failed[i] = n.add(ctx, o)
+		_, failed[i] = n.add(ctx, o, false)
 	}
 	return n.scratch(databaseDir), failed, ctx.Err()
 }

@@ -3,10 +3,13 @@ package rescue
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // OSD is a disk of this node with an OSD of the cluster.
@@ -16,6 +19,8 @@ type OSD struct {
 	Device string
 	// DB is the device with the OSD's DB. It is "" if the DB is not separate, or is missing.
 	DB string
+	// UUID and Locked are set for an encrypted OSD on a disk that is not open. Locked is that disk's device.
+	UUID, Locked string
 }
 
 // OSDs finds the disks with OSDs of a cluster.
@@ -34,7 +39,7 @@ func OSDs(scanner *disk.Scanner, fsid string) func(context.Context) ([]OSD, erro
 				if c.OSD.Encrypted {
 					one.Device = "/dev/mapper/" + signature.LabelOfOSD + c.OSD.UUID
 					if _, err := os.Stat(one.Device); err != nil {
-						one.Device = ""
+						one.Device, one.UUID, one.Locked = "", c.OSD.UUID, scanner.Path(d)
 					}
 				}
 				list = append(list, one)
@@ -43,4 +48,20 @@ func OSDs(scanner *disk.Scanner, fsid string) func(context.Context) ([]OSD, erro
 		}
 		return list, nil
 	}
+}
+
+// unlock opens the encrypted OSDs whose keys it gets, by UUID. An OSD that does not open stays in the report as closed, so that one damaged
+// disk does not hide the node's others.
+func (n *Node) unlock(ctx context.Context, keys map[string][]byte) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	list, err := n.OSDs(ctx)
+	for _, o := range list {
+		if key := keys[o.UUID]; o.Locked != "" && len(key) > 0 {
+			if err := osd.OpenEncryption(ctx, n.Runner, o.Locked, o.UUID, storage.NewSecret(string(key))); err != nil {
+				slog.WarnContext(ctx, "cannot unlock an OSD", "disk", o.Disk, "error", err)
+			}
+		}
+	}
+	return err
 }

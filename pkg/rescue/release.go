@@ -16,7 +16,7 @@ var errRelease = errors.New("set spec.cephVersion.image to an image with the clu
 
 // examineStores adds the monitors' stores to report. Ceph's tools write to any store that they open, so examineStores never opens a store
 // with the wrong release.
-func (n *Node) examineStores(ctx context.Context, monitors []daemon.Ref, report *Report) error {
+func (n *Node) examineStores(ctx context.Context, monitors []daemon.Ref, keepRelease bool, report *Report) error {
 	installed, err := daemon.Installed(ctx, n.Runner)
 	if err != nil {
 		return err
@@ -26,6 +26,13 @@ func (n *Node) examineStores(ctx context.Context, monitors []daemon.Ref, report 
 		return err
 	}
 	if report.NewerRelease = installed.WhyNotAfter(0, newest); report.NewerRelease != "" {
+		return nil
+	}
+	if reason := whyUpgrades(installed, newest); keepRelease && reason != "" {
+		for _, r := range monitors {
+			report.Stores = append(report.Stores, cephd.Store{ID: r.ID, Wrong: fmt.Sprintf("it was not opened, because it is from Ceph %d", newest)})
+		}
+		report.OlderRelease = reason
 		return nil
 	}
 	if n.storeCache == nil {
@@ -52,9 +59,18 @@ func (n *Node) examineStores(ctx context.Context, monitors []daemon.Ref, report 
 	return nil
 }
 
+// whyUpgrades explains that the installed Ceph would upgrade a store of the given release, or returns "". The release 0 is unknown.
+func whyUpgrades(installed daemon.Version, release int) string {
+	if release == 0 || release >= installed.Major {
+		return ""
+	}
+	return fmt.Sprintf("the cluster runs Ceph %d, and the operator's image would upgrade it to Ceph %s, which cannot be undone. To upgrade, "+
+		"name the operator's image in that field", release, installed)
+}
+
 // checkOSDRelease returns errRelease if the installed Ceph must not open an OSD's store. Otherwise it records the installed release for
 // that store.
-func (n *Node) checkOSDRelease(ctx context.Context, o OSD, id int) error {
+func (n *Node) checkOSDRelease(ctx context.Context, o OSD, id int, keepRelease bool) error {
 	installed, err := daemon.Installed(ctx, n.Runner)
 	if err != nil {
 		return err
@@ -66,7 +82,11 @@ func (n *Node) checkOSDRelease(ctx context.Context, o OSD, id int) error {
 	}
 	label, _ := osd.ReadReleases(ctx, n.Runner, o.Device) // the label survives the loss of the node's directories
 	label.Opened = max(label.Opened, recorded)
-	if reason := label.WhyNot(installed); reason != "" {
+	reason := label.WhyNot(installed)
+	if keepRelease && reason == "" {
+		reason = whyUpgrades(installed, max(label.Opened, label.Required))
+	}
+	if reason != "" {
 		return fmt.Errorf("%w. The store of %s was not opened: %s", errRelease, r.Name(), reason)
 	}
 	return cephd.AdmitRelease(ctx, n.Runner, n.Paths, r)

@@ -59,7 +59,7 @@ func TestANodeReportsStoresOfAWrongRelease(t *testing.T) {
 		{18, "mon.a/min_mon_release", "tentacle", true, false}, {18, "mon.a/holdfast-release", "20", true, false},
 		{18, "release-of-osd.0", "20", true, false}, {20, "mon.a/min_mon_release", "pacific", false, true},
 	} {
-		report, err := nodeWith(t, &tools{release: test.release}, test.file, test.content).buildReport(t.Context())
+		report, err := nodeWith(t, &tools{release: test.release}, test.file, test.content).buildReport(t.Context(), false)
 		examined := len(report.Stores) == 1 && strings.Contains(report.Stores[0].Wrong, "its directory contains no store")
 		if err != nil || (report.NewerRelease != "") != test.newer || (report.OlderRelease != "") != test.older ||
 			examined == (test.newer || test.older) {
@@ -89,5 +89,19 @@ func TestAnOlderReleaseDoesNotOpenAClaimDuringAnUpgrade(t *testing.T) {
 	ceph := &tools{release: 18, label: "18", newest: "20"}
 	if _, err := nodeWith(t, ceph, "other", "").collect(t.Context(), Collection{Name: "c"}); !errors.Is(err, errRelease) || ceph.opened {
 		t.Errorf("opened %v, %v", ceph.opened, err)
+	}
+}
+
+func TestAnAdoptionOpensNoOlderStoreUnlessTheUserHasNamedTheImage(t *testing.T) {
+	for release, isOpened := range map[int]bool{18: true, 20: false} {
+		ceph := &tools{release: release, label: "18"}
+		report, err := nodeWith(t, ceph, "mon.a/min_mon_release", "reef").buildReport(t.Context(), true)
+		if err != nil || (report.OlderRelease == "") != isOpened {
+			t.Errorf("Ceph %d: %+v, %v", release, report, err)
+		}
+		_, err = nodeWith(t, ceph, "other", "").collect(t.Context(), Collection{Name: "c", KeepRelease: true})
+		if ceph.opened != isOpened || errors.Is(err, errRelease) == isOpened {
+			t.Errorf("Ceph %d: the OSD was opened: %t, %v", release, ceph.opened, err)
+		}
 	}
 }

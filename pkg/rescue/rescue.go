@@ -32,6 +32,8 @@ type Report struct {
 	// OSDs is the number of disks with an OSD of the cluster. Closed lists the disks that are encrypted and not open.
 	OSDs   int      `json:"osds,omitempty"`
 	Closed []string `json:"closed,omitempty"`
+	// Locked has the UUIDs of the closed OSDs that Client.Unlock can open.
+	Locked []string `json:"locked,omitempty"`
 	// NewerRelease explains why no store was opened: the node has run a newer Ceph release than the installed one.
 	NewerRelease string `json:"newer_release,omitempty"`
 	// OlderRelease names a store that is too old for the installed release. Such a store may belong to a monitor that was replaced long
@@ -67,12 +69,20 @@ const (
 	pathRebuild  = "/v1/rebuild"  // POST takes a Rebuild, returns a cephd.Store
 	pathForget   = "/v1/forget"   // POST
 	pathSettle   = "/v1/settle"   // POST
+	pathUnlock   = "/v1/unlock"   // POST takes LUKS keys, by the OSDs' UUIDs
+	// queryKeepRelease is the parameter of pathReport for Client.KeepRelease.
+	queryKeepRelease = "keep-release"
 )
 
 // Handler serves the API.
 func (n *Node) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET "+pathReport, serveJSON(func(r *http.Request) (Report, error) { return n.buildReport(r.Context()) }))
+	mux.HandleFunc("GET "+pathReport, serveJSON(func(r *http.Request) (Report, error) {
+		return n.buildReport(r.Context(), r.URL.Query().Has(queryKeepRelease))
+	}))
+	mux.HandleFunc("POST "+pathUnlock, serveJSON(withRequestBody(func(r *http.Request, keys map[string][]byte) (struct{}, error) {
+		return struct{}{}, n.unlock(context.WithoutCancel(r.Context()), keys)
+	})))
 	mux.HandleFunc("GET "+pathIdentity, serveJSON(func(*http.Request) (map[string][]byte, error) { return Kept(n.Paths) }))
 	mux.HandleFunc("GET "+pathDatabase, func(w http.ResponseWriter, _ *http.Request) { n.sendDatabase(w) })
 	// A started operation continues if the operator exits. The next operator repeats the request and waits for it.
@@ -123,7 +133,7 @@ func serveJSON[T any](call func(*http.Request) (T, error)) http.HandlerFunc {
 }
 
 // buildReport reports the node's cluster data. It returns fault.Busy if a monitor is running or an earlier request is still in progress.
-func (n *Node) buildReport(ctx context.Context) (Report, error) {
+func (n *Node) buildReport(ctx context.Context, keepRelease bool) (Report, error) {
 	report := Report{Label: n.Label}
 	if !n.mu.TryLock() {
 		return report, fault.New(fault.Busy, "the node's rescue process is still working on an earlier request")
@@ -133,7 +143,7 @@ func (n *Node) buildReport(ctx context.Context) (Report, error) {
 	if err != nil {
 		return report, fmt.Errorf("search for monitors' stores: %w", err)
 	}
-	if err := n.examineStores(ctx, monitors, &report); err != nil {
+	if err := n.examineStores(ctx, monitors, keepRelease, &report); err != nil {
 		return report, err
 	}
 	osds, err := n.OSDs(ctx)
@@ -144,6 +154,9 @@ func (n *Node) buildReport(ctx context.Context) (Report, error) {
 	for _, o := range osds {
 		if o.Device == "" {
 			report.Closed = append(report.Closed, o.Disk)
+		}
+		if o.Locked != "" {
+			report.Locked = append(report.Locked, o.UUID)
 		}
 	}
 	_, err = Kept(n.Paths)

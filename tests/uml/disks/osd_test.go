@@ -101,6 +101,8 @@ func TestAnEncryptedOSD(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.run("cryptsetup", "close", "hf-osd-"+request.UUID)
+	checkRescueUnlocks(t, n, request.UUID)
+	l.run("cryptsetup", "close", "hf-osd-"+request.UUID)
 	l.run("rm", "-r", "/run/hf/osd.3")
 	started, err := n.ActivateAll(t.Context())
 	if err != nil || len(started) != 1 || started[0] != 3 {
