@@ -11,6 +11,7 @@ import (
 // OSDMap is the response to "osd dump".
 type OSDMap struct {
 	Epoch             int                          `json:"epoch"`
+	FSID              string                       `json:"fsid"`
 	Modified          string                       `json:"modified"`
 	Flags             []string                     `json:"flags_set"`
 	FullRatio         float64                      `json:"full_ratio"`
@@ -45,7 +46,10 @@ type OSD struct {
 func (o OSD) Destroyed() bool { return slices.Contains(o.State, "destroyed") }
 
 // Missing reports whether the OSD is down, although PGs are still mapped to it.
-func (o OSD) Missing() bool { return o.In == 1 && o.Up != 1 }
+func (o OSD) Missing() bool { return o.In == 1 && o.Up != 1 && !o.NeverStarted() }
+
+// NeverStarted reports whether the OSD is registered, but has never been up. It is "in", although it stores nothing.
+func (o OSD) NeverStarted() bool { return o.Up != 1 && o.UpFrom == 0 }
 
 // Pool is one pool of the OSD map.
 type Pool struct {

@@ -187,7 +187,7 @@ func TestLaggyPGsWithOneCopyMarkOneOSDDownAtATimeIfThatIsSafe(t *testing.T) {
 	}{
 		"healthy":           {func(*Snapshot) {}, both},
 		"an OSD is out":     {func(s *Snapshot) { s.OSDMap.OSDs = append(s.OSDMap.OSDs, cephadmin.OSD{ID: 2}) }, both},
-		"an OSD is down":    {func(s *Snapshot) { s.OSDMap.OSDs = append(s.OSDMap.OSDs, cephadmin.OSD{ID: 2, In: 1}) }, nil},
+		"an OSD is down":    {func(s *Snapshot) { s.OSDMap.OSDs = append(s.OSDMap.OSDs, cephadmin.OSD{ID: 2, In: 1, UpFrom: 1}) }, nil},
 		"data is degraded":  {func(s *Snapshot) { s.Status.PGMap.ByState = append(s.Status.PGMap.ByState, degraded) }, nil},
 		"noup":              {func(s *Snapshot) { s.OSDMap.Flags = noup }, nil},
 		"noup on one OSD":   {func(s *Snapshot) { s.OSDMap.OSDs[1].State = noup }, both[1:]},

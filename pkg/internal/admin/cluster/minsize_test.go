@@ -78,8 +78,8 @@ func TestMinSizeIsRestoredOnlyOnACurrentReport(t *testing.T) {
 		"a report from before the failure": {0, clean, false},
 	} {
 		m := newMonitors(map[string]string{
-			"osd dump": fmt.Sprintf(`{"epoch": 1, "osds": [{"osd": 0, "in": 1, "up": %d}], "pools": [{"pool": 1, "pool_name": "a", "type": 1, `+
-				`"size": 2, "min_size": 1}]}`, c.up),
+			"osd dump": fmt.Sprintf(`{"epoch": 1, "osds": [{"osd": 0, "in": 1, "up": %d, "up_from": 1}], "pools": [{"pool": 1, "pool_name": "a", `+
+				`"type": 1, "size": 2, "min_size": 1}]}`, c.up),
 			"status": `{"fsid": "f", "health": {"status": "HEALTH_OK"}, "mgrmap": {"available": true}, "pgmap": ` + c.pgs + `}`,
 		})
 		m.store[minSizesKey] = `{"1": 2}`

@@ -43,6 +43,12 @@ func (s Snapshot) probedPool() (pool ceph.PoolInfo, exists bool) {
 	return s.Pools[i], true
 }
 
+// IsProbed reports whether the cluster has the pool that a WriteProbe needs.
+func (s Snapshot) IsProbed() bool {
+	_, exists := s.probedPool()
+	return exists
+}
+
 // Result returns the current outcome of the probes. The argument s must be the cluster's latest snapshot.
 func (p *WriteProbe) Result(s Snapshot) health.Probe {
 	pool, _ := s.probedPool()

@@ -293,7 +293,7 @@ func (e Evidence) verdictChecks(v health.Verdict) []localapi.Check {
 
 // hasOnlyNewOSDs reports whether there are OSDs, and none has ever run. Ceph does not report such OSDs as down.
 func (s Snapshot) hasOnlyNewOSDs() bool {
-	return len(s.OSDMap.OSDs) > 0 && !slices.ContainsFunc(s.OSDMap.OSDs, func(o cephadmin.OSD) bool { return o.Up == 1 || o.UpFrom > 0 })
+	return len(s.OSDMap.OSDs) > 0 && !slices.ContainsFunc(s.OSDMap.OSDs, func(o cephadmin.OSD) bool { return !o.NeverStarted() })
 }
 
 // infoChecks returns the informational checks, which do not affect the health level.

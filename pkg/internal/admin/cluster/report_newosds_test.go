@@ -11,7 +11,7 @@ import (
 
 func TestADegradedClusterWithAReplacementHostProposesToRaise(t *testing.T) {
 	var e Evidence
-	e.Snapshot.OSDMap.OSDs = []cephadmin.OSD{{ID: 0, Up: 1, In: 1}, {ID: 1, Up: 1, In: 1}, {ID: 2, Up: 1, In: 1}}
+	e.Snapshot.OSDMap.OSDs = []cephadmin.OSD{{ID: 0, Up: 1, In: 1, UpFrom: 1}, {ID: 1, Up: 1, In: 1}, {ID: 2, Up: 1, In: 1}}
 	e.Snapshot.Copies = Copies{Raises: []placement.Raise{{Pool: "rbd"}}, Weightless: []int{2}}
 	if got := e.action(codes.DataDegraded); got != health.RaiseCommand {
 		t.Errorf("the next step is %q", got)

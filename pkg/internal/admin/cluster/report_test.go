@@ -34,7 +34,7 @@ func TestTheAdviceSaysWhenRecoveryHasStopped(t *testing.T) {
 	} {
 		s := Snapshot{Copies: Copies{Weightless: test.weightless}}
 		s.OSDMap.Pools, s.OSDMap.Flags = []cephadmin.Pool{{Size: 3}}, []string{test.flag}
-		s.OSDMap.OSDs = []cephadmin.OSD{{In: test.in}, {ID: 1, Up: 1, In: 1}, {ID: 2, Up: 1, In: 1}, {ID: 3, Up: 1, In: 1}}
+		s.OSDMap.OSDs = []cephadmin.OSD{{In: test.in, UpFrom: 1}, {ID: 1, Up: 1, In: 1}, {ID: 2, Up: 1, In: 1}, {ID: 3, Up: 1, In: 1}}
 		if err := json.Unmarshal([]byte(`[{"state_name": "`+test.state+`", "count": 1}]`), &s.Status.PGMap.ByState); err != nil {
 			t.Fatal(err)
 		}

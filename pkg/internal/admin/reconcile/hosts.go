@@ -65,7 +65,7 @@ func Hosts(ctx context.Context, c cephadmin.Conn, p Placement) ([]*Host, error) 
 		switch {
 		case osd.Up > 0:
 			h.UpOSDs, h.Runs = append(h.UpOSDs, id), true
-		case osd.In > 0:
+		case osd.Missing():
 			h.Down = strings.TrimPrefix(h.Down+", osd."+id, ", ")
 		}
 	}
