@@ -31,7 +31,7 @@ func clientCommand() *cobra.Command {
 			"and `revoke` on the cluster's machine, and `import` on the client.",
 	}
 	cmd.AddCommand(clusterOnly(clientExportCommand()), clientImportCommand(), clusterOnly(clientListCommand()),
-		clusterOnly(clientRevokeCommand()))
+		clusterOnly(clientRevokeCommand()), clientExternalCommand())
 	return cmd
 }
 

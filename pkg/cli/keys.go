@@ -34,7 +34,8 @@ func keysCommand() *cobra.Command {
 		Long: "The keys of encrypted volumes and encrypted OSDs are in --data-dir only. `holdfast rescue` needs a copy of them " +
 			"after that directory is lost.",
 	}
-	cmd.AddCommand(keysExportCommand(), clusterOnly(keysConfirmCommand()), clusterOnly(keysRotateCommand()))
+	cmd.AddCommand(withKubernetes(keysExportCommand(), exportKubernetesKeys), clusterOnly(keysConfirmCommand()),
+		clusterOnly(keysRotateCommand()))
 	return cmd
 }
 
@@ -49,7 +50,8 @@ func keysExportCommand() *cobra.Command {
 			"Anyone who has the file and the disks can read your data and your backups.\n\n" +
 			"`holdfast status` reminds you when a new export is needed. The cluster must be up.\n\n" +
 			"An export never destroys a key. It refuses to replace a file whose passphrase a volume needs and the cluster lacks. " +
-			"If the file has other keys that the cluster lacks, it is first copied to FILE.1.",
+			"If the file has other keys that the cluster lacks, it is first copied to FILE.1.\n\n" +
+			"On Kubernetes, FILE must be new. It gets the Secrets with the cluster's keys, for `kubectl apply`.",
 		Example: "  holdfast keys export /mnt/usb/holdfast.keys",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

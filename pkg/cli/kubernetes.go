@@ -17,12 +17,29 @@ import (
 // pluginAnnotation marks the root command of `kubectl holdfast`.
 const pluginAnnotation = "kubectl-plugin"
 
-// NewPlugin builds the command tree of `kubectl holdfast`. It is the same tree that New builds, except that status, support, ui, ceph, rbd
-// and rados work on Kubernetes unless the user names a data directory.
+// NewPlugin builds the command tree of `kubectl holdfast`. It is the same tree that New builds, except that the commands with --namespace
+// work on Kubernetes unless the user names a data directory.
 func NewPlugin(streams Streams, version string) *cobra.Command {
 	root := New(streams, version)
 	root.Annotations = map[string]string{pluginAnnotation: "true"}
+	for _, cmd := range root.Commands() {
+		if cmd.GroupID != groupTools && cmd.GroupID != groupProgram && cmd.Name() != "explain" {
+			markLocalCommands(cmd)
+		}
+	}
 	return root
+}
+
+// markLocalCommands marks in the help the commands that cannot reach a cluster on Kubernetes, and reports whether cmd is one.
+func markLocalCommands(cmd *cobra.Command) (isLocal bool) {
+	isLocal = cmd.Flag("namespace") == nil
+	for _, sub := range cmd.Commands() {
+		isLocal = markLocalCommands(sub) && isLocal
+	}
+	if isLocal {
+		cmd.Short = "[this machine] " + cmd.Short
+	}
+	return isLocal
 }
 
 // withKubernetes adds the --namespace flag to a command, and a second implementation that works on a cluster managed by the operator.

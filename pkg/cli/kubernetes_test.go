@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -77,6 +78,15 @@ func TestThePluginShowsWhatAReadyClusterWaitsFor(t *testing.T) {
 		t.Setenv("CLUSTERS", `{"items": [{"metadata": {"name": "ceph"}, "status": {"health": "HEALTH_OK", "conditions": [`+ready+`]}}]}`)
 		if out, _ := runPlugin(t, "status"); strings.Contains(out, "waits for: a pod") != shown {
 			t.Errorf("%s: %s", reason, out)
+		}
+	}
+}
+
+func TestThePluginsHelpMarksTheCommandsForThisMachine(t *testing.T) {
+	out, _ := runPlugin(t, "--help")
+	for name, isLocal := range map[string]bool{"up": true, "volume": true, "status": false, "plan": false, "keys": false, "convert": false} {
+		if regexp.MustCompile(`(?m)^ +`+name+` +\[this machine\]`).MatchString(out) != isLocal {
+			t.Errorf("%s should be marked: %t\n%s", name, isLocal, out)
 		}
 	}
 }

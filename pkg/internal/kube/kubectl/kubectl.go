@@ -1,6 +1,6 @@
 // Package kubectl accesses the operator's cluster from an administrator's machine, by running kubectl with its current context.
 //
-// Invariant: keys and certificates never leave the pods; commands that need them run inside the pods.
+// Invariant: commands that need keys or certificates run inside the pods. Only the export of the keys reads a Secret.
 //
 // It imports no Kubernetes library, to keep the holdfast binary small.
 package kubectl

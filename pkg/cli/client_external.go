@@ -1,0 +1,78 @@
+//go:build linux
+
+package cli
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/externalceph"
+	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
+)
+
+func clientExternalCommand() *cobra.Command {
+	var volumes daemon.Volumes
+	var namespace, clusterID string
+	cmd := &cobra.Command{
+		Use:   "external",
+		Short: "Prepare a Ceph cluster that Holdfast does not run for the CSI driver on Kubernetes",
+		Long: "Run this where the program `ceph` reaches that cluster as an administrator. The command creates two users with caps for the " +
+			"given pools and file systems, the pool .holdfast, and the subvolume group csi. It prints the ConfigMap and the Secrets for " +
+			"`kubectl apply`, with the users' keys.\n\nRepeat it to add a pool or a file system. Existing keys and caps stay, but " +
+			"the printed ConfigMap has only this cluster.",
+		Example: "  holdfast client external --pool rbd --filesystem cephfs | kubectl apply -f -",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			tool := externalceph.Tool{Runner: command.System{}}
+			for _, name := range []string{"conf", "keyring", "id"} {
+				if value, _ := cmd.Flags().GetString(name); value != "" {
+					tool.Flags = append(tool.Flags, "--"+name+"="+value)
+				}
+			}
+			access, err := externalceph.Setup{
+				Ceph: tool, Volumes: volumes, DryRun: isDryRun(cmd), Report: func(step string) { fmt.Fprintln(cmd.ErrOrStderr(), "~", step) },
+			}.Run(cmd.Context())
+			if err != nil {
+				return err
+			}
+			for _, text := range access.Warnings {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", text)
+			}
+			if isDryRun(cmd) {
+				fmt.Fprintln(cmd.ErrOrStderr(), "nothing was done")
+				return nil
+			}
+			if clusterID != "" {
+				access.FSID = clusterID
+			}
+			return printExternalObjects(cmd, namespace, access)
+		},
+	}
+	f := cmd.Flags()
+	f.StringSliceVar(&volumes.Pools, "pool", nil, "existing `pool` for RBD volumes, or for their data; may be repeated")
+	f.StringSliceVar(&volumes.Filesystems, "filesystem", nil, "existing file `system` for CephFS volumes; may be repeated")
+	f.StringVar(&clusterID, "cluster-id", "", "clusterID of the StorageClasses; keep the one that existing volumes have (default: the fsid)")
+	f.StringVarP(&namespace, "namespace", "n", kubejoin.Namespace, "namespace of the CSI driver")
+	f.String("conf", "", "Ceph's configuration `file` (default: /etc/ceph/ceph.conf)")
+	f.String("keyring", "", "`file` with the administrator's key")
+	f.String("id", "", "the administrator's Ceph `user`, without \"client.\" (default: admin)")
+	cmd.MarkFlagsOneRequired("pool", "filesystem")
+	addDryRunFlag(cmd)
+	return cmd
+}
+
+func printExternalObjects(cmd *cobra.Command, namespace string, access externalceph.Access) error {
+	config, err := kubejoin.Map(nil, access.FSID, access.Monitors)
+	if err != nil {
+		return err
+	}
+	objects := kubejoin.Objects(access.FSID, config, kubejoin.Users{Entities: access.Users})
+	manifest, err := kubejoin.Manifest(kubejoin.InNamespace(namespace, objects))
+	if err == nil {
+		_, err = cmd.OutOrStdout().Write(manifest)
+	}
+	return err
+}

@@ -1,0 +1,169 @@
+// Package externalceph prepares a Ceph cluster that Holdfast does not run for the CSI driver.
+//
+// Invariant: it only adds. It removes no cap, replaces no existing key, and changes no option that an administrator has set.
+package externalceph
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+)
+
+// Setup prepares one cluster.
+type Setup struct {
+	Ceph    cephadmin.Conn
+	Volumes daemon.Volumes
+	DryRun  bool
+	// Report gets a description of each step, before it runs.
+	Report func(step string)
+}
+
+// Access is what the CSI driver needs to reach the cluster. After a dry run, new users have no keys.
+type Access struct {
+	FSID     string
+	Monitors []string
+	Users    map[string]daemon.Entity
+	Warnings []string
+}
+
+// recordsPGs is enough for the records, which are small objects.
+const recordsPGs = 8
+
+// Run creates what is missing, and can be repeated.
+func (s Setup) Run(ctx context.Context) (a Access, err error) {
+	quorum, err := cephadmin.QuorumStatus(ctx, s.Ceph)
+	if err != nil {
+		return a, fmt.Errorf("reach the Ceph cluster: %w", err)
+	}
+	osdMap, err := cephadmin.OSDDump(ctx, s.Ceph)
+	if err == nil {
+		err = s.checkVolumes(ctx, osdMap)
+	}
+	if err == nil {
+		err = s.ensureStorage(ctx, osdMap)
+	}
+	if err != nil {
+		return a, err
+	}
+	a = Access{FSID: osdMap.FSID, Monitors: quorum.Addresses(), Users: map[string]daemon.Entity{}}
+	for _, user := range []daemon.Entity{
+		{Name: daemon.Provisioner, Caps: daemon.ProvisionerCaps(s.Volumes)}, {Name: daemon.Node, Caps: daemon.NodeCaps(s.Volumes)},
+	} {
+		if a.Users[user.Name], err = s.ensureUser(ctx, user); err != nil {
+			return a, fmt.Errorf("user %s: %w", user.Name, err)
+		}
+	}
+	if kind, _ := daemon.TypeOfKey(a.Users[daemon.Node].Key.Reveal()); kind > daemon.AES {
+		a.Warnings = append(a.Warnings, "the nodes' key has a type that kernels before Linux 7.0 cannot use: see docs/ceph-users.md")
+	}
+	return a, nil
+}
+
+// plainName matches the names that Ceph's caps accept without quotes.
+var plainName = regexp.MustCompile(`^[A-Za-z0-9_.][A-Za-z0-9_.-]*$`)
+
+func (s Setup) checkVolumes(ctx context.Context, osdMap cephadmin.OSDMap) error {
+	for _, name := range slices.Concat(s.Volumes.Pools, s.Volumes.Filesystems) {
+		if !plainName.MatchString(name) {
+			return fault.New(fault.Invalid, "Ceph's caps cannot contain the name %q: use letters, digits, '_', '.' and '-'", name)
+		}
+	}
+	for _, name := range s.Volumes.Pools {
+		if _, exists := osdMap.Pool(name); !exists {
+			return fault.New(fault.NotFound, "the pool %s does not exist: create it first; `ceph osd pool ls` lists the pools", name)
+		}
+	}
+	list, err := cephadmin.FSList(ctx, s.Ceph)
+	for _, name := range s.Volumes.Filesystems {
+		if err == nil && !slices.ContainsFunc(list, func(fs cephadmin.FSPools) bool { return fs.Name == name }) {
+			return fault.New(fault.NotFound, "the file system %s does not exist: create it first; `ceph fs ls` lists the file systems", name)
+		}
+	}
+	return err
+}
+
+func (s Setup) step(what string, do func() error) error {
+	s.Report(what)
+	if s.DryRun {
+		return nil
+	}
+	if err := do(); err != nil {
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	return nil
+}
+
+func (s Setup) ensureStorage(ctx context.Context, osdMap cephadmin.OSDMap) error {
+	_, exists := osdMap.Pool(daemon.PoolRecords)
+	err := s.step("ensure the pool "+daemon.PoolRecords+" for the records of volumes", func() error {
+		if !exists {
+			if err := cephadmin.PoolCreate(ctx, s.Ceph, daemon.PoolRecords, recordsPGs); err != nil {
+				return err
+			}
+		}
+		return cephadmin.PoolEnableApplication(ctx, s.Ceph, daemon.PoolRecords, cluster.RecordsApplication)
+	})
+	if err != nil || len(s.Volumes.Filesystems) == 0 {
+		return err
+	}
+	for _, name := range s.Volumes.Filesystems {
+		group := cephadmin.Group{Filesystem: name, Name: daemon.SubvolumeGroup}
+		err := s.step("ensure the subvolume group "+group.Name+" in "+name, func() error { return cephadmin.GroupCreate(ctx, s.Ceph, group, "") })
+		if err != nil {
+			return err
+		}
+	}
+	return s.step("let the manager copy one CephFS volume at a time, unless a limit is set", func() error {
+		return cluster.EnsureSerialClones(ctx, s.Ceph)
+	})
+}
+
+func (s Setup) ensureUser(ctx context.Context, user daemon.Entity) (daemon.Entity, error) {
+	existing, err := cephadmin.AuthGet(ctx, s.Ceph, user.Name)
+	isNew := errors.Is(err, fault.NotFound)
+	if err != nil && !isNew {
+		return user, err
+	}
+	user.Key, user.Caps = existing.Key, withGrants(existing.Caps, user.Caps)
+	if !isNew && maps.Equal(existing.Caps, user.Caps) {
+		return user, nil
+	}
+	what := "add caps to the user " + user.Name
+	if isNew {
+		what = "create the user " + user.Name
+	}
+	err = s.step(what, func() (err error) {
+		if user, err = cluster.EnsureUser(ctx, s.Ceph, user); err != nil || !isNew {
+			return err
+		}
+		types, err := cluster.ReadKeyTypes(ctx, s.Ceph)
+		if kind, _ := daemon.TypeOfKey(user.Key.Reveal()); err == nil && kind != daemon.AES && types.Allows(daemon.AES) {
+			user.Key, err = cluster.RotateKey(ctx, s.Ceph, user.Name, daemon.AES) // for older kernels and clients
+		}
+		return err
+	})
+	return user, err
+}
+
+// withGrants appends the wanted grants that the current caps lack.
+func withGrants(current, wanted daemon.Caps) daemon.Caps {
+	all := daemon.Caps{}
+	maps.Copy(all, current)
+	for service, text := range wanted {
+		for grant := range strings.SplitSeq(text, ", ") {
+			if grant != "" && !slices.Contains(strings.Split(all[service], ", "), grant) {
+				all[service] = strings.TrimPrefix(all[service]+", "+grant, ", ")
+			}
+		}
+	}
+	return all
+}
