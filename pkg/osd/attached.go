@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 
@@ -173,18 +174,27 @@ func (a Attached) Open(ctx context.Context) error {
 	return a.node().prime(ctx, a.ID, device)
 }
 
-// Expand extends an open OSD to its whole device, unless the OSD already fills a volume of the given size.
+// Expand extends an open OSD to its whole devices, unless the OSD already fills a volume of the given size and its DB device. It does
+// nothing for the size 0.
 func (a Attached) Expand(ctx context.Context, volume storage.Bytes) error {
-	device := a.Paths.Block(a.ID)
-	label, err := readLabel(device)
-	if err != nil {
-		return err
+	isSmall, err := hasUnusedSpace(a.Paths.Block(a.ID), volume-encryptionHeader)
+	if err == nil && !isSmall && a.DB != "" && volume > 0 {
+		isSmall, err = hasUnusedSpace(a.DB, math.MaxInt64)
 	}
-	size, err := sizeOfDevice(device)
-	if err != nil || min(size, volume-encryptionHeader)-label.Size < blockSize {
+	if err != nil || !isSmall {
 		return err
 	}
 	return a.node().expandStore(ctx, a.ID)
+}
+
+// hasUnusedSpace reports whether the size in a device's label is below both the device's size and the limit.
+func hasUnusedSpace(device string, limit storage.Bytes) (bool, error) {
+	label, err := readLabel(device)
+	if err != nil {
+		return false, err
+	}
+	size, err := sizeOfDevice(device)
+	return min(size, limit)-label.Size >= blockSize, err
 }
 
 // cryptsetupInactive is the exit code of `cryptsetup close` if there is no such mapping.

@@ -49,6 +49,8 @@ type ClaimOSD struct {
 	Topology map[string]string
 	ExpandTo storage.Bytes
 	Stopped  bool
+	// RestartedFor is an annotation of the pod, so a new value restarts the OSD.
+	RestartedFor string
 }
 
 // OSDOnClaim returns the Deployment of an OSD on a claim. Its pod has no access to the node, unless it needs dm-crypt.
@@ -62,6 +64,9 @@ func (c Cluster) OSDOnClaim(o ClaimOSD) *appsv1.Deployment {
 	}
 	pod := &d.Spec.Template
 	pod.Labels = merged(pod.Labels, map[string]string{LabelDeviceSet: o.Set.Name, LabelOSDUUID: o.UUID})
+	if o.RestartedFor != "" {
+		pod.Annotations = merged(pod.Annotations, map[string]string{"holdfast.io/restarted-for": o.RestartedFor})
+	}
 	pod.Spec.SchedulerName = o.Set.SchedulerName
 	// The device file belongs to root.
 	pod.Spec.SecurityContext = &corev1.PodSecurityContext{RunAsUser: new(int64(0)), SeccompProfile: pod.Spec.SecurityContext.SeccompProfile}

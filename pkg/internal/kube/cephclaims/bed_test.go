@@ -18,6 +18,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -49,6 +50,9 @@ type bed struct {
 	writesLeft   int  // the operator crashes after this many changes; negative for never
 	offlineOnly  bool // the driver expands only unused volumes
 	keepsOldFree bool // an expanded OSD counts the new space as used
+	// noVolumes leaves new claims unbound, stuckVolumes keeps bound ones from growing, and a request above quota is forbidden.
+	noVolumes, stuckVolumes bool
+	quota                   storage.Bytes
 }
 
 type modelOSD struct {
@@ -57,6 +61,7 @@ type modelOSD struct {
 	host       string
 	weight     float64
 	size, used storage.Bytes
+	db         storage.Bytes
 	isBroken   bool
 }
 
@@ -102,6 +107,7 @@ func newBed(t *testing.T, count int) *bed {
 		Ceph: b, Planner: b, Log: slog.New(slog.DiscardHandler), Token: plan.Hash, Settle: time.Nanosecond,
 		Sets: []v1alpha1.DeviceSet{{Name: "main", Count: count, VolumeClaimTemplates: []v1alpha1.ClaimTemplate{template("data", "10Gi")}}},
 	}
+	b.ReadSets = func(context.Context) ([]v1alpha1.DeviceSet, error) { return b.Sets, nil }
 	return b
 }
 
@@ -129,6 +135,9 @@ func (c crashingClient) Create(ctx context.Context, o client.Object, options ...
 }
 
 func (c crashingClient) Patch(ctx context.Context, o client.Object, patch client.Patch, options ...client.PatchOption) error {
+	if claim, is := o.(*corev1.PersistentVolumeClaim); is && c.b.quota > 0 && requested(claim) > c.b.quota {
+		return apierrors.NewForbidden(corev1.Resource("persistentvolumeclaims"), claim.Name, errors.New("exceeded quota"))
+	}
 	err := c.b.write(func() error { return c.Client.Patch(ctx, o, patch, options...) })
 	m := c.b.find(o.GetAnnotations()[annotationUUID])
 	if err == nil && m != nil && o.GetAnnotations()[annotationState] == string(stateStopped) {
@@ -188,7 +197,7 @@ func (b *bed) Mon(_ context.Context, cmd map[string]any, input []byte) ([]byte, 
 	case "osd df":
 		var list []cephadmin.OSDUsage
 		for _, o := range b.osds {
-			list = append(list, cephadmin.OSDUsage{ID: o.ID, KB: int64(o.size / storage.KiB), UsedKB: int64(o.used / storage.KiB)})
+			list = append(list, cephadmin.OSDUsage{ID: o.ID, KB: int64((o.size + o.db) / storage.KiB), UsedKB: int64((o.used + o.db) / storage.KiB)})
 		}
 		return json.Marshal(map[string]any{"nodes": list})
 	case "mon dump", "pg dump", "auth get-key":
@@ -225,6 +234,8 @@ func (b *bed) change(cmd map[string]any, input []byte) error {
 		delete(b.keys, key)
 	case "osd out":
 		b.find(strings.Trim(fmt.Sprint(cmd["ids"]), "[]")).In = 0
+	case "osd in":
+		b.find(strings.Trim(fmt.Sprint(cmd["ids"]), "[]")).In = 1
 	case "osd purge":
 		o := b.find(cmd["id"])
 		if o.Up == 1 || o.weight > 0 && !o.isBroken {
@@ -273,12 +284,17 @@ func (b *bed) runPods() {
 	ctx := b.t.Context()
 	for _, o := range b.list() {
 		d, m := o.Deployment(b.Objects, b.Sets), b.find(o.UUID)
-		if d == nil {
+		if d == nil || b.noVolumes && Capacity(o.Data) == 0 {
 			continue
 		}
-		if Capacity(o.Data) != requested(o.Data) && (!b.offlineOnly || m.Up == 0) {
-			o.Data.Status.Phase, o.Data.Status.Capacity = corev1.ClaimBound, o.Data.Spec.Resources.Requests
-			must(b.t, b.kube.Status().Update(ctx, o.Data))
+		for _, claim := range o.claims() {
+			if Capacity(claim) != requested(claim) && (!b.offlineOnly || m.Up == 0) && (!b.stuckVolumes || Capacity(claim) == 0) {
+				claim.Status.Phase, claim.Status.Capacity = corev1.ClaimBound, claim.Spec.Resources.Requests
+				must(b.t, b.kube.Status().Update(ctx, claim))
+			}
+		}
+		if m.UpFrom == 0 || strings.HasSuffix(d.Spec.Template.Annotations["holdfast.io/restarted-for"], fmt.Sprint(int64(Capacity(o.DB)))) {
+			m.db = Capacity(o.DB)
 		}
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: o.UUID, Labels: d.Spec.Template.Labels}}
 		pod.Spec.NodeName, pod.Status.Phase = fmt.Sprint("n", m.ID%3), corev1.PodRunning
@@ -298,7 +314,7 @@ func (b *bed) runOSD(m *modelOSD, d *appsv1.Deployment, volume storage.Bytes) {
 			b.t.Errorf("the claim of osd.%d may be formatted again", m.ID)
 		}
 	case m.UpFrom == 0:
-		m.Up, m.UpFrom, m.host, m.weight = 1, 1, strings.TrimPrefix(args[1], "--node="), float64(m.size)/float64(storage.TiB)
+		m.Up, m.UpFrom, m.host, m.weight = 1, 1, strings.TrimPrefix(args[1], "--node="), float64(m.size+m.db)/float64(storage.TiB)
 	case args[1] != "--node="+m.host:
 		b.t.Errorf("osd.%d moves from %s: %s", m.ID, m.host, args[1])
 	default:
@@ -363,7 +379,7 @@ func (b *bed) expect(size storage.Bytes, ids ...int) {
 		b.t.Fatalf("want the OSDs %v: Ceph has %d, and the claims are %v", ids, len(b.osds), list)
 	}
 	for _, id := range ids {
-		if o := b.find(id); o == nil || o.Up == 0 || o.size != size || o.weight != float64(size)/float64(storage.TiB) {
+		if o := b.find(id); o == nil || o.Up == 0 || o.size != size || o.weight != float64(size+o.db)/float64(storage.TiB) {
 			b.t.Fatalf("osd.%d is %+v", id, o)
 		}
 	}

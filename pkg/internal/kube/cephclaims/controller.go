@@ -32,6 +32,8 @@ type Controller struct {
 	Sets     []v1alpha1.DeviceSet
 	Approved []string // the tokens of the approved plans
 	Log      *slog.Logger
+	// ReadSets returns the sets that the spec has now.
+	ReadSets func(context.Context) ([]v1alpha1.DeviceSet, error)
 	// Token returns the approval token for a value.
 	Token func(what any) (string, error)
 	// Settle is osd.Node.Settle.
@@ -57,6 +59,19 @@ type Result struct {
 	Plans    []v1alpha1.ProposedPlan
 	// Refusal explains why a set is not applied. Its existing OSDs keep running.
 	Refusal error
+}
+
+// Unapplied describes a part of the sets that has not taken effect yet, or returns "".
+func (r Result) Unapplied() string {
+	switch {
+	case r.Creating != "":
+		return r.Creating
+	case len(r.Tasks) > 0:
+		return r.Tasks[0]
+	case len(r.Plans) > 0:
+		return "the plan to " + r.Plans[0].What + " is waiting for approval"
+	}
+	return ""
 }
 
 // pass is one run of a Controller.
@@ -96,10 +111,17 @@ func (c *Controller) Reconcile(ctx context.Context) (Result, error) {
 			failed = fmt.Errorf("%s: %w", o, err)
 		}
 	}
+	for _, set := range c.Sets { // a refused set must not keep a removal running
+		if err := p.withdrawRemovals(ctx, set); err != nil {
+			p.task("the removal of OSDs of the set %s is being withdrawn", set.Name)
+			return p.Result, err
+		}
+	}
 	for _, set := range valid {
 		failed = cmp.Or(failed, p.proposeRemoval(ctx, set), p.proposeResize(ctx, set))
 	}
-	failed = cmp.Or(failed, p.removeLost(ctx), p.advanceRemovals(ctx), p.advanceResizes(ctx))
+	failed = cmp.Or(failed, p.removeAbandoned(ctx), p.removeLost(ctx), p.advanceRemovals(ctx), p.advanceReturns(ctx), p.advanceResizes(ctx),
+		p.spread(ctx))
 	p.describe()
 	return p.Result, failed
 }
@@ -111,7 +133,7 @@ func (p *pass) read(ctx context.Context) (err error) {
 	if p.osdMap, err = cephadmin.OSDDump(ctx, p.Ceph); err != nil {
 		return err
 	}
-	if p.tree, err = cephadmin.OSDTree(ctx, p.Ceph); err != nil {
+	if err := p.readTree(ctx); err != nil {
 		return err
 	}
 	stored, err := cephadmin.ConfigKeyDump(ctx, p.Ceph, recordPrefix)
@@ -127,6 +149,14 @@ func (p *pass) read(ctx context.Context) (err error) {
 	return nil
 }
 
+func (p *pass) readTree(ctx context.Context) error {
+	tree, err := cephadmin.OSDTree(ctx, p.Ceph)
+	if err == nil {
+		p.tree = tree
+	}
+	return err
+}
+
 func (p *pass) podsOf(o *OSD) []corev1.Pod {
 	return slices.DeleteFunc(slices.Clone(p.pods), func(pod corev1.Pod) bool { return pod.Labels[pods.LabelOSDUUID] != o.UUID })
 }
@@ -137,12 +167,18 @@ func (p *pass) membersOf(set v1alpha1.DeviceSet) []*OSD {
 }
 
 func (p *pass) checkSet(ctx context.Context, set v1alpha1.DeviceSet) error {
-	data, _ := set.Templates()
+	data, db := set.Templates()
 	members := p.membersOf(set)
-	for _, o := range filter(members, func(o *OSD) bool { return !o.isGone() && !o.isLeaving() && o.hasRun() }) {
-		if err := p.checkSize(ctx, o.Data, sizeOf(data)); err != nil {
-			return err
+	var dataClaims, dbClaims []*corev1.PersistentVolumeClaim
+	for _, o := range filter(members, (*OSD).canGrow) {
+		dataClaims = append(dataClaims, o.Data)
+		if db != nil && o.DB != nil && o.dbSize() < sizeOf(*db) { // a smaller DB is for new OSDs
+			dbClaims = append(dbClaims, o.DB)
 		}
+	}
+	size, dbSize := sizesOf(set)
+	if err := cmp.Or(p.checkSize(ctx, size, dataClaims...), p.checkGrowth(ctx, dbSize, dbClaims)); err != nil {
+		return err
 	}
 	if len(members) >= set.Count {
 		return nil

@@ -60,10 +60,10 @@ func (w Owner) ensureMonitorClaim(ctx context.Context, name string, t v1alpha1.C
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(annotate(ctx, w.API, &claim, w.guard()), w.checkSize(ctx, &claim, sizeOf(t))); err != nil {
+	if err := cmp.Or(annotate(ctx, w.API, &claim, w.guard()), w.checkSize(ctx, sizeOf(t), &claim)); err != nil {
 		return err
 	}
-	return w.enlarge(ctx, &claim, sizeOf(t))
+	return w.enlarge(ctx, &claim, sizeOf(t), nil)
 }
 
 // annotationReplaced marks the claim of a monitor that a quorum has removed. Only such a claim is deleted: one that a rescue has left

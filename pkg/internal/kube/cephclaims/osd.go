@@ -21,7 +21,6 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
@@ -38,6 +37,9 @@ const (
 	annotationHost      = "holdfast.io/crush-host"
 	annotationTopology  = "holdfast.io/topology"     // the labels of the nodes that a portable OSD may run on
 	annotationSize      = "holdfast.io/osd-size"     // the volume's capacity in bytes when the OSD was created or last expanded
+	annotationDBSize    = "holdfast.io/osd-db-size"  // the same for the DB's volume
+	annotationEnded     = "holdfast.io/ended-plans"  // see pass.endedPlans
+	annotationMoved     = "holdfast.io/moved"        // the time and the nodes of the last attempt to move a portable OSD
 	annotationResize    = "holdfast.io/resize"       // an approved expansion, as JSON
 	annotationSettings  = "holdfast.io/pod-settings" // the set's last settings, for an OSD whose set has left the spec
 	annotationRemove    = "holdfast.io/remove"       // set to "yes" by the user
@@ -53,6 +55,8 @@ const (
 	statePrepared state = ""      // also a claim that has lost its annotations
 	stateDraining state = "draining"
 	stateStopped  state = "stopped" // the OSD is about to be purged
+	// stateReturning follows a removal that was withdrawn, until the OSD has its weight again.
+	stateReturning state = "returning"
 )
 
 // OSD is an OSD with its claims.
@@ -174,6 +178,13 @@ func (o *OSD) isGone() bool {
 	})
 }
 
+// isUnbound reports whether a new OSD has no volume yet, so that its removal cannot lose anything.
+func (o *OSD) isUnbound() bool {
+	return o.IsNew() && !slices.ContainsFunc(o.claims(), func(c *corev1.PersistentVolumeClaim) bool {
+		return c.Spec.VolumeName != "" || c.Status.Phase == corev1.ClaimBound
+	})
+}
+
 // claims returns the existing claims. The data claim is last, because it has the journal.
 func (o *OSD) claims() []*corev1.PersistentVolumeClaim {
 	return slices.DeleteFunc([]*corev1.PersistentVolumeClaim{o.DB, o.Data}, func(c *corev1.PersistentVolumeClaim) bool { return c == nil })
@@ -193,14 +204,6 @@ func (c *Claims) PortableZones() int {
 		}
 	}
 	return len(zones)
-}
-
-// Missing counts the OSDs that the sets request, and that have never started.
-func (c *Claims) Missing(sets []v1alpha1.DeviceSet) (n int) {
-	for _, set := range sets {
-		n += max(0, set.Count-len(filter(c.OSDs, func(o *OSD) bool { return o.Set == set.Name && o.hasRun() })))
-	}
-	return n
 }
 
 // Identify records on a claim that the user has created which OSD its volume contains.

@@ -35,9 +35,15 @@ func (o *OSD) isLost() bool {
 // isUnknown reports whether Ceph lacks an OSD that may have data, as after a restore of the monitors from an old store.
 func (o *OSD) isUnknown() bool { return o.entry == nil && !o.IsNew() && !o.isLeaving() }
 
-// proposeRemoval proposes to remove the OSDs that a set has above its count, and marks them after the approval.
+// proposeRemoval proposes to remove the OSDs that a set has above its count, and marks them after the approval. An unbound claim needs
+// none.
 func (p *pass) proposeRemoval(ctx context.Context, set v1alpha1.DeviceSet) error {
 	chosen := p.chooseSurplus(filter(p.membersOf(set), func(o *OSD) bool { return !o.isUnknown() && !o.isLost() }), set.Count)
+	for _, o := range filter(chosen, (*OSD).isUnbound) {
+		if err := p.setState(ctx, o, stateDraining); err != nil {
+			return err
+		}
+	}
 	unmarked := filter(chosen, func(o *OSD) bool { return !o.isLeaving() })
 	if len(unmarked) == 0 {
 		return nil
@@ -46,7 +52,7 @@ func (p *pass) proposeRemoval(ctx context.Context, set v1alpha1.DeviceSet) error
 	plan := v1alpha1.ProposedPlan{ID: "shrink-" + set.Name, Disks: names}
 	plan.What = fmt.Sprintf("remove %s of the set %s", plural.Count(len(chosen), "OSD"), set.Name)
 	plan.Reasons = []string{"the data moves to other OSDs first, from one failure domain at a time", reclaimNote}
-	if approved, err := p.propose(ctx, plan, names, p.drainsOf(chosen)); !approved {
+	if approved, err := p.propose(ctx, plan, p.subjectOf(set.Name, names), p.drainsOf(chosen)); !approved {
 		return err
 	}
 	for _, o := range unmarked {
@@ -57,11 +63,21 @@ func (p *pass) proposeRemoval(ctx context.Context, set v1alpha1.DeviceSet) error
 	return nil
 }
 
+// removeAbandoned marks the unbound claims of sets that have left the spec. A bound one may have another application's data.
+func (p *pass) removeAbandoned(ctx context.Context) (failed error) {
+	for _, o := range filter(p.claims.OSDs, (*OSD).isUnbound) {
+		if _, exists := findSet(p.Sets, o.Set); !exists {
+			failed = cmp.Or(failed, p.setState(ctx, o, stateDraining))
+		}
+	}
+	return failed
+}
+
 // chooseSurplus returns the OSDs to remove so that count remain: first those that the user has chosen or that store nothing, and then the
 // newest of the failure domain with the most OSDs.
 func (p *pass) chooseSurplus(members []*OSD, count int) (chosen []*OSD) {
 	rank := func(o *OSD) int {
-		return slices.Index([]bool{o.isLeaving(), o.isChosen() || o.isGone(), !o.hasRun(), true}, true)
+		return slices.Index([]bool{o.isLeaving(), o.isChosen() || o.isGone(), o.isUnbound(), !o.hasRun(), true}, true)
 	}
 	for len(members) > count {
 		domains, sizes := map[*OSD]string{}, map[string]int{}
@@ -97,7 +113,7 @@ func (p *pass) setState(ctx context.Context, o *OSD, s state) error {
 
 // advanceRemovals drains the approved OSDs of one failure domain, and then purges them.
 func (p *pass) advanceRemovals(ctx context.Context) error {
-	batch := p.firstDomain(filter(p.claims.OSDs, (*OSD).isLeaving))
+	batch := p.firstDomain(filter(p.claims.OSDs, (*OSD).isLeaving)) // OSDs that have never run have no domain, and come first
 	if len(batch) == 0 {
 		return nil
 	}
@@ -184,13 +200,24 @@ func (p *pass) purgeFromCeph(ctx context.Context, o *OSD, isLost bool) error {
 	ctx, cancel := context.WithTimeout(ctx, purgeTimeout)
 	defer cancel()
 	if !o.hasRun() { // Ceph cannot judge such an OSD while any PG is degraded, and still refuses if it has just started
+		if err := p.checkSpec(ctx); err != nil {
+			return err
+		}
 		if err := p.setState(ctx, o, stateStopped); err != nil {
 			return err
 		}
 		return cephadmin.OSDGiveUp(ctx, p.Ceph, o.entry.ID, false)
 	}
 	n := osd.Node{Cluster: p.Ceph, Daemons: claimDaemon{p, o}, Wait: purgeTimeout / 3, Settle: p.Settle}
-	return osd.Run(ctx, n.Remove(osd.Removal{ID: o.entry.ID, UUID: o.UUID, Lost: isLost}), nil)
+	for _, step := range n.Remove(osd.Removal{ID: o.entry.ID, UUID: o.UUID, Lost: isLost}) {
+		if err := p.checkSpec(ctx); err != nil {
+			return err
+		}
+		if err := osd.Run(ctx, []osd.Step{step}, nil); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // claimDaemon starts and stops an OSD that is being removed. Its Deployment follows the claim's state within seconds.

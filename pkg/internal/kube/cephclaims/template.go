@@ -156,34 +156,68 @@ func (w Owner) findClass(ctx context.Context, name *string) (found *storagev1.St
 	return found, err
 }
 
-// checkSize returns fault.Invalid unless an existing claim can get the given size.
-func (w Owner) checkSize(ctx context.Context, claim *corev1.PersistentVolumeClaim, size storage.Bytes) error {
-	switch {
-	case claim.Status.Phase != corev1.ClaimBound:
-		return nil
-	case size < requested(claim):
-		return fault.New(fault.Invalid, "the claim %s requests %s, and a volume cannot shrink: set at least that size",
-			claim.Name, claim.Spec.Resources.Requests.Storage())
-	case size <= max(Capacity(claim), requested(claim)):
+// checkSize returns fault.Invalid unless the existing claims of a template can get its size. Some of them may be larger, as after an
+// expansion that was withdrawn.
+func (w Owner) checkSize(ctx context.Context, size storage.Bytes, claims ...*corev1.PersistentVolumeClaim) error {
+	claims = slices.DeleteFunc(claims, func(c *corev1.PersistentVolumeClaim) bool { return c.Status.Phase != corev1.ClaimBound })
+	if len(claims) == 0 {
 		return nil
 	}
-	class, err := w.findClass(ctx, cmp.Or(claim.Spec.StorageClassName, new("")))
-	if err == nil && (class == nil || class.AllowVolumeExpansion == nil || !*class.AllowVolumeExpansion) {
-		err = fault.New(fault.Invalid, "the claim %s cannot grow, because its StorageClass lacks allowVolumeExpansion: set the size back to %s",
-			claim.Name, claim.Spec.Resources.Requests.Storage())
+	smallest := slices.MinFunc(claims, func(a, b *corev1.PersistentVolumeClaim) int { return cmp.Compare(granted(a), granted(b)) })
+	if size < granted(smallest) {
+		least := requestOf(granted(smallest))
+		return fault.New(fault.Invalid, "the claim %s has %s, and a volume cannot shrink: set at least that size", smallest.Name, least.Storage())
 	}
-	return err
+	return w.checkGrowth(ctx, size, claims)
 }
 
-// enlarge requests a larger volume for a bound claim, unless it is large enough.
-func (w Owner) enlarge(ctx context.Context, claim *corev1.PersistentVolumeClaim, size storage.Bytes) error {
-	if claim.Status.Phase != corev1.ClaimBound || size <= max(Capacity(claim), requested(claim)) {
-		return nil
+// checkGrowth returns fault.Invalid if a claim would have to grow, and its StorageClass forbids that.
+func (w Owner) checkGrowth(ctx context.Context, size storage.Bytes, claims []*corev1.PersistentVolumeClaim) error {
+	for _, claim := range claims {
+		if size <= max(Capacity(claim), requested(claim)) {
+			continue
+		}
+		class, err := w.findClass(ctx, cmp.Or(claim.Spec.StorageClassName, new("")))
+		if err != nil {
+			return err
+		}
+		if class == nil || class.AllowVolumeExpansion == nil || !*class.AllowVolumeExpansion {
+			return fault.New(fault.Invalid, "the claim %s cannot grow, because its StorageClass lacks allowVolumeExpansion: set the size back to %s",
+				claim.Name, claim.Spec.Resources.Requests.Storage())
+		}
 	}
-	before := claim.DeepCopy()
-	claim.Spec.Resources.Requests = requestOf(size)
-	if err := w.API.Patch(ctx, claim, client.MergeFrom(before)); err != nil {
+	return nil
+}
+
+// granted returns the part of its request that a bound claim has got. A volume can be larger than its request.
+func granted(claim *corev1.PersistentVolumeClaim) storage.Bytes {
+	return min(requested(claim), cmp.Or(Capacity(claim), requested(claim)))
+}
+
+// isInfeasible reports whether the driver has given up on a claim's current request. The status of an earlier request remains until the
+// resizer has seen the new one.
+func isInfeasible(claim *corev1.PersistentVolumeClaim) bool {
+	status := claim.Status.AllocatedResourceStatuses[corev1.ResourceStorage]
+	attempted := storage.Bytes(claim.Status.AllocatedResources.Storage().Value())
+	return attempted == requested(claim) &&
+		(status == corev1.PersistentVolumeClaimControllerResizeInfeasible || status == corev1.PersistentVolumeClaimNodeResizeInfeasible)
+}
+
+// enlarge requests a larger volume for a bound claim, unless it is large enough, and changes its annotations in the same patch. It lowers
+// a request that is infeasible, which Kubernetes allows to any size above the capacity.
+func (w Owner) enlarge(ctx context.Context, claim *corev1.PersistentVolumeClaim, size storage.Bytes, annotations map[string]string) error {
+	isLargeEnough := size <= Capacity(claim) || size == requested(claim) || size < requested(claim) && !isInfeasible(claim)
+	if claim.Status.Phase != corev1.ClaimBound || isLargeEnough {
+		return annotate(ctx, w.API, claim, annotations)
+	}
+	next := claim.DeepCopy()
+	next.Spec.Resources.Requests = requestOf(size)
+	for key, value := range annotations {
+		metav1.SetMetaDataAnnotation(&next.ObjectMeta, key, value)
+	}
+	if err := w.API.Patch(ctx, next, client.MergeFromWithOptions(claim, client.MergeFromWithOptimisticLock{})); err != nil {
 		return fmt.Errorf("expand the claim %s: %w", claim.Name, err)
 	}
+	*claim = *next
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 // describe reports the OSDs that are being created, and the parts of the spec and the claims that have no effect.
 func (p *pass) describe() {
 	starting := filter(p.claims.OSDs, func(o *OSD) bool { return o.IsNew() || o.entry != nil && !o.hasRun() && !o.isLeaving() })
+	starting = filter(starting, func(o *OSD) bool { _, exists := findSet(p.Sets, o.Set); return exists })
 	if len(starting) > 0 {
 		p.Creating = "OSDs are being created on the claims " + plural.List(claimNames(starting), maxNamed)
 	}
@@ -20,7 +21,7 @@ func (p *pass) describe() {
 	p.warnAboutOSDs(p.claims.OSDs, func(o *OSD) bool { return o.UUID != "" && o.isUnknown() },
 		"Ceph does not have their OSDs: to replace them, annotate them with "+annotationRemove+"=yes")
 	p.warnAboutOSDs(p.claims.OSDs, func(o *OSD) bool { _, exists := findSet(p.Sets, o.Set); return !exists && !o.isLeaving() },
-		"their set is not in the spec, and their OSDs keep running: to remove them, list the set with count: 0")
+		"their set is not in the spec, and their OSDs are kept: to remove them, list the set with count: 0")
 	for _, set := range p.Sets {
 		if set.TuneDeviceClass || set.TuneFastDeviceClass {
 			p.Warnings = append(p.Warnings, set.Name+": tuneDeviceClass and tuneFastDeviceClass are ignored: set options in spec.cephConfig")
@@ -30,6 +31,9 @@ func (p *pass) describe() {
 			p.warnAboutOSDs(members, field.differs, "the change of "+field.name+" applies only to new OSDs: to replace these, add another set, "+
 				"and lower the count of "+set.Name)
 		}
+		size, _ := sizesOf(set)
+		p.warnAboutOSDs(members, func(o *OSD) bool { return o.hasRun() && requested(o.Data) > size && o.resize().Phase == phaseNone },
+			"they request more than the template of "+set.Name+", and Kubernetes cannot take that back")
 		if len(p.membersOf(set)) <= set.Count {
 			p.warnAboutOSDs(members, func(o *OSD) bool { return o.isChosen() && o.isUp() },
 				"their OSDs are up, so the annotation "+annotationRemove+" takes effect only with a lower count")
@@ -54,7 +58,7 @@ func creationFields(set v1alpha1.DeviceSet) []creationField {
 		{"storageClassName", func(o *OSD) bool {
 			return data.Spec.StorageClassName != nil && *data.Spec.StorageClassName != *cmp.Or(o.Data.Spec.StorageClassName, new(""))
 		}},
-		{"the metadata template", func(o *OSD) bool { return (db == nil) != (o.DB == nil) || db != nil && sizeOf(*db) != requested(o.DB) }},
+		{"the metadata template", func(o *OSD) bool { return (db == nil) != (o.DB == nil) || db != nil && sizeOf(*db) < granted(o.DB) }},
 	}
 }
 

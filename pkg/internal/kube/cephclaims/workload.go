@@ -2,7 +2,9 @@ package cephclaims
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 
@@ -26,7 +28,12 @@ func (o *OSD) Deployment(objects pods.Cluster, sets []v1alpha1.DeviceSet) *appsv
 		return nil
 	}
 	set, r := o.Settings(sets), o.resize()
+	restart := o.annotation(annotationMoved)
+	if r.ExpandDBTo > 0 {
+		restart = strings.TrimSpace(fmt.Sprint(restart, " for a DB of ", int64(r.ExpandDBTo)))
+	}
 	return objects.OSDOnClaim(pods.ClaimOSD{
+		RestartedFor: restart,
 		ClaimDevices: o.Devices(), ID: o.entry.ID, Set: set, Format: o.IsNew(), Fresh: o.state() == stateFresh, Host: host,
 		Portable: o.isPortable(), Topology: o.topology(), ExpandTo: r.ExpandTo, Stopped: o.state() == stateStopped || r.Phase == phaseOffline,
 	})
