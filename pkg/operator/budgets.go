@@ -26,7 +26,7 @@ import (
 // reconcileStatelessBudgets allows managers, metadata servers and gateways to be evicted one at a time, since they can restart on another
 // node. It returns the nodes whose drain is blocked by these daemons, with the reasons.
 func (d *drainReconciler) reconcileStatelessBudgets(
-	ctx context.Context, budgets map[string]*policyv1.PodDisruptionBudget, kept map[string]bool,
+	ctx context.Context, budgets map[string]*policyv1.PodDisruptionBudget,
 ) (map[string]string, error) {
 	var list appsv1.DeploymentList
 	if err := d.List(ctx, &list, client.InNamespace(d.objects.Namespace),
@@ -51,7 +51,7 @@ func (d *drainReconciler) reconcileStatelessBudgets(
 			groups[group] = append(groups[group], o.Labels[pods.LabelDaemon])
 		}
 	}
-	waits := map[string]string{}
+	waits, kept := map[string]string{}, map[string]bool{}
 	for _, group := range slices.Sorted(maps.Keys(groups)) {
 		b := d.objects.OneByOne(group, groups[group])
 		kept[b.Name] = true
@@ -62,6 +62,14 @@ func (d *drainReconciler) reconcileStatelessBudgets(
 		}
 		if err := d.applyBudget(ctx, budgets, b); err != nil {
 			return nil, err
+		}
+	}
+	for name, b := range budgets {
+		if kept[name] {
+			continue
+		}
+		if err := d.Delete(ctx, b); client.IgnoreNotFound(err) != nil {
+			return nil, fmt.Errorf("remove the PodDisruptionBudget %s: %w", name, err)
 		}
 	}
 	return waits, nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	policyv1 "k8s.io/api/policy/v1"
@@ -20,6 +21,7 @@ import (
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/evictions"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -68,7 +70,8 @@ func (c *clusterReconciler) reconcileDrains(
 	if err != nil {
 		return "", err
 	}
-	version := fmt.Sprint(cluster.Generation, nodes, seen.Nodes, seen.DownOSDs(), seen.Status.Quorum, described.Monitors, seen.Copies.Domains)
+	version := fmt.Sprint(cluster.Generation, nodes, seen.Nodes, seen.DownOSDs(), seen.Status.Quorum, described.Monitors, seen.Copies.Domains,
+		canSpareOne(seen, len(described.Monitors)))
 	name := client.ObjectKeyFromObject(cluster)
 	err = c.jobs.do(c.lifetime, "drains of "+name.Name, version, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
@@ -92,32 +95,32 @@ func (c *clusterReconciler) reconcileDrains(
 // blockEvictions forbids all evictions while the monitors do not respond, unless a user forces one. It returns a message if a drain is in
 // progress.
 func (c *clusterReconciler) blockEvictions(ctx context.Context, objects pods.Cluster, nodes []fleet.Node) (waits string, err error) {
-	var list policyv1.PodDisruptionBudgetList
-	if err := c.List(ctx, &list, client.InNamespace(objects.Namespace), client.MatchingLabels{pods.LabelCluster: objects.Name}); err != nil {
-		return "", fmt.Errorf("list the PodDisruptionBudgets for node drains: %w", err)
+	budget, err := evictions.Read(ctx, client.WithFieldOwner(c.Client, string(fieldOwner)), objects)
+	if err != nil {
+		return "", err
 	}
-	for i := range list.Items {
-		b := &list.Items[i]
-		at := slices.IndexFunc(nodes, func(n fleet.Node) bool { return n.Name == b.Annotations[pods.AnnotationNode] })
-		if at < 0 {
-			continue
-		}
-		n := nodes[at]
-		if n.Cordoned && !n.Anyway {
+	var forced []string
+	for _, n := range nodes {
+		if n.Cordoned && n.Anyway {
+			forced = append(forced, n.Name)
+		} else if n.Cordoned && budget.HasDaemons(n.Name) {
 			waits = fmt.Sprintf("the drain of %s is blocked: the monitors have no quorum. To stop its daemons anyway: "+
 				"kubectl annotate node %s %s=%s", n.Name, shell.Quote(n.Name), v1alpha1.Drain, v1alpha1.DrainAnyway)
 		}
-		next := b.DeepCopy()
-		next.Spec.MaxUnavailable = pods.Most(n.Cordoned && n.Anyway)
-		if equality.Semantic.DeepEqual(next.Spec, b.Spec) {
-			continue
-		}
-		c.drains.recordClosed(objects.Name, time.Now())
-		if err := c.Patch(ctx, next, client.MergeFrom(b), fieldOwner); client.IgnoreNotFound(err) != nil {
-			return waits, fmt.Errorf("update the PodDisruptionBudget %s: %w", b.Name, err)
-		}
 	}
-	return waits, nil
+	hasClosed, err := budget.Close(ctx, forced)
+	if hasClosed {
+		c.drains.recordClosed(objects.Name, time.Now())
+	}
+	return waits, err
+}
+
+// canSpareOne reports whether all daemons work, and whether the data and the quorum would stay available without any one of them.
+func canSpareOne(seen observation, monitors int) bool {
+	const minMonitors = 3
+	facts, state := seen.Facts(seen.Probe), seen.State()
+	hosts := facts.HostTolerance()
+	return monitors >= minMonitors && state.Quorum == monitors && state.Down == 0 && state.Safe && (hosts.Writes > 0 || len(facts.Pools) == 0)
 }
 
 type host = reconcile.Host
@@ -135,16 +138,11 @@ func daemonsOf(h *host) (names []string) {
 
 // reconcile updates the budgets. While a drain is in progress, it returns an error that describes the drain, which causes an early retry.
 func (d *drainReconciler) reconcile(ctx context.Context, now time.Time) error {
-	var list policyv1.PodDisruptionBudgetList
-	if err := d.List(ctx, &list, client.InNamespace(d.objects.Namespace),
-		client.MatchingLabels{pods.LabelCluster: d.objects.Name}); err != nil {
-		return fmt.Errorf("list the PodDisruptionBudgets for node drains: %w", err)
+	budget, err := evictions.Read(ctx, client.WithFieldOwner(d.Client, string(fieldOwner)), d.objects)
+	if err != nil {
+		return err
 	}
-	budgets := map[string]*policyv1.PodDisruptionBudget{}
-	for i := range list.Items {
-		budgets[list.Items[i].Name] = &list.Items[i]
-	}
-	hosts, err := d.hosts(ctx, budgets)
+	hosts, err := d.hosts(ctx, budget)
 	if err != nil {
 		return err
 	}
@@ -157,34 +155,28 @@ func (d *drainReconciler) reconcile(ctx context.Context, now time.Time) error {
 		ended = restarted
 	}
 	next := fleet.NextDrains(all, ended, now)
-	opens := func(h *host) bool { return slices.Contains(next.Open, h.Name) }
-	slices.SortStableFunc(hosts, func(a, b *host) int { // forbid evictions on hosts before allowing them on others
-		switch {
-		case opens(a) == opens(b):
-			return 0
-		case opens(b):
-			return -1
-		default:
-			return 1
-		}
-	})
-	kept := map[string]bool{}
+	allowsOne := canSpareOne(d.observed, len(d.cephdCluster.Monitors)) && now.Sub(ended) > restartGap
+	var wanted []evictions.Host
 	for _, h := range hosts {
-		if len(daemonsOf(h)) == 0 {
-			continue
-		}
-		kept[pods.HostBudget(d.objects.Name, h.Name)] = true
-		if h.Open && !opens(h) {
+		opens := slices.Contains(next.Open, h.Name)
+		if h.Open && !opens {
 			d.drains.recordClosed(d.objects.Name, now)
 		}
-		if err := d.reconcileHost(ctx, h, opens(h), budgets, now); err != nil {
-			return fmt.Errorf("drain of %s: %w", h.Name, err)
-		}
+		allowsOne = allowsOne && !h.Cordoned && !h.Open && h.Down == ""
+		h.Host = h.Turn(opens, now)
+		isUnused := func(name string) bool { return d.observed.isUnused(strings.TrimPrefix(name, "osd.")) }
+		wanted = append(wanted, evictions.Host{
+			Node: h.Name, Daemons: slices.DeleteFunc(daemonsOf(h), isUnused),
+			Disruption: pods.Disruption{Open: opens, Since: h.Since, Stopped: h.Stopped},
+		})
+	}
+	if err := budget.Write(ctx, wanted, allowsOne); err != nil {
+		return err
 	}
 	if err := d.reconcileNoOut(ctx, hosts, now); err != nil {
 		return err
 	}
-	elsewhere, err := d.reconcileStatelessBudgets(ctx, budgets, kept)
+	elsewhere, err := d.reconcileStatelessBudgets(ctx, budget.Others)
 	if err != nil {
 		return err
 	}
@@ -193,23 +185,7 @@ func (d *drainReconciler) reconcile(ctx context.Context, now time.Time) error {
 			next.Waits[node] = reason
 		}
 	}
-	for name, b := range budgets {
-		if !kept[name] {
-			if err := d.Delete(ctx, b); client.IgnoreNotFound(err) != nil {
-				return fmt.Errorf("remove the PodDisruptionBudget %s: %w", name, err)
-			}
-		}
-	}
 	return d.reportDrains(ctx, hosts, next, now)
-}
-
-// reconcileHost allows or forbids evictions on a host.
-func (d *drainReconciler) reconcileHost(
-	ctx context.Context, h *host, opens bool, budgets map[string]*policyv1.PodDisruptionBudget, now time.Time,
-) error {
-	h.Host = h.Turn(opens, now)
-	is := pods.Disruption{Open: opens, Since: h.Since, Stopped: h.Stopped}
-	return d.applyBudget(ctx, budgets, d.objects.Host(h.Name, daemonsOf(h), is))
 }
 
 // reconcileNoOut sets noout on the CRUSH hosts of the OSDs that a drain has stopped, and clears it on the others.
@@ -250,7 +226,7 @@ func (d *drainReconciler) applyBudget(
 }
 
 // hosts returns all nodes with OSDs or monitors. For cordoned nodes, it asks Ceph whether their daemons may stop.
-func (d *drainReconciler) hosts(ctx context.Context, budgets map[string]*policyv1.PodDisruptionBudget) ([]*host, error) {
+func (d *drainReconciler) hosts(ctx context.Context, budget *evictions.Budget) ([]*host, error) {
 	list, err := reconcile.Hosts(ctx, d, reconcile.Placement{
 		OSDNodes: d.observed.Nodes, Monitors: d.cephdCluster.Monitors, Quorum: d.observed.Status.Quorum,
 	})
@@ -258,10 +234,8 @@ func (d *drainReconciler) hosts(ctx context.Context, budgets map[string]*policyv
 		return nil, err
 	}
 	for _, h := range list {
-		if b := budgets[pods.HostBudget(d.objects.Name, h.Name)]; b != nil {
-			was := pods.HostDisruption(b)
-			h.Open, h.Since, h.Stopped = was.Open, was.Since, was.Stopped
-		}
+		was := budget.DrainOf(h.Name)
+		h.Open, h.Since, h.Stopped = was.Open, was.Since, was.Stopped
 		if i := slices.IndexFunc(d.nodes, func(n fleet.Node) bool { return n.Name == h.Name }); i >= 0 {
 			h.Cordoned, h.Anyway = d.nodes[i].Cordoned, d.nodes[i].Anyway
 		}
@@ -271,7 +245,25 @@ func (d *drainReconciler) hosts(ctx context.Context, budgets map[string]*policyv
 		}
 	}
 	d.setDomains(ctx, list)
+	awaitDisruptions(list, budget)
 	return list, nil
+}
+
+// awaitDisruptions blocks the drains outside of a failure domain in which an eviction has begun, until Ceph's state shows its effect.
+func awaitDisruptions(hosts []*host, budget *evictions.Budget) {
+	for _, h := range hosts {
+		running := host{OSDs: h.UpOSDs, Monitors: h.UpMonitors}
+		if h.Cordoned && h.Runs { // its monitor may be the one daemon that was evicted before the host's turn
+			running.Monitors = h.Monitors
+		}
+		names := daemonsOf(&running)
+		i := slices.IndexFunc(names, budget.IsDisrupted)
+		for _, other := range hosts {
+			if i >= 0 && other != h && other.Needed == "" && (h.Domain == "" || h.Domain != other.Domain) {
+				other.Needed = fmt.Sprintf("the pod of %s on %s is not ready", names[i], h.Name)
+			}
+		}
+	}
 }
 
 // setDomains lets the hosts of a failure domain be drained together, unless Ceph needs some of the daemons on its cordoned hosts. That

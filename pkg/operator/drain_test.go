@@ -10,13 +10,11 @@ import (
 	"time"
 
 	eventsv1 "k8s.io/api/events/v1"
-	policyv1 "k8s.io/api/policy/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
-	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/evictions"
 )
 
 // awaitReturn waits until an OSD is up and all PGs have settled, so that Ceph can tell whether a host may stop. Reports from before the
@@ -74,12 +72,9 @@ func (b *realBed) testDrains(t *testing.T) {
 	is := func(when string, open string, noout bool) {
 		t.Helper()
 		for _, name := range []string{crushHost, "other"} {
-			var budget policyv1.PodDisruptionBudget
-			if err := b.Get(t.Context(), client.ObjectKey{Namespace: d.objects.Namespace, Name: pods.HostBudget(d.objects.Name, name)},
-				&budget); err != nil {
-				t.Fatal(err)
-			}
-			if is := pods.HostDisruption(&budget); is.Open != (name == open) {
+			budget, err := evictions.Read(t.Context(), b.Client, d.objects)
+			noError(t, err)
+			if is := budget.DrainOf(name); is.Open != (name == open) {
 				t.Errorf("%s: %s is %+v", when, name, is)
 			}
 		}

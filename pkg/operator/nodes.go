@@ -62,8 +62,9 @@ func nodeChanged(e event.UpdateEvent) bool {
 
 func nodeOf(n *corev1.Node, placement v1alpha1.Placement) fleet.Node {
 	node := fleet.Node{
-		Name: n.Name, Zone: n.Labels[corev1.LabelTopologyZone], Not: whyUnschedulable(n, placement.Tolerations), Cordoned: n.Spec.Unschedulable,
-		Anyway: n.Annotations[v1alpha1.Drain] == v1alpha1.DrainAnyway,
+		Name: n.Name, Zone: n.Labels[corev1.LabelTopologyZone], Not: whyUnschedulable(n, placement.Tolerations),
+		Cordoned: n.Spec.Unschedulable || slices.ContainsFunc(n.Spec.Taints, isDrainTaint),
+		Anyway:   n.Annotations[v1alpha1.Drain] == v1alpha1.DrainAnyway,
 	}
 	if i := slices.IndexFunc(n.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Type == corev1.NodeInternalIP }); i >= 0 {
 		node.Address = n.Status.Addresses[i].Address
@@ -134,6 +135,11 @@ func blocks(taint corev1.Taint, tolerations []corev1.Toleration) bool {
 
 func tolerates(tolerations []corev1.Toleration, taint corev1.Taint) bool {
 	return scheduling.TolerationsTolerateTaint(logr.Discard(), tolerations, &taint, true)
+}
+
+// isDrainTaint reports whether an autoscaler is about to drain a node. Autoscalers set a taint instead of a cordon.
+func isDrainTaint(taint corev1.Taint) bool {
+	return slices.Contains([]string{"karpenter.sh/disrupted", "karpenter.sh/disruption", "ToBeDeletedByClusterAutoscaler"}, taint.Key)
 }
 
 // isLifecycleTaint reports whether a taint is one that Kubernetes or an autoscaler sets when a node is unhealthy or about to be drained.

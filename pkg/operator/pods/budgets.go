@@ -17,7 +17,7 @@ const (
 	AnnotationStopped = "holdfast.io/stopped-since"
 )
 
-// HostBudget returns the name of the budget for the daemons that store data on a node.
+// HostBudget returns the name of the budget for the daemons that store data on a node. The operator replaces these by StorageBudget.
 func HostBudget(cluster, node string) string { return cluster + "-host-" + NodeKey(node) }
 
 // Disruption is the eviction state of a host.
@@ -56,6 +56,19 @@ func HostDisruption(b *policyv1.PodDisruptionBudget) Disruption {
 	return Disruption{
 		Open: b.Spec.MaxUnavailable != nil && *b.Spec.MaxUnavailable != intstr.FromInt32(0), Since: since, Stopped: stopped,
 	}
+}
+
+// StorageBudget returns the budget of the given OSDs and monitors, of which spare may be unavailable. It uses minAvailable, because
+// maxUnavailable does not count a daemon that has no pod at the moment.
+func (c Cluster) StorageBudget(daemons []string, spare int) *policyv1.PodDisruptionBudget {
+	daemons = slices.Compact(slices.Sorted(slices.Values(daemons)))
+	least := intstr.FromInt(max(0, len(daemons)-spare))
+	if len(daemons) == 0 {
+		daemons = []string{"none"} // a selector needs a value
+	}
+	b := c.budget(c.Name+"-storage", daemons, least)
+	b.Spec.MinAvailable, b.Spec.MaxUnavailable, b.Spec.UnhealthyPodEvictionPolicy = &least, nil, new(policyv1.IfHealthyBudget)
+	return b
 }
 
 // OneByOne returns a budget for daemons that can run on any node. It allows one eviction at a time.
