@@ -637,6 +637,9 @@ spec:
                         items:
                           type: string
                         type: array
+                      size:
+                        description: Size is the pool's number of copies or shards after the change.
+                        type: integer
                       token:
                         description: Token is the value of the annotation holdfast.io/approve that approves the change.
                         type: string
@@ -5925,6 +5928,9 @@ spec:
                       items:
                         type: string
                       type: array
+                    size:
+                      description: Size is the pool's number of copies or shards after the change.
+                      type: integer
                     token:
                       description: Token is the value of the annotation holdfast.io/approve that approves the change.
                       type: string
@@ -7864,6 +7870,9 @@ spec:
                           items:
                             type: string
                           type: array
+                        size:
+                          description: Size is the pool's number of copies or shards after the change.
+                          type: integer
                         token:
                           description: Token is the value of the annotation holdfast.io/approve that approves the change.
                           type: string
@@ -10047,6 +10056,9 @@ spec:
                           items:
                             type: string
                           type: array
+                        size:
+                          description: Size is the pool's number of copies or shards after the change.
+                          type: integer
                         token:
                           description: Token is the value of the annotation holdfast.io/approve that approves the change.
                           type: string
@@ -11470,7 +11482,7 @@ spec:
                   labels:
                     additionalProperties:
                       type: string
-                    description: Labels are the claim's labels, for example those that a VolumeProtection selects.
+                    description: Labels defaults to the labels of the claim that was backed up, so that its VolumeProtection selects it again.
                     type: object
                   name:
                     maxLength: 253
@@ -11672,6 +11684,10 @@ spec:
                           type: string
                         type: array
                         x-kubernetes-list-type: atomic
+                      labels:
+                        additionalProperties:
+                          type: string
+                        type: object
                       request:
                         anyOf:
                         - type: integer
@@ -11823,6 +11839,8 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
+  labels:
+    holdfast.io/shared: "true"
   name: objectbucketclaims.objectbucket.io
 spec:
   group: objectbucket.io

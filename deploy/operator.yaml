@@ -79,8 +79,8 @@ rules:
     resources: [volumesnapshots]
     verbs: [get, list, create, delete]
   - apiGroups: [snapshot.storage.k8s.io]
-    resources: [volumesnapshotclasses]
-    verbs: [list]
+    resources: [volumesnapshotclasses] # create: for a driver that has no class
+    verbs: [list, create]
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses] # a class whose volumes are CephFS snapshots, so that a backup needs no copy
     verbs: [create]
@@ -355,7 +355,8 @@ metadata: {name: holdfast-claims}
 spec: {policyName: holdfast-claims, validationActions: [Deny]}
 ---
 # For backups, the operator may create and delete its temporary objects and its scheduled snapshots. It may also create, but not delete,
-# restored claims and the StorageClasses that read CephFS snapshots. In its own namespace, it manages the claims of OSDs and monitors.
+# restored claims, its drivers' snapshot classes, and the StorageClasses that read CephFS snapshots. In its own namespace, it manages the
+# claims of OSDs and monitors.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: holdfast-backup-objects}
@@ -367,6 +368,7 @@ spec:
       - {apiGroups: [batch], apiVersions: [v1], resources: [jobs], operations: [CREATE, DELETE]}
       - {apiGroups: [snapshot.storage.k8s.io], apiVersions: [v1], resources: [volumesnapshots], operations: [CREATE, DELETE]}
       - {apiGroups: [storage.k8s.io], apiVersions: [v1], resources: [storageclasses], operations: [CREATE]}
+      - {apiGroups: [snapshot.storage.k8s.io], apiVersions: [v1], resources: [volumesnapshotclasses], operations: [CREATE]}
   matchConditions:
     - {name: operator, expression: "request.userInfo.username.matches('^system:serviceaccount:[^:]+:holdfast-operator$')"}
   variables:
@@ -374,6 +376,8 @@ spec:
     - {name: kind, expression: "request.kind.kind"}
   validations:
     - expression: >-
+        variables.kind == 'VolumeSnapshotClass' ?
+        variables.it.metadata.name in ['holdfast-rbd', 'holdfast-cephfs'] && variables.it.driver.endsWith('.csi.holdfast.io') :
         variables.kind == 'StorageClass' ?
         variables.it.metadata.name.startsWith('holdfast-backup-') && !has(variables.it.metadata.annotations) &&
         variables.it.provisioner == 'cephfs.csi.holdfast.io' && variables.it.?parameters[?'backingSnapshot'].orValue('') == 'true' :

@@ -16,7 +16,6 @@ import (
 
 	ctrl "sigs.k8s.io/controller-runtime"
 
-	"github.com/holdfast-storage/holdfast/deploy"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
@@ -49,7 +48,7 @@ func run(ctx context.Context) (err error) {
 	flag.StringVar(&o.Namespace, "namespace", "", "namespace of the clusters")
 	flag.StringVar(&o.Pod, "pod", "", "name of the operator's own pod")
 	flag.StringVar(&o.Image, "image", "", "container image for all daemons")
-	flag.StringVar(&o.Kubelet, "kubelet-dir", deploy.Kubelet, "kubelet's root directory on the nodes")
+	flag.StringVar(&o.Kubelet, "kubelet-dir", "", "kubelet's root directory on the nodes")
 	flag.StringVar(&o.Devices, "devices", "", "for tests: loop devices to treat as node disks, such as NODE=/dev/loop7,...")
 	flag.StringVar(&format, "log-format", "text", "log format")
 	flag.StringVar(&level, "log-level", "info", "log level")

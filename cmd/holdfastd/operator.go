@@ -44,7 +44,7 @@ func operatorCommand() *cobra.Command {
 	f.StringVar(&namespace, "namespace", "holdfast-system", "namespace of the clusters")
 	f.StringVar(&pod, "pod", "", "name of the operator's own pod, whose image is used for all daemons")
 	f.StringVar(&image, "image", "", "container image for all daemons (default: the image of --pod)")
-	f.StringVar(&kubelet, "kubelet-dir", deploy.Kubelet, "kubelet's directory on the nodes; microk8s and k0s use a different one")
+	f.StringVar(&kubelet, "kubelet-dir", "", "kubelet's directory on the nodes (default: that of microk8s or k0s, or else "+deploy.Kubelet+")")
 	f.StringVar(&devices, "devices", "", "for tests: loop devices to treat as node disks, such as NODE=/dev/loop7,...")
 	_ = f.MarkHidden("devices")
 	return cmd

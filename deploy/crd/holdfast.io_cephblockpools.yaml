@@ -464,6 +464,10 @@ spec:
                         items:
                           type: string
                         type: array
+                      size:
+                        description: Size is the pool's number of copies or shards
+                          after the change.
+                        type: integer
                       token:
                         description: Token is the value of the annotation holdfast.io/approve
                           that approves the change.

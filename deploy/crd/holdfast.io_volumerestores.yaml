@@ -113,8 +113,8 @@ spec:
                   labels:
                     additionalProperties:
                       type: string
-                    description: Labels are the claim's labels, for example those
-                      that a VolumeProtection selects.
+                    description: Labels defaults to the labels of the claim that was
+                      backed up, so that its VolumeProtection selects it again.
                     type: object
                   name:
                     maxLength: 253
@@ -324,6 +324,10 @@ spec:
                           type: string
                         type: array
                         x-kubernetes-list-type: atomic
+                      labels:
+                        additionalProperties:
+                          type: string
+                        type: object
                       request:
                         anyOf:
                         - type: integer

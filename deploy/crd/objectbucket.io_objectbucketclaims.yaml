@@ -5,6 +5,8 @@ metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.21.0
     holdfast.io/holds: all claims of buckets
+  labels:
+    holdfast.io/shared: "true"
   name: objectbucketclaims.objectbucket.io
 spec:
   group: objectbucket.io

@@ -261,6 +261,9 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	if err != nil {
 		return status, err
 	}
+	if seen.Unready, err = findUnreadyOSDs(ctx, c.Client, cluster, seen); err != nil {
+		return status, err
+	}
 	setDaemonStatus(status, cluster, len(monitors), seen, skipped, approval)
 	nodes, err := c.reconcileNodes(ctx, cluster, objects, described, id, seen)
 	if err != nil {
@@ -275,7 +278,8 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	if err != nil {
 		return status, err
 	}
-	status.Plans, status.Warnings = c.waiting.of(name), append(c.warnings(cluster, monitors, seen), keyWarnings...)
+	status.Plans, status.Warnings = c.waiting.of(name), append(c.warnings(ctx, cluster, monitors, seen), keyWarnings...)
+	status.Warnings = withCheckFailure(status.Warnings, "the copies of the OSDs' LUKS keys", c.saveOSDKeys(name, id, seen))
 	sets, unapplied := deviceSets{c, cluster.DeepCopy(), objects, id, monitors}.reconcile(ctx, status, seen)
 	// In the task text, repairs come before other changes.
 	status.Task = joinTasks(refused, nodes, cmp.Or(approval, approvalRequest(cluster, status.Plans)), sets, under, image.holdReason, keys,

@@ -49,7 +49,10 @@ func (c *clusterReconciler) reconcileCSI(
 	}
 	generation, _ := id.csiGenerations()
 	c.keys.published.Store(generation)
-	return c.jobs.do(c.lifetime, "csi services", c.Image, func(ctx context.Context) error { return c.runCSI(ctx, true) }, func() {})
+	cluster = cluster.DeepCopy() // the job outlives this reconcile
+	return c.jobs.do(c.lifetime, "csi services", c.Image, func(ctx context.Context) error {
+		return errors.Join(c.runCSI(ctx, true), ensureSnapshotClasses(ctx, c.Client, cluster))
+	}, func() {})
 }
 
 // addToClusterMap adds the cluster to the CSI cluster map, which may list others.

@@ -84,7 +84,7 @@ func (k keyRenewal) daemonProgress(
 		}
 		p.entities = append(p.entities, r.Entity())
 		p.upgrade = p.upgrade || imageOf(d) != cmp.Or(cluster.Spec.CephVersion.Image, image)
-		isDead := r.Kind == daemon.OSD && seen.isDownAndOut(r.ID)
+		isDead := r.Kind == daemon.OSD && seen.isUnused(r.ID)
 		if keyGenerationOf(d.Spec.Template.Annotations) < wanted || isRollingOut(d) && !isDead {
 			p.waiting = append(p.waiting, d.Name)
 		}

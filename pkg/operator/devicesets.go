@@ -11,11 +11,13 @@ import (
 	"time"
 
 	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -137,12 +139,27 @@ func (d deviceSets) run(ctx context.Context) error {
 	result, err := (&cephclaims.Controller{
 		Owner: d.claimOwner(d.objects), Ceph: reached, Planner: claimPlanner{d.clusterReconciler, api}, Sets: d.cluster.Spec.Storage.DeviceSets,
 		Approved: approvedBy(d.cluster.Annotations), Log: d.Log, Token: tokenOf,
+		ReadSets: func(ctx context.Context) ([]v1alpha1.DeviceSet, error) {
+			return readDeviceSets(ctx, d.Client, d.cluster)
+		},
 	}).Reconcile(ctx)
 	d.deviceSets.store(d.cluster, result)
 	if err == nil && (result.Creating != "" || len(result.Tasks) > 0) {
 		return errSetsInProgress
 	}
 	return err
+}
+
+// readDeviceSets returns the current sets of a cluster. An unstructured object bypasses the cache.
+func readDeviceSets(ctx context.Context, api client.Reader, cluster *v1alpha1.CephCluster) ([]v1alpha1.DeviceSet, error) {
+	var raw unstructured.Unstructured
+	var now v1alpha1.CephCluster
+	raw.SetGroupVersionKind(v1alpha1.Version.WithKind("CephCluster"))
+	if err := api.Get(ctx, client.ObjectKeyFromObject(cluster), &raw); err != nil {
+		return nil, err
+	}
+	err := runtime.DefaultUnstructuredConverter.FromUnstructured(raw.Object, &now)
+	return now.Spec.Storage.DeviceSets, err
 }
 
 // claimPlanner is the cephclaims.Planner of the coordinators.
@@ -184,10 +201,10 @@ func (p claimPlanner) Start(ctx context.Context, changes []*coordinatorv1.OSDCha
 // minZonesForDefault is the number of zones that three copies need.
 const minZonesForDefault = 3
 
-// policyWithClaims returns the cluster's default policy for pools, and waits for the OSDs of new device sets. With portable OSDs, the
-// default failure domain is the zone, because the scheduler may put several of their CRUSH hosts on one node.
+// policyWithClaims returns the cluster's default policy for pools. With portable OSDs, the default failure domain is the zone, because
+// the scheduler may put several of their CRUSH hosts on one node.
 func policyWithClaims(
-	ctx context.Context, api client.Reader, cluster *v1alpha1.CephCluster, objects pods.Cluster, seen observation, steady time.Duration,
+	ctx context.Context, api client.Reader, cluster *v1alpha1.CephCluster, objects pods.Cluster, seen observation,
 ) (*v1alpha1.PolicySpec, error) {
 	policy, sets := cluster.Spec.Policy, cluster.Spec.Storage.DeviceSets
 	if len(sets)+len(seen.Claims) == 0 {
@@ -197,12 +214,20 @@ func policyWithClaims(
 	if err != nil {
 		return nil, err
 	}
-	if claims.Match(seen.OSDMap.OSDs, seen.Claims); steady < nodeReportTimeout && claims.Missing(sets) > 0 {
-		return nil, fault.New(fault.Precondition, "OSDs of CephCluster %s are still being created", cluster.Name)
-	}
 	if claims.PortableZones() >= minZonesForDefault {
 		policy = cmp.Or(policy.DeepCopy(), &v1alpha1.PolicySpec{})
 		policy.FailureDomain = cmp.Or(policy.FailureDomain, "zone")
 	}
 	return policy, nil
+}
+
+// mayGetZonesAsDefault reports whether more portable OSDs may change the failure domain in a result of policyWithClaims.
+func mayGetZonesAsDefault(cluster *v1alpha1.CephCluster, policy *v1alpha1.PolicySpec, nodes []fleet.Node) bool {
+	zones := map[string]bool{}
+	for _, n := range nodes {
+		zones[n.Zone] = true
+	}
+	delete(zones, "")
+	return len(zones) >= minZonesForDefault && (policy == nil || policy.FailureDomain == "") &&
+		slices.ContainsFunc(cluster.Spec.Storage.DeviceSets, func(s v1alpha1.DeviceSet) bool { return s.Portable })
 }

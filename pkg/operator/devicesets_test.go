@@ -18,7 +18,7 @@ func TestPoolsDefaultToZonesWithPortableOSDsInThreeZones(t *testing.T) {
 	cluster := theCluster(t, c)
 	cluster.Spec.Storage.DeviceSets = []v1alpha1.DeviceSet{{Name: "main", Count: 3}}
 	domain := func() string {
-		policy, err := policyWithClaims(t.Context(), c.Client, cluster, c.objects(cluster, "fsid"), observation{}, nodeReportTimeout)
+		policy, err := policyWithClaims(t.Context(), c.Client, cluster, c.objects(cluster, "fsid"), observation{})
 		if err != nil {
 			t.Fatal(err)
 		}

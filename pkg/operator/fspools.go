@@ -51,10 +51,12 @@ func ensureFilesystem(ctx context.Context, s *cephConnection, fs *v1alpha1.CephF
 			current[0], first)
 	}
 	states, waits, err := s.reconcilePools(ctx, desired)
+	if states != nil {
+		fs.Status.Pools = states
+	}
 	if err != nil {
 		return err
 	}
-	fs.Status.Pools = states
 	if err := cephcluster.EnsureFilesystem(ctx, s, spec); err != nil {
 		return err
 	}

@@ -56,7 +56,25 @@ func TestTwoCopiesOnEachOfTwoHostsInRealCeph(t *testing.T) {
 	if own, _, err := s.policies(t.Context(), w); err != nil || own.Bytes != whole.Bytes/4 {
 		t.Errorf("the pool is planned for %s of %s: %v", own.Bytes, whole.Bytes, err)
 	}
+	testChangedGrouping(t, ceph, s, w)
 	testInternalPoolsInTwoRooms(t, ceph, s, w)
+}
+
+func testChangedGrouping(t *testing.T, ceph realceph.Cluster, s *cephConnection, w poolSpec) {
+	t.Helper()
+	changed, next := w, poolSpec{name: "next", share: 1, spec: &v1alpha1.PoolSpec{FailureDomain: "osd"}}
+	changed.spec = w.spec.DeepCopy()
+	changed.spec.Replicated.Size, changed.spec.Replicated.ReplicasPerFailureDomain = 6, 3
+	changed.spec.Quotas = &v1alpha1.QuotaSpec{MaxObjects: 12345}
+	states, _, err := s.reconcilePools(t.Context(), []poolSpec{changed, next})
+	if readinessOf(err).reason != v1alpha1.ReasonInvalidSpec || len(states) != 2 {
+		t.Errorf("%+v, %v", states, err)
+	}
+	if quota := ceph.Tool(t, "ceph", "osd", "pool", "get-quota", w.name, "--format=json"); !strings.Contains(quota, "12345") {
+		t.Errorf("the quota is %s", quota)
+	}
+	_, err = s.reconcilePool(t.Context(), w)
+	noError(t, err)
 }
 
 func testInternalPoolsInTwoRooms(t *testing.T, ceph realceph.Cluster, s *cephConnection, w poolSpec) {

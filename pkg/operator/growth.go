@@ -120,6 +120,9 @@ func (c *clusterReconciler) placeNewOSDs(
 		}
 		return c.moveHosts(ctx, cluster, api, hosts)
 	}
+	if s.pending.isArriving() {
+		return busyError("data moves to the new OSDs in a minute, or when the others have started")
+	}
 	request := &coordinatorv1.PlanRebalanceRequest{}
 	for _, osd := range ready {
 		request.Changes = append(request.Changes, &coordinatorv1.OSDChange{Verb: coordinatorv1.OSDChange_VERB_PLACE, Osd: new(int32(osd))})
@@ -241,6 +244,20 @@ func dialCoordinators(id identity, monitors []cephd.Monitor) (*coordinatorapi.Cl
 		return nil, err
 	}
 	return coordinatorapi.New(store, pods.CoordinatorAddresses(monitors)), nil
+}
+
+// readPlacementProgress is placementProgress with a connection of its own.
+func readPlacementProgress(ctx context.Context, id identity, monitors []cephd.Monitor, namespace string) (string, error) {
+	api, err := dialCoordinators(id, monitors)
+	if err != nil {
+		return "", err
+	}
+	defer api.Close()
+	list, err := listPlans(ctx, api)
+	if err != nil {
+		return "", err
+	}
+	return placementProgress(ctx, api, namespace, list)
 }
 
 // placementProgress describes the progress of the active placement plan, or returns "" if there is none.

@@ -140,13 +140,16 @@ func (c *clusterReconciler) describeVolumes(ctx context.Context, fsid string, in
 	return text + plural.List(claims, maxListedNames), nil
 }
 
-// slimVolume reduces a PersistentVolume to its handle, size and claim before it is cached.
+// slimVolume reduces a PersistentVolume to its handle, size, encryption and claim before it is cached.
 func slimVolume(object any) (any, error) {
 	if v, ok := object.(*corev1.PersistentVolume); ok {
 		slim := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: v.Name, UID: v.UID, ResourceVersion: v.ResourceVersion}}
 		if v.Spec.CSI != nil {
 			slim.Spec.Capacity = v.Spec.Capacity
 			slim.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: v.Spec.CSI.Driver, VolumeHandle: v.Spec.CSI.VolumeHandle}
+			if needsPassphrase(v.Spec.CSI) {
+				slim.Spec.CSI.VolumeAttributes = map[string]string{attributeEncrypted: "true"}
+			}
 		}
 		if v.Spec.ClaimRef != nil {
 			slim.Spec.ClaimRef = &corev1.ObjectReference{Namespace: v.Spec.ClaimRef.Namespace, Name: v.Spec.ClaimRef.Name}

@@ -22,6 +22,22 @@ var omittedDuties = map[reconcile.Duty]string{
 	reconcile.RecreateFilesystem: "each CephFilesystem recreates its own file system, with the pools of its spec",
 }
 
+// saveOSDKeys runs osdKeys.sync in the background, at once for a new OSD. It returns the error of the last attempt.
+func (c *clusterReconciler) saveOSDKeys(name types.NamespacedName, id identity, seen observation) error {
+	if !seen.hasQuorum() {
+		return nil
+	}
+	return c.jobs.do(c.lifetime, "LUKS keys of "+name.Name, fmt.Sprint(seen.totalOSDs(), seen.UpOSDs()), func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+		defer cancel()
+		reached, err := c.observer.dial(ctx, name)
+		if err != nil {
+			return err
+		}
+		return osdKeys{c.Client, name}.sync(ctx, reached, id.secret)
+	}, func() {})
+}
+
 // maintain runs the recurring repairs in the background. It returns the error of the last attempt.
 func (c *clusterReconciler) maintain(name types.NamespacedName, image string, seen observation) error {
 	upkeep := c.observer.upkeepOf(name)
@@ -53,8 +69,8 @@ type deployedDaemons struct {
 func (d deployedDaemons) Rollout(ctx context.Context) (reconcile.Rollout, error) {
 	seen, _ := d.c.observer.last(d.name)
 	r, err := d.c.rolloutOf(ctx, d.name, seen, d.image)
-	r.All = slices.DeleteFunc(r.All, func(one fleet.Daemon) bool { // the data of a dead OSD that is out is elsewhere
-		return one.Kind == fleet.OSD && seen.isDownAndOut(one.ID)
+	r.All = slices.DeleteFunc(r.All, func(one fleet.Daemon) bool {
+		return one.Kind == fleet.OSD && seen.isUnused(one.ID)
 	})
 	r.Ceph, r.Pending = d.ceph, slices.DeleteFunc(slices.Clone(r.All), func(one fleet.Daemon) bool {
 		return one.Image == d.image && d.c.applied.whyWaiting(one.Name) == ""

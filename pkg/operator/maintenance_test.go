@@ -135,7 +135,7 @@ func TestOnlyADeadOSDThatIsOutDoesNotDelayTheFinalization(t *testing.T) {
 			"versions": `{"osd": {"ceph version 20.2.4 (b)": 1}, "overall": {"ceph version 20.2.4 (b)": 1}}`,
 			"osd dump": `{"require_osd_release": "reef"}`,
 		})
-		warnings := strings.Join(c.warnings(theCluster(t, c), nil, seen), "; ")
+		warnings := strings.Join(c.warnings(t.Context(), theCluster(t, c), nil, seen), "; ")
 		if (len(sent) > 0) != (want == "") || !strings.Contains(warnings, want) {
 			t.Errorf("in=%d: sent %q, with the warnings %q", in, sent, warnings)
 		}

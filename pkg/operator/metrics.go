@@ -15,10 +15,13 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
@@ -66,6 +69,16 @@ func (s *metricsServer) Start(ctx context.Context) error {
 		s.log.Error("cannot serve the metrics", obs.KeyError, err)
 	}
 	return nil
+}
+
+// shareChecksOrUnknown turns a failure to read the Shares into a check, so that the page still has the metrics of the backups.
+func shareChecksOrUnknown(ctx context.Context, log *slog.Logger, read func(context.Context) ([]localapi.Check, error)) []localapi.Check {
+	checks, err := read(ctx)
+	if err != nil {
+		log.Warn("cannot read the Shares for the metrics", obs.KeyError, err)
+		return []localapi.Check{{Code: string(codes.ShareDown), Severity: string(health.Unknown)}}
+	}
+	return checks
 }
 
 func (s *metricsServer) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error) {

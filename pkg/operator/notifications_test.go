@@ -82,6 +82,7 @@ func isUndelivered(s v1alpha1.CephClusterStatus) bool {
 
 func TestNotificationsSurviveAMissingSecretAndARestart(t *testing.T) {
 	b := newNotifyBed(t)
+	startOSDPods(t, b.clusterReconciler, "")
 	b.seen = func() observation { return working().withCheck("OSD_DOWN", health.Warn, "1 osds down") }
 	b.await("the missing Secret holds up two messages", func(s v1alpha1.CephClusterStatus) bool {
 		return isUndelivered(s) && s.Notifications[0].Queued == 2 && strings.Contains(s.Notifications[0].Error, "Secret hook does not exist")

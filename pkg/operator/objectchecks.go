@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
@@ -16,14 +18,26 @@ func (c *clusterReconciler) objectChecks(
 	ctx context.Context, cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterStatus,
 ) (all []localapi.Check) {
 	certificates := func(ctx context.Context) ([]localapi.Check, error) { return c.certificateChecks(ctx, cluster) }
+	pools := func(ctx context.Context) ([]localapi.Check, error) {
+		return fewCopiesChecks(ctx, c.Client, cluster.Namespace)
+	}
+	osds := func(ctx context.Context) (_ []localapi.Check, err error) {
+		seen, steady := c.observer.last(client.ObjectKeyFromObject(cluster))
+		seen.Unready, err = findUnreadyOSDs(ctx, c.Client, cluster, seen)
+		pending := findPendingOSDs(cluster.Spec.Storage.DeviceSets, seen, steady, 0, 0)
+		return append(unreadyOSDChecks(cluster, seen), pending.checks(cluster, seen)...), err
+	}
 	for _, source := range []struct {
 		subject string
 		codes   []codes.Code
 		read    func(context.Context) ([]localapi.Check, error)
 	}{
+		{"the OSDs' pods", []codes.Code{codes.OSDPending}, osds},
+		{"the pools' copies", []codes.Code{codes.CopiesFew}, pools},
+		{"the export of the keys", []codes.Code{codes.KeysNotExported}, osdKeys{c.Client, client.ObjectKeyFromObject(cluster)}.exportChecks},
 		{"the certificates", []codes.Code{codes.CertificateExpires}, certificates},
 		{"the backups of claims", claimbackup.Codes(), c.backups.Checks},
-		{"the Shares", []codes.Code{codes.ShareDown}, c.shares.Checks},
+		{"the Shares", []codes.Code{codes.ShareDown, codes.VolumeFull, codes.VolumeNearFull}, c.shares.Checks},
 	} {
 		checks, err := source.read(ctx)
 		if err != nil {

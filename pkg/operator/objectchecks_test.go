@@ -50,7 +50,7 @@ func TestAFailedReadOfKubernetesObjectsClearsNoHealthCheck(t *testing.T) {
 	for _, check := range c.objectChecks(t.Context(), cluster, &status) {
 		got = append(got, codes.Code(check.Code))
 	}
-	if diff := cmp.Diff(want, got); diff != "" || len(status.Warnings) != 3 {
+	if diff := cmp.Diff(want, got); diff != "" || len(status.Warnings) != 6 {
 		t.Errorf("while the reads fail, the warnings are %q, and the checks differ:\n%s", status.Warnings, diff)
 	}
 

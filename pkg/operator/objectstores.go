@@ -130,10 +130,12 @@ func storePools(store *v1alpha1.CephObjectStore) []poolSpec {
 // pending change as an error.
 func ensureStorePools(ctx context.Context, s *cephConnection, store *v1alpha1.CephObjectStore) error {
 	states, waits, err := s.reconcilePools(ctx, storePools(store))
+	if states != nil {
+		store.Status.Pools = states
+	}
 	if err != nil {
 		return err
 	}
-	store.Status.Pools = states
 	if err := cephcluster.EnsureGatewayAccess(ctx, s, zoneOf(store)); err != nil {
 		return err
 	}

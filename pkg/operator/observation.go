@@ -33,6 +33,8 @@ type observation struct {
 	Versions string // the Ceph versions that the daemons run
 	// Usable and Used are the cluster's capacity and its stored data, both before replication. Zero means unknown.
 	Usable, Used storage.Bytes
+	// Unready is the result of findUnreadyOSDs. The observer leaves it empty.
+	Unready []string
 }
 
 // agentReports holds the reports that the agents stored in the monitors about disks that are not OSDs.
@@ -49,6 +51,14 @@ func (o observation) attempted() bool { return o.Err != nil || !o.At.IsZero() }
 func (o observation) hasQuorum() bool { return len(o.Status.Quorum) > 0 }
 
 func (o observation) totalOSDs() int { return len(o.OSDMap.OSDs) }
+
+// workingOSDs counts the OSDs that are up, and whose pods are ready.
+func (o observation) workingOSDs() int { return o.UpOSDs() - len(o.Unready) }
+
+// startedOSDs counts the OSDs that have ever been up.
+func (o observation) startedOSDs() int {
+	return len(slices.DeleteFunc(slices.Clone(o.OSDMap.OSDs), cephadmin.OSD.NeverStarted))
+}
 
 // crushHosts returns a new map with each OSD's CRUSH host, which is its node unless the OSD is portable.
 func (o observation) crushHosts() map[int]string {
@@ -69,9 +79,10 @@ func (o observation) diskNodes() map[int]string {
 	return nodes
 }
 
-func (o observation) isDownAndOut(osdID string) bool {
+// isUnused reports whether an OSD is down, and no data depends on it: it is out, or has never started.
+func (o observation) isUnused(osdID string) bool {
 	return slices.ContainsFunc(o.OSDMap.OSDs, func(one cephadmin.OSD) bool {
-		return strconv.Itoa(one.ID) == osdID && one.Up == 0 && one.In == 0
+		return strconv.Itoa(one.ID) == osdID && one.Up == 0 && !one.Missing()
 	})
 }
 

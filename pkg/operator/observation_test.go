@@ -21,7 +21,7 @@ func observed(quorum ...string) observation {
 func (o observation) withOSDs(nodes ...string) observation {
 	o.OSDMap.OSDs, o.Nodes = nil, map[int]string{}
 	for id, node := range nodes {
-		o.OSDMap.OSDs = append(o.OSDMap.OSDs, cephadmin.OSD{ID: id, Up: 1, In: 1})
+		o.OSDMap.OSDs = append(o.OSDMap.OSDs, cephadmin.OSD{ID: id, Up: 1, In: 1, UpFrom: 1})
 		if node != "" {
 			o.Nodes[id] = node
 		}

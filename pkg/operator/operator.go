@@ -48,7 +48,7 @@ type Config struct {
 	// Pod is the name of the operator's own pod, whose image the daemons use. If it is "", they use Image.
 	Pod     string
 	Image   string
-	Kubelet string         // kubelet's directory on the nodes
+	Kubelet string         // kubelet's directory on the nodes; if it is "", it is detected
 	Ceph    daemon.Version // the Ceph version in the image
 	Dialer  ceph.Dialer
 	Runner  command.Runner // runs Ceph's tools
@@ -99,6 +99,9 @@ func Run(ctx context.Context, c Config) error {
 	if err != nil {
 		return err
 	}
+	if c.Kubelet == "" {
+		c.Kubelet = findKubeletDir()
+	}
 	imageByFlag := c.Image != ""
 	if !imageByFlag {
 		c.Image = own.Containers[0].Image
@@ -145,11 +148,7 @@ func setUpTenantKinds(manager ctrl.Manager, c *clusterReconciler) error {
 		return err
 	}
 	read := func(ctx context.Context) (metrics.Families, error) {
-		shares, err := c.shares.Checks(ctx)
-		if err != nil {
-			return nil, err
-		}
-		return c.backups.Metrics(ctx, shares...)
+		return c.backups.Metrics(ctx, shareChecksOrUnknown(ctx, c.Log, c.shares.Checks)...)
 	}
 	return manager.Add(&metricsServer{api: api, namespace: c.Namespace, log: c.Log, read: read})
 }

@@ -5,11 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -132,4 +134,25 @@ func noteMissingPGs(now *v1alpha1.PoolStatus, spec *v1alpha1.PoolSpec) {
 	if now.Plan == nil && float64(now.PGs) < numberIn(spec, "pg_num_min") {
 		now.Reasons = append(now.Reasons, reason)
 	}
+}
+
+// noteUnusedZones reports a pool that names no failure domain, and ignores the zones of its OSDs.
+func noteUnusedZones(now *v1alpha1.PoolStatus, namedDomain string, zones int) {
+	const reason = "warning: the OSDs are in several zones, but one zone may have all copies of some data, so the pool does not survive the " +
+		"loss of a zone: set failureDomain: zone, or failureDomain: host to accept that"
+	now.Reasons = slices.DeleteFunc(slices.Clone(now.Reasons), func(earlier string) bool { return earlier == reason })
+	if namedDomain == "" && zones >= minZonesForDefault && cephcluster.Wider("zone", now.FailureDomain) {
+		now.Reasons = append(now.Reasons, reason)
+	}
+}
+
+// countZones counts the zones whose nodes have OSDs.
+func countZones(nodes []fleet.Node, seen observation) int {
+	zones, used := map[string]bool{}, slices.Collect(maps.Values(seen.Nodes))
+	for _, n := range nodes {
+		if n.Zone != "" && slices.Contains(used, n.Name) {
+			zones[n.Zone] = true
+		}
+	}
+	return len(zones)
 }

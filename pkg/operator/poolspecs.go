@@ -100,15 +100,20 @@ func (s *cephConnection) reconcilePool(ctx context.Context, w poolSpec) (*v1alph
 	if errors.Is(err, pools.ErrTooFewDomains) {
 		refused, err = err, nil
 	}
+	var invalid error // it must not hold back the quotas
+	if errors.Is(err, pools.ErrGroupingChanged) {
+		invalid, err = fault.As(fault.Invalid, err), nil
+	}
 	if errors.Is(err, fault.Denied) && strings.Contains(err.Error(), "nosizechange") {
 		refused, err = fmt.Errorf(`pool %s keeps its copies and min_size until you set parameters.nosizechange to "false"`, w.name), nil
 	}
 	if err == nil {
 		err = s.ensureLimits(ctx, w)
 	}
-	if err == nil && refused == nil && change == nil {
+	if err == nil && refused == nil && invalid == nil && change == nil {
 		err = s.ensureFlags(ctx, w, true)
 	}
+	err = cmp.Or(err, invalid)
 	now, seenErr := s.statusOf(ctx, w.name)
 	if now == nil {
 		return w.last, errors.Join(refused, err, seenErr)
@@ -126,6 +131,7 @@ func (s *cephConnection) reconcilePool(ctx context.Context, w poolSpec) (*v1alph
 	}
 	if err == nil {
 		noteMissingPGs(now, w.spec)
+		noteUnusedZones(now, s.namedDomain(w), s.zones)
 		err = s.pendingChangeOf(w, now, refused)
 	}
 	return now, errors.Join(err, seenErr)
@@ -165,20 +171,24 @@ func (s *cephConnection) namedDomain(w poolSpec) string {
 	return cmp.Or(own.Domain, cluster.Domain)
 }
 
-// reconcilePools reconciles several pools. If a change needs approval, it returns that change separately from any error.
+// reconcilePools reconciles several pools, and continues after a refused grouping. If a change needs approval, it returns that
+// change separately from the first error.
 func (s *cephConnection) reconcilePools(
 	ctx context.Context, desired []poolSpec,
-) (states []v1alpha1.PoolStatus, waits *pendingChange, err error) {
+) (states []v1alpha1.PoolStatus, waits *pendingChange, failed error) {
 	for _, w := range desired {
 		state, err := s.reconcilePool(ctx, w)
 		if state != nil {
 			states = append(states, *state)
 		}
 		if err != nil && !errors.As(err, &waits) {
-			return nil, nil, fmt.Errorf("pool %s: %w", w.name, err)
+			failed = cmp.Or(failed, fmt.Errorf("pool %s: %w", w.name, err))
+			if !errors.Is(err, pools.ErrGroupingChanged) {
+				return nil, nil, failed
+			}
 		}
 	}
-	return states, waits, nil
+	return states, waits, failed
 }
 
 // changePool creates or changes a pool. It returns the reasons for the pool's settings, or the change that needs approval. A new pool is
@@ -189,7 +199,7 @@ func (s *cephConnection) changePool(ctx context.Context, w poolSpec) (reasons []
 		if p, fresh, err = s.planPool(ctx, w); err != nil || p == nil {
 			return reasons, nil, err
 		}
-		if err = s.allowOneCopy(ctx, *p); err != nil {
+		if err = s.admitPlan(ctx, w, *p, fresh); err != nil {
 			return reasons, nil, err
 		}
 		if waits, err = s.runOrAwaitApproval(ctx, w, *p, fresh); err != nil {
@@ -200,13 +210,19 @@ func (s *cephConnection) changePool(ctx context.Context, w poolSpec) (reasons []
 	return reasons, waits, nil
 }
 
-// allowOneCopy lets the monitors accept a plan for a single-copy pool. Either the user asked for that, or there is only one disk.
-func (s *cephConnection) allowOneCopy(ctx context.Context, p plan.Plan) error {
+// admitPlan postpones a new pool for pending OSDs. It lets the monitors accept a plan for a single-copy pool: either the user asked for
+// that, or there is only one disk.
+func (s *cephConnection) admitPlan(ctx context.Context, w poolSpec, p plan.Plan, fresh bool) error {
 	var args struct {
 		Advice *placement.Advice `json:"advice"`
 	}
 	if err := json.Unmarshal(p.Steps[0].Args, &args); err != nil {
 		return fmt.Errorf("read the plan: %w", err)
+	}
+	if fresh && args.Advice != nil {
+		if err := s.pending.awaitRedundancy(ctx, s, w, args.Advice); err != nil {
+			return err
+		}
 	}
 	if args.Advice == nil || args.Advice.Size != 1 {
 		return nil
@@ -235,7 +251,7 @@ func (s *cephConnection) runOrAwaitApproval(ctx context.Context, w poolSpec, p p
 	}
 	risky := p.Steps[0].Kind == pools.KindMinSizeOne
 	if (risky || p.Sync > w.copyLimit()) && !slices.Contains(w.approved, token) {
-		return &v1alpha1.PlanStatus{What: p.Steps[0].What, Copies: p.Sync.String(), Token: token, Reasons: p.Notes}, nil
+		return &v1alpha1.PlanStatus{What: p.Steps[0].What, Copies: p.Sync.String(), Token: token, Size: to.To.Size, Reasons: p.Notes}, nil
 	}
 	if under, err := s.placementStatus(ctx); err != nil || under != "" {
 		return nil, cmp.Or(err, fault.New(fault.Precondition, "%s is postponed until data movement has finished: %s", p.Steps[0].What, under))

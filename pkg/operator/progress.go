@@ -40,7 +40,7 @@ func (c *clusterReconciler) unappliedOfCluster(ctx context.Context, cluster *v1a
 			return "the agent on " + node + " is preparing a disk"
 		}
 	}
-	return cmp.Or(c.deviceSets.resultFor(cluster).Creating, c.unappliedDaemons(ctx, cluster), c.unappliedImage(ctx, cluster, seen))
+	return cmp.Or(c.deviceSets.resultFor(cluster).Unapplied(), c.unappliedDaemons(ctx, cluster), c.unappliedImage(ctx, cluster, seen))
 }
 
 // unappliedImage names a daemon that lacks the image of spec.cephVersion, or returns "". The image also applies to metadata servers and

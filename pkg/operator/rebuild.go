@@ -180,13 +180,11 @@ func (r *rescuer) describeRebuild(order []string, found foundStores) string {
 	if wrong := found.storeProblems(); len(wrong) > 0 {
 		text += " (" + strings.Join(wrong, "; ") + ")"
 	}
-	text += ". Data that was stored only on the monitors will be lost: settings from `ceph config`, Ceph users that Holdfast did not " +
-		"create, and the keys of encrypted OSDs"
-	if len(r.claims.OSDs) > 0 {
-		text += ", unless such an OSD is on a claim and its Secret exists"
-	}
+	text += ". Data that was stored only on the monitors will be lost: settings from `ceph config`, and Ceph users that Holdfast did " +
+		"not create"
 	if len(found.lockedDisks) > 0 {
-		text += " (without these keys, the data on " + strings.Join(found.lockedDisks, ", ") + " is lost)"
+		text += "; the encrypted data on " + strings.Join(found.lockedDisks, ", ") + " is lost too, unless you apply the file of " +
+			"`kubectl holdfast keys export` before approving"
 	}
 	if len(found.nodesWithKeys) == 0 && r.cluster.Spec.Adopt != "" {
 		text += fmt.Sprintf(

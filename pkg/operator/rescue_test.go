@@ -62,6 +62,8 @@ func (r remainsOf) Rebuild(_ context.Context, b rescue.Rebuild) (cephd.Store, er
 	return s, nil
 }
 
+func (r remainsOf) Unlock(context.Context, map[string][]byte) error { return nil }
+
 func (r remainsOf) Settle(context.Context) error { return nil }
 
 func (r remainsOf) Forget(context.Context) error {
@@ -336,7 +338,7 @@ func TestMonitorsAreMadeOfWhatOSDsKnow(t *testing.T) {
 	r.adopt(t)
 	fake, _ := r.Client.(client.WithWatch)
 	r.Client = cutOff(fake, func() error { return nil })
-	r.approve(t, r.run(t.Context()), "rebuilt from the OSDs on n1, n3, n2.", "the data on wwn-1 on n3 is lost", "passphrase")
+	r.approve(t, r.run(t.Context()), "rebuilt from the OSDs on n1, n3, n2.", "data on wwn-1 on n3 is lost", "passphrase")
 	if len(calls) > 0 {
 		t.Fatalf("without an approval: %q", calls)
 	}

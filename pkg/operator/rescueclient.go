@@ -33,6 +33,7 @@ type rescueClient interface {
 	Rebuild(ctx context.Context, what rescue.Rebuild) (cephd.Store, error)
 	Forget(ctx context.Context) error
 	Settle(ctx context.Context) error
+	Unlock(ctx context.Context, keys map[string][]byte) error
 }
 
 // readyNodes returns the names of the ready nodes, including unschedulable ones.
@@ -296,7 +297,9 @@ func (r *rescuer) queryNode(
 	}
 	at = net.JoinHostPort(pod.Status.PodIP, strconv.Itoa(pods.RescuePort))
 	from = r.dial(at, as)
-	report, err = from.Report(ctx)
+	if report, err = from.Report(ctx); err == nil {
+		report, err = osdKeys{r.Client, client.ObjectKeyFromObject(r.cluster)}.unlock(ctx, from, report)
+	}
 	return at, from, report, err
 }
 

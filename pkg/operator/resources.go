@@ -69,6 +69,8 @@ type cephConnection struct {
 
 	objects       pods.Cluster
 	observed      observation
+	pending       pendingOSDs
+	zones         int                  // the number of zones with OSDs
 	clusterPolicy *v1alpha1.PolicySpec // the CephCluster's default for pools
 	// approved holds the approval tokens from the CephCluster's annotations.
 	approved []string
@@ -254,13 +256,13 @@ func (c *clusterReconciler) connect(ctx context.Context, namespace string) (*cep
 		return nil, fault.New(fault.Precondition, "CephCluster %s: %v", name.Name, seen.Err)
 	case seen.UpOSDs() == 0:
 		return nil, fault.New(fault.Precondition, "no OSD of CephCluster %s is up", name.Name)
-	case steady < nodeReportTimeout && seen.Agents.Nodes < agents:
-		return nil, fault.New(fault.Precondition, "%d of %d nodes have reported their disks to CephCluster %s",
-			seen.Agents.Nodes, agents, name.Name)
-	case steady < osdStartTimeout && len(seen.Agents.Preparing) > 0:
-		return nil, fault.New(fault.Precondition, "OSDs of CephCluster %s are still being created", name.Name)
-	case steady < osdStartTimeout && seen.UpOSDs() < seen.totalOSDs():
+	case steady < osdStartTimeout && seen.State().Down > 0:
 		return nil, fault.New(fault.Precondition, "%d of %d OSDs of CephCluster %s are up", seen.UpOSDs(), seen.totalOSDs(), name.Name)
+	}
+	nodes, err := c.nodes(ctx)
+	pending := findPendingOSDs(cluster.Spec.Storage.DeviceSets, seen, steady, len(nodes), agents)
+	if err := cmp.Or(err, pending.awaitFirst(name.Name)); err != nil {
+		return nil, err
 	}
 	id, err := ensureIdentity(ctx, c.Client, name, c.Ceph, known.FSID)
 	if err != nil {
@@ -275,32 +277,17 @@ func (c *clusterReconciler) connect(ctx context.Context, namespace string) (*cep
 		id: id, monitors: known.Endpoints(), removesOSDs: cluster.Spec.RemoveOSDsIfOutAndSafeToRemove,
 	}
 	s.objects.Rebuilt, s.objects.Image = known.Rebuilt, cmp.Or(known.Images.Name, s.objects.Image)
-	if s.clusterPolicy, err = policyWithClaims(ctx, c.Client, cluster, s.objects, seen, steady); err != nil {
+	if s.clusterPolicy, err = policyWithClaims(ctx, c.Client, cluster, s.objects, seen); err != nil {
 		return nil, err
 	}
+	pending.lacksZone = pending.isNew && pending.onClaims > 0 && mayGetZonesAsDefault(cluster, s.clusterPolicy, nodes)
+	s.pending, s.zones = pending, countZones(nodes, seen)
 	s.placementStatus = func(ctx context.Context) (string, error) {
-		api, err := dialCoordinators(id, known.Monitors)
-		if err != nil {
-			return "", err
-		}
-		defer api.Close()
-		list, err := listPlans(ctx, api)
-		if err != nil {
-			return "", err
-		}
-		return placementProgress(ctx, api, namespace, list)
+		return readPlacementProgress(ctx, id, known.Monitors, namespace)
 	}
 	s.Cluster, err = c.Dialer.Dial(ctx, to, as)
 	return s, err
 }
-
-// Pools are only created while no OSD is being created, because their copies and PGs depend on the number of OSDs.
-const (
-	// nodeReportTimeout is how long to wait for a node that has not reported its disks, counted from the creation of the last OSD. The node
-	// may still be pulling the image.
-	nodeReportTimeout = 3 * time.Minute
-	osdStartTimeout   = time.Minute // how long to wait for an OSD that does not come up
-)
 
 func requestsFor(list client.ObjectList) (requests []ctrl.Request) {
 	_ = meta.EachListItem(list, func(item runtime.Object) error {

@@ -126,9 +126,12 @@ func (c *clusterReconciler) clearRestoreRequest(ctx context.Context, cluster *v1
 // reconcileRescue advances the rescue of a cluster's monitors, and reports its progress in the status.
 func (c *clusterReconciler) reconcileRescue(cluster *v1alpha1.CephCluster, objects pods.Cluster, status *v1alpha1.CephClusterStatus) {
 	name := client.ObjectKeyFromObject(cluster)
+	keepRelease := cluster.Spec.Adopt != "" && cluster.Spec.CephVersion.Image == "" // only the user may start an upgrade
 	r := &rescuer{
 		clusterReconciler: c, cluster: cluster.DeepCopy(), objects: objects, dial: func(address string, as *certs.Store) rescueClient {
-			return rescue.Dial(address, as)
+			node := rescue.Dial(address, as)
+			node.KeepRelease = keepRelease
+			return node
 		},
 	}
 	err := c.jobs.do(c.lifetime, "rescue of "+name.Name, fmt.Sprint(cluster.UID, cluster.Generation, cluster.Annotations),

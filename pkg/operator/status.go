@@ -33,7 +33,7 @@ func setDaemonStatus(
 	status.Mons = fmt.Sprintf("%d/%d", quorum, monitors)
 	status.OSDs = withUnknownUp(status.OSDs)
 	if !seen.At.IsZero() { // otherwise keep the previous figures
-		status.OSDs, status.Ceph = fmt.Sprintf("%d/%d", seen.UpOSDs(), seen.totalOSDs()), seen.Versions
+		status.OSDs, status.Ceph = fmt.Sprintf("%d/%d", seen.workingOSDs(), seen.totalOSDs()), seen.Versions
 		status.DisksLeft, status.Usable, status.Used = slices.Concat(markAwaitingApproval(cluster, seen.Agents), skipped), "", ""
 		if seen.Usable > 0 {
 			status.Usable, status.Used = seen.Usable.String(), seen.Used.String()
@@ -56,12 +56,14 @@ func setDaemonStatus(
 		r = readiness{
 			v1alpha1.ReasonMonitorsMissing, fmt.Sprintf("%d monitors are requested, but there are %d", cluster.Spec.Mon.Count, monitors),
 		}
-	case seen.UpOSDs() < seen.totalOSDs():
-		r = readiness{v1alpha1.ReasonOSDsDown, fmt.Sprintf("%d of %d OSDs are up", seen.UpOSDs(), seen.totalOSDs())}
+	case seen.workingOSDs() < seen.totalOSDs():
+		r = describeOSDs(seen)
 	case !seen.Status.MgrMap.Available:
 		r = readiness{v1alpha1.ReasonManagerDown, "no manager is active"}
 	case seen.totalOSDs() == 0:
 		r = whyNoOSDs(cluster, status.DisksLeft, approval)
+	case seen.IsProbed() && seen.Probe == health.ProbeMissing && !meta.IsStatusConditionTrue(cluster.Status.Conditions, v1alpha1.Ready):
+		r = readiness{v1alpha1.ReasonWaits, "a test write has not completed yet"}
 	}
 	setReady(&status.Conditions, cluster.Generation, r)
 }

@@ -131,6 +131,7 @@ func runningBed(t *testing.T) (c *clusterReconciler, show func(observation) (v1a
 		t.Fatal(err)
 	}
 	c.lifetime = stopped() // no background job starts
+	startOSDPods(t, c, id.fsid)
 	return c, func(seen observation) (v1alpha1.CephClusterStatus, []string) {
 		t.Helper()
 		c.observer.clusters[name] = &watchedCluster{last: seen, stop: func() {}}
@@ -138,6 +139,18 @@ func runningBed(t *testing.T) (c *clusterReconciler, show func(observation) (v1a
 			t.Fatal(err)
 		}
 		return theCluster(t, c).Status, takeEvents(t, c)
+	}
+}
+
+// startOSDPods gives the OSDs of working() ready pods.
+func startOSDPods(t *testing.T, c *clusterReconciler, fsid string) {
+	t.Helper()
+	for id, node := range working().Nodes {
+		d := c.objects(theCluster(t, c), fsid).OSD(id, node)
+		noError(t, c.apply(t.Context(), d))
+		noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(d), d))
+		d.Status.AvailableReplicas = 1
+		noError(t, c.Status().Update(t.Context(), d))
 	}
 }
 

@@ -1,11 +1,13 @@
 package operator
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
@@ -42,7 +44,9 @@ func (w *latestWarnings) set(prefix string, list []string) {
 }
 
 // warnings lists the settings that are not in effect, and the checks that could not run. Unlike a task, a warning causes no early retry.
-func (c *clusterReconciler) warnings(cluster *v1alpha1.CephCluster, monitors []cephd.Monitor, seen observation) []string {
+func (c *clusterReconciler) warnings(
+	ctx context.Context, cluster *v1alpha1.CephCluster, monitors []cephd.Monitor, seen observation,
+) []string {
 	list := slices.Concat(c.topology.moves.get(), c.topology.warnings.get(), c.moduleWarnings.get(), c.backups.Warnings(),
 		c.configWarnings.get(), monitorsOutsideRanges(cluster.Spec.Network.Ranges(), monitors), readAffinityWarnings(cluster.Spec, seen),
 		ignoredKeyWarnings(cluster.Spec.Storage), c.lostVolumeWarnings(cluster.Name))
@@ -59,7 +63,9 @@ func (c *clusterReconciler) warnings(cluster *v1alpha1.CephCluster, monitors []c
 	if text := c.requests.warning(); text != "" {
 		list = append(list, text)
 	}
-	return list
+	var nodes corev1.NodeList
+	err := c.List(ctx, &nodes)
+	return withCheckFailure(append(list, memoryWarnings(cluster.Spec, nodes.Items, seen)...), "the nodes' memory", err)
 }
 
 // withCheckFailure adds the failure of a check to a cluster's warnings, or removes it if err is nil.

@@ -250,6 +250,14 @@ func (a *Advice) redundancy() error {
 // warns against a min_size of 1.
 const safeCopies = 3
 
+// WantedCopies returns the size of a replicated pool with this policy, if there are enough failure domains and the policy names no size.
+func (p Policy) WantedCopies() int {
+	if p.Profile == Search {
+		return 2
+	}
+	return max(p.Failures+1, safeCopies)
+}
+
 // ReplicatedMinSize returns the min_size of a pool with the given number of copies.
 func ReplicatedMinSize(size int) int { return max(1, size-1) }
 
@@ -268,9 +276,9 @@ func (a *Advice) copies() {
 		return
 	}
 	least := a.Policy.Failures + 1
-	a.Size = max(least, safeCopies)
+	a.Size = a.Policy.WantedCopies()
 	if a.Policy.Profile == Search {
-		a.Size, a.MinSize = 2, 1
+		a.MinSize = 1
 		a.addReason(
 			"size 2, min_size 1: the store keeps a whole copy in another volume for each of its replicas, and makes a lost volume anew from those")
 		return

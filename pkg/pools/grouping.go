@@ -2,6 +2,7 @@ package pools
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -45,6 +46,9 @@ func (w world) layoutOf(p *osdmap.Pool) (l layout) {
 	return l
 }
 
+// ErrGroupingChanged means that a policy has another number of copies in each failure domain than its existing pool.
+var ErrGroupingChanged = errors.New("the copies in each failure domain are fixed")
+
 // checkGrouping refuses to change the grouping of an existing pool, and refuses grouped copies that the CRUSH map cannot place.
 func (w world) checkGrouping(name string, root *crush.Bucket, a *placement.Advice) error {
 	p, want := w.pool(name), advisedLayout(a)
@@ -53,8 +57,8 @@ func (w world) checkGrouping(name string, root *crush.Bucket, a *placement.Advic
 		// A grouping satisfies a policy for its narrower type, as a rule that an administrator has written may do.
 		dropsGrouping := has.grouping.Copies > 0 && a.Policy.Size > 0 && a.Policy.Domain != has.grouping.SubDomain
 		if has != want && (want.grouping.Copies > 0 || dropsGrouping) {
-			return fault.New(fault.Unsupported, "pool %s has the %s, and cannot change to the %s: restore its settings, or create another pool "+
-				"and move the data", name, has, want)
+			return fault.New(fault.Unsupported, "%w: pool %s has the %s, and cannot change to the %s: restore its settings, or create "+
+				"another pool and move the data", ErrGroupingChanged, name, has, want)
 		}
 	}
 	switch g := want.grouping; {

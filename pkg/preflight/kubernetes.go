@@ -63,8 +63,8 @@ func judgeKubelet(k kubelet) Finding {
 		return Finding{check, OK, fmt.Sprintf("%s (pid %d), directory %s", k.program, k.pid, k.dir), ""}
 	}
 	return Finding{check, Warning, fmt.Sprintf("%s (pid %d), directory %s", k.program, k.pid, k.dir),
-		fmt.Sprintf("add %s to the operator's arguments. If you do not use the operator, run this before `kubectl apply -k deploy/`: sed -i %s "+
-			"deploy/csi/node.yaml",
+		fmt.Sprintf("except on k0s and microk8s, add %s to the operator's arguments. If you do not use the operator, run this before "+
+			"`kubectl apply -k deploy/`: sed -i %s deploy/csi/node.yaml",
 			shell.Quote("--kubelet-dir="+k.dir), shell.Quote("s#"+kubeletDir+"#"+k.dir+"#"))}
 }
 

@@ -30,7 +30,7 @@ var layers = [][]string{
 		"pkg/stack/live", "pkg/internal/webui/uibackend", "pkg/internal/webui/web", "pkg/internal/certificates/certstore", "pkg/internal/notify",
 		"pkg/internal/disks/nas", "pkg/internal/disks/diskgrow", "pkg/internal/kube/rookconvert", "pkg/internal/machines/clientfile",
 		"pkg/internal/admin/reconcile", "pkg/internal/machines/roster", "pkg/internal/backups/backup", "pkg/internal/backups/backupapi",
-		"pkg/internal/backups/protect",
+		"pkg/internal/backups/protect", "pkg/internal/kube/evictions", "pkg/internal/kube/externalceph",
 		"pkg/internal/backups/backupjob", "pkg/internal/backups/claimbackup", "pkg/internal/disks/osdfile",
 		"pkg/internal/supervisor/child", "pkg/internal/supervisor/gateway", "pkg/internal/supervisor/listen", "pkg/internal/supervisor/members",
 		"pkg/internal/supervisor/mounts", "pkg/internal/supervisor/page", "pkg/internal/machines/sizing", "pkg/internal/machines/bench",
@@ -97,11 +97,12 @@ var neighbours = map[string][]string{
 	"pkg/daemon": { // for the key format, paths in a pod, and the users' names
 		"pkg/ceph/native", "pkg/internal/kube/kubectl", "pkg/internal/keys/csiuser",
 	},
-	"pkg/internal/keys/csiuser": {"pkg/ceph/native"},
-	"pkg/durable":               {"*"},
-	"pkg/obs":                   {"*"},
-	"pkg/keylock":               {"pkg/flight"},
-	"pkg/process":               {"deploy", "csi/attach/keeper", "pkg/replaced", "pkg/rpc/localapi", "pkg/internal/machines/datadir"},
+	"pkg/internal/keys/csiuser":   {"pkg/ceph/native"},
+	"pkg/internal/keys/keyexport": {"pkg/internal/kube/kubectl"},
+	"pkg/durable":                 {"*"},
+	"pkg/obs":                     {"*"},
+	"pkg/keylock":                 {"pkg/flight"},
+	"pkg/process":                 {"deploy", "csi/attach/keeper", "pkg/replaced", "pkg/rpc/localapi", "pkg/internal/machines/datadir"},
 	"pkg/cephd": { // for the list of monitors, and the daemons' stores and sockets
 		"pkg/operator/pods", "pkg/rescue", "pkg/internal/admin/reconcile", "pkg/internal/machines/roster", "pkg/internal/supervisor/members",
 		"pkg/internal/kube/cephclaims", "pkg/internal/shares/shareserver", "pkg/internal/supervisor/mounts",
@@ -145,7 +146,7 @@ var neighbours = map[string][]string{
 	"pkg/smart":                  {"pkg/internal/webui/overview"},
 	"pkg/internal/admin/cluster": {"pkg/internal/webui/uibackend", "pkg/internal/admin/reconcile", "pkg/internal/supervisor/members",
 		"pkg/internal/supervisor/rotation", "pkg/internal/supervisor/mounts", "pkg/internal/shares/sharestore",
-		"pkg/internal/kube/crushlabels", "pkg/internal/kube/cephclaims"},
+		"pkg/internal/kube/crushlabels", "pkg/internal/kube/cephclaims", "pkg/internal/kube/externalceph"},
 
 	"pkg/internal/machines/sizing": {"pkg/cephd", "pkg/osd", "pkg/preflight", "pkg/internal/supervisor/child"},
 
@@ -175,7 +176,7 @@ var neighbours = map[string][]string{
 	"pkg/plan":                      {"pkg/coordinator/fsm", "pkg/executor", "pkg/stack"},
 	"pkg/executor":                  {"pkg/coordinator/fsm"},
 	"pkg/internal/kube/crushlabels": {"pkg/internal/kube/cephclaims"},
-	"pkg/operator/pods":             {"pkg/internal/kube/cephclaims", "pkg/internal/shares/claimshare"},
+	"pkg/operator/pods":             {"pkg/internal/kube/cephclaims", "pkg/internal/shares/claimshare", "pkg/internal/kube/evictions"},
 
 	"pkg/internal/backups/browse":     {"pkg/internal/backups/protect", "pkg/internal/webui/uitasks"},
 	"pkg/internal/machines/volumeops": {"pkg/internal/backups/protect", "pkg/internal/webui/uitasks", "pkg/internal/supervisor/shares"},
@@ -194,7 +195,7 @@ var outside = map[string][]string{
 	"os/exec":                             {"pkg/command", "csi/attach/keeper", "pkg/preflight", "pkg/cli"},
 	"sigs.k8s.io/controller-runtime": {
 		"cmd/holdfast-operator", "pkg/operator", "pkg/internal/backups/claimbackup", "pkg/internal/kube/cephclaims",
-		"pkg/internal/shares/claimshare",
+		"pkg/internal/shares/claimshare", "pkg/internal/kube/evictions",
 	},
 	"k8s.io/client-go":                 {"pkg/operator", "pkg/internal/backups/claimbackup"},
 	"github.com/nicksnyder/go-i18n":    {"pkg/internal/webui/web"},

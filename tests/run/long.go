@@ -254,6 +254,15 @@ func longParts() []part {
 			run:   []command{test("-timeout 90m -run TestClaimsGrowAndRecover$", "./tests/kube/operator")},
 		},
 		{
+			name: "claims-late", minutes: 25, cores: 1, holds: "kubernetes",
+			shows: "claims that bind late or never, edits that are undone, and concurrent evictions",
+			run:   []command{test("-timeout 90m -run TestClaimsAreLate$", "./tests/kube/operator")},
+		},
+		{
+			name: "claims-zones", minutes: 12, cores: 1, holds: "kubernetes", shows: "portable OSDs in three zones, with power cuts",
+			run: []command{test("-timeout 1h -run TestClaimsInZones$", "./tests/kube/operator")},
+		},
+		{
 			name: "claims-portable", minutes: 20, cores: 1.5, holds: "kubernetes",
 			shows: "OSDs and monitors on RBD volumes of another cluster follow their claims after a drain and a node's death",
 			run:   []command{test("-timeout 90m -run TestClaimsMove$", "./tests/kube/operator")},

@@ -8,7 +8,7 @@ image:
 imagePullSecrets: [] # such as [{name: registry}]; all pods get them
 
 csi:
-  kubeletDirPath: "" # kubelet's directory, if it is not /var/lib/kubelet, as with microk8s and k0s
+  kubeletDirPath: "" # kubelet's directory, if it is neither /var/lib/kubelet nor the default of microk8s or k0s
 
 crds:
   enabled: true # the CRDs of holdfast.io

@@ -19,6 +19,7 @@ func AddToScheme(scheme *runtime.Scheme) error {
 // ObjectBucketClaim requests a bucket. A Secret and a ConfigMap with the claim's name contain its keys and its address.
 //
 // +kubebuilder:metadata:annotations="holdfast.io/holds=all claims of buckets"
+// +kubebuilder:metadata:labels="holdfast.io/shared=true"
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:shortName=obc;obcs

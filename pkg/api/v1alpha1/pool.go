@@ -171,6 +171,10 @@ type PlanStatus struct {
 	Copies string `json:"copies"`
 	// Token is the value of the annotation holdfast.io/approve that approves the change.
 	Token string `json:"token"`
+	// Size is the pool's number of copies or shards after the change.
+	//
+	// +optional
+	Size int `json:"size,omitempty"`
 	// +optional
 	Reasons []string `json:"reasons,omitempty"`
 }

@@ -19,6 +19,7 @@ const (
 	MgrDown         Code = "HF-MGR-DOWN"
 	MDSDown         Code = "HF-MDS-DOWN"
 	OSDDown         Code = "HF-OSD-DOWN"
+	OSDPending      Code = "HF-OSD-PENDING"
 	DaemonDown      Code = "HF-DAEMON-DOWN"
 	AddressLost     Code = "HF-ADDRESS-LOST"
 	MachineDown     Code = "HF-MACHINE-DOWN"

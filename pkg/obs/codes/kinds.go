@@ -19,13 +19,15 @@ func WhyNotReported(c Code, kind Kind) string {
 	const (
 		pods    = "the conditions of the CephCluster name the pods that fail"
 		kubelet = "kubelet has the condition and the usage of each mounted volume"
+		noSpec  = "`holdfast osd prepare` waits for its OSD"
 		alone   = "it needs a second machine"
 	)
 	return map[Kind]map[Code]string{
 		OneMachine: {
 			MachineDown: alone, OSDDiverged: alone, VolumeCached: alone, VolumeWaits: alone, KeysExposed: alone,
-			NetworkUnencrypted: alone, MachineRefused: alone,
+			NetworkUnencrypted: alone, MachineRefused: alone, OSDPending: noSpec,
 		},
+		Members: {OSDPending: noSpec},
 		Kubernetes: { //nolint:gosec // sentences, not credentials
 			ClusterDown: "there is no `holdfast down`", SupervisorDown: "there is no supervisor, and Kubernetes restarts the operator",
 			UpIncomplete: "the condition Ready has the reason", UpgradePending: "the task in the CephCluster's status shows the progress",
@@ -40,7 +42,6 @@ func WhyNotReported(c Code, kind Kind) string {
 			VolumeWaits:        "the operator does not know which pods share a file; HF-OPS-SLOW reports the waiting requests",
 			VolumeCached:       "the node plugin does not know which other nodes have mounted a volume",
 			VolumeOrphans:      "it is only a note; the metric holdfast_csi_orphans has the number",
-			KeysNotExported:    "the keys are in Secrets or in a KMS, which `holdfast keys export` does not cover",
 			SecretsNotSaved:    "the user has created the Secrets with the passwords",
 			MachineRefused:     "the nodes have no supervisors",
 			BackupCommandsLost: "a VolumeProtection has no commands",

@@ -106,6 +106,14 @@ func storageTexts() map[Code]Text {
 				"When Ceph has copied the data, run `holdfast osd remove ID --yes` for the dead OSD.",
 			Verify: "`holdfast status -w` shows all OSDs up and the data redundant.",
 		},
+		OSDPending: {
+			Meaning: "A CephCluster has no OSDs, or its spec requests OSDs that have never started.",
+			Impact:  "The cluster has less capacity than requested. A new pool waits if it would have fewer copies without these OSDs.",
+			Diagnose: "`kubectl get cephclusters.holdfast.io --all-namespaces -o wide` shows why. `kubectl describe pvc` shows why a claim is " +
+				"Pending.",
+			Fix:    "Add the missing volume, node or disk, or lower the device set's `count`.",
+			Verify: "The CephCluster's status shows no HF-OSD-PENDING.",
+		},
 		OSDDiverged: {
 			Meaning: "An OSD has run in a second copy of the cluster, which formed while `holdfast rescue` could not reach its machine, or " +
 				"its history cannot be compared with the cluster's. Holdfast keeps it stopped.",
@@ -357,14 +365,15 @@ func storageTexts() map[Code]Text {
 				"more hosts.",
 			Impact:   "There is no immediate impact. The pools tolerate fewer failures than the hardware would allow.",
 			Diagnose: "`holdfast pool raise` shows the plan, and how much data Ceph copies for it.",
-			Fix:      "Run `holdfast pool raise --yes`. To keep a pool as it is instead, run `ceph osd pool set POOL nosizechange true`.",
-			Verify:   "`holdfast status` shows no HF-COPIES-FEW.",
+			Fix: "Run `holdfast pool raise --yes`. To keep a pool as it is instead, run `ceph osd pool set POOL nosizechange true`. " +
+				"On Kubernetes, approve the plan in the pool's status, or set its `replicated.size`.",
+			Verify: "`holdfast status` shows no HF-COPIES-FEW.",
 		},
 		CopiesShareNode: {
 			Meaning:  "Kubernetes runs several portable OSDs on one node, and some data has a copy on more than one of them.",
 			Impact:   "If that node fails, this data can be unavailable until the OSDs have moved to other nodes with their volumes.",
 			Diagnose: "`kubectl get pods --all-namespaces -o wide -l holdfast.io/kind=osd` shows the OSDs' nodes.",
-			Fix: "Add or uncordon a node, and delete the pod of one of these OSDs. To prevent it, give the pools `failureDomain: zone`, or the " +
+			Fix: "Add or uncordon a node, and the operator moves one of these OSDs. To prevent it, give the pools `failureDomain: zone`, or the " +
 				"device set a required podAntiAffinity.",
 			Verify: "The CephCluster's status shows no HF-COPIES-SHARE-NODE.",
 		},
@@ -393,7 +402,8 @@ func storageTexts() map[Code]Text {
 				"although its disks are intact.",
 			Diagnose: "The status message shows what is affected. A new key export is needed after each passphrase change, " +
 				"each new encrypted OSD and each `holdfast keys rotate`.",
-			Fix:    "Run `holdfast keys export FILE`, and store the file on another machine. `holdfast rescue --keys FILE` reads it.",
+			Fix: "Run `holdfast keys export FILE`, and store the file on another machine. `holdfast rescue --keys FILE` reads it. On " +
+				"Kubernetes, run `kubectl holdfast keys export FILE`, which saves the Secrets.",
 			Verify: "`holdfast status` shows no HF-KEYS-NOT-EXPORTED.",
 		},
 		KeysExposed: {

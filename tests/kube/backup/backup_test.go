@@ -83,10 +83,12 @@ func newBed(t *testing.T) bed {
 	_, err = c.Kubectl(t.Context(), "apply", "--kustomize", filepath.Join(c.Repo, "deploy", "snapshots"))
 	must(t, err)
 	must(t, c.Tutorial(t.Context(), c.NodeNames(), t.Logf))
-	for _, file := range []string{
-		"blockpool.yaml", "csi/rbd/storageclass.yaml", "csi/rbd/snapshotclass.yaml", "csi/cephfs/snapshotclass.yaml",
-	} {
+	for _, file := range []string{"blockpool.yaml", "csi/rbd/storageclass.yaml"} {
 		must(t, c.ApplyFile(t.Context(), file))
+	}
+	for _, class := range []string{"holdfast-rbd", "holdfast-cephfs"} { // the operator creates them
+		_, err = c.Kubectl(t.Context(), "wait", "--for=create", "volumesnapshotclass/"+class, "--timeout=110s")
+		must(t, err)
 	}
 	class, err := os.ReadFile(filepath.Join(c.Repo, "deploy", "csi", "rbd", "storageclass.yaml"))
 	must(t, err)

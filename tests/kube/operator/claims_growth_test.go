@@ -100,7 +100,7 @@ func (b bed) awaitLargerOSDs(t *testing.T, before storage.Bytes) {
 
 func testSecondSet(t *testing.T, b bed) {
 	b.addVolume(t, cluster.NodeB, "Block", localSize)
-	b.addVolume(t, cluster.NodeB, "Block", 2*storage.GiB)
+	db := b.addVolume(t, cluster.NodeB, "Block", 2*storage.GiB)
 	const template = `{"metadata": {"name": %q}, "spec": {"storageClassName": "local", "volumeMode": "Block", ` +
 		`"resources": {"requests": {"storage": %q}}}}`
 	b.kubectl(t, "patch", "cephcluster/ceph", "--type=json", fmt.Sprintf(`--patch=[{"op": "add", `+
@@ -110,6 +110,7 @@ func testSecondSet(t *testing.T, b bed) {
 	b.awaitTools(t, "ceph osd metadata 3", `"bluefs_db_size": "2147483648"`)
 	b.awaitTools(t, "ceph pg ls-by-osd 3", "active+clean")
 	b.awaitIdle(t)
+	b.growDB(t, db)
 	b.patchSet(t, "count", "0")
 	b.approveProposal(t, "shrink-fast")
 	eventually(t, "no object of the set", func() (bool, string) {
@@ -118,6 +119,19 @@ func testSecondSet(t *testing.T, b bed) {
 	})
 	must(t, b.AwaitOSDs(t.Context(), 3))
 	b.nothingIsLost(t, nil)
+}
+
+// growDB expands the DB of the first set's only OSD, and plays the resizer.
+func (b bed) growDB(t *testing.T, device string) {
+	t.Helper()
+	b.patchSet(t, "volumeClaimTemplates/1/spec/resources/requests/storage", `"4Gi"`)
+	claim := b.approveProposal(t, "expand-fast").Disks[0] + "-db"
+	b.kubectl(t, "wait", "pvc/"+claim, "--for=jsonpath={.spec.resources.requests.storage}=4Gi", "--timeout=5m")
+	run(t, "truncate", "--size=4G", strings.TrimSpace(run(t, "losetup", "--noheadings", "--output=BACK-FILE", device)))
+	run(t, "losetup", "--set-capacity", device)
+	b.kubectl(t, "patch", "pvc", claim, "--subresource=status", `--patch={"status": {"capacity": {"storage": "4Gi"}}}`)
+	b.awaitTools(t, "ceph osd df osd.3", "14 GiB")
+	b.awaitIdle(t)
 }
 
 func testErasedVolume(t *testing.T, b bed) {

@@ -107,11 +107,10 @@ func testDrains(t *testing.T, b bed) {
 	_, err = b.Kubectl(t.Context(), "uncordon", cluster.NodeB)
 	must(t, err)
 	must(t, b.AwaitOSDs(t.Context(), 3))
-	eventually(t, "the end of all budgets for drains, and of noout", func() (bool, string) {
-		open := b.kubectl(t, "get", "poddisruptionbudgets", "--selector=holdfast.io/cluster=ceph", "--output",
-			`jsonpath={range .items[*]}{.metadata.name}={.spec.maxUnavailable} {end}`)
+	eventually(t, "a budget for all daemons again, and the end of noout", func() (bool, string) {
+		guarded := b.kubectl(t, "get", "pdb/ceph-storage", "--output=jsonpath={.spec.selector.matchExpressions[0].values[*]}")
 		flags := strings.Contains(b.ceph(t, stays, "osd", "dump", "--format=json"), `"noout"`)
-		return !strings.Contains(open, "100%") && !flags, open
+		return len(strings.Fields(guarded)) == 6 && !flags, guarded
 	})
 }
 

@@ -572,9 +572,9 @@ spec:
           when the OSDs are up and have enough space.{{ "{{" }} else if eq $labels.code "HF-ARRAY-DEGRADED"
           }}If the array is resyncing, wait. Otherwise reconnect the disk, or replace
           it: `holdfast plan grow STACK --step replace:OLD=NEW`.{{ "{{" }} else if eq $labels.code
-          "HF-COPIES-SHARE-NODE" }}Add or uncordon a node, and delete the pod of one
-          of these OSDs. To prevent it, give the pools `failureDomain: zone`, or the
-          device set a required podAntiAffinity.{{ "{{" }} end }}'
+          "HF-COPIES-SHARE-NODE" }}Add or uncordon a node, and the operator moves
+          one of these OSDs. To prevent it, give the pools `failureDomain: zone`,
+          or the device set a required podAntiAffinity.{{ "{{" }} end }}'
         impact: '{{ "{{" }} if eq $labels.code "HF-DATA-DEGRADED" }}All data can be read and
           written. If an OSD fails now, fewer copies are left.{{ "{{" }} else if eq $labels.code
           "HF-ARRAY-DEGRADED" }}All data is available. The array tolerates fewer disk

@@ -617,6 +617,9 @@ spec:
                         items:
                           type: string
                         type: array
+                      size:
+                        description: Size is the pool's number of copies or shards after the change.
+                        type: integer
                       token:
                         description: Token is the value of the annotation holdfast.io/approve that approves the change.
                         type: string
@@ -5909,6 +5912,9 @@ spec:
                       items:
                         type: string
                       type: array
+                    size:
+                      description: Size is the pool's number of copies or shards after the change.
+                      type: integer
                     token:
                       description: Token is the value of the annotation holdfast.io/approve that approves the change.
                       type: string
@@ -7850,6 +7856,9 @@ spec:
                           items:
                             type: string
                           type: array
+                        size:
+                          description: Size is the pool's number of copies or shards after the change.
+                          type: integer
                         token:
                           description: Token is the value of the annotation holdfast.io/approve that approves the change.
                           type: string
@@ -10037,6 +10046,9 @@ spec:
                           items:
                             type: string
                           type: array
+                        size:
+                          description: Size is the pool's number of copies or shards after the change.
+                          type: integer
                         token:
                           description: Token is the value of the annotation holdfast.io/approve that approves the change.
                           type: string
@@ -11468,7 +11480,7 @@ spec:
                   labels:
                     additionalProperties:
                       type: string
-                    description: Labels are the claim's labels, for example those that a VolumeProtection selects.
+                    description: Labels defaults to the labels of the claim that was backed up, so that its VolumeProtection selects it again.
                     type: object
                   name:
                     maxLength: 253
@@ -11670,6 +11682,10 @@ spec:
                           type: string
                         type: array
                         x-kubernetes-list-type: atomic
+                      labels:
+                        additionalProperties:
+                          type: string
+                        type: object
                       request:
                         anyOf:
                         - type: integer
@@ -11823,6 +11839,8 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
+  labels:
+    holdfast.io/shared: "true"
   name: objectbucketclaims.objectbucket.io
 spec:
   group: objectbucket.io
@@ -12059,8 +12077,8 @@ rules:
     resources: [volumesnapshots]
     verbs: [get, list, create, delete]
   - apiGroups: [snapshot.storage.k8s.io]
-    resources: [volumesnapshotclasses]
-    verbs: [list]
+    resources: [volumesnapshotclasses] # create: for a driver that has no class
+    verbs: [list, create]
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses] # a class whose volumes are CephFS snapshots, so that a backup needs no copy
     verbs: [create]
@@ -12337,6 +12355,7 @@ spec:
       - {apiGroups: [batch], apiVersions: [v1], resources: [jobs], operations: [CREATE, DELETE]}
       - {apiGroups: [snapshot.storage.k8s.io], apiVersions: [v1], resources: [volumesnapshots], operations: [CREATE, DELETE]}
       - {apiGroups: [storage.k8s.io], apiVersions: [v1], resources: [storageclasses], operations: [CREATE]}
+      - {apiGroups: [snapshot.storage.k8s.io], apiVersions: [v1], resources: [volumesnapshotclasses], operations: [CREATE]}
   matchConditions:
     - {name: operator, expression: "request.userInfo.username.matches('^system:serviceaccount:[^:]+:holdfast-operator$')"}
   variables:
@@ -12344,6 +12363,8 @@ spec:
     - {name: kind, expression: "request.kind.kind"}
   validations:
     - expression: >-
+        variables.kind == 'VolumeSnapshotClass' ?
+        variables.it.metadata.name in ['holdfast-rbd', 'holdfast-cephfs'] && variables.it.driver.endsWith('.csi.holdfast.io') :
         variables.kind == 'StorageClass' ?
         variables.it.metadata.name.startsWith('holdfast-backup-') && !has(variables.it.metadata.annotations) &&
         variables.it.provisioner == 'cephfs.csi.holdfast.io' && variables.it.?parameters[?'backingSnapshot'].orValue('') == 'true' :

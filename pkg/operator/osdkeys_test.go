@@ -1,0 +1,147 @@
+package operator
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-storage/holdfast/csi/kms"
+	"github.com/holdfast-storage/holdfast/deploy"
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
+	"github.com/holdfast-storage/holdfast/pkg/rescue"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// luksStore is the monitors' OSD map and key-value store.
+type luksStore struct {
+	cephadmin.Conn
+
+	osds []cephadmin.OSD
+	keys map[string]string
+}
+
+func (s *luksStore) Mon(_ context.Context, cmd map[string]any, input []byte) ([]byte, error) {
+	switch cmd["prefix"] {
+	case "osd dump":
+		return json.Marshal(map[string]any{"osds": s.osds})
+	case "config-key set":
+		if s.keys[fmt.Sprint(cmd["key"])] = string(input); input == nil {
+			s.keys[fmt.Sprint(cmd["key"])] = fmt.Sprint(cmd["val"])
+		}
+	}
+	return json.Marshal(s.keys)
+}
+
+func newLUKSStore(withKeys bool, uuids ...string) *luksStore {
+	s := &luksStore{keys: map[string]string{}}
+	for _, uuid := range uuids {
+		if s.osds = append(s.osds, cephadmin.OSD{UUID: uuid}); withKeys {
+			s.keys[osd.EncryptionKeyName(uuid)] = "key of " + uuid
+		}
+	}
+	return s
+}
+
+// lockedNode is a node that has restarted with one encrypted OSD.
+type lockedNode struct {
+	rescueClient
+
+	got map[string][]byte
+}
+
+func (n *lockedNode) Unlock(_ context.Context, keys map[string][]byte) error {
+	n.got = maps.Clone(keys)
+	return nil
+}
+
+func (n *lockedNode) Report(context.Context) (rescue.Report, error) {
+	return rescue.Report{OSDs: 1}, nil
+}
+
+func TestLUKSKeysSurviveTheLossOfAllMonitorsButNotTheirOSD(t *testing.T) {
+	c := bed(t)
+	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
+	noError(t, err)
+	k := osdKeys{c.Client, name}
+	sync := func(s *luksStore, want int) {
+		t.Helper()
+		noError(t, k.sync(t.Context(), s, id.secret))
+		if secret, err := k.read(t.Context()); err != nil || len(secret.Data) != want {
+			t.Fatalf("the Secret has %d keys, want %d: %v", len(secret.Data), want, err)
+		}
+	}
+	sync(newLUKSStore(true, "a", "b"), 2)
+	sync(newLUKSStore(true, "a"), 2) // a store from before the second OSD
+
+	node := &lockedNode{}
+	report, err := k.unlock(t.Context(), node, rescue.Report{Closed: []string{"disk"}, Locked: []string{"b"}})
+	if err != nil || len(report.Closed) > 0 || len(node.got) != 1 || string(node.got["b"]) != "key of b" {
+		t.Errorf("the node got %q, and reports %+v: %v", node.got, report, err)
+	}
+	rebuilt := newLUKSStore(false, "a", "b")
+	if sync(rebuilt, 2); rebuilt.keys[osd.EncryptionKeyName("b")] != "key of b" {
+		t.Errorf("the rebuilt monitors have %v", rebuilt.keys)
+	}
+	rebuilt.osds = rebuilt.osds[:1]
+	sync(rebuilt, 1)
+}
+
+func TestTheFirstEncryptedVolumeAsksForAnExport(t *testing.T) {
+	c := bed(t)
+	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
+	noError(t, err)
+	expect := func(want int) {
+		t.Helper()
+		if checks, err := (osdKeys{c.Client, name}).exportChecks(t.Context()); err != nil || len(checks) != want {
+			t.Errorf("%+v, %v", checks, err)
+		}
+	}
+	expect(0)
+	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "v"}}
+	volume.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: string(storage.RBD), VolumeAttributes: map[string]string{"encrypted": "true"}}
+	cached, _ := slimVolume(volume)
+	noError(t, c.Create(t.Context(), cached.(*corev1.PersistentVolume)))
+	expect(1)
+	metav1.SetMetaDataAnnotation(&id.secret.ObjectMeta, keyexport.AnnotationExported, keyexport.ExportMark([]string{"fsid", kms.Passphrase}))
+	noError(t, c.Update(t.Context(), id.secret))
+	expect(0)
+}
+
+func TestANodeThatCannotHoldItsOSDsIsNamed(t *testing.T) {
+	small := node("small")
+	small.Status.Allocatable = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("6Gi")}
+	nodes, spec := []corev1.Node{*small}, v1alpha1.CephClusterSpec{}
+	if got := memoryWarnings(spec, nodes, observed("a").withOSDs("small", "other")); got != nil {
+		t.Errorf("one OSD: %v", got)
+	}
+	seen := observed("a").withOSDs("small", "small")
+	if got := memoryWarnings(spec, nodes, seen); len(got) != 1 || !strings.Contains(got[0], "limits.memory to 2304Mi") {
+		t.Errorf("two OSDs: %v", got)
+	}
+	spec.Resources = map[string]corev1.ResourceRequirements{"osd": {Limits: corev1.ResourceList{"memory": resource.MustParse("2304Mi")}}}
+	if got := memoryWarnings(spec, nodes, seen); got != nil {
+		t.Errorf("with a limit: %v", got)
+	}
+}
+
+func TestKubeletsDirectoryIsRecognisedInTheMounts(t *testing.T) {
+	for root, want := range map[string]string{
+		"/var/lib/kubelet": deploy.Kubelet, "/lib/kubelet": deploy.Kubelet, "/@/var/lib/k0s/kubelet": "/var/lib/k0s/kubelet",
+		"/snap/microk8s/common/var/lib/kubelet": "/var/snap/microk8s/common/var/lib/kubelet",
+	} {
+		mounts := "1 0 0:5 / / rw - overlay overlay rw\n9 1 8:1 " + root + "/pods/0a/etc-hosts /etc/hosts rw - ext4 /dev/sda1 rw\n"
+		if got := kubeletDirIn(mounts); got != want {
+			t.Errorf("%s: got %s", root, got)
+		}
+	}
+}

@@ -1,0 +1,144 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// Both limits count from the last time that an OSD was added, started or stopped.
+const (
+	// nodeReportTimeout is how long a new cluster waits for its slowest node or claim. The node may still be pulling the image.
+	nodeReportTimeout = 3 * time.Minute
+	osdStartTimeout   = time.Minute // how long to wait for an OSD that does not come up
+)
+
+// pendingOSDs describes the OSDs that a cluster's spec asks for, and that have never started. They store nothing, so they delay only the
+// first pools of a cluster, and any pool that would be less redundant without them. The zero value means that there are none.
+type pendingOSDs struct {
+	onClaims, onDisks int
+	preparing         int // disks that are becoming OSDs
+	silentNodes       int // nodes whose agents have not reported their disks
+	// maxHosts is the number of CRUSH hosts that the nodes allow, or 0 if there is no such limit.
+	maxHosts int
+	// lacksZone is true if the pending OSDs may make the zone the default failure domain.
+	lacksZone bool
+	isNew     bool          // the cluster has no pools for the user's data
+	steady    time.Duration // since the last change of the OSDs
+}
+
+// findPendingOSDs takes the numbers of all nodes, and of those that have an agent.
+func findPendingOSDs(sets []v1alpha1.DeviceSet, seen observation, steady time.Duration, nodes, agents int) pendingOSDs {
+	p := pendingOSDs{preparing: len(seen.Agents.Preparing), silentNodes: max(0, agents-seen.Agents.Nodes), maxHosts: nodes, steady: steady}
+	p.isNew = !slices.ContainsFunc(seen.OSDMap.Pools, func(pool cephadmin.Pool) bool {
+		return pool.Name != daemon.PoolRecords && !placement.OfManager(pool.Name)
+	})
+	started := map[string]int{}
+	for _, o := range seen.OSDMap.OSDs {
+		claim, isOnClaim := seen.Claims[o.ID]
+		if !o.NeverStarted() {
+			started[claim.Set]++
+		} else if !isOnClaim && seen.Nodes[o.ID] != "" {
+			p.onDisks++
+		}
+	}
+	for _, set := range sets {
+		p.onClaims += max(0, set.Count-started[set.Name])
+		if set.Portable {
+			p.maxHosts = 0
+		}
+	}
+	return p
+}
+
+// String returns "" if no OSD is pending.
+func (p pendingOSDs) String() string {
+	var parts []string
+	if p.onClaims > 0 {
+		parts = append(parts, plural.Count(p.onClaims, "OSD")+" of the device sets")
+	}
+	if n := max(p.onDisks, p.preparing); n > 0 {
+		parts = append(parts, plural.Count(n, "new OSD")+" on the nodes' disks")
+	}
+	if p.silentNodes > 0 {
+		parts = append(parts, "the list of disks from "+plural.Count(p.silentNodes, "node"))
+	}
+	return strings.Join(parts, " and ")
+}
+
+// awaitFirst returns an error while a new cluster should create no pools, because their PGs depend on the number of OSDs.
+func (p pendingOSDs) awaitFirst(cluster string) error {
+	isExpected := p.steady < nodeReportTimeout && p.onClaims+p.silentNodes > 0 || p.isArriving()
+	if p.isNew && isExpected {
+		return fault.New(fault.Precondition, "OSDs of CephCluster %s are still being created: it is waiting for %s", cluster, p)
+	}
+	return nil
+}
+
+// isArriving reports whether more OSDs are likely to start in a moment, so that one plan can move data to all of them.
+func (p pendingOSDs) isArriving() bool {
+	return p.steady < osdStartTimeout && p.onClaims+p.onDisks+p.preparing > 0
+}
+
+// awaitRedundancy returns an error if a new pool could get more copies or a wider failure domain from OSDs that are still to come. It has
+// no time limit, because a delay must never lower the redundancy.
+func (p pendingOSDs) awaitRedundancy(ctx context.Context, c cephadmin.Conn, w poolSpec, a *placement.Advice) error {
+	own, _ := policyOf(w.spec) // the plan has used the same spec
+	hasFewCopies := own.Size+own.DataChunks == 0 && a.Size < a.Policy.WantedCopies()
+	mayGainHosts := p.maxHosts == 0 || a.Inventory.Count("host") < p.maxHosts
+	mayImprove := (hasFewCopies || a.Domain != a.Policy.Domain) && mayGainHosts || hasFewCopies && a.Domain == "osd" ||
+		p.lacksZone && own.Domain == ""
+	if !mayImprove {
+		return nil
+	}
+	awaited := p.String()
+	if awaited == "" {
+		fresh, err := cephcluster.NewOSDs(ctx, c)
+		if err != nil || len(fresh) == 0 {
+			return err
+		}
+		awaited = "the weight of " + plural.Count(len(fresh), "new OSD")
+	}
+	return fault.New(fault.Precondition, "pool %s is waiting for %s, because it would now get the size %d and the failure domain %s. "+
+		"To accept that, set replicated.size and failureDomain", w.name, awaited, a.Size, a.Domain)
+}
+
+// checks warns about pending OSDs: at once in a new cluster, and otherwise after some minutes. A warning stays until they have started.
+func (p pendingOSDs) checks(cluster *v1alpha1.CephCluster, seen observation) []localapi.Check {
+	last := lastChecks(&cluster.Status, codes.OSDPending)
+	check := localapi.Check{Code: string(codes.OSDPending), Severity: localapi.HealthWarn}
+	check.Action = "`kubectl -n " + shell.Quote(cluster.Namespace) + " get cephclusters.holdfast.io -o wide` shows why"
+	switch {
+	case seen.At.IsZero():
+		return last
+	case seen.totalOSDs() == 0:
+		check.Message = "the cluster has no OSDs"
+	case p.onClaims+p.onDisks > 0 && (p.isNew || p.steady >= nodeReportTimeout || last != nil):
+		check.Message = "the cluster is waiting for " + p.String()
+	default:
+		return nil
+	}
+	return []localapi.Check{check}
+}
+
+// describeOSDs returns the readiness of a cluster whose OSDs are not all up.
+func describeOSDs(seen observation) readiness {
+	r := readiness{v1alpha1.ReasonOSDsDown, fmt.Sprintf("%d of %d OSDs are up", seen.workingOSDs(), seen.totalOSDs())}
+	if n := seen.totalOSDs() - seen.startedOSDs(); n > 0 {
+		r.message += fmt.Sprintf(", and %d never started", n)
+	}
+	return r
+}
