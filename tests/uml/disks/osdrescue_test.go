@@ -1,3 +1,5 @@
+//go:build umlguest
+
 package disks
 
 import (

@@ -2,6 +2,7 @@ package externalceph
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,6 +21,8 @@ type Tool struct {
 	Flags []string
 }
 
+const confirmation = "yes_i_really_mean_it"
+
 // Mon implements cephadmin.Conn.
 func (t Tool) Mon(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error) {
 	if input != nil {
@@ -31,6 +34,11 @@ func (t Tool) Mon(ctx context.Context, cmd map[string]any, input []byte) ([]byte
 	classes := map[syscall.Errno]error{syscall.ENOENT: fault.NotFound, syscall.EINVAL: fault.Invalid, syscall.EACCES: fault.Denied}
 	if class := classes[syscall.Errno(max(command.ExitCode(err), 0))]; class != nil { //nolint:gosec // it is not negative
 		err = fault.As(class, err)
+	}
+	if errors.Is(err, fault.Invalid) && cmd[confirmation] == true { // Ceph 16 creates a pool with a reserved name without that flag
+		cmd = maps.Clone(cmd)
+		delete(cmd, confirmation)
+		return t.Mon(ctx, cmd, nil)
 	}
 	return result.Stdout, err
 }
