@@ -4,6 +4,7 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -16,13 +17,14 @@ import (
 func clientExternalCommand() *cobra.Command {
 	var volumes daemon.Volumes
 	var namespace, clusterID string
+	var printAll bool
 	cmd := &cobra.Command{
 		Use:   "external",
 		Short: "Prepare a Ceph cluster that Holdfast does not run for the CSI driver on Kubernetes",
 		Long: "Run this where the program `ceph` reaches that cluster as an administrator. The command creates two users with caps for the " +
 			"given pools and file systems, the pool .holdfast, and the subvolume group csi. It prints the ConfigMap and the Secrets for " +
-			"`kubectl apply`, with the users' keys.\n\nRepeat it to add a pool or a file system. Existing keys and caps stay, but " +
-			"the printed ConfigMap has only this cluster.",
+			"`kubectl apply`, with the users' keys.\n\nRepeat it to add a pool or a file system. Existing keys and caps stay. If " +
+			"the users exist, the command prints only the namespace, so that it replaces no ConfigMap that volumes depend on.",
 		Example: "  holdfast client external --pool rbd --filesystem cephfs | kubectl apply -f -",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -48,7 +50,7 @@ func clientExternalCommand() *cobra.Command {
 			if clusterID != "" {
 				access.FSID = clusterID
 			}
-			return printExternalObjects(cmd, namespace, access)
+			return printExternalObjects(cmd, namespace, access, printAll || !access.Existed)
 		},
 	}
 	f := cmd.Flags()
@@ -56,6 +58,7 @@ func clientExternalCommand() *cobra.Command {
 	f.StringSliceVar(&volumes.Filesystems, "filesystem", nil, "existing file `system` for CephFS volumes; may be repeated")
 	f.StringVar(&clusterID, "cluster-id", "", "clusterID of the StorageClasses; keep the one that existing volumes have (default: the fsid)")
 	f.StringVarP(&namespace, "namespace", "n", kubejoin.Namespace, "namespace of the CSI driver")
+	f.BoolVar(&printAll, "print-all", false, "print the ConfigMap and the Secrets even if the users exist")
 	f.String("conf", "", "Ceph's configuration `file` (default: /etc/ceph/ceph.conf)")
 	f.String("keyring", "", "`file` with the administrator's key")
 	f.String("id", "", "the administrator's Ceph `user`, without \"client.\" (default: admin)")
@@ -64,12 +67,16 @@ func clientExternalCommand() *cobra.Command {
 	return cmd
 }
 
-func printExternalObjects(cmd *cobra.Command, namespace string, access externalceph.Access) error {
+func printExternalObjects(cmd *cobra.Command, namespace string, access externalceph.Access, printAll bool) error {
 	config, err := kubejoin.Map(nil, access.FSID, access.Monitors)
 	if err != nil {
 		return err
 	}
 	objects := kubejoin.Objects(access.FSID, config, kubejoin.Users{Entities: access.Users})
+	if !printAll {
+		fmt.Fprintln(cmd.ErrOrStderr(), "note: the users exist, so their Secrets stay valid; for a new Kubernetes cluster, add --print-all")
+		objects = slices.DeleteFunc(objects, func(o kubejoin.Object) bool { return o.Kind != "Namespace" })
+	}
 	manifest, err := kubejoin.Manifest(kubejoin.InNamespace(namespace, objects))
 	if err == nil {
 		_, err = cmd.OutOrStdout().Write(manifest)

@@ -71,14 +71,14 @@ func (c *clusterReconciler) reconcileDrains(
 		return "", err
 	}
 	version := fmt.Sprint(cluster.Generation, nodes, seen.Nodes, seen.DownOSDs(), seen.Status.Quorum, described.Monitors, seen.Copies.Domains,
-		canSpareOne(seen, len(described.Monitors)))
+		canSpareOne(seen, len(described.Monitors)), c.applied.isRestarting())
 	name := client.ObjectKeyFromObject(cluster)
 	err = c.jobs.do(c.lifetime, "drains of "+name.Name, version, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
 		defer cancel()
 		reached, err := c.Dialer.Dial(ctx, to, as)
 		if err != nil {
-			return err
+			return errors.Join(err, evictions.WithdrawSpare(context.WithoutCancel(ctx), c.budgetClient(), objects))
 		}
 		d := &drainReconciler{
 			clusterReconciler: c, Cluster: reached, objects: objects, cephdCluster: described, observed: seen, nodes: nodes,
@@ -95,7 +95,7 @@ func (c *clusterReconciler) reconcileDrains(
 // blockEvictions forbids all evictions while the monitors do not respond, unless a user forces one. It returns a message if a drain is in
 // progress.
 func (c *clusterReconciler) blockEvictions(ctx context.Context, objects pods.Cluster, nodes []fleet.Node) (waits string, err error) {
-	budget, err := evictions.Read(ctx, client.WithFieldOwner(c.Client, string(fieldOwner)), objects)
+	budget, err := evictions.Read(ctx, c.budgetClient(), objects)
 	if err != nil {
 		return "", err
 	}
@@ -113,6 +113,10 @@ func (c *clusterReconciler) blockEvictions(ctx context.Context, objects pods.Clu
 		c.drains.recordClosed(objects.Name, time.Now())
 	}
 	return waits, err
+}
+
+func (c *clusterReconciler) budgetClient() client.Client {
+	return client.WithFieldOwner(c.Client, string(fieldOwner))
 }
 
 // canSpareOne reports whether all daemons work, and whether the data and the quorum would stay available without any one of them.
@@ -138,13 +142,13 @@ func daemonsOf(h *host) (names []string) {
 
 // reconcile updates the budgets. While a drain is in progress, it returns an error that describes the drain, which causes an early retry.
 func (d *drainReconciler) reconcile(ctx context.Context, now time.Time) error {
-	budget, err := evictions.Read(ctx, client.WithFieldOwner(d.Client, string(fieldOwner)), d.objects)
+	budget, err := evictions.Read(ctx, d.budgetClient(), d.objects)
 	if err != nil {
 		return err
 	}
 	hosts, err := d.hosts(ctx, budget)
 	if err != nil {
-		return err
+		return errors.Join(err, evictions.WithdrawSpare(context.WithoutCancel(ctx), d.budgetClient(), d.objects))
 	}
 	var all []fleet.Host
 	for _, h := range hosts {
@@ -155,7 +159,7 @@ func (d *drainReconciler) reconcile(ctx context.Context, now time.Time) error {
 		ended = restarted
 	}
 	next := fleet.NextDrains(all, ended, now)
-	allowsOne := canSpareOne(d.observed, len(d.cephdCluster.Monitors)) && now.Sub(ended) > restartGap
+	allowsOne := canSpareOne(d.observed, len(d.cephdCluster.Monitors)) && now.Sub(ended) > restartGap && !d.applied.isRestarting()
 	var wanted []evictions.Host
 	for _, h := range hosts {
 		opens := slices.Contains(next.Open, h.Name)
@@ -259,7 +263,8 @@ func awaitDisruptions(hosts []*host, budget *evictions.Budget) {
 		names := daemonsOf(&running)
 		i := slices.IndexFunc(names, budget.IsDisrupted)
 		for _, other := range hosts {
-			if i >= 0 && other != h && other.Needed == "" && (h.Domain == "" || h.Domain != other.Domain) {
+			isHalfDrained := other.Open && other.Down != "" // blocking it would block both
+			if i >= 0 && other != h && other.Needed == "" && !isHalfDrained && (h.Domain == "" || h.Domain != other.Domain) {
 				other.Needed = fmt.Sprintf("the pod of %s on %s is not ready", names[i], h.Name)
 			}
 		}

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -24,8 +25,9 @@ func (c *clusterReconciler) objectChecks(
 	osds := func(ctx context.Context) (_ []localapi.Check, err error) {
 		seen, steady := c.observer.last(client.ObjectKeyFromObject(cluster))
 		seen.Unready, err = findUnreadyOSDs(ctx, c.Client, cluster, seen)
-		pending := findPendingOSDs(cluster.Spec.Storage.DeviceSets, seen, steady, 0, 0)
-		return append(unreadyOSDChecks(cluster, seen), pending.checks(cluster, seen)...), err
+		agents, uncounted := c.countAgentNodes(ctx, cluster.Spec)
+		pending := findPendingOSDs(cluster.Spec.Storage.DeviceSets, seen, steady, 0, agents)
+		return append(unreadyOSDChecks(cluster, seen), pending.checks(cluster, seen)...), cmp.Or(err, uncounted)
 	}
 	for _, source := range []struct {
 		subject string
@@ -34,7 +36,7 @@ func (c *clusterReconciler) objectChecks(
 	}{
 		{"the OSDs' pods", []codes.Code{codes.OSDPending}, osds},
 		{"the pools' copies", []codes.Code{codes.CopiesFew}, pools},
-		{"the export of the keys", []codes.Code{codes.KeysNotExported}, osdKeys{c.Client, client.ObjectKeyFromObject(cluster)}.exportChecks},
+		{"the keys", []codes.Code{codes.KeysNotExported, codes.KeysMissing}, osdKeys{c.Client, client.ObjectKeyFromObject(cluster)}.checks},
 		{"the certificates", []codes.Code{codes.CertificateExpires}, certificates},
 		{"the backups of claims", claimbackup.Codes(), c.backups.Checks},
 		{"the Shares", []codes.Code{codes.ShareDown, codes.VolumeFull, codes.VolumeNearFull}, c.shares.Checks},

@@ -93,7 +93,7 @@ func (k osdKeys) sync(ctx context.Context, c cephadmin.Conn, identity *corev1.Se
 	return nil
 }
 
-// store gives the Secret the identity as its owner, so that it outlives the CephCluster.
+// store gives the Secret the identity as its owner, if there is one yet, so that it outlives the CephCluster.
 func (k osdKeys) store(ctx context.Context, before, secret, identity *corev1.Secret) error {
 	isNew := secret.ResourceVersion == ""
 	if !isNew && !isOwn(secret) {
@@ -101,7 +101,9 @@ func (k osdKeys) store(ctx context.Context, before, secret, identity *corev1.Sec
 	}
 	metav1.SetMetaDataLabel(&secret.ObjectMeta, pods.LabelCluster, k.cluster.Name)
 	metav1.SetMetaDataAnnotation(&secret.ObjectMeta, pods.AnnotationHolds, "the keys of the encrypted OSDs")
-	secret.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Secret", Name: identity.Name, UID: identity.UID}}
+	if identity != nil {
+		secret.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Secret", Name: identity.Name, UID: identity.UID}}
+	}
 	switch {
 	case isNew && len(secret.Data) == 0, !isNew && equality.Semantic.DeepEqual(before, secret):
 		return nil
@@ -120,7 +122,7 @@ func (k osdKeys) unlock(ctx context.Context, node rescueClient, report rescue.Re
 	if err != nil {
 		return report, err
 	}
-	maps.DeleteFunc(secret.Data, func(uuid string, _ []byte) bool { return !slices.Contains(report.Locked, uuid) })
+	maps.DeleteFunc(secret.Data, func(uuid string, key []byte) bool { return len(key) == 0 || !slices.Contains(report.Locked, uuid) })
 	if len(secret.Data) == 0 {
 		return report, nil
 	}
@@ -130,16 +132,49 @@ func (k osdKeys) unlock(ctx context.Context, node rescueClient, report rescue.Re
 	return node.Report(ctx)
 }
 
-// exportChecks reminds the user of the keys that `kubectl holdfast keys export` has not saved.
-func (k osdKeys) exportChecks(ctx context.Context) ([]localapi.Check, error) {
+// recordMissing gives each of the encrypted OSDs without a key an empty entry, for which the status warns. It returns their number.
+func (k osdKeys) recordMissing(ctx context.Context, uuids []string) (missing int, err error) {
+	if len(uuids) == 0 {
+		return 0, nil
+	}
+	secret, err := k.read(ctx)
+	if err != nil {
+		return 0, err
+	}
+	before := secret.DeepCopy()
+	for _, uuid := range uuids {
+		if len(secret.Data[uuid]) == 0 {
+			secret.Data[uuid], missing = []byte{}, missing+1
+		}
+	}
+	return missing, k.store(ctx, before, secret, nil)
+}
+
+// checks warns of OSDs whose keys are lost, and reminds the user of the keys that `kubectl holdfast keys export` has not saved.
+func (k osdKeys) checks(ctx context.Context) (checks []localapi.Check, err error) {
+	secret, err := k.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all := len(secret.Data)
+	maps.DeleteFunc(secret.Data, func(_ string, key []byte) bool { return len(key) == 0 })
+	if lost := all - len(secret.Data); lost > 0 {
+		checks = append(checks, localapi.Check{
+			Code: string(codes.KeysMissing), Severity: localapi.HealthWarn,
+			Message: "the key of " + plural.Count(lost, "encrypted OSD") + " was lost with the monitors, so a restart of the node loses that data",
+			Action: "apply the file of `kubectl holdfast keys export`, or replace each OSD whose UUID has an empty entry in the Secret " +
+				secret.Name,
+		})
+	}
+	reminder, err := k.exportChecks(ctx, secret)
+	return append(checks, reminder...), err
+}
+
+func (k osdKeys) exportChecks(ctx context.Context, secret *corev1.Secret) ([]localapi.Check, error) {
 	var identity corev1.Secret
 	name := client.ObjectKey{Namespace: k.cluster.Namespace, Name: pods.IdentityName(k.cluster.Name)}
 	if err := k.api.Get(ctx, name, &identity); err != nil {
 		return nil, client.IgnoreNotFound(err)
-	}
-	secret, err := k.read(ctx)
-	if err != nil {
-		return nil, err
 	}
 	var affected []string
 	if !keyexport.IsExported(identity.Annotations[keyexport.AnnotationExported], kms.Passphrase) {

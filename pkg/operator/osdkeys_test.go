@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -94,6 +95,12 @@ func TestLUKSKeysSurviveTheLossOfAllMonitorsButNotTheirOSD(t *testing.T) {
 	}
 	rebuilt.osds = rebuilt.osds[:1]
 	sync(rebuilt, 1)
+
+	missing, err := k.recordMissing(t.Context(), []string{"a", "open without a key"})
+	checks, _ := k.checks(t.Context())
+	if err != nil || missing != 1 || len(checks) != 2 || checks[0].Code != string(codes.KeysMissing) {
+		t.Errorf("%d keys are missing: %+v, %v", missing, checks, err)
+	}
 }
 
 func TestTheFirstEncryptedVolumeAsksForAnExport(t *testing.T) {
@@ -102,7 +109,7 @@ func TestTheFirstEncryptedVolumeAsksForAnExport(t *testing.T) {
 	noError(t, err)
 	expect := func(want int) {
 		t.Helper()
-		if checks, err := (osdKeys{c.Client, name}).exportChecks(t.Context()); err != nil || len(checks) != want {
+		if checks, err := (osdKeys{c.Client, name}).checks(t.Context()); err != nil || len(checks) != want {
 			t.Errorf("%+v, %v", checks, err)
 		}
 	}

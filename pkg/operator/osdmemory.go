@@ -16,7 +16,7 @@ import (
 // memoryWarnings names the nodes that cannot hold the caches of their OSDs. It ignores the OSDs whose memory the user has set.
 func memoryWarnings(spec v1alpha1.CephClusterSpec, nodes []corev1.Node, seen observation) []string {
 	isSet := func(r *corev1.ResourceRequirements) bool {
-		return r != nil && !(r.Requests.Memory().IsZero() && r.Limits.Memory().IsZero())
+		return r != nil && (!r.Requests.Memory().IsZero() || !r.Limits.Memory().IsZero())
 	}
 	for _, options := range spec.CephConfig {
 		if _, exists := options["osd_memory_target"]; exists {

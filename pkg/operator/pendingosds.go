@@ -98,7 +98,7 @@ func (p pendingOSDs) isArriving() bool {
 func (p pendingOSDs) awaitRedundancy(ctx context.Context, c cephadmin.Conn, w poolSpec, a *placement.Advice) error {
 	own, _ := policyOf(w.spec) // the plan has used the same spec
 	hasFewCopies := own.Size+own.DataChunks == 0 && a.Size < a.Policy.WantedCopies()
-	mayGainHosts := p.maxHosts == 0 || a.Inventory.Count("host") < p.maxHosts
+	mayGainHosts := p.maxHosts == 0 || a.Inventory.Count("host") < p.maxHosts || p.isNew && p.onClaims > 0 // a claim may wait for a new node
 	mayImprove := (hasFewCopies || a.Domain != a.Policy.Domain) && mayGainHosts || hasFewCopies && a.Domain == "osd" ||
 		p.lacksZone && own.Domain == ""
 	if !mayImprove {
@@ -126,7 +126,7 @@ func (p pendingOSDs) checks(cluster *v1alpha1.CephCluster, seen observation) []l
 		return last
 	case seen.totalOSDs() == 0:
 		check.Message = "the cluster has no OSDs"
-	case p.onClaims+p.onDisks > 0 && (p.isNew || p.steady >= nodeReportTimeout || last != nil):
+	case p.onClaims+p.onDisks+p.silentNodes > 0 && (p.isNew || p.steady >= nodeReportTimeout || last != nil):
 		check.Message = "the cluster is waiting for " + p.String()
 	default:
 		return nil

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
 )
@@ -45,6 +46,9 @@ func (r *rescuer) rebuild(ctx context.Context, found foundStores) error {
 	// The approval of an earlier rebuild must not apply if the monitors are lost again.
 	token, err := tokenOf([]any{r.objects.FSID, "rebuild", sites, found.unresponsive, r.cluster.UID, known.Last})
 	if err != nil {
+		return err
+	}
+	if found.keyless, err = (osdKeys{r.Client, client.ObjectKeyFromObject(r.cluster)}).recordMissing(ctx, found.unlocked); err != nil {
 		return err
 	}
 	if !r.approved(token) {
@@ -185,6 +189,10 @@ func (r *rescuer) describeRebuild(order []string, found foundStores) string {
 	if len(found.lockedDisks) > 0 {
 		text += "; the encrypted data on " + strings.Join(found.lockedDisks, ", ") + " is lost too, unless you apply the file of " +
 			"`kubectl holdfast keys export` before approving"
+	}
+	if found.keyless > 0 {
+		text += "; no Secret has the key of " + plural.Count(found.keyless, "open encrypted OSD") + ", so do not restart the nodes before you " +
+			"have applied a key export or replaced these OSDs"
 	}
 	if len(found.nodesWithKeys) == 0 && r.cluster.Spec.Adopt != "" {
 		text += fmt.Sprintf(

@@ -170,6 +170,8 @@ type foundStores struct {
 	nodesWithKeys []string                // the nodes that have a copy of the cluster's keys
 	osds          int                     // the total number of OSDs
 	lockedDisks   []string                // disks with encrypted OSDs that are not open
+	unlocked      []string                // the UUIDs of the encrypted OSDs that are open
+	keyless       int                     // how many of those have no saved key
 	labels        map[string]storage.OSD  // the contents of the claims that must be identified, by site
 	podNodes      map[string]string       // the node of each site's pod
 	// newer and older explain why a node's stores are too new or too old for the Ceph release in the image. See rescue.Report.
@@ -190,7 +192,7 @@ func (r foundStores) checkRelease() error {
 
 // add records the parts of a node's report other than its stores.
 func (r *foundStores) add(node string, report rescue.Report) {
-	r.osds += report.OSDs
+	r.osds, r.unlocked = r.osds+report.OSDs, append(r.unlocked, report.Unlocked...)
 	if report.Label != nil {
 		r.labels = withEntry(r.labels, node, *report.Label)
 	}

@@ -280,8 +280,9 @@ func (c *clusterReconciler) connect(ctx context.Context, namespace string) (*cep
 	if s.clusterPolicy, err = policyWithClaims(ctx, c.Client, cluster, s.objects, seen); err != nil {
 		return nil, err
 	}
-	pending.lacksZone = pending.isNew && pending.onClaims > 0 && mayGetZonesAsDefault(cluster, s.clusterPolicy, nodes)
 	s.pending, s.zones = pending, countZones(nodes, seen)
+	isSpread := pending.isNew || s.zones > 1 // an established cluster in one zone is probably meant to stay there
+	s.pending.lacksZone = isSpread && pending.onClaims > 0 && mayGetZonesAsDefault(cluster, s.clusterPolicy, nodes)
 	s.placementStatus = func(ctx context.Context) (string, error) {
 		return readPlacementProgress(ctx, id, known.Monitors, namespace)
 	}

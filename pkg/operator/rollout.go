@@ -90,6 +90,13 @@ func (a *applyCache) recordWait(name, reason string) {
 	a.waitReasons = withEntry(a.waitReasons, name, reason)
 }
 
+// isRestarting reports whether a daemon is about to restart, or has just restarted.
+func (a *applyCache) isRestarting() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return len(a.waitReasons) > 0 || time.Since(a.restartedAt) < restartGap
+}
+
 // whyWaiting returns why a Deployment's change is postponed, or "".
 func (a *applyCache) whyWaiting(name string) string {
 	a.mu.Lock()

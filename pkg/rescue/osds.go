@@ -19,7 +19,7 @@ type OSD struct {
 	Device string
 	// DB is the device with the OSD's DB. It is "" if the DB is not separate, or is missing.
 	DB string
-	// UUID and Locked are set for an encrypted OSD on a disk that is not open. Locked is that disk's device.
+	// UUID is set for an encrypted OSD on a disk. Locked is that disk's device, unless it is open.
 	UUID, Locked string
 }
 
@@ -37,9 +37,9 @@ func OSDs(scanner *disk.Scanner, fsid string) func(context.Context) ([]OSD, erro
 				}
 				one := OSD{Disk: string(d.ID), Device: scanner.Path(d), DB: scanner.DBPath(inventory.Disks, c.OSD.UUID)}
 				if c.OSD.Encrypted {
-					one.Device = "/dev/mapper/" + signature.LabelOfOSD + c.OSD.UUID
+					one.UUID, one.Device = c.OSD.UUID, "/dev/mapper/"+signature.LabelOfOSD+c.OSD.UUID
 					if _, err := os.Stat(one.Device); err != nil {
-						one.Device, one.UUID, one.Locked = "", c.OSD.UUID, scanner.Path(d)
+						one.Device, one.Locked = "", scanner.Path(d)
 					}
 				}
 				list = append(list, one)

@@ -32,8 +32,9 @@ type Report struct {
 	// OSDs is the number of disks with an OSD of the cluster. Closed lists the disks that are encrypted and not open.
 	OSDs   int      `json:"osds,omitempty"`
 	Closed []string `json:"closed,omitempty"`
-	// Locked has the UUIDs of the closed OSDs that Client.Unlock can open.
-	Locked []string `json:"locked,omitempty"`
+	// Locked has the UUIDs of the closed OSDs that Client.Unlock can open, and Unlocked those of the encrypted OSDs that are open.
+	Locked   []string `json:"locked,omitempty"`
+	Unlocked []string `json:"unlocked,omitempty"`
 	// NewerRelease explains why no store was opened: the node has run a newer Ceph release than the installed one.
 	NewerRelease string `json:"newer_release,omitempty"`
 	// OlderRelease names a store that is too old for the installed release. Such a store may belong to a monitor that was replaced long
@@ -157,6 +158,8 @@ func (n *Node) buildReport(ctx context.Context, keepRelease bool) (Report, error
 		}
 		if o.Locked != "" {
 			report.Locked = append(report.Locked, o.UUID)
+		} else if o.UUID != "" {
+			report.Unlocked = append(report.Unlocked, o.UUID)
 		}
 	}
 	_, err = Kept(n.Paths)

@@ -48,7 +48,6 @@ func WhyNotReported(c Code, kind Kind) string {
 			KeysExposed:        "the operator does not know why a node is gone",
 			KeysRotating:       "there is no `holdfast keys rotate`",
 			NetworkUnencrypted: "the encryption is chosen when the cluster is created",
-			KeysMissing:        "the keys are in Secrets or in a KMS, and a missing one fails the mount",
 		},
 	}[kind][c]
 }

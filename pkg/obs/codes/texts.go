@@ -431,7 +431,8 @@ func storageTexts() map[Code]Text {
 		},
 		KeysMissing: {
 			Meaning: "The cluster's keys do not open some encrypted volumes or snapshots. They were encrypted before a `holdfast rescue` that got " +
-				"no key export or an outdated one, or before the passphrase file was lost.",
+				"no key export or an outdated one, or before the passphrase file was lost. On Kubernetes, the keys of open encrypted " +
+				"OSDs were lost with the monitors: apply a key export, or replace these OSDs before their nodes restart.",
 			Impact: "These volumes cannot be mounted. Their data is intact, but a new key export does not contain their passphrase: " +
 				"keep the earlier export.",
 			Diagnose: "The status message names one of the volumes. It also counts volumes to which you gave a passphrase of their own, " +

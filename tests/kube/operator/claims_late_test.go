@@ -23,7 +23,7 @@ func TestClaimsAreLate(t *testing.T) {
 		{"a pool waits for the third claim", testLateClaim},
 		{"concurrent evictions stop one failure domain", testConcurrentEvictions},
 		{"an unbound claim blocks nothing", testUnboundClaim},
-		{"a set is renamed and back, with the keys of its encrypted OSDs", testRenamedSet},
+		{"a set is renamed and back with the keys of its encrypted OSDs", testRenamedSet},
 		{"a larger size is undone", testUndoneExpansion},
 		{"a reapplied cluster becomes Ready once", testReadyOnce},
 	})

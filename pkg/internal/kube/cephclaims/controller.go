@@ -167,17 +167,13 @@ func (p *pass) membersOf(set v1alpha1.DeviceSet) []*OSD {
 }
 
 func (p *pass) checkSet(ctx context.Context, set v1alpha1.DeviceSet) error {
-	data, db := set.Templates()
+	data, _ := set.Templates()
 	members := p.membersOf(set)
-	var dataClaims, dbClaims []*corev1.PersistentVolumeClaim
+	var claims []*corev1.PersistentVolumeClaim
 	for _, o := range filter(members, (*OSD).canGrow) {
-		dataClaims = append(dataClaims, o.Data)
-		if db != nil && o.DB != nil && o.dbSize() < sizeOf(*db) { // a smaller DB is for new OSDs
-			dbClaims = append(dbClaims, o.DB)
-		}
+		claims = append(claims, o.Data)
 	}
-	size, dbSize := sizesOf(set)
-	if err := cmp.Or(p.checkSize(ctx, size, dataClaims...), p.checkGrowth(ctx, dbSize, dbClaims)); err != nil {
+	if err := p.checkSize(ctx, sizeOf(data), claims...); err != nil {
 		return err
 	}
 	if len(members) >= set.Count {

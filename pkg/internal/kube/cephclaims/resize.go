@@ -3,12 +3,14 @@ package cephclaims
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
@@ -31,7 +33,11 @@ func sizesOf(set v1alpha1.DeviceSet) (data, db storage.Bytes) {
 // proposeResize proposes to expand the OSDs that are smaller than their set's templates, and starts their journals after the approval.
 func (p *pass) proposeResize(ctx context.Context, set v1alpha1.DeviceSet) error {
 	size, dbSize := sizesOf(set)
-	hasSmallDB := func(o *OSD) bool { return o.DB != nil && o.dbSize() < dbSize }
+	smallDBs, err := p.findSmallDBs(ctx, set, dbSize)
+	if err != nil {
+		return err
+	}
+	hasSmallDB := func(o *OSD) bool { return slices.Contains(smallDBs, o) }
 	small := filter(p.membersOf(set), func(o *OSD) bool {
 		return o.canGrow() && (o.size() < size || hasSmallDB(o)) && o.resize().Phase == phaseNone
 	})
@@ -72,6 +78,23 @@ func (p *pass) proposeResize(ctx context.Context, set v1alpha1.DeviceSet) error 
 	return nil
 }
 
+// findSmallDBs returns a set's OSDs whose DB can and must grow to a size. It warns about those whose StorageClass forbids that.
+func (p *pass) findSmallDBs(ctx context.Context, set v1alpha1.DeviceSet, size storage.Bytes) (small []*OSD, err error) {
+	var fixed []*OSD
+	for _, o := range filter(p.membersOf(set), func(o *OSD) bool { return o.canGrow() && o.DB != nil && o.dbSize() < size }) {
+		switch err := p.checkGrowth(ctx, size, o.DB); {
+		case err == nil:
+			small = append(small, o)
+		case errors.Is(err, fault.Invalid), errors.Is(err, fault.Precondition):
+			fixed = append(fixed, o)
+		default:
+			return nil, err
+		}
+	}
+	p.warnAbout(claimNames(fixed), "the StorageClass of their DBs lacks allowVolumeExpansion, so the larger size applies only to new OSDs")
+	return small, nil
+}
+
 // weightChange returns the change that raises an OSD's weight to a size, if there is one. An OSD without weight gets no data.
 func (p *pass) weightChange(o *OSD, size storage.Bytes) []*coordinatorv1.OSDChange {
 	const tolerance = 2.0 / 65536 // two units of a CRUSH weight
@@ -107,7 +130,7 @@ func (p *pass) endResizes(ctx context.Context) (failed error) {
 		})
 		if !exists || failedElsewhere {
 			p.Log.Info("ending the expansion of an OSD", "claim", o.Claim())
-			failed = cmp.Or(failed, p.endPlan(ctx, o, o.resizeAnnotations(r.ended())))
+			failed = cmp.Or(failed, p.endPlan(ctx, o, o.resizeAnnotations(o.revokedResize())))
 		}
 	}
 	return failed
@@ -115,7 +138,7 @@ func (p *pass) endResizes(ctx context.Context) (failed error) {
 
 func (p *pass) failResize(ctx context.Context, o *OSD, why string) error {
 	last := o.resize()
-	r := last.ended()
+	r := o.revokedResize()
 	r.Size, r.DBSize, r.Failure = last.Size, last.DBSize, why
 	p.task("the expansion of %s has failed: %s", o, why)
 	return p.endPlan(ctx, o, o.resizeAnnotations(r))

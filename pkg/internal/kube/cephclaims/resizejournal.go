@@ -58,6 +58,15 @@ func (o *OSD) resize() (r resize) {
 // ended returns the part of a journal that outlives its expansion.
 func (r resize) ended() resize { return resize{ExpandTo: r.ExpandTo, ExpandDBTo: r.ExpandDBTo} }
 
+// revokedResize returns the journal after an expansion that ends early. A pod that was stopped for it must not expand the store later.
+func (o *OSD) revokedResize() resize {
+	r := o.resize()
+	if r.Stops > 0 {
+		r.ExpandTo = o.size()
+	}
+	return r.ended()
+}
+
 // size returns the part of its volume that the OSD uses.
 func (o *OSD) size() storage.Bytes {
 	size, _ := strconv.ParseInt(o.annotation(annotationSize), 10, 64)

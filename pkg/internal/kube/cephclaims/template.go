@@ -168,11 +168,11 @@ func (w Owner) checkSize(ctx context.Context, size storage.Bytes, claims ...*cor
 		least := requestOf(granted(smallest))
 		return fault.New(fault.Invalid, "the claim %s has %s, and a volume cannot shrink: set at least that size", smallest.Name, least.Storage())
 	}
-	return w.checkGrowth(ctx, size, claims)
+	return w.checkGrowth(ctx, size, claims...)
 }
 
 // checkGrowth returns fault.Invalid if a claim would have to grow, and its StorageClass forbids that.
-func (w Owner) checkGrowth(ctx context.Context, size storage.Bytes, claims []*corev1.PersistentVolumeClaim) error {
+func (w Owner) checkGrowth(ctx context.Context, size storage.Bytes, claims ...*corev1.PersistentVolumeClaim) error {
 	for _, claim := range claims {
 		if size <= max(Capacity(claim), requested(claim)) {
 			continue

@@ -56,7 +56,7 @@ func (p *pass) endPlan(ctx context.Context, o *OSD, changes map[string]string) e
 
 // withdrawRemovals keeps as many of a set's leaving OSDs as its count needs. Those that still have their data come first.
 func (p *pass) withdrawRemovals(ctx context.Context, set v1alpha1.DeviceSet) error {
-	members := filter(p.membersOf(set), func(o *OSD) bool { return o.entry != nil && !o.isLost() && !o.isGone() })
+	members := filter(p.membersOf(set), func(o *OSD) bool { return o.entry != nil && (!o.isLost() || o.isLeaving()) && !o.isGone() })
 	leaving := filter(members, (*OSD).isLeaving)
 	missing := set.Count - (len(members) - len(leaving))
 	rank := func(o *OSD) int { return slices.Index([]bool{o.isChosen(), p.weightOf(o) == 0, true}, true) }

@@ -86,6 +86,7 @@ func TestRestoringTheCountKeepsTheOSDWhereverTheRemovalIs(t *testing.T) {
 		b.expect(small, 0, 1)
 		claim := b.list()[1].Claim()
 		b.Sets[0].Count = 1
+		must(t, annotate(t.Context(), b.kube, b.list()[1].Data, map[string]string{annotationRemove: "yes"}))
 		b.approve()
 		for b.writesLeft = writes; b.writesLeft > 0; {
 			b.step()
@@ -94,6 +95,8 @@ func TestRestoringTheCountKeepsTheOSDWhereverTheRemovalIs(t *testing.T) {
 			return
 		}
 		b.Sets[0].Count = 2
+		b.settle()
+		must(t, annotate(t.Context(), b.kube, b.list()[1].Data, map[string]string{annotationRemove: ""}))
 		if b.expect(small, 0, 1); b.list()[1].Claim() != claim || b.find(1).In != 1 {
 			t.Fatalf("after %d changes: %s replaces %s, or is out", writes, b.list()[1], claim)
 		}

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -31,7 +32,7 @@ type Budget struct {
 	api     client.Client
 	objects pods.Cluster
 
-	stored *policyv1.PodDisruptionBudget
+	stored  *policyv1.PodDisruptionBudget
 	perNode []*policyv1.PodDisruptionBudget // earlier versions had one budget for each node
 	drains  map[string]pods.Disruption
 	pods    []corev1.Pod
@@ -167,6 +168,18 @@ func (b *Budget) Close(ctx context.Context, forced []string) (hasClosed bool, er
 		hosts, hasClosed = append(hosts, h), hasClosed || b.drains[node].Open && !h.Open
 	}
 	return hasClosed, b.Write(ctx, hosts, false)
+}
+
+// WithdrawSpare forbids the one eviction of a healthy cluster, for a caller that cannot check the health. Running drains continue.
+func WithdrawSpare(ctx context.Context, api client.Client, objects pods.Cluster) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	b, err := Read(ctx, api, objects)
+	if err != nil {
+		return err
+	}
+	_, err = b.Close(ctx, slices.DeleteFunc(slices.Collect(maps.Keys(b.drains)), func(node string) bool { return !b.drains[node].Open }))
+	return err
 }
 
 // HasDaemons reports whether a node runs an OSD or a monitor.

@@ -69,7 +69,10 @@ func TestOneEvictionIsAllowedOnlyWhileNoNodeIsOpen(t *testing.T) {
 	b := newBed(t)
 	b.must(b.read().Write(t.Context(), hosts(""), true))
 	b.expect("2 of [osd.0 osd.1 osd.2]")
+	b.must(WithdrawSpare(t.Context(), b.api, b.objects))
+	b.expect("3 of [osd.0 osd.1 osd.2]")
 	b.must(b.read().Write(t.Context(), hosts("b"), true))
+	b.must(WithdrawSpare(t.Context(), b.api, b.objects))
 	b.expect("2 of [osd.0 osd.2]")
 	hasClosed, err := b.read().Close(t.Context(), nil)
 	if b.must(err); !hasClosed {

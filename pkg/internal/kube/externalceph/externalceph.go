@@ -32,6 +32,8 @@ type Access struct {
 	FSID     string
 	Monitors []string
 	Users    map[string]daemon.Entity
+	// Existed is true if the nodes' user was there before, so that some Kubernetes cluster probably has its key.
+	Existed  bool
 	Warnings []string
 }
 
@@ -58,7 +60,12 @@ func (s Setup) Run(ctx context.Context) (a Access, err error) {
 	for _, user := range []daemon.Entity{
 		{Name: daemon.Provisioner, Caps: daemon.ProvisionerCaps(s.Volumes)}, {Name: daemon.Node, Caps: daemon.NodeCaps(s.Volumes)},
 	} {
-		if a.Users[user.Name], err = s.ensureUser(ctx, user); err != nil {
+		existing, err := cephadmin.AuthGet(ctx, s.Ceph, user.Name)
+		a.Existed = err == nil
+		if a.Existed || errors.Is(err, fault.NotFound) {
+			a.Users[user.Name], err = s.ensureUser(ctx, user, existing, !a.Existed)
+		}
+		if err != nil {
 			return a, fmt.Errorf("user %s: %w", user.Name, err)
 		}
 	}
@@ -127,12 +134,7 @@ func (s Setup) ensureStorage(ctx context.Context, osdMap cephadmin.OSDMap) error
 	})
 }
 
-func (s Setup) ensureUser(ctx context.Context, user daemon.Entity) (daemon.Entity, error) {
-	existing, err := cephadmin.AuthGet(ctx, s.Ceph, user.Name)
-	isNew := errors.Is(err, fault.NotFound)
-	if err != nil && !isNew {
-		return user, err
-	}
+func (s Setup) ensureUser(ctx context.Context, user daemon.Entity, existing cephadmin.User, isNew bool) (daemon.Entity, error) {
 	user.Key, user.Caps = existing.Key, withGrants(existing.Caps, user.Caps)
 	if !isNew && maps.Equal(existing.Caps, user.Caps) {
 		return user, nil
@@ -141,7 +143,7 @@ func (s Setup) ensureUser(ctx context.Context, user daemon.Entity) (daemon.Entit
 	if isNew {
 		what = "create the user " + user.Name
 	}
-	err = s.step(what, func() (err error) {
+	err := s.step(what, func() (err error) {
 		if user, err = cluster.EnsureUser(ctx, s.Ceph, user); err != nil || !isNew {
 			return err
 		}

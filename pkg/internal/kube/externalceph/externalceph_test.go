@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 	"github.com/holdfast-storage/holdfast/tests/scratch"
@@ -44,7 +44,7 @@ func TestRealCephIsPreparedStepByStep(t *testing.T) {
 		t.Fatalf("%+v, %v", first, err)
 	}
 	second, err := run(daemon.FirstVolumes(), false)
-	if err != nil || second.Users[daemon.Node].Key.Reveal() != first.Users[daemon.Node].Key.Reveal() {
+	if err != nil || first.Existed || !second.Existed || second.Users[daemon.Node].Key.Reveal() != first.Users[daemon.Node].Key.Reveal() {
 		t.Fatalf("the repetition has failed, or has changed the key: %v", err)
 	}
 	for _, want := range []string{"pool=other", "pool=rbd", "allow rw fsname=cephfs path=/volumes"} {

@@ -32,7 +32,7 @@ func (t Tool) Mon(ctx context.Context, cmd map[string]any, input []byte) ([]byte
 	args = append(args, argumentsOf(cmd)...)
 	result, err := t.Runner.Run(ctx, command.Cmd{Name: "ceph", Args: args})
 	classes := map[syscall.Errno]error{syscall.ENOENT: fault.NotFound, syscall.EINVAL: fault.Invalid, syscall.EACCES: fault.Denied}
-	if class := classes[syscall.Errno(max(command.ExitCode(err), 0))]; class != nil { //nolint:gosec // it is not negative
+	if class := classes[syscall.Errno(max(command.ExitCode(err), 0))]; class != nil {
 		err = fault.As(class, err)
 	}
 	if errors.Is(err, fault.Invalid) && cmd[confirmation] == true { // Ceph 16 creates a pool with a reserved name without that flag
