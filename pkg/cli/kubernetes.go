@@ -17,8 +17,8 @@ import (
 // pluginAnnotation marks the root command of `kubectl holdfast`.
 const pluginAnnotation = "kubectl-plugin"
 
-// NewPlugin builds the command tree of `kubectl holdfast`. It is the same tree that New builds, except that the commands with --namespace
-// work on Kubernetes unless the user names a data directory.
+// NewPlugin builds the command tree of `kubectl holdfast`. It is the same tree that New builds, except that status, support, ui and some
+// others work on Kubernetes unless the user names a data directory.
 func NewPlugin(streams Streams, version string) *cobra.Command {
 	root := New(streams, version)
 	root.Annotations = map[string]string{pluginAnnotation: "true"}
@@ -32,7 +32,8 @@ func NewPlugin(streams Streams, version string) *cobra.Command {
 
 // markLocalCommands marks in the help the commands that cannot reach a cluster on Kubernetes, and reports whether cmd is one.
 func markLocalCommands(cmd *cobra.Command) (isLocal bool) {
-	isLocal = cmd.Flag("namespace") == nil
+	flag := cmd.Flag("namespace") // some local commands have one for the objects that they print
+	isLocal = flag == nil || !strings.HasPrefix(flag.Usage, "operate on the CephCluster")
 	for _, sub := range cmd.Commands() {
 		isLocal = markLocalCommands(sub) && isLocal
 	}

@@ -16,6 +16,7 @@ import (
 // subcommands. Commands named list, show or status are left out.
 var storesNoSetting = []string{
 	"backup delete", "backup files", "backup find", "backup run", "backup target password", "backup test", "bench", "client import",
+	"client external",
 	"completion", "convert", "coordinator backup", "coordinator init", "coordinator transfer", "crush", "disks", "down", "explain", "help",
 	"image check", "image convert", "image export", "image grow", "image info", "image map", "keys export", "layout", "notify test",
 	"osd activate", "osd restore-file", "placement", "plan watch", "pool explain", "pool simulate", "preflight", "rescue", "support",

@@ -142,6 +142,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 	// observation is pending. That is safe because the observation has a time limit, and triggers a reconcile when it finishes.
 	if seen, _ := c.observer.last(request.NamespacedName); !c.observer.pending(request.NamespacedName) {
 		setHealthStatus(status, &cluster, c.healthReport(ctx, &cluster, seen))
+		awaitTestWrite(status, &cluster, seen)
 	}
 	uiFailed := c.reconcileUI(ctx, &cluster, status)
 	problems, unsettled, err := c.findPodProblems(ctx)

@@ -108,6 +108,7 @@ func TestAnOldOSDMapDoesNotMakeAClusterReady(t *testing.T) {
 		seen.Unready, err = findUnreadyOSDs(t.Context(), c.Client, cluster, seen)
 		noError(t, err)
 		setDaemonStatus(status, cluster, 3, seen, nil, "")
+		awaitTestWrite(status, cluster, seen)
 		if status.OSDs != osds || meta.IsStatusConditionTrue(status.Conditions, v1alpha1.Ready) != isReady {
 			t.Errorf("%s OSDs: %+v", status.OSDs, status.Conditions)
 		}
@@ -122,6 +123,8 @@ func TestAnOldOSDMapDoesNotMakeAClusterReady(t *testing.T) {
 		}},
 		Status: appsv1.DeploymentStatus{AvailableReplicas: 1},
 	}))
+	expect("1/1", false)
+	seen.Probe = health.ProbeFailed
 	expect("1/1", false)
 	seen.Probe = health.ProbeWritten
 	expect("1/1", true)

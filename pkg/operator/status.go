@@ -62,10 +62,17 @@ func setDaemonStatus(
 		r = readiness{v1alpha1.ReasonManagerDown, "no manager is active"}
 	case seen.totalOSDs() == 0:
 		r = whyNoOSDs(cluster, status.DisksLeft, approval)
-	case seen.IsProbed() && seen.Probe == health.ProbeMissing && !meta.IsStatusConditionTrue(cluster.Status.Conditions, v1alpha1.Ready):
-		r = readiness{v1alpha1.ReasonWaits, "a test write has not completed yet"}
 	}
 	setReady(&status.Conditions, cluster.Generation, r)
+}
+
+// awaitTestWrite keeps a cluster from becoming Ready before a test write has completed. A test that started while OSDs were down would
+// otherwise take that back a moment later.
+func awaitTestWrite(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephCluster, seen observation) {
+	isReady := func(s *v1alpha1.CephClusterStatus) bool { return meta.IsStatusConditionTrue(s.Conditions, v1alpha1.Ready) }
+	if isReady(status) && !isReady(&cluster.Status) && seen.IsProbed() && seen.Probe != health.ProbeWritten {
+		setReady(&status.Conditions, cluster.Generation, readiness{v1alpha1.ReasonWaits, "a test write has not completed yet"})
+	}
 }
 
 // withUnknownUp turns "3/3" into "?/3". Only the monitors know which OSDs are up.

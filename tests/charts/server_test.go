@@ -23,6 +23,9 @@ import (
 
 const asOperator = "--as=system:serviceaccount:storage:holdfast-operator"
 
+const snapshotClass = "{apiVersion: snapshot.storage.k8s.io/v1, kind: VolumeSnapshotClass, metadata: {name: holdfast-rbd}, " +
+	"deletionPolicy: Delete, driver: %s}"
+
 type server struct{ *apiserver.Server }
 
 // TestOnAnAPIServer runs dependent cases: each continues from the state that the previous one left.
@@ -86,6 +89,12 @@ func testKustomize(t *testing.T, s server) {
 	s.kustomize(t, ".") // the CSI services alone
 	s.kustomize(t, "csi/group-snapshots/classes.yaml", "network-policies.yaml", "monitoring/podmonitor.yaml", "preflight.yaml")
 	s.kubectl(t, "{apiVersion: v1, kind: Node, metadata: {name: n1}}", "create", "--filename=-")
+	s.expect(t, "", fmt.Sprintf(snapshotClass, "rbd.csi.holdfast.io"), asOperator, "create", "--filename=-")
+	deleted := s.kubectl(t, s.kustomize(t, "common.yaml", "operator.yaml"), "delete", "--filename=-", "--selector=!holdfast.io/shared",
+		"--dry-run=client")
+	if strings.Contains(deleted, "objectbucketclaims") || !strings.Contains(deleted, "cephclusters.holdfast.io") {
+		t.Errorf("the manual's command to uninstall deletes:\n%s", deleted)
+	}
 }
 
 // installGatewayAPI creates the CRDs of the oldest release that has version v1 of BackendTLSPolicy.
@@ -125,6 +134,7 @@ func testPolicies(t *testing.T, s server) {
 	s.expect(t, "", "", asOperator, "--namespace=storage", "create", "secret", "generic", "a")
 	s.expect(t, "", "", asOperator, "annotate", "namespace", "storage", "a=b")
 	s.expect(t, "Forbidden", "", asOperator, "annotate", "namespace", "default", "a=b")
+	s.expect(t, "holdfast-backup-objects", fmt.Sprintf(snapshotClass, "rbd.csi.ceph.com"), asOperator, "create", "--filename=-")
 	const pool = "{apiVersion: holdfast.io/v1alpha1, kind: CephBlockPool, metadata: {name: a}, spec: {}}"
 	s.expect(t, "watches only its own namespace", pool, "--namespace=default", "create", "--filename=-")
 	s.expect(t, "", pool, "--namespace=storage", "create", "--filename=-")
