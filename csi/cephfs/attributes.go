@@ -40,7 +40,8 @@ func (b *Backend) swapWork(volume string, work attributeWork) attributeWork {
 		b.attributes = &map[string]attributeWork{}
 	}
 	earlier := (*b.attributes)[volume]
-	if delete(*b.attributes, volume); work.copy != nil {
+	delete(*b.attributes, volume)
+	if work.copy != nil {
 		(*b.attributes)[volume] = work
 	}
 	return earlier

@@ -135,7 +135,8 @@ const readers = 8
 func (s *Server) adoptable(ctx context.Context, site clustermap.Site, h volumeid.Handle) volumeapi.Adoptable {
 	a := volumeapi.Adoptable{Driver: h.Driver, Cluster: site.Entry.ID, ID: h.String()}
 	r, err := s.store(site).Read(ctx, h.NameHash)
-	if a.Adopted = err == nil; errors.Is(err, fault.NotFound) {
+	a.Adopted = err == nil
+	if errors.Is(err, fault.NotFound) {
 		r, err = s.Backend.Adopt(ctx, site, record.KindVolume, h)
 	}
 	if err != nil {

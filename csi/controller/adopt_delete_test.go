@@ -105,7 +105,8 @@ func TestAForeignSnapshotThatIsOpenStays(t *testing.T) {
 	id := b.legacySnapshot(t, b.legacy(t, nil))
 	device := b.fake.Open(t, "rbd", "", "csi-snap-"+oldSnapshot)
 	err := b.dropSnapshot(t, id)
-	if wantClass(t, err, fault.Busy); !strings.Contains(err.Error(), "in use by the client at") {
+	wantClass(t, err, fault.Busy)
+	if !strings.Contains(err.Error(), "in use by the client at") {
 		t.Errorf("got %v", err)
 	}
 	device.Close(t)
@@ -124,7 +125,8 @@ func TestASnapshotThatAForeignVolumeShowsIsNotDeleted(t *testing.T) {
 		tracker := "rt-backingsnapshot-" + id
 		b.fake.SetOmap(t, v.pool, v.namespace, tracker, map[string]string{id: "\x00\x00\x00\x01", "csi-vol-showing": "\x00\x00\x00\x01"})
 		err := b.dropSnapshot(t, deleted)
-		if wantClass(t, err, fault.Precondition); !strings.Contains(err.Error(), "csi-vol-showing") {
+		wantClass(t, err, fault.Precondition)
+		if !strings.Contains(err.Error(), "csi-vol-showing") {
 			t.Errorf("%s: got %v", name, err)
 		}
 		b.failing("Objects.Pairs "+tracker, fault.Unavailable)

@@ -107,13 +107,15 @@ func TestAForeignVolumeIsUsedLikeOneOfOurs(t *testing.T) {
 			VolumeId: v.id, Secrets: secrets, VolumeCapabilities: []*csi.VolumeCapability{mount(writer)},
 			VolumeContext: map[string]string{"imageFormat": "2"},
 		})
-		if b.must(t, err); confirmed.GetConfirmed() == nil {
+		b.must(t, err)
+		if confirmed.GetConfirmed() == nil {
 			t.Errorf("not confirmed: %v", confirmed)
 		}
 		grown, err := b.ControllerExpandVolume(ctx, &csi.ControllerExpandVolumeRequest{
 			VolumeId: v.id, Secrets: secrets, CapacityRange: &csi.CapacityRange{RequiredBytes: int64(2 * storage.GiB)},
 		})
-		if b.must(t, err); grown.GetCapacityBytes() != int64(2*storage.GiB) {
+		b.must(t, err)
+		if grown.GetCapacityBytes() != int64(2*storage.GiB) {
 			t.Errorf("grown to %v", grown)
 		}
 		b.must(t, b.unpublishFrom(t, v.id, "hf1:n1"))
@@ -176,14 +178,16 @@ func TestAForeignVolumeThatCannotBeAdoptedSaysWhy(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		v := b.legacy(t, map[string]string{"csi.volume.encryptKMS": "vault"})
 		err := b.publishTo(t, v.id, "hf1:n1")
-		if wantClass(t, err, fault.Precondition); !strings.Contains(err.Error(), "encrypted by ceph-csi") {
+		wantClass(t, err, fault.Precondition)
+		if !strings.Contains(err.Error(), "encrypted by ceph-csi") {
 			t.Errorf("got %v", err)
 		}
 		wantClass(t, b.remove(t, v.id), fault.Precondition)
 		b.must(t, b.unpublishFrom(t, v.id, "hf1:n1"))
 		unknown := strings.Replace(v.id, "-"+cluster+"-", "-"+"xx"+"-", 1)
 		err = b.remove(t, unknown)
-		if wantClass(t, err, fault.Invalid); !strings.Contains(err.Error(), `"clusterIDs": ["xx"]`) {
+		wantClass(t, err, fault.Invalid)
+		if !strings.Contains(err.Error(), `"clusterIDs": ["xx"]`) {
 			t.Errorf("an unknown cluster: %v", err)
 		}
 		b.edit(t, `[{"clusterID":"`+cluster+`","monitors":["127.0.0.1:1"],"cephCSI":{"clusterIDs":["xx"]}}]`)
@@ -229,7 +233,8 @@ func TestASnapshotOfCephCSIIsRestoredAndDeleted(t *testing.T) {
 		b.must(t, b.dropSnapshot(t, id))
 		b.must(t, b.dropSnapshot(t, id))
 		list, err = b.ListSnapshots(ctx, &csi.ListSnapshotsRequest{SnapshotId: id})
-		if b.must(t, err); len(list.GetEntries()) != 0 {
+		b.must(t, err)
+		if len(list.GetEntries()) != 0 {
 			t.Errorf("listed %v", list)
 		}
 		b.must(t, b.remove(t, b.id("r")))
@@ -325,7 +330,8 @@ func TestAnImageThatCephCSIWillEncryptIsNotAdopted(t *testing.T) {
 	images := b.fake.Connect().Images("rbd", "")
 	b.must(t, images.SetMetadata(t.Context(), oldImage, map[string]string{".rbd.csi.ceph.com/encrypted": "requiresEncryption"}))
 	err := b.publishTo(t, v.id, "hf1:n1")
-	if wantClass(t, err, fault.Precondition); !strings.Contains(err.Error(),
+	wantClass(t, err, fault.Precondition)
+	if !strings.Contains(err.Error(),
 		"encrypted by ceph-csi (.rbd.csi.ceph.com/encrypted is requiresEncryption)") {
 		t.Errorf("got %v", err)
 	}
@@ -366,7 +372,8 @@ func TestAForeignImageThatClonesNeedStaysUntilTheyAreGone(t *testing.T) {
 		t.Fatalf("left %v; the snapshot: %v", left, err)
 	}
 	info, err := images.Info(ctx, "csi-snap-1")
-	if b.must(t, err); !strings.HasPrefix(info.Parent.Image, "hf-gone-") {
+	b.must(t, err)
+	if !strings.HasPrefix(info.Parent.Image, "hf-gone-") {
 		t.Errorf("its parent is %+v", info.Parent)
 	}
 	b.must(t, images.Remove(ctx, "csi-snap-1"))
@@ -407,7 +414,8 @@ func TestTheOtherDriverLeavesTheFenceOfAForeignVolumeAlone(t *testing.T) {
 		}
 		b.must(t, newBench(t, other, b.fake).SweepFences(t.Context()))
 		note, err := fence.Notes(b.fake.Connect()).Read(t.Context(), fence.Name("hf1:a", v.id))
-		if b.must(t, err); note == nil || note.Value.Fenced == nil {
+		b.must(t, err)
+		if note == nil || note.Value.Fenced == nil {
 			t.Errorf("a late staging would not see that the volume was taken: %+v", note)
 		}
 		if got := b.fake.Fenced(); len(got) != 1 {

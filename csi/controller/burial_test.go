@@ -51,7 +51,8 @@ func TestADeletionWaitsUntilItCanTellWhetherTheRenamingWasBegun(t *testing.T) {
 	wantClass(t, b.remove(t, v.GetVolumeId()), fault.Unavailable)
 	b.fake.Hook(nil)
 	trash, err := b.fake.Connect().Images("rbd", "").Trashed(t.Context())
-	if b.must(t, err); len(trash) != 0 {
+	b.must(t, err)
+	if len(trash) != 0 {
 		t.Errorf("in the trash: %v", trash)
 	}
 	b.must(t, b.remove(t, v.GetVolumeId()))

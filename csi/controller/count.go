@@ -167,7 +167,8 @@ func (s *Server) countKind(ctx context.Context, site clustermap.Site, kind strin
 			if r.Encryption != nil {
 				e.kms = r.Encryption.KMS
 			}
-			if add(e, r.State != record.Creating); r.State == record.Ready {
+			add(e, r.State != record.Creating)
+			if r.State == record.Ready {
 				s.tally.put(id, some[i], e)
 			}
 		}

@@ -197,7 +197,8 @@ func sameMembers(group *record.Record, ids []string) error {
 		own = append(own, m.Snapshot)
 	}
 	given := slices.Compact(slices.Sorted(slices.Values(ids)))
-	if slices.Sort(own); len(given) > 0 && !slices.Equal(own, given) {
+	slices.Sort(own)
+	if len(given) > 0 && !slices.Equal(own, given) {
 		return fault.New(fault.Invalid, "group snapshot %q consists of the snapshots %v, but the request lists %v", group.Name, own, given)
 	}
 	return nil

@@ -90,7 +90,8 @@ func (s *Server) refreshLostNotes(ctx context.Context) {
 func (c *census) setNoted(cluster storage.ClusterID, isNoted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.noted = slices.DeleteFunc(c.noted, func(id storage.ClusterID) bool { return id == cluster }); isNoted {
+	c.noted = slices.DeleteFunc(c.noted, func(id storage.ClusterID) bool { return id == cluster })
+	if isNoted {
 		c.noted = append(c.noted, cluster)
 	}
 }

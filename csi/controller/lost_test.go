@@ -51,7 +51,8 @@ func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
 	expect("without the cluster", 2, false)
 	b.failing("", fault.Unavailable)
 	restarted := b.another(t)
-	if _, _ = restarted.Orphans(t.Context()); restarted.Summary().LostKnown {
+	_, _ = restarted.Orphans(t.Context())
+	if restarted.Summary().LostKnown {
 		t.Errorf("after a restart without the cluster: %+v", restarted.Summary())
 	}
 	b.fake.Hook(nil)
@@ -112,15 +113,18 @@ func TestALostSnapshotIsReported(t *testing.T) {
 		t.Fatalf("orphans %+v", found)
 	}
 	err = b.create(t, b.copyRequest("copy", storage.GiB, b.snapshotID("s"), ""))
-	if wantClass(t, err, fault.NotFound); !strings.Contains(err.Error(), `the data of snapshot "s" is missing`) {
+	wantClass(t, err, fault.NotFound)
+	if !strings.Contains(err.Error(), `the data of snapshot "s" is missing`) {
 		t.Errorf("restore: %v", err)
 	}
 	_, err = b.Rollback(t.Context(), volumeapi.RollbackRequest{ID: v.GetVolumeId(), Snapshot: b.snapshotID("s")})
-	if wantClass(t, err, fault.NotFound); !strings.Contains(err.Error(), `the data of snapshot "s" is missing`) {
+	wantClass(t, err, fault.NotFound)
+	if !strings.Contains(err.Error(), `the data of snapshot "s" is missing`) {
 		t.Errorf("rollback: %v", err)
 	}
 	later.Now = time.Now // its record has now been used recently
-	if later.orphans(t); later.Summary().Lost != 1 {
+	later.orphans(t)
+	if later.Summary().Lost != 1 {
 		t.Errorf("got %+v", later.Summary())
 	}
 }
@@ -237,23 +241,28 @@ func TestTheMetricOfLostVolumesIsAbsentWhileUnknown(t *testing.T) {
 	b.LostCounts = counts
 	b.lose(t, b.make(t, "v"))
 	b.failing("", fault.Unavailable)
-	if _, _ = b.Orphans(t.Context()); len(counts) > 0 {
+	_, _ = b.Orphans(t.Context())
+	if len(counts) > 0 {
 		t.Errorf("without the cluster: %v", counts)
 	}
 	b.fake.Hook(nil)
-	if b.orphans(t); counts[storage.RBD] != 1 {
+	b.orphans(t)
+	if counts[storage.RBD] != 1 {
 		t.Errorf("after a search: %v", counts)
 	}
-	if b.Now = b.patient(t).Now; len(b.sweep(t)) > 0 || counts[storage.RBD] != 0 || b.Summary().LostResolved != 1 {
+	b.Now = b.patient(t).Now
+	if len(b.sweep(t)) > 0 || counts[storage.RBD] != 0 || b.Summary().LostResolved != 1 {
 		t.Errorf("after the deletion: %v, %+v", counts, b.Summary())
 	}
 	b.make(t, "intact")
 	for op, failure := range map[string]error{"Images.": fault.Denied, "Objects.": fault.Unavailable} {
-		if b.orphans(t); len(counts) != 1 {
+		b.orphans(t)
+		if len(counts) != 1 {
 			t.Errorf("after a complete search: %v", counts)
 		}
 		b.failing(op, failure)
-		if _, _ = b.Orphans(t.Context()); len(counts) > 0 {
+		_, _ = b.Orphans(t.Context())
+		if len(counts) > 0 {
 			t.Errorf("while %s fails: %v", op, counts)
 		}
 		b.fake.Hook(nil)
@@ -379,7 +388,8 @@ func TestACopyOfALostVolumeNamesTheCause(t *testing.T) {
 		v := b.make(t, "v")
 		b.lose(t, v)
 		err := b.create(t, b.copyRequest("copy", storage.GiB, "", v.GetVolumeId()))
-		if wantClass(t, err, fault.NotFound); !strings.Contains(err.Error(), `the data of volume "v" is missing`) {
+		wantClass(t, err, fault.NotFound)
+		if !strings.Contains(err.Error(), `the data of volume "v" is missing`) {
 			t.Error(err)
 		}
 	})

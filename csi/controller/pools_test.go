@@ -41,7 +41,8 @@ func TestDeletedVolumesAreFreedInAPoolWithoutAnApplication(t *testing.T) {
 	b.must(t, b.remove(t, v.GetVolumeId()))
 	b.Tidy(t.Context())
 	trash, err := fake.Connect().Images("plain", "").Trashed(t.Context())
-	if b.must(t, err); len(trash) != 0 {
+	b.must(t, err)
+	if len(trash) != 0 {
 		t.Errorf("in the trash: %v", trash)
 	}
 	if created := mustList(t, fake.Connect().Objects("empty", "").List); len(created) != 0 {

@@ -200,7 +200,8 @@ func (s *Server) cancelRollback(ctx context.Context, site clustermap.Site, held 
 	if err == nil {
 		err = s.discard(ctx, site, &remains)
 	}
-	if r.Abandoned = remains.Abandoned; err != nil {
+	r.Abandoned = remains.Abandoned
+	if err != nil {
 		s.log(r).Warn("cannot remove the remains of a rollback; the next use of the volume tries again", obs.KeyError, err)
 	}
 }

@@ -38,7 +38,8 @@ func TestNoSnapshotOfAnExportStaysForEver(t *testing.T) {
 		for _, s := range list {
 			got = append(got, s.Name)
 		}
-		if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+		slices.Sort(got)
+		if !slices.Equal(got, slices.Sorted(slices.Values(want))) {
 			t.Errorf("after %s: %q, want %q", after, got, want)
 		}
 	}

@@ -159,7 +159,8 @@ func TestAnotherClientOfTheImageIsNamed(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
 		defer cancel()
 		_, err := r.NodeStageVolume(ctx, r.request(mounted("", rwo)))
-		if r.wants(err, fault.Precondition); err == nil || !strings.Contains(err.Error(), "192.0.2.7:0/123") {
+		r.wants(err, fault.Precondition)
+		if err == nil || !strings.Contains(err.Error(), "192.0.2.7:0/123") {
 			t.Errorf("got %v, want the watcher's address", err)
 		}
 		if len(r.machine.attached) != 0 {
@@ -313,7 +314,8 @@ func TestAForeignVolumeCanLeaveWithoutTheClusterMap(t *testing.T) {
 		t.Errorf("attached: %v", r.machine.attached)
 	}
 	notes, err := fence.Notes(r.ceph.Connect()).List(t.Context(), "")
-	if r.must(err); len(notes) != 0 {
+	r.must(err)
+	if len(notes) != 0 {
 		t.Errorf("noted: %v", notes)
 	}
 }

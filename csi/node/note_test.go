@@ -288,7 +288,8 @@ func TestAnImageIsStagedWhileAControllerWorksOnIt(t *testing.T) {
 			r.ceph.Watch("rbd", "", r.image, ceph.Watcher{Address: "127.0.0.1:0/77", Client: 77})
 			st := &staging{conn: r.ceph.Connect(), note: &fence.Stored[fence.Note]{}, context: volumeid.Context{Pool: "rbd", Image: r.image}}
 			client, err := r.imageClient(t.Context(), st, attach.Device{Mounter: attach.FuseLoop}, false, nil)
-			if r.must(err); client != "127.0.0.1:0/77" {
+			r.must(err)
+			if client != "127.0.0.1:0/77" {
 				t.Errorf("%s: the node's client is taken to be %s, the controller's is %s", op, client, self)
 			}
 			return nil

@@ -188,7 +188,8 @@ func awaitFree(
 	start := time.Now()
 	err = poll.Until(ctx, 500*time.Millisecond, func() (bool, error) {
 		all, users, err := usersOf(ctx, images, image)
-		if watchers = all; err != nil || len(users) == 0 {
+		watchers = all
+		if err != nil || len(users) == 0 {
 			return err == nil, err
 		}
 		grace := timeout

@@ -29,7 +29,8 @@ func (r *Record) CurrentTenure() *Tenure {
 func (r *Record) SetPublished(nodes map[storage.NodeID]Publication, now time.Time) {
 	before := r.CurrentTenure()
 	users := slices.Concat(slices.Collect(maps.Keys(nodes)), slices.Collect(maps.Keys(r.Published)))
-	if r.Published, r.Tenure = nodes, nil; len(nodes) > 1 || len(users) == 0 {
+	r.Published, r.Tenure = nodes, nil
+	if len(nodes) > 1 || len(users) == 0 {
 		return
 	}
 	r.Tenure = &Tenure{Node: users[0], Since: now, Latest: now}

@@ -27,7 +27,8 @@ func (l *locator) replace(start func() (stop func(), err error)) (err error) {
 	if l.stop != nil {
 		l.stop()
 	}
-	if l.stop = nil; start != nil {
+	l.stop = nil
+	if start != nil {
 		l.stop, err = start()
 	}
 	return err

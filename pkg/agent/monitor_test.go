@@ -153,7 +153,8 @@ func TestADiskIsJudgedBySeveralLooksAlsoOfEarlierAgents(t *testing.T) {
 	disks = append(disks, storage.Disk{ID: "D3", Name: "sdc"}) // a new disk is queried at once
 	for _, want := range [][]string{{"sdc"}, nil} {
 		requests = nil
-		if m.Ask(t.Context()); !slices.Equal(requests, want) {
+		m.Ask(t.Context())
+		if !slices.Equal(requests, want) {
 			t.Errorf("asked %v, want %v", requests, want)
 		}
 	}

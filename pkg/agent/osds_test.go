@@ -125,7 +125,8 @@ func TestAnOSDOnAStackRunsThroughAllStepsButItsOwn(t *testing.T) {
 			for before := range i {
 				err = errors.Join(err, j.Append(executor.Record{Event: executor.StepVerified, Step: before}))
 			}
-			if err = errors.Join(err, j.Append(executor.Record{Event: executor.StepBegun, Step: i})); stopped {
+			err = errors.Join(err, j.Append(executor.Record{Event: executor.StepBegun, Step: i}))
+			if stopped {
 				err = errors.Join(err, j.Append(executor.Record{Event: executor.Stopped, Step: i}))
 			}
 			if err := errors.Join(err, j.Close()); err != nil {

@@ -102,7 +102,8 @@ func SetMonitors(ctx context.Context, runner command.Runner, c daemon.Config) (c
 		if stored[i], err = extractMonitorMap(ctx, runner, c, m.Ref); err != nil {
 			return false, err
 		}
-		if epoch = max(epoch, stored[i].epoch); !maps.Equal(stored[i].addresses, wanted) {
+		epoch = max(epoch, stored[i].epoch)
+		if !maps.Equal(stored[i].addresses, wanted) {
 			epoch = max(epoch, stored[i].epoch+1)
 		}
 	}

@@ -70,7 +70,8 @@ func backupRestore() *cobra.Command {
 }
 
 func (o *restoreOptions) complete(cmd *cobra.Command, volume string) (err error) {
-	switch o.Name = volume; {
+	o.Name = volume
+	switch {
 	case o.all == (volume != ""):
 		return fault.New(fault.Invalid, "name one volume, or use --all")
 	case o.all && o.As+o.Path+o.ID+o.size != "":

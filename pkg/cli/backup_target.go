@@ -93,7 +93,8 @@ func backupTargetAdd() *cobra.Command {
 }
 
 func (o *targetOptions) complete(cmd *cobra.Command, name, location string) (err error) {
-	if o.Name, o.Location = name, location; !strings.Contains(location, ":") && location != "" {
+	o.Name, o.Location = name, location
+	if !strings.Contains(location, ":") && location != "" {
 		if o.Location, err = pathid.Abs(location); err != nil {
 			return err
 		}

@@ -261,7 +261,8 @@ func describeBuckets(buckets []objectstore.Bucket) string {
 	var total storage.Bytes
 	var names []string
 	for i, b := range buckets {
-		if total += b.Bytes; i < named {
+		total += b.Bytes
+		if i < named {
 			names = append(names, fmt.Sprintf("%s: %s", b.Name, b.Bytes))
 		}
 	}

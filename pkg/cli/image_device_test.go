@@ -92,7 +92,8 @@ func TestADiskThatSharesItsSerialNumberIsFoundByItsBay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if file.Close(); file.Name() != m.Root+"/dev/sdb" {
+	file.Close()
+	if file.Name() != m.Root+"/dev/sdb" {
 		t.Errorf("%s is opened", file.Name())
 	}
 }

@@ -96,7 +96,8 @@ func (o *rbdExport) run(cmd *cobra.Command, from, to string) (err error) {
 		return err
 	}
 	report := exportReport{Image: name.String(), Target: to, Format: string(o.Target.Format), Subformat: o.Subformat, DryRun: o.dryRun}
-	if report.Notes = o.source.notes(); o.source.byVolume {
+	report.Notes = o.source.notes()
+	if o.source.byVolume {
 		report.Volume = o.source.volume.Name
 	}
 	result := vdisk.WasMade(name.String(), o.Target)
@@ -166,7 +167,8 @@ func (o *rbdExport) export(cmd *cobra.Command, client *volumeapi.Client, name vo
 		return err
 	}
 	defer func() { _ = partial.Close() }()
-	if report.recordEarlierRun(partial.Made(o.Target)); report.Before {
+	report.recordEarlierRun(partial.Made(o.Target))
+	if report.Before {
 		report.Size = partial.Size()
 	} else if report.From = partial.Mark().UpTo; report.From > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "resuming at %s\n", storage.Bytes(report.From))

@@ -347,7 +347,8 @@ func TestAnExportThatIsKilledGoesOn(t *testing.T) {
 			holds(t, path, disk)
 			b.left(t, image, name)
 			// three steps follow the rename: a folder sync and two removals
-			if t.Logf("%d steps; the file was whole behind %d of them", step-1, found); found < 3 {
+			t.Logf("%d steps; the file was whole behind %d of them", step-1, found)
+			if found < 3 {
 				t.Error("no run was cut off behind the file's name")
 			}
 		})

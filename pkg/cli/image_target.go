@@ -31,7 +31,8 @@ func (c *conversion) setTarget(path string) (err error) {
 		c.Target.Format = cmp.Or(c.Target.Format, vdisk.Raw)
 		return nil
 	}
-	if c.TempDir = cmp.Or(c.TempDir, filepath.Dir(path)); c.format == "" {
+	c.TempDir = cmp.Or(c.TempDir, filepath.Dir(path))
+	if c.format == "" {
 		c.Target.Format, err = formatByName(path)
 	}
 	return err

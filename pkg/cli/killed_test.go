@@ -30,19 +30,8 @@ func runKilled(t *testing.T, cmd *exec.Cmd, step int) (killed bool) {
 	}
 	defer func() { _ = output.Close() }()
 	cmd.Stdout, cmd.Stderr = output, output
-	cmd.SysProcAttr = &syscall.SysProcAttr{Ptrace: true, Setpgid: true}
-	if err := cmd.Start(); err != nil {
-		t.Skip("this process cannot trace another:", err)
-	}
-	tracee := cmd.Process.Pid
+	tracee := startTraced(t, cmd)
 	var status unix.WaitStatus
-	if _, err := unix.Wait4(tracee, &status, 0, nil); err != nil {
-		t.Fatal(err)
-	}
-	if err := unix.PtraceSetOptions(tracee, unix.PTRACE_O_TRACESYSGOOD|unix.PTRACE_O_TRACECLONE|unix.PTRACE_O_EXITKILL); err != nil {
-		t.Fatal(err)
-	}
-	_ = unix.PtraceSyscall(tracee, 0)
 	for {
 		thread, err := unix.Wait4(-tracee, &status, unix.WALL, nil)
 		switch {
@@ -64,7 +53,8 @@ func runKilled(t *testing.T, cmd *exec.Cmd, step int) (killed bool) {
 		signal := int(status.StopSignal())
 		switch {
 		case signal == int(unix.SIGTRAP)|0x80: // system call entry or exit
-			if signal = 0; fileSteps[enters(thread)] {
+			signal = 0
+			if fileSteps[enters(thread)] {
 				step--
 			}
 		case signal == int(unix.SIGTRAP) || signal == int(unix.SIGSTOP): // a new thread
@@ -79,6 +69,24 @@ func runKilled(t *testing.T, cmd *exec.Cmd, step int) (killed bool) {
 		}
 		_ = unix.PtraceSyscall(thread, signal) // the thread may have exited
 	}
+}
+
+func startTraced(t *testing.T, cmd *exec.Cmd) (pid int) {
+	t.Helper()
+	cmd.SysProcAttr = &syscall.SysProcAttr{Ptrace: true, Setpgid: true}
+	if err := cmd.Start(); err != nil {
+		t.Skip("this process cannot trace another:", err)
+	}
+	tracee := cmd.Process.Pid
+	var status unix.WaitStatus
+	if _, err := unix.Wait4(tracee, &status, 0, nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := unix.PtraceSetOptions(tracee, unix.PTRACE_O_TRACESYSGOOD|unix.PTRACE_O_TRACECLONE|unix.PTRACE_O_EXITKILL); err != nil {
+		t.Fatal(err)
+	}
+	_ = unix.PtraceSyscall(tracee, 0)
+	return tracee
 }
 
 // enters returns the system call that a thread is entering, or an invalid number if the thread is returning from one.

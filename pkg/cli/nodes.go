@@ -147,7 +147,8 @@ func nodesDrain() *cobra.Command {
 	remove := cmd.Flags().Bool("remove", false,
 		"remove the host and its OSDs from the CRUSH map at the end; stop and purge the OSDs afterwards")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if f.drainHosts, f.rmHosts = args, nil; *remove {
+		f.drainHosts, f.rmHosts = args, nil
+		if *remove {
 			f.drainHosts, f.rmHosts = nil, args
 		}
 		return f.run(cmd)

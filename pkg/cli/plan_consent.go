@@ -106,7 +106,8 @@ func confirmIfChanged(cmd *cobra.Command, preview, stored plan.Plan) error {
 	if slices.Equal(outline(preview), outline(stored)) {
 		return nil
 	}
-	if fmt.Fprint(cmd.OutOrStdout(), "\nThe plan has changed:\n", stored.Text()); agreesToPreview(cmd) {
+	fmt.Fprint(cmd.OutOrStdout(), "\nThe plan has changed:\n", stored.Text())
+	if agreesToPreview(cmd) {
 		return nil
 	}
 	return fault.New(fault.Precondition, "the changed plan was not approved: `%s plan cancel %s` withdraws it",

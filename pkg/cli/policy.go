@@ -176,7 +176,8 @@ func runPolicyApply(cmd *cobra.Command, args []string) error {
 			}
 			change := policyChange{name, "create"}
 			if was, ok := now[name]; ok {
-				if change.Does = "change"; bytes.Equal(was.GetSpec(), m.GetSpec()) && slices.Equal(was.GetApproves(), m.GetApproves()) {
+				change.Does = "change"
+				if bytes.Equal(was.GetSpec(), m.GetSpec()) && slices.Equal(was.GetApproves(), m.GetApproves()) {
 					change.Does = "keep"
 				}
 			}

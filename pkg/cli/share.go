@@ -79,7 +79,8 @@ func shareRemove() *cobra.Command {
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeFirst(completeShares),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			what := "share " + args[0]
-			if request.Name = args[0]; smb != nfs {
+			request.Name = args[0]
+			if smb != nfs {
 				request.Protocol = map[bool]share.Protocol{true: share.SMB, false: share.NFS}[smb]
 				what += " over " + string(request.Protocol)
 			}

@@ -97,7 +97,8 @@ func addShare(cmd *cobra.Command, request shareapi.AddRequest) error {
 	request.IgnorePorts = wouldDisable
 	progress := time.AfterFunc(3*time.Second, func() { fmt.Fprintln(cmd.ErrOrStderr(), "waiting for the servers") })
 	o, err := callSupervisor(cmd, shareapi.Add, request)
-	if progress.Stop(); err != nil {
+	progress.Stop()
+	if err != nil {
 		return err
 	}
 	printWarningLines(cmd, o.Warnings)
@@ -106,7 +107,8 @@ func addShare(cmd *cobra.Command, request shareapi.AddRequest) error {
 			fmt.Fprintf(cmd.ErrOrStderr(), "- the earlier settings of share %s over %s: %s\n", old.Name, old.Protocol, old.Access())
 		}
 	}
-	if o.Shares, o.Earlier = o.Of(request.Name, ""), nil; request.DryRun {
+	o.Shares, o.Earlier = o.Of(request.Name, ""), nil
+	if request.DryRun {
 		for _, e := range o.Shares {
 			fmt.Fprintf(cmd.ErrOrStderr(), "+ share %s over %s: %s (dry run: nothing was changed)\n", e.Name, e.Protocol, e.Access())
 		}

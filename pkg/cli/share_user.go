@@ -86,7 +86,8 @@ func shareUserList() *cobra.Command {
 			}
 			t := &Table{Header: []string{"NAME", "UID", "WRITE", "READ"}}
 			for _, u := range users {
-				if t.Rows = append(t.Rows, []string{u.Name, strconv.Itoa(u.UID), joinOrDash(u.Write), joinOrDash(u.Read)}); !u.HasPassword {
+				t.Rows = append(t.Rows, []string{u.Name, strconv.Itoa(u.UID), joinOrDash(u.Write), joinOrDash(u.Read)})
+				if !u.HasPassword {
 					fmt.Fprintf(cmd.ErrOrStderr(), "! %s has no password: run `%s share user password %s`\n", u.Name, self(cmd), shell.Quote(u.Name))
 				}
 			}

@@ -21,7 +21,8 @@ func TestAHungOrFailingAgentMakesTheStatusAWarning(t *testing.T) {
 	}
 	defer os.RemoveAll(dir)
 	status := &localapi.Status{Health: localapi.HealthOK}
-	if addAgentChecks(t.Context(), dir, status); status.Health != localapi.HealthOK {
+	addAgentChecks(t.Context(), dir, status)
+	if status.Health != localapi.HealthOK {
 		t.Errorf("without an agent the status is %+v", status)
 	}
 	os.Mkdir(filepath.Dir(agentapi.Socket(dir)), 0o700)
@@ -32,7 +33,8 @@ func TestAHungOrFailingAgentMakesTheStatusAWarning(t *testing.T) {
 	defer listener.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if addAgentChecks(ctx, dir, status); status.Health != localapi.HealthWarn || status.Verdict.Next == "" {
+	addAgentChecks(ctx, dir, status)
+	if status.Health != localapi.HealthWarn || status.Verdict.Next == "" {
 		t.Errorf("with a hung agent the status is %+v", status)
 	}
 	failing := httptest.NewUnstartedServer(http.NotFoundHandler())
@@ -41,7 +43,8 @@ func TestAHungOrFailingAgentMakesTheStatusAWarning(t *testing.T) {
 	failing.Start()
 	defer failing.Close()
 	status = &localapi.Status{Health: localapi.HealthOK}
-	if addAgentChecks(t.Context(), dir, status); status.Health != localapi.HealthWarn || status.Verdict.Next == "" {
+	addAgentChecks(t.Context(), dir, status)
+	if status.Health != localapi.HealthWarn || status.Verdict.Next == "" {
 		t.Errorf("with a failing agent the status is %+v", status)
 	}
 }

@@ -167,7 +167,8 @@ func (k kubernetesUI) forward(cmd *cobra.Command, local netip.AddrPort, first fu
 		failures++
 		err := k.client.Forward(cmd.Context(), "deployment/"+overview.DeploymentName(k.cluster), local, overview.PodPort,
 			func(listening netip.AddrPort) (err error) {
-				if local, failures = listening, 0; !announced {
+				local, failures = listening, 0
+				if !announced {
 					err = first(listening)
 					announced = err == nil
 				}

@@ -152,7 +152,8 @@ func readBackupOptions(cmd *cobra.Command, request *backupapi.ProtectRequest) (e
 		}
 		return nil
 	}
-	if request.Before, request.After = changed("before"), changed("after"); flags.Changed("exclude") {
+	request.Before, request.After = changed("before"), changed("after")
+	if flags.Changed("exclude") {
 		patterns, _ := flags.GetStringArray("exclude")
 		request.Exclude = new(append([]string{}, slices.DeleteFunc(patterns, func(p string) bool { return p == "" })...))
 		if err := (backup.Options{Exclude: *request.Exclude}).Check(retention.Rule{}); err != nil { // JSON would change bytes that are not UTF-8
@@ -160,14 +161,16 @@ func readBackupOptions(cmd *cobra.Command, request *backupapi.ProtectRequest) (e
 		}
 	}
 	if text := changed("at"); text != nil {
-		if request.At = new(retention.TimeOfDay); *text != "none" {
+		request.At = new(retention.TimeOfDay)
+		if *text != "none" {
 			if *request.At, err = retention.ParseTimeOfDay(*text); err != nil {
 				return fmt.Errorf("--at: %w", err)
 			}
 		}
 	}
 	if text := changed("bandwidth-limit"); text != nil {
-		if request.BandwidthLimit = new(storage.Bytes); *text != "none" {
+		request.BandwidthLimit = new(storage.Bytes)
+		if *text != "none" {
 			if *request.BandwidthLimit, err = parseRate(*text); err != nil {
 				return fmt.Errorf("--bandwidth-limit: %w", err)
 			}

@@ -20,7 +20,8 @@ func TestTheWatchdogPausesLongerAfterEachStartUntilAUserIntervenes(t *testing.T)
 		for due := false; !due && now.Sub(since) < time.Hour; {
 			due = check(true, false)
 		}
-		if w.recordStart(now); now.Sub(since) != want {
+		w.recordStart(now)
+		if now.Sub(since) != want {
 			t.Fatalf("started after %s, want %s", now.Sub(since), want)
 		}
 	}

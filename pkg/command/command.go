@@ -109,7 +109,8 @@ func runWith(
 	cmd := exec.CommandContext(ctx, c.Name, c.Args...)
 	cmd.Env = append(append(os.Environ(), "LC_ALL=C"), c.Env...)
 	cmd.Dir, cmd.Stdin, cmd.ExtraFiles, cmd.SysProcAttr = c.Dir, c.Stdin, c.Files, attributes
-	if cmd.WaitDelay = max(grace, 2*time.Second); grace > 0 {
+	cmd.WaitDelay = max(grace, 2*time.Second)
+	if grace > 0 {
 		cmd.Cancel = func() error { return interrupt(cmd.Process) }
 	}
 	var stdout, stderr bytes.Buffer

@@ -39,11 +39,13 @@ func TestTheAdviserProposesOnceForEachStateAndApprovesNothing(t *testing.T) {
 		}
 		var phases []fsm.Phase
 		for id, e := range log.state.Plans {
-			if phases = append(phases, e.Phase); e.Phase == fsm.Proposed {
+			phases = append(phases, e.Phase)
+			if e.Phase == fsm.Proposed {
 				waiting = id
 			}
 		}
-		if slices.Sort(phases); !slices.Equal(phases, want) {
+		slices.Sort(phases)
+		if !slices.Equal(phases, want) {
 			t.Fatalf("%s: the plans are %v, want %v", when, phases, want)
 		}
 		return waiting

@@ -125,7 +125,8 @@ func (s *Server) Restore(stream grpc.ClientStreamingServer[coordinatorv1.Chunk, 
 		if err != nil {
 			return fmt.Errorf("receive backup: %w", err)
 		}
-		if data.Write(part.GetData()); data.Len() > maxBackupSize {
+		data.Write(part.GetData())
+		if data.Len() > maxBackupSize {
 			return fault.New(fault.Range, "the backup is larger than %d bytes", maxBackupSize)
 		}
 	}

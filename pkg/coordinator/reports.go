@@ -83,7 +83,8 @@ func (r *reportServer) PutReport(ctx context.Context, in *v1.PutReportRequest) (
 			n = &nodeReport{}
 			r.nodes[name] = n
 		}
-		if n.at = r.server.now(); len(report) > 0 {
+		n.at = r.server.now()
+		if len(report) > 0 {
 			n.report, n.digest = report, in.GetDigest()
 		}
 		switch {

@@ -48,10 +48,12 @@ func TestReportsLiveInTheLeadersMemory(t *testing.T) {
 	if got := list(); len(got) != 1 || got[0].GetNode() != "n1" || got[0].GetSilent() {
 		t.Errorf("reports: %v", got)
 	}
-	if now = now.Add(time.Minute); !list()[0].GetSilent() {
+	now = now.Add(time.Minute)
+	if !list()[0].GetSilent() {
 		t.Error("a node is not silent after a minute")
 	}
-	if m.lead(2); len(list()) != 0 || !put("") {
+	m.lead(2)
+	if len(list()) != 0 || !put("") {
 		t.Error("a report has outlived its term")
 	}
 	for _, report := range [][]byte{[]byte("{"), make([]byte, maxReportBytes+1)} {

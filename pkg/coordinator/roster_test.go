@@ -211,7 +211,8 @@ func TestRaftAndMetricsRefuseARevokedCoordinator(t *testing.T) {
 		response, err := reader.Get("https://" + server.Listener.Addr().String() + "/healthz")
 		requireError(t, err, nil, "")
 		_, _ = io.Copy(io.Discard, response.Body) // keeps the connection
-		if response.Body.Close(); (response.StatusCode == http.StatusOK) != isServed {
+		response.Body.Close()
+		if (response.StatusCode == http.StatusOK) != isServed {
 			t.Errorf("metrics: %s", response.Status)
 		}
 	}

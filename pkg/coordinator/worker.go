@@ -103,7 +103,8 @@ func (w *Worker) checkAndRun(ctx context.Context, term uint64, e fsm.Entry) erro
 		return nil // the check was cancelled
 	}
 	goes := err == nil && !now.stuck && isRunnable(&e)
-	if now.due = time.Now().Add(staleCheckInterval); goes {
+	now.due = time.Now().Add(staleCheckInterval)
+	if goes {
 		now = planCheck{} // running the plan invalidates the result of the check
 	}
 	w.mu.Lock()

@@ -79,7 +79,8 @@ func (m *memory) do(t *testing.T, b fsm.Body) {
 func (m *memory) phase(id plan.ID) (phase fsm.Phase, pause string) {
 	m.View(func(s *fsm.State) {
 		if e, ok := s.Plans[id]; ok {
-			if phase = e.Phase; e.Pause != nil {
+			phase = e.Phase
+			if e.Pause != nil {
 				pause = e.Pause.By
 			}
 		}

@@ -80,7 +80,8 @@ func TestWhatADeltaKeepsIsTheSame(t *testing.T) {
 				if !delta.Keeps(rule, x, trace) {
 					continue
 				}
-				if kept++; !slices.Equal(was, is) {
+				kept++
+				if !slices.Equal(was, is) {
 					t.Fatalf("seed %d, rule %d, x %d: %v becomes %v, and the delta keeps it", seed, rule, x, was, is)
 				}
 			}

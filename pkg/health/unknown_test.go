@@ -53,7 +53,8 @@ func (w world) facts() health.Facts {
 	if w.down {
 		f.PGs[0].State = "active+undersized+degraded"
 	}
-	if f.Portable = w.portable; w.portable && p.OnHost > 1 {
+	f.Portable = w.portable
+	if w.portable && p.OnHost > 1 {
 		f.SharedNodes = w.hosts[:1]
 	}
 	f.Pools = []health.Pool{p}

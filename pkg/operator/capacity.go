@@ -20,7 +20,8 @@ func capacity(
 	var data []ceph.PoolInfo
 	most := 0
 	for _, p := range pools {
-		if used += p.Stored; !placement.OfManager(p.Name) && p.Name != daemon.PoolRecords {
+		used += p.Stored
+		if !placement.OfManager(p.Name) && p.Name != daemon.PoolRecords {
 			data, most = append(data, p), max(most, p.PGs)
 		}
 	}

@@ -139,7 +139,8 @@ func (k keyRenewal) whyMountsMayRemain(ctx context.Context, generation int64) (s
 			names = append(names, a.Spec.NodeName)
 		}
 	}
-	if slices.Sort(names); len(names) > 0 {
+	slices.Sort(names)
+	if len(names) > 0 {
 		return "volumes on " + plural.List(slices.Compact(names), maxAwaitedNames) +
 			" were attached before their renewal: drain these nodes one after another", nil
 	}

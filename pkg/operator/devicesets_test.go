@@ -36,7 +36,8 @@ func TestPoolsDefaultToZonesWithPortableOSDsInThreeZones(t *testing.T) {
 			t.Errorf("%d zones: the failure domain is %q", i+1, got)
 		}
 	}
-	if cluster.Spec.Policy = (&v1alpha1.PolicySpec{FailureDomain: "rack"}); domain() != "rack" {
+	cluster.Spec.Policy = (&v1alpha1.PolicySpec{FailureDomain: "rack"})
+	if domain() != "rack" {
 		t.Error("the user's failure domain was replaced")
 	}
 }

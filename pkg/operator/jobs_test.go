@@ -15,7 +15,8 @@ func TestOnlyAFailedJobIsRetriedAtOnce(t *testing.T) {
 	want := func(n int) {
 		t.Helper()
 		_ = j.do(t.Context(), "key", "1", func(context.Context) error { runs++; return result }, func() {})
-		if j.running.Wait(); runs != n {
+		j.running.Wait()
+		if runs != n {
 			t.Fatalf("%d runs, want %d", runs, n)
 		}
 	}

@@ -424,7 +424,8 @@ func TestAFailureToReadTheKeysIsReportedWithoutSecuritySettings(t *testing.T) {
 	b.cluster.Spec.SecuritySettings, b.ceph.dialErr = nil, errors.New("no route")
 	noError(t, b.rounds(1))
 	_, warnings, err := keyRenewal{b.clusterReconciler, name, b.identity()}.reconcile(t.Context(), b.cluster, &b.cluster.Status, "one", b.seen)
-	if b.jobs.running.Wait(); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "no route") {
+	b.jobs.running.Wait()
+	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "no route") {
 		t.Errorf("got %q, %v", warnings, err)
 	}
 }

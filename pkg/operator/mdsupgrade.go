@@ -54,7 +54,8 @@ func (c *clusterReconciler) planMetadataServers(
 		}
 	}
 	ranks, mayChange := upgrade.Next(now)
-	if step.ranks = ranks; mayChange {
+	step.ranks = ranks
+	if mayChange {
 		step.oldImage = ""
 	}
 	return step, nil

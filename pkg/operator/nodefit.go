@@ -127,7 +127,8 @@ func (c *clusterReconciler) requestsFit(ctx context.Context, w workload) bool {
 	if err != nil {
 		reason = err.Error()
 	}
-	if delete(l.refused, w.GetName()); reason != "" {
+	delete(l.refused, w.GetName())
+	if reason != "" {
 		l.refused = withEntry(l.refused, w.GetName(), refusedRequests{time.Now(), reason})
 	}
 	return reason == ""

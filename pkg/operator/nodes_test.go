@@ -199,7 +199,8 @@ func TestOneAgentTriesAChangeBeforeTheOthers(t *testing.T) {
 		var existing []client.Object
 		for _, n := range nodes {
 			agent := objects.Agent(n.Name, pods.Selection{}, nil)
-			if agent.Status = works; n.Name == "n1" && k.changed {
+			agent.Status = works
+			if n.Name == "n1" && k.changed {
 				agent.Status = k.status
 				fresh.admit(agent)
 			}

@@ -102,7 +102,8 @@ func TestNotificationsSurviveAMissingSecretAndARestart(t *testing.T) {
 			t.Error(m.Next)
 		}
 	}
-	if slices.Sort(got); !slices.Equal(got, []string{"cleared HF-OSD-DOWN", "plan-waits ", "problem HF-OSD-DOWN"}) {
+	slices.Sort(got)
+	if !slices.Equal(got, []string{"cleared HF-OSD-DOWN", "plan-waits ", "problem HF-OSD-DOWN"}) {
 		t.Errorf("messages: %q", got)
 	}
 

@@ -119,7 +119,8 @@ func observe(ctx context.Context, c ceph.Cluster, snapshots *cephcluster.Observe
 	for _, one := range o.OSDMap.OSDs {
 		node := stored[osd.HostsPrefix+strconv.Itoa(one.ID)]
 		if claim, isOnClaim := o.Claims[one.ID]; isOnClaim {
-			if node = claim.Node; one.Up == 1 && !cephcluster.IsClaimHost(o.Copies.Hosts[one.ID]) { // the record may lag behind a move
+			node = claim.Node
+			if one.Up == 1 && !cephcluster.IsClaimHost(o.Copies.Hosts[one.ID]) { // the record may lag behind a move
 				node = cmp.Or(o.Copies.Hosts[one.ID], node)
 			}
 		}

@@ -36,7 +36,8 @@ func (s *luksStore) Mon(_ context.Context, cmd map[string]any, input []byte) ([]
 	case "osd dump":
 		return json.Marshal(map[string]any{"osds": s.osds})
 	case "config-key set":
-		if s.keys[fmt.Sprint(cmd["key"])] = string(input); input == nil {
+		s.keys[fmt.Sprint(cmd["key"])] = string(input)
+		if input == nil {
 			s.keys[fmt.Sprint(cmd["key"])] = fmt.Sprint(cmd["val"])
 		}
 	}
@@ -46,7 +47,8 @@ func (s *luksStore) Mon(_ context.Context, cmd map[string]any, input []byte) ([]
 func newLUKSStore(withKeys bool, uuids ...string) *luksStore {
 	s := &luksStore{keys: map[string]string{}}
 	for _, uuid := range uuids {
-		if s.osds = append(s.osds, cephadmin.OSD{UUID: uuid}); withKeys {
+		s.osds = append(s.osds, cephadmin.OSD{UUID: uuid})
+		if withKeys {
 			s.keys[osd.EncryptionKeyName(uuid)] = "key of " + uuid
 		}
 	}
@@ -90,7 +92,8 @@ func TestLUKSKeysSurviveTheLossOfAllMonitorsButNotTheirOSD(t *testing.T) {
 		t.Errorf("the node got %q, and reports %+v: %v", node.got, report, err)
 	}
 	rebuilt := newLUKSStore(false, "a", "b")
-	if sync(rebuilt, 2); rebuilt.keys[osd.EncryptionKeyName("b")] != "key of b" {
+	sync(rebuilt, 2)
+	if rebuilt.keys[osd.EncryptionKeyName("b")] != "key of b" {
 		t.Errorf("the rebuilt monitors have %v", rebuilt.keys)
 	}
 	rebuilt.osds = rebuilt.osds[:1]

@@ -33,7 +33,8 @@ func TestRooksMonitorServiceIsNotTaken(t *testing.T) {
 	if message := c.waits(t); !strings.Contains(message, "Service ceph-mon-a already exists and belongs to the CephCluster rook") {
 		t.Error(message)
 	}
-	if noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(service), service)); len(service.Spec.Selector) != 1 {
+	noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(service), service))
+	if len(service.Spec.Selector) != 1 {
 		t.Errorf("the Service selects %v", service.Spec.Selector)
 	}
 }

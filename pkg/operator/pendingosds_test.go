@@ -114,7 +114,8 @@ func TestAnOldOSDMapDoesNotMakeAClusterReady(t *testing.T) {
 		}
 	}
 	seen.Probe = health.ProbeMissing
-	if expect("0/1", false); len(unreadyOSDChecks(cluster, seen)) != 1 {
+	expect("0/1", false)
+	if len(unreadyOSDChecks(cluster, seen)) != 1 {
 		t.Error("the health has no warning")
 	}
 	noError(t, c.Create(t.Context(), &appsv1.Deployment{
@@ -145,7 +146,8 @@ func TestAPoolNotesTheZonesThatItIgnores(t *testing.T) {
 		named        string
 		zones, notes int
 	}{{"", 3, 1}, {"", 3, 1}, {"host", 3, 0}, {"", 2, 0}} {
-		if noteUnusedZones(pool, c.named, c.zones); len(pool.Reasons) != c.notes {
+		noteUnusedZones(pool, c.named, c.zones)
+		if len(pool.Reasons) != c.notes {
 			t.Errorf("%+v: %v", c, pool.Reasons)
 		}
 	}

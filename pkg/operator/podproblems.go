@@ -62,7 +62,8 @@ func (c *clusterReconciler) findPodProblems(ctx context.Context) (list []podProb
 	for _, problem := range p.list {
 		affected = append(affected, problem.object)
 	}
-	if slices.Sort(affected); !slices.Equal(affected, p.affected) {
+	slices.Sort(affected)
+	if !slices.Equal(affected, p.affected) {
 		p.affected, p.changedAt = affected, time.Now()
 	}
 	unsettled = len(affected) > 0 && time.Since(p.changedAt) < podSettleTime

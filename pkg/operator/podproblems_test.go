@@ -84,7 +84,8 @@ func TestPodProblemsReplaceEarlierOnesInTheReadyCondition(t *testing.T) {
 		if now := conditions[0]; now.Message != want || now.Status != before.Status || now.Reason == v1alpha1.ReasonWorks {
 			t.Errorf("with problems: %+v", now)
 		}
-		if showPodProblems(&conditions, nil); conditions[0] != before {
+		showPodProblems(&conditions, nil)
+		if conditions[0] != before {
 			t.Errorf("afterwards: %+v, want %+v", conditions[0], before)
 		}
 	}

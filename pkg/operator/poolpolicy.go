@@ -88,7 +88,8 @@ func policyOf(spec *v1alpha1.PoolSpec) (placement.Policy, error) {
 		p.Class = spec.DeviceClass
 	}
 	if r := spec.Replicated; r != nil {
-		if p.Size = r.Size; r.ReplicasPerFailureDomain > 1 {
+		p.Size = r.Size
+		if r.ReplicasPerFailureDomain > 1 {
 			p.Grouping = placement.Grouping{Copies: r.ReplicasPerFailureDomain, SubDomain: cmp.Or(r.SubFailureDomain, "host")}
 		}
 	}

@@ -95,7 +95,8 @@ func TestDeploymentToolsUnderstandACluster(t *testing.T) {
 
 func testDegradedCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
 	version := theCluster(t, c).ResourceVersion
-	if step(working(), toolsDone, ""); theCluster(t, c).ResourceVersion != version {
+	step(working(), toolsDone, "")
+	if theCluster(t, c).ResourceVersion != version {
 		t.Error("the status of an idle cluster was written")
 	}
 	step(working().withCheck("MON_CLOCK_SKEW", health.Warn, "skew"), toolsDone, "")
@@ -253,7 +254,8 @@ func testProgressOf[T cephResource](t *testing.T, reconciler func(*clusterReconc
 		step(1, fault.New(fault.NotFound, "no such store"), toolsWait, "no such store")
 		step(1, nil, toolsDone, "")
 		version := object.GetResourceVersion()
-		if step(1, nil, toolsDone, ""); object.GetResourceVersion() != version {
+		step(1, nil, toolsDone, "")
+		if object.GetResourceVersion() != version {
 			t.Error("an unchanged status was written")
 		}
 		step(1, fault.New(fault.Unavailable, "timeout"), toolsOutage, "timeout")

@@ -292,7 +292,8 @@ func TestAClusterWhoseKeysAreLostGetsNewOnes(t *testing.T) {
 			return nil
 		})
 		for err := r.run(t.Context()); err != nil; err = r.run(t.Context()) {
-			if cuts++; !errors.Is(err, errCut) {
+			cuts++
+			if !errors.Is(err, errCut) {
 				t.Fatal(err)
 			}
 		}

@@ -70,7 +70,8 @@ func allowMonitorRestarts(t *testing.T, c *clusterReconciler, seen observation, 
 	r, err := c.rolloutOf(t.Context(), name, seen, image)
 	noError(t, err)
 	for _, d := range r.All {
-		if r.Pending = []fleet.Daemon{d}; d.Kind == fleet.Mon {
+		r.Pending = []fleet.Daemon{d}
+		if d.Kind == fleet.Mon {
 			consult(t, c, &stoppable{}, func() { c.nextRestart(name, r) })
 		}
 	}

@@ -29,24 +29,7 @@ func TestDaemonsGetANewImageOneByOne(t *testing.T) {
 				noError(t, c.apply(t.Context(), cluster.OSD(id, "n1")))
 			}
 		})
-		var list appsv1.DeploymentList
-		if err := c.List(t.Context(), &list); err != nil {
-			t.Fatal(err)
-		}
-		for i := range list.Items {
-			d := &list.Items[i]
-			if d.Spec.Template.Spec.Containers[0].Image == image {
-				changed++
-			}
-			works := d.Spec.Template.Spec.Containers[0].Image != "typo"
-			if d.Status.AvailableReplicas = 0; works {
-				d.Status.AvailableReplicas = 1
-			}
-			if err := c.Status().Update(t.Context(), d); err != nil {
-				t.Fatal(err)
-			}
-		}
-		return changed
+		return startDeployments(t, c, image)
 	}
 	if n := roll("one"); n != 3 {
 		t.Fatalf("%d new OSDs of 3", n)
@@ -79,6 +62,30 @@ func TestDaemonsGetANewImageOneByOne(t *testing.T) {
 	if n := roll("four"); n != 3 {
 		t.Errorf("%d daemons of an earlier cluster begin anew, want 3", n)
 	}
+}
+
+// startDeployments makes all Deployments available whose image exists, and counts those that have the given one.
+func startDeployments(t *testing.T, c client.Client, image string) (changed int) {
+	t.Helper()
+	var list appsv1.DeploymentList
+	if err := c.List(t.Context(), &list); err != nil {
+		t.Fatal(err)
+	}
+	for i := range list.Items {
+		d := &list.Items[i]
+		if d.Spec.Template.Spec.Containers[0].Image == image {
+			changed++
+		}
+		works := d.Spec.Template.Spec.Containers[0].Image != "typo"
+		d.Status.AvailableReplicas = 0
+		if works {
+			d.Status.AvailableReplicas = 1
+		}
+		if err := c.Status().Update(t.Context(), d); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return changed
 }
 
 // TestManagersBeginAnewAfterARebuildFromOSDs disconnects both managers, so that no other rule would allow their restart.

@@ -100,7 +100,8 @@ func (c *clusterReconciler) reconcileAgents(
 	for _, n := range agents {
 		disks, invalid := agentSelection(cluster, n, classes)
 		err := c.ensureCertificate(ctx, objects, id, certs.Identity{Role: certs.Agent, Name: n.Name}, more)
-		if failed = cmp.Or(failed, invalid, err); invalid == nil && err == nil {
+		failed = cmp.Or(failed, invalid, err)
+		if invalid == nil && err == nil {
 			selections[n.Name], valid = disks, append(valid, n)
 		}
 	}
@@ -148,7 +149,8 @@ func (c *clusterReconciler) agentNodes(
 	needed := slices.Collect(maps.Values(seen.diskNodes()))
 	for i := range have.Items {
 		node := pods.NodeOfPod(&have.Items[i].Spec.Template)
-		if needed = append(needed, node); node != "" && !slices.ContainsFunc(nodes, func(n fleet.Node) bool { return n.Name == node }) {
+		needed = append(needed, node)
+		if node != "" && !slices.ContainsFunc(nodes, func(n fleet.Node) bool { return n.Name == node }) {
 			orphans = append(orphans, &have.Items[i])
 		}
 	}

@@ -43,7 +43,8 @@ func (c *clusterReconciler) locations(ctx context.Context, seen observation) (ce
 	}
 	hasOSD, wanted := map[string]bool{}, cephcluster.Locations{}
 	for id, host := range seen.crushHosts() {
-		if hasOSD[host] = true; len(seen.Claims[id].Topology) > 0 {
+		hasOSD[host] = true
+		if len(seen.Claims[id].Topology) > 0 {
 			wanted[host] = crushlabels.Location(seen.Claims[id].Topology)
 		}
 	}

@@ -176,7 +176,8 @@ func (s *uiSources) mergeReports(names []string, reports []*v1.NodeReport, now t
 		if readable && (!report.GetSilent() || n.SilentSince.IsZero()) {
 			n = heardNode{node, now.Add(-report.GetAge().AsDuration())}
 		}
-		if n.Name, n.Plans = name, nil; n.SilentSince.IsZero() && (!readable || report.GetSilent()) { // an agent may only report on its own node
+		n.Name, n.Plans = name, nil
+		if n.SilentSince.IsZero() && (!readable || report.GetSilent()) { // an agent may only report on its own node
 			n.SilentSince = cmp.Or(n.at, now)
 		}
 		heard[name], list = n, append(list, n.Node)

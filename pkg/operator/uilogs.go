@@ -38,7 +38,8 @@ func (l podLogs) Names(ctx context.Context) (names []string, _ error) {
 			into = &own
 		}
 		for _, c := range slices.Concat(pod.Status.ContainerStatuses, pod.Status.InitContainerStatuses) {
-			if *into = append(*into, pod.Name+"/"+c.Name); c.RestartCount > 0 {
+			*into = append(*into, pod.Name+"/"+c.Name)
+			if c.RestartCount > 0 {
 				*into = append(*into, pod.Name+"/"+c.Name+"/previous")
 			}
 		}

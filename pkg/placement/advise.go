@@ -388,7 +388,8 @@ func (a *Advice) domain(need int) error {
 		}
 		return fault.New(fault.Precondition, "%[1]d %[3]s need %[1]d OSDs, but there are only %[2]d: add disks first", need, n, what)
 	}
-	if a.Domain = level; level != a.Policy.Domain {
+	a.Domain = level
+	if level != a.Policy.Domain {
 		a.addReason("failure domain %s: there are not %d of %s; when there are, `holdfast pool raise` spreads the copies over them",
 			level, need, a.Policy.Domain)
 	} else {

@@ -44,7 +44,8 @@ func (g *group) tune(start *savedPlacement, lowest float64, least int64) {
 	a := tuneTarget{start, lowest, least, slices.ContainsFunc(g.members, (*pool).bundled)}
 	switch {
 	case a.bundled:
-		if g.anneal(bundledTries, a); !g.isNearTarget(a) {
+		g.anneal(bundledTries, a)
+		if !g.isNearTarget(a) {
 			g.approach(a)
 		}
 	case !g.even: // with equally sized shards, the solver has already found the optimum

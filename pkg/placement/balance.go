@@ -86,7 +86,8 @@ func (w *world) balanceGroups(r *Balance, o BalanceOptions) (left int64) {
 	for _, g := range w.groups() {
 		before := g.usableFraction()
 		res := w.balanceGroup(g, o, left)
-		if left -= res.moves; g.hasWeightMismatch() {
+		left -= res.moves
+		if g.hasWeightMismatch() {
 			res.before, res.after = before, g.usableFraction()
 			res.bound = max(res.after, g.usableFractionAt(res.bound))
 		}

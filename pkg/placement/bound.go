@@ -113,7 +113,8 @@ func (g *group) addBlock(b *bound, pools []*pool, number int, leaf []int32) {
 				}
 			}
 			if i, ok := outers[bl.levels[0].parent[o]]; ok {
-				if within = i; l == 1 {
+				within = i
+				if l == 1 {
 					b.outer[i].inner[bucket] = append(b.outer[i].inner[bucket], nth)
 				}
 			}

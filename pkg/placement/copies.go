@@ -47,7 +47,8 @@ type Copies struct {
 func CopiesFor(hosts []int) Copies {
 	osds, full := 0, 0
 	for _, n := range hosts {
-		if osds += n; n > 0 {
+		osds += n
+		if n > 0 {
 			full++
 		}
 	}
@@ -257,7 +258,8 @@ func withRule(m *crush.Map, root crush.ItemID, s Spread, size, tries int) (*crus
 		rule.MaxSize = uint8(max(size, 4))
 	}
 	for n := 1; ; n++ {
-		if rule.Name = name; n > 1 {
+		rule.Name = name
+		if n > 1 {
 			rule.Name = fmt.Sprintf("%s_%d", name, n)
 		}
 		if !slices.ContainsFunc(m.Rules, func(r *crush.Rule) bool { return r != nil && r.Name == rule.Name }) {

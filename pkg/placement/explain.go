@@ -176,7 +176,8 @@ func (w *world) path(b *crush.Bucket) string {
 func (w *world) list(osds []crush.ItemID) string {
 	names := make([]string, len(osds))
 	for i, o := range osds {
-		if names[i] = "nothing"; o != osdmap.None {
+		names[i] = "nothing"
+		if o != osdmap.None {
 			names[i] = w.name(int32(o))
 			if h := w.Crush.Holder(o); h != nil {
 				names[i] += " (" + h.Name + ")"

@@ -39,7 +39,8 @@ func CheapestIsNoDearer(c Cluster, seed uint64) (looked int, costlier []string, 
 							have += x.price[o]
 						}
 					}
-					if looked++; least > have+1e-9 {
+					looked++
+					if least > have+1e-9 {
 						costlier = append(costlier, fmt.Sprintf("%v at %v costs %.3f, the cheapest %.3f", q.id(), g.places(q), have, least))
 					}
 				}

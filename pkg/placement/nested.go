@@ -113,13 +113,15 @@ func (b *bound) leastCut() cut {
 	crosses := func(arc int32) bool { return b.level[b.arcs[arc^1].to] >= 0 && b.level[b.arcs[arc].to] < 0 }
 	for i, o := range b.outer {
 		for _, a := range o.arcs {
-			if nested[a.arc] = true; crosses(a.arc) {
+			nested[a.arc] = true
+			if crosses(a.arc) {
 				c.outer[i] += float64(a.places)
 			}
 		}
 	}
 	for i, arc := range b.sinks {
-		if sinks[arc] = true; crosses(arc) {
+		sinks[arc] = true
+		if crosses(arc) {
 			c.sinks = append(c.sinks, i)
 		}
 	}

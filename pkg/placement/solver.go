@@ -294,7 +294,8 @@ func (s *solver) greedy() {
 
 // widen allows moving shards from OSDs that are not senders, which costs extra moves.
 func (s *solver) widen(wide bool) {
-	if s.wide = wide; wide && len(s.overfullOSDs()) > 0 {
+	s.wide = wide
+	if wide && len(s.overfullOSDs()) > 0 {
 		for _, o := range s.ids {
 			s.own[o] = nil
 		}

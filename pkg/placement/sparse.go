@@ -81,7 +81,8 @@ func (w *world) countBytes() {
 	w.countsShards = w.totalBytes() == 0
 	for i := range w.pgs {
 		p := &w.pgs[i]
-		if p.size = p.bytes; w.countsShards {
+		p.size = p.bytes
+		if w.countsShards {
 			p.size = 1
 		}
 	}

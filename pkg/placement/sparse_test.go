@@ -98,7 +98,8 @@ func TestEmptyPoolsUseNewDisks(t *testing.T) {
 // TestAFullHostDoesNotHideTheOthers adds disks to only one of three hosts. Each of the other two hosts must still hold a copy of every PG.
 func TestAFullHostDoesNotHideTheOthers(t *testing.T) {
 	got := shardsOf(t, last(expanded(t, threeHosts(t, 0), "n0", "n0")), 2)
-	if slices.Sort(got); !slices.Equal(got, []int{10, 11, 11, 32, 32}) {
+	slices.Sort(got)
+	if !slices.Equal(got, []int{10, 11, 11, 32, 32}) {
 		t.Errorf("the OSDs have %v shards", got)
 	}
 }

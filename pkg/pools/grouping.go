@@ -36,7 +36,8 @@ func (l layout) String() string {
 // layoutOf is like spread, but also recognises the rule that this package creates for a grouping.
 func (w world) layoutOf(p *osdmap.Pool) (l layout) {
 	r := w.rule(p)
-	if l.domain, l.class = w.spread(r); r == nil || r.Name != p.Name && !IsPairsRule(r.Name) || len(r.Steps) != 4 {
+	l.domain, l.class = w.spread(r)
+	if r == nil || r.Name != p.Name && !IsPairsRule(r.Name) || len(r.Steps) != 4 {
 		return l
 	}
 	outer, inner := r.Steps[1], r.Steps[2]

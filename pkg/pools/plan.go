@@ -168,7 +168,8 @@ func (w world) step(r *coordinatorv1.PlanPoolRequest, now State, a *placement.Ad
 			return plan.Step{}, want, err
 		}
 	}
-	if want.Rule = now.Rule; p.Erasure() { // the erasure-code profile fixes size and min_size
+	want.Rule = now.Rule
+	if p.Erasure() { // the erasure-code profile fixes size and min_size
 		want.Size, want.MinSize = now.Size, now.MinSize
 	}
 	if other != nil {

@@ -91,7 +91,8 @@ func newFake(t *testing.T, weights ...string) *fakeCeph {
 }
 
 func (f *fakeCeph) Mon(_ context.Context, cmd map[string]any, input []byte) ([]byte, error) {
-	if f.asked++; f.fail != nil {
+	f.asked++
+	if f.fail != nil {
 		if err := f.fail(cmd); err != nil {
 			return nil, err
 		}
@@ -141,7 +142,8 @@ func (f *fakeCeph) set(pool, field, text string) error {
 			continue
 		}
 		was, _ := p[field].(int)
-		if p[field] = value; field == "pg_num" {
+		p[field] = value
+		if field == "pg_num" {
 			p["pg_placement_num"] = value
 		}
 		if field == "size" {
@@ -171,7 +173,8 @@ func (f *fakeCeph) Mgr(_ context.Context, cmd map[string]any, _ []byte) ([]byte,
 		return nil, fault.New(fault.Unsupported, "the fake knows no %q", cmd["prefix"])
 	}
 	state := "active+clean+inconsistent"
-	if f.looks++; f.busy > 0 && f.busy < f.takes && f.mute > 0 {
+	f.looks++
+	if f.busy > 0 && f.busy < f.takes && f.mute > 0 {
 		f.mute--
 		return nil, fault.New(fault.Unavailable, "no manager")
 	}

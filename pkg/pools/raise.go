@@ -79,7 +79,8 @@ func (k *Keeper) planRaise(ctx context.Context, name string, policies func(strin
 	after := w.states()
 	for i := range w.osds.Pools {
 		pool := &w.osds.Pools[i]
-		if p.Excludes = append(p.Excludes, Subject(pool.Name)); raiseAppliesTo(pool, name) {
+		p.Excludes = append(p.Excludes, Subject(pool.Name))
+		if raiseAppliesTo(pool, name) {
 			if after[pool.Name], err = w.addRaise(&p, pool, more[pool.Name], policies); err != nil {
 				return p, nil, err
 			}

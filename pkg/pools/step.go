@@ -288,7 +288,8 @@ func (s *set) awaitPools(ctx context.Context, pools []string, isReady func(pgsta
 			since = time.Now() // progress is unknown
 			return false, err
 		}
-		if still++; now.pgs > 0 {
+		still++
+		if now.pgs > 0 {
 			still = 0
 		}
 		if now.pgs < least.pgs || now.objects < least.objects || now.queued && isRecovering(ctx, s.cluster) {

@@ -198,7 +198,8 @@ func (f *fakeCeph) move(pg string, pairs []osdmap.Pair) {
 		f.moving[osd]++
 		f.crowd = max(f.crowd, f.moving[osd])
 	}
-	if f.upmaps[pg] = pairs; len(pairs) == 0 {
+	f.upmaps[pg] = pairs
+	if len(pairs) == 0 {
 		delete(f.upmaps, pg)
 	}
 	f.busy, f.late = f.slow, 1

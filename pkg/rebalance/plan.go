@@ -174,7 +174,8 @@ func (m *planBuilder) step(i int) error {
 		w.Places = ""
 		r := Reshape{Wave: w, Before: m.places}
 		first, last := split(m.now, m.options.Edits)
-		if r.Edits = first; s.Kind == placement.Finish {
+		r.Edits = first
+		if s.Kind == placement.Finish {
 			r.Edits = last
 		}
 		var err error
@@ -207,7 +208,8 @@ func (m *planBuilder) upmaps(s placement.Step) (list []Upmap) {
 		pg, to := u.PG.String(), plainPairs(u.Pairs)
 		list = append(list, Upmap{PG: pg, From: orEmpty(m.state.Upmaps[pg]), To: to})
 		weight += m.now.PGs[u.PG].Bytes
-		if m.state.Upmaps[pg] = to; len(to) == 0 {
+		m.state.Upmaps[pg] = to
+		if len(to) == 0 {
 			delete(m.state.Upmaps, pg)
 		}
 	}

@@ -134,7 +134,8 @@ func (p *Planner) Guard(ctx context.Context, leads func() bool) {
 		again := pollInterval
 		if cluster, err := p.Cluster(); err == nil {
 			state := balancerState(ctx, cluster, leads())
-			if again = balancerRetryInterval; state == "off" {
+			again = balancerRetryInterval
+			if state == "off" {
 				again = balancerCheckInterval
 			}
 			p.balancer.Store(state)

@@ -104,7 +104,8 @@ func TestMovementIsLetGoWherePlansAreMadeAnew(t *testing.T) {
 			e := executor.Executor{Registry: Steps(f, free), Now: time.Now}
 			err := e.Run(ctx, p, j)
 			cancel()
-			if f.fail = nil; err == nil {
+			f.fail = nil
+			if err == nil {
 				break
 			}
 			f.outOSD(2)
@@ -212,7 +213,8 @@ func TestALeaderThatStoodStillPutsNothingBack(t *testing.T) {
 		p := planned(t, f, adding())
 		n := 0
 		f.fail = func(prefix string) error {
-			if n++; prefix == "osd pg-upmap-items" {
+			n++
+			if prefix == "osd pg-upmap-items" {
 				f.fail = nil
 				f.mu.Unlock()
 				defer f.mu.Lock()
@@ -335,7 +337,8 @@ func TestAPlanIsSuggestedOnlyForPinnedPools(t *testing.T) {
 		if n := f.count("pg dump") - before; n != 2 {
 			t.Errorf("%d searches of an unchanged cluster in 100 minutes", n)
 		}
-		if pin(); len(suggested().Steps) == 0 {
+		pin()
+		if len(suggested().Steps) == 0 {
 			t.Error("the result of the last search hides a change")
 		}
 	})

@@ -316,7 +316,8 @@ func norebalanceError() error {
 // settled counts in full. For data released since then, the progress is estimated from how far the misplaced count has fallen from its
 // peak.
 func (w *wave) reportProgress(now ceph.PGs) bool {
-	if w.settledPolls++; !now.Settled() {
+	w.settledPolls++
+	if !now.Settled() {
 		w.settledPolls, w.down = 0, ""
 	}
 	if w.settledPolls >= stablePolls {

@@ -106,7 +106,8 @@ func TestAMemberRenewsItsCertificatesForTheSameKey(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if keys[store.KeyHash()] = true; len(keys) > 1 || !store.Expires().Equal(now.Add(certs.Life)) {
+			keys[store.KeyHash()] = true
+			if len(keys) > 1 || !store.Expires().Equal(now.Add(certs.Life)) {
 				t.Errorf("at %v, the certificate in %s expires at %v, and the member has had %d keys", now, name, store.Expires(), len(keys))
 			}
 		}

@@ -106,7 +106,8 @@ func (oi *osdInspector) deadDisks(ctx context.Context, osds []osdEntry, works fu
 			}
 		case w.checked[osd.UUID] != osd.UpFrom:
 			label, found := labelOf(ctx, oi.paths.Block(osd.ID))
-			if w.checked[osd.UUID] = osd.UpFrom; found && label != w.labels[osd.UUID] {
+			w.checked[osd.UUID] = osd.UpFrom
+			if found && label != w.labels[osd.UUID] {
 				w.labels[osd.UUID], changed = label, true
 			}
 		}

@@ -71,7 +71,8 @@ func TestWritesFollowTheTestWriteOnAFullSystemDisk(t *testing.T) {
 	if r := f.report(); r.Verdict.Writes != "work" || r.Checks[0].Code != string(codes.HostFull) {
 		t.Errorf("%+v", r)
 	}
-	if f.probe = "read"; !strings.HasPrefix(f.report().Verdict.Writes, "refused") {
+	f.probe = "read"
+	if !strings.HasPrefix(f.report().Verdict.Writes, "refused") {
 		t.Errorf("%+v", f.report())
 	}
 }

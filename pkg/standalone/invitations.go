@@ -60,7 +60,8 @@ func (iv *inviter) invitations(ctx context.Context, request machineapi.Invitatio
 					datadir.Command(iv.dir, "invite", "--list"), datadir.Command(iv.dir, "nodes", "list"))
 			}
 		}
-		if list = describeInvitations(r, chosen); request.Cancel {
+		list = describeInvitations(r, chosen)
+		if request.Cancel {
 			r.Cancel(chosen)
 		}
 		return nil

@@ -99,7 +99,8 @@ func (iv *inviter) checkJoin(ctx context.Context, request joinRequest) (joinOffe
 	}
 	installed, err := daemon.Installed(ctx, iv.tools.Runner)
 	offer := joinOffer{FSID: iv.state.FSID, Ceph: installed, PortBase: iv.self().Ports.MonitorV2, Listening: map[string][]string{}}
-	if offer.OSDs = a.placement; a.returns {
+	offer.OSDs = a.placement
+	if a.returns {
 		offer.Returns = a.request.Machine.Name
 		offer.PortBase = r.Machine(offer.Returns).Ports.MonitorV2 // firewalls have these ports open
 	}

@@ -226,7 +226,8 @@ func (j *joiner) newState(ctx context.Context, o Options, offer joinOffer) (stat
 	state.PortHigh, state.Mons, state.Coordinators = m.Ports.High, nil, nil
 	state.Version, state.FSID, state.Member, state.NodeName = memberStateVersion, offer.FSID, m.Name, m.Name
 	note, err = state.checkStores(ctx, o)
-	if state.OSDs = append(state.OSDs, returning...); offer.Returns != "" {
+	state.OSDs = append(state.OSDs, returning...)
+	if offer.Returns != "" {
 		note = strings.TrimSpace(describeReturn(returning, offer) + "\n" + note)
 	}
 	return state, note, err

@@ -80,7 +80,8 @@ func TestHowManyMachinesMayFail(t *testing.T) {
 			r.Ceph.Monitors = append(r.Ceph.Monitors, cephd.Monitor{ID: daemon.MonRef(i).ID, Node: node})
 		}
 		var all localapi.Machines
-		if summarize(&all, r, c.data, strings.Split(c.quorum, "")); !strings.Contains(all.Summary, c.want) {
+		summarize(&all, r, c.data, strings.Split(c.quorum, ""))
+		if !strings.Contains(all.Summary, c.want) {
 			t.Errorf("%+v: %s", c, all.Summary)
 		}
 	}

@@ -100,7 +100,8 @@ func (l *lifecycle) current() (phase string, startupErr error) {
 func (l *lifecycle) endStartup(err error) *hub {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.startupErr = err; err == nil {
+	l.startupErr = err
+	if err == nil {
 		l.phase = localapi.StateUp
 	}
 	return l.events

@@ -69,7 +69,8 @@ func (s *Supervisor) watchLockedVolumes(ctx context.Context) {
 			return
 		}
 		err := s.findLockedVolumes(ctx)
-		if s.locked.err.Store(&err); err == nil {
+		s.locked.err.Store(&err)
+		if err == nil {
 			pause = lockedCheckInterval
 		} else if ctx.Err() == nil {
 			pause = min(max(2*pause, lockedCheckInterval), lockedCheckTimeout)
@@ -113,7 +114,8 @@ func (s *Supervisor) findLockedVolumes(ctx context.Context) error {
 		w.keys = "" // the next attempt tests all volumes
 		return err
 	}
-	if w.keys = tested; len(list) > 0 {
+	w.keys = tested
+	if len(list) > 0 {
 		return nil
 	}
 	return os.Remove(unverifiedPath(s.dir))

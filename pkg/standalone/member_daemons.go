@@ -58,11 +58,13 @@ func (f *rosterFollower) followRoster(ctx context.Context) {
 			return
 		}
 		err := f.converge(ctx, false)
-		if pause = followRosterInterval; err == nil || ctx.Err() != nil {
+		pause = followRosterInterval
+		if err == nil || ctx.Err() != nil {
 			last = ""
 			continue
 		}
-		if pause = members.PeerInterval; err.Error() != last {
+		pause = members.PeerInterval
+		if err.Error() != last {
 			last = err.Error()
 			f.tools.Log.Warn("could not start or stop the daemons of this machine; will retry", obs.KeyError, err)
 		}

@@ -149,7 +149,8 @@ func (s *Supervisor) stopOnRequest(ctx context.Context, request stopRequest) (re
 		}
 		return response, s.attachments.stopAndRelease(context.WithoutCancel(ctx), s.processes, request.DownRequest)
 	case stageAbort:
-		if s.shares.Resume(); s.state.CSI {
+		s.shares.Resume()
+		if s.state.CSI {
 			err = s.processes.startCSI(ctx)
 		}
 		return response, err

@@ -44,7 +44,8 @@ func (h *historyWatch) watchHistory(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			h.tools.Log.Debug("could not compare the OSDs' history with the cluster's; will retry", obs.KeyError, err)
 		}
-		if pause = historyInterval; (err != nil || len(flagged) > 0) && !h.history().MustFence() { // the flag may be an administrator's
+		pause = historyInterval
+		if (err != nil || len(flagged) > 0) && !h.history().MustFence() { // the flag may be an administrator's
 			pause = historyRetryInterval
 		}
 	}

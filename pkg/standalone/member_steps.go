@@ -171,7 +171,8 @@ func (s *startup) awaitQuorum(ctx context.Context) error {
 			return err
 		}
 		if missing := s.missingForQuorum(ctx); len(missing) > 0 && s.state.Formed {
-			if deadline = time.Now().Add(monTimeout); !told {
+			deadline = time.Now().Add(monTimeout)
+			if !told {
 				s.life.notify(s.whyNoQuorum(ctx, missing))
 				s.life.publish(localapi.Event{State: localapi.EventReady})
 			}
@@ -204,7 +205,8 @@ func (s *startup) announce(ctx context.Context) error {
 		if !m.HasKey(s.member.Cert.KeyHash()) {
 			return errors.Join(s.recordRemoval(), members.RemovedError(s.dir)) // a later join has taken the name
 		}
-		if m.Address = s.state.Address; m.Stage == roster.Joining {
+		m.Address = s.state.Address
+		if m.Stage == roster.Joining {
 			m.Stage = ""
 		}
 		return nil

@@ -90,7 +90,8 @@ func TestAClusterWithTwoNamesReservesItsPortsOnce(t *testing.T) {
 	if other := list.neighborAt(link, 18500); other != "" {
 		t.Errorf("the cluster conflicts with %s", other)
 	}
-	if list.remove(link); len(list.reservations()) > 0 {
+	list.remove(link)
+	if len(list.reservations()) > 0 {
 		t.Errorf("left: %+v", list.reservations())
 	}
 }

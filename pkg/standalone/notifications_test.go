@@ -34,7 +34,8 @@ func TestOnlyAStuckStartIsObserved(t *testing.T) {
 	c := newQuietScene(t)
 	c.s.life.started = time.Now()
 	for _, phase := range []string{localapi.StateStopping, localapi.StateStarting} {
-		if c.s.life.phase = phase; c.s.notifySources(t.Context()) != nil {
+		c.s.life.phase = phase
+		if c.s.notifySources(t.Context()) != nil {
 			t.Errorf("a cluster that is %s is observed", phase)
 		}
 	}

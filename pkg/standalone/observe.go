@@ -107,7 +107,8 @@ func (ob *observer) maintain(ctx context.Context) {
 // repair does the recurring repairs of a single machine until ctx is done. They have their own goroutine, because some wait for OSDs.
 func (ob *observer) repair(ctx context.Context) {
 	for pause := observeInterval; wait.For(ctx, pause); {
-		if pause = observeInterval; ob.runUpkeep(ctx, ob.upkeep.Run) {
+		pause = observeInterval
+		if ob.runUpkeep(ctx, ob.upkeep.Run) {
 			pause = upkeepInterval
 		}
 	}

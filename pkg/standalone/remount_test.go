@@ -50,7 +50,8 @@ func TestAStartupReportsTheVolumesThatAreNotMountedYet(t *testing.T) {
 	unmounted := 0
 	for m := range values {
 		var value dto.Metric
-		if c.must(m.Write(&value)); m.Desc() == volumeMounted && value.GetGauge().GetValue() == 0 {
+		c.must(m.Write(&value))
+		if m.Desc() == volumeMounted && value.GetGauge().GetValue() == 0 {
 			unmounted++
 		}
 	}

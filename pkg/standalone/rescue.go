@@ -84,7 +84,8 @@ func Rescue(ctx context.Context, o RescueOptions, tools Tools, notify func(local
 		return localapi.Rescue{}, err
 	}
 	if datadir.IsListening(ctx, localapi.Socket(o.DataDir)) {
-		if r.old, _ = loadState(o.DataDir); r.restored() {
+		r.old, _ = loadState(o.DataDir)
+		if r.restored() {
 			return r.restoredReport(), nil
 		}
 		return localapi.Rescue{}, fault.New(fault.Busy,

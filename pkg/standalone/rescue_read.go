@@ -45,7 +45,8 @@ func (r *rescuer) read(ctx context.Context) (err error) {
 		return err
 	}
 	for i, o := range open {
-		if o.state = localapi.OSDFound; failed[i] != nil {
+		o.state = localapi.OSDFound
+		if failed[i] != nil {
 			o.state, o.why = localapi.OSDUnreadable, failed[i].Error()
 		}
 	}

@@ -86,10 +86,12 @@ func TestARescueKeepsTheCurrentPassphrasesOfTheExportAndTheDirectory(t *testing.
 func TestARescueNoticesKeysThatOnlyTheExportHas(t *testing.T) {
 	r := &rescuer{RescueOptions: RescueOptions{DataDir: t.TempDir()}, stored: keyFile{Passphrase: []byte("p"), KMS: []byte("{}")}}
 	r.osdMap.OSDs = []cephadmin.OSD{{UUID: "disconnected"}}
-	if r.given = r.stored; r.providesKeys() {
+	r.given = r.stored
+	if r.providesKeys() {
 		t.Error("the same keys count as new")
 	}
-	if r.given.OSDs = map[string]string{"disconnected": "luks"}; !r.providesKeys() {
+	r.given.OSDs = map[string]string{"disconnected": "luks"}
+	if !r.providesKeys() {
 		t.Error("the key of a disconnected OSD is ignored")
 	}
 	r.given.OSDs, r.given.KMS = nil, []byte(`{"vault":{}}`)

@@ -155,7 +155,8 @@ func (c *scene) page() string {
 		start, response := time.Now(), httptest.NewRecorder()
 		c.seen.At = start.Add(-c.age)
 		c.s.observer.last, c.s.observer.tally.attempted = c.seen, start
-		if c.s.probe.Started(start.Add(-time.Minute)); !c.frozen {
+		c.s.probe.Started(start.Add(-time.Minute))
+		if !c.frozen {
 			c.s.probe.Wrote(start)
 		}
 		c.s.handleMetrics(response, httptest.NewRequest(http.MethodGet, "/metrics", nil))

@@ -24,7 +24,8 @@ func TestTheHealthIsNotOKWithoutProof(t *testing.T) {
 		}
 	}
 	first := facts{observed: look(t, 0, `{}`, nil), state: localapi.StateStarting}
-	if first.observed.OSDMap.Pools = nil; first.report().Health == health.OK {
+	first.observed.OSDMap.Pools = nil
+	if first.report().Health == health.OK {
 		t.Error("HEALTH_OK during the first start, before the cluster has pools")
 	}
 }

@@ -92,7 +92,8 @@ func (s *Supervisor) planLiveMove(next *State, to string) error {
 		return fault.New(fault.Busy, "volumes that the kernel has attached cannot follow the cluster to %s. Unmount them with "+
 			"`holdfast volume umount NAME`, repeat this command, and mount them again:\n  %s", to, strings.Join(u.Visible(), "\n  "))
 	}
-	if next.setAddress(to); len(u.Helpers) > 0 {
+	next.setAddress(to)
+	if len(u.Helpers) > 0 {
 		next.Kept = KeptAddress{Address: s.state.Address, Since: time.Now()}
 	}
 	return nil
@@ -171,7 +172,8 @@ func networkAddress(v6 bool) (address, name string, err error) {
 			if floating.IsOneOf(prefix, addresses) {
 				continue
 			}
-			if address, name = prefix.Addr().String(), i.Name; bytes.Contains(routes, []byte("\n"+i.Name+"\t00000000\t")) {
+			address, name = prefix.Addr().String(), i.Name
+			if bytes.Contains(routes, []byte("\n"+i.Name+"\t00000000\t")) {
 				return address, name, nil
 			}
 			found = append(found, address+" ("+name+")")

@@ -61,7 +61,8 @@ func TestOnlyALaterSearchClearsALostVolume(t *testing.T) {
 	} {
 		counts := orphanCounts{all: 2, lost: 2}
 		counts.update(c.summary, c.err, false) // the same summary is read until the next search
-		if counts.update(c.summary, c.err, false); counts.lost != c.lost {
+		counts.update(c.summary, c.err, false)
+		if counts.lost != c.lost {
 			t.Errorf("%s: got %d, want %d", name, counts.lost, c.lost)
 		}
 	}

@@ -104,29 +104,36 @@ func TestADamagedImageIsRefusedByItsField(t *testing.T) {
 		}, "grain table entry at byte"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			folder := t.TempDir()
-			path := filepath.Join(folder, "bad"+filepath.Ext(sources[c.of]))
+			path := filepath.Join(t.TempDir(), "bad"+filepath.Ext(sources[c.of]))
 			data, err := os.ReadFile(sources[c.of])
 			must(t, err)
 			must(t, os.WriteFile(path, data, 0o600))
 			c.spoil(t, path)
-			i, err := vdisk.Open(path, vdisk.Options{Format: targets[c.of].Format})
-			if err == nil {
-				err = vdisk.Convert(t.Context(), i, vdisk.Target{Path: filepath.Join(folder, "out.img"), Format: vdisk.Raw}, nil)
-				damage, _, _ := i.Check(5)
-				if len(damage) == 0 {
-					t.Error("the check finds nothing")
-				}
-				must(t, i.Close())
-			}
-			if err == nil || !strings.Contains(err.Error(), c.say) || !errors.Is(err, fault.Invalid) && !errors.Is(err, fault.Unsupported) {
-				t.Errorf("%v", err)
-			}
-			left, err := os.ReadDir(folder)
-			if must(t, err); len(left) != 1 {
-				t.Errorf("left behind: %v", left)
-			}
+			checkRefusal(t, path, targets[c.of].Format, c.say)
 		})
+	}
+}
+
+// checkRefusal opens and converts a damaged image, which is the only file of its folder.
+func checkRefusal(t *testing.T, path string, format vdisk.Format, say string) {
+	t.Helper()
+	folder := filepath.Dir(path)
+	i, err := vdisk.Open(path, vdisk.Options{Format: format})
+	if err == nil {
+		err = vdisk.Convert(t.Context(), i, vdisk.Target{Path: filepath.Join(folder, "out.img"), Format: vdisk.Raw}, nil)
+		damage, _, _ := i.Check(5)
+		if len(damage) == 0 {
+			t.Error("the check finds nothing")
+		}
+		must(t, i.Close())
+	}
+	if err == nil || !strings.Contains(err.Error(), say) || !errors.Is(err, fault.Invalid) && !errors.Is(err, fault.Unsupported) {
+		t.Errorf("%v", err)
+	}
+	left, err := os.ReadDir(folder)
+	must(t, err)
+	if len(left) != 1 {
+		t.Errorf("left behind: %v", left)
 	}
 }
 
@@ -141,7 +148,8 @@ func TestTwoBlocksInOnePlaceAreFound(t *testing.T) {
 		change(at+4*3, number(t, created, at))(t, created)
 		i := open(t, created)
 		damage, _, err := i.Check(10)
-		if must(t, err); len(damage) == 0 || !strings.Contains(strings.Join(damage, "\n"), "another grain also uses") &&
+		must(t, err)
+		if len(damage) == 0 || !strings.Contains(strings.Join(damage, "\n"), "another grain also uses") &&
 			!strings.Contains(strings.Join(damage, "\n"), "which is already used by another block") {
 			t.Errorf("%s: %q", name, damage)
 		}
@@ -201,29 +209,33 @@ func TestASnapshotIsReadThroughItsParents(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 		i, err := vdisk.Open(other, vdisk.Options{ParentDirs: []string{folder}})
-		if must(t, err); len(i.Parents) != 1 {
+		must(t, err)
+		if len(i.Parents) != 1 {
 			t.Errorf("parents %v", i.Parents)
 		}
 		must(t, i.Close())
 	})
-	t.Run("its own parent", func(t *testing.T) {
-		path := filepath.Join(t.TempDir(), "self.vmdk")
-		data, err := os.ReadFile(filepath.Join(folder, "snap.vmdk"))
-		must(t, err)
-		text := string(data[512 : 512+20*512])
-		text = strings.Replace(text, filepath.Join(folder, "base.vmdk"), "self.vmdk", 1)
-		for _, line := range strings.Split(text, "\n") {
-			if id, ok := strings.CutPrefix(line, "parentCID="); ok {
-				text = strings.Replace(text, "\nCID="+fieldOf(text, "CID="), "\nCID="+id, 1)
-			}
+	t.Run("its own parent", func(t *testing.T) { checkOwnParent(t, folder) })
+}
+
+func checkOwnParent(t *testing.T, folder string) {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "self.vmdk")
+	data, err := os.ReadFile(filepath.Join(folder, "snap.vmdk"))
+	must(t, err)
+	text := string(data[512 : 512+20*512])
+	text = strings.Replace(text, filepath.Join(folder, "base.vmdk"), "self.vmdk", 1)
+	for _, line := range strings.Split(text, "\n") {
+		if id, ok := strings.CutPrefix(line, "parentCID="); ok {
+			text = strings.Replace(text, "\nCID="+fieldOf(text, "CID="), "\nCID="+id, 1)
 		}
-		copy(data[512:512+20*512], make([]byte, 20*512))
-		copy(data[512:], strings.TrimRight(text, "\x00"))
-		must(t, os.WriteFile(path, data, 0o600))
-		if _, err := vdisk.Open(path, vdisk.Options{}); !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "contains a cycle") {
-			t.Errorf("%v", err)
-		}
-	})
+	}
+	copy(data[512:512+20*512], make([]byte, 20*512))
+	copy(data[512:], strings.TrimRight(text, "\x00"))
+	must(t, os.WriteFile(path, data, 0o600))
+	if _, err := vdisk.Open(path, vdisk.Options{}); !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "contains a cycle") {
+		t.Errorf("%v", err)
+	}
 }
 
 func fieldOf(text, key string) string {

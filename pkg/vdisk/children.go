@@ -94,7 +94,8 @@ func peek(path string, file content.Disk) (neighbour, error) {
 		d := vmdk.Peek(file)
 		n.cid = d.CID
 		n.uuid, _ = vdi.ParseUUID(d.Settings["ddb.uuid.image"]) // zero if the descriptor has no UUID
-		if n.parent.hint, n.parent.cid = d.ParentHint, d.ParentCID; !d.HasParent() {
+		n.parent.hint, n.parent.cid = d.ParentHint, d.ParentCID
+		if !d.HasParent() {
 			n.parent.uuid, _ = vdi.ParseUUID(d.Settings["ddb.uuid.parent"])
 		}
 		for _, e := range d.Extents {

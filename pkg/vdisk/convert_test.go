@@ -120,7 +120,8 @@ func TestWhatIsWrittenIsWhatOthersRead(t *testing.T) {
 					t.Error("read back, it is another disk")
 				}
 				damage, counts, err := i.Check(10)
-				if must(t, err); len(damage)+len(counts) > 0 {
+				must(t, err)
+				if len(damage)+len(counts) > 0 {
 					t.Errorf("check: %q %q", damage, counts)
 				}
 				tool(t, "qemu-img", "compare", "-f", "raw", "-F", string(target.Format), source, created)
@@ -158,7 +159,8 @@ func TestWhatOthersWriteIsRead(t *testing.T) {
 					t.Errorf("another disk, of %d bytes", i.Size())
 				}
 				damage, _, err := i.Check(10)
-				if must(t, err); len(damage) > 0 {
+				must(t, err)
+				if len(damage) > 0 {
 					t.Errorf("check: %q", damage)
 				}
 				again := filepath.Join(folder, "again.vdi")

@@ -34,7 +34,8 @@ func TestOtherFormatsAreNoRawDisks(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		i, err := vdisk.Open(path, vdisk.Options{Format: vdisk.Raw})
-		if must(t, err); i.Size() != mib {
+		must(t, err)
+		if i.Size() != mib {
 			t.Errorf("%s: as a raw disk it has %d bytes", name, i.Size())
 		}
 		must(t, i.Close())

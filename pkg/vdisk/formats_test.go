@@ -178,7 +178,8 @@ func TestABackingFileIsOnlyReadFromNamedDirectories(t *testing.T) {
 			t.Errorf("%s: %v", backing, err)
 		}
 		i, err := vdisk.Open(path, vdisk.Options{ParentDirs: []string{outside}})
-		if must(t, err); digest(t, i) != digest(t, open(t, secret)) {
+		must(t, err)
+		if digest(t, i) != digest(t, open(t, secret)) {
 			t.Errorf("%s: another disk", backing)
 		}
 		must(t, errors.Join(i.Close(), os.Remove(path)))

@@ -86,7 +86,8 @@ func TestAGrownImageHoldsTheSameAndZerosBehind(t *testing.T) {
 						t.Errorf("behind the old end is %+v, %v", s, err)
 					}
 					damage, counts, err := i.Check(10)
-					if must(t, err); len(damage)+len(counts) > 0 {
+					must(t, err)
+					if len(damage)+len(counts) > 0 {
 						t.Errorf("check: %q %q", damage, counts)
 					}
 					if name != "raw" {
@@ -183,7 +184,8 @@ func checkCut(t *testing.T, at, kind string, image []byte, want string, old int6
 		t.Fatalf("%s: another disk", at)
 	}
 	damage, _, err := i.Check(5)
-	if must(t, err); len(damage) > 0 {
+	must(t, err)
+	if len(damage) > 0 {
 		t.Fatalf("%s: %q", at, damage)
 	}
 	must(t, os.Remove(path))
@@ -213,7 +215,8 @@ func TestWhatCannotGrowIsRefused(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		after, err := os.ReadFile(c.path)
-		if must(t, err); string(before) != string(after) {
+		must(t, err)
+		if string(before) != string(after) {
 			t.Errorf("%s: the file was changed", name)
 		}
 	}
@@ -246,7 +249,8 @@ func TestADiskInUseByQEMUDoesNotGrow(t *testing.T) {
 		must(t, err)
 		must(t, vdisk.Growable(created, vdisk.Options{}, 1<<30))
 		after, err := os.ReadFile(created)
-		if must(t, err); string(before) != string(after) {
+		must(t, err)
+		if string(before) != string(after) {
 			t.Errorf("%s: a dry run changed it", name)
 		}
 		must(t, vdisk.Grow(created, vdisk.Options{}, 1<<30))

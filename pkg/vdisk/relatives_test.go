@@ -50,7 +50,8 @@ func TestTheRecordedBackingFileWinsOverOneOfTheSameName(t *testing.T) {
 	for _, recorded := range []string{absolute, "../templates/raw.img"} {
 		overlay(t, "vm/top.qcow2", recorded)
 		i, err := vdisk.Open("vm/top.qcow2", vdisk.Options{ParentDirs: []string{"templates"}})
-		if must(t, err); digest(t, i) != digest(t, open(t, template)) || len(i.Warnings()) > 0 {
+		must(t, err)
+		if digest(t, i) != digest(t, open(t, template)) || len(i.Warnings()) > 0 {
 			t.Errorf("%s: the parents are %q: %q", recorded, i.Parents, i.Warnings())
 		}
 		must(t, i.Close())

@@ -132,7 +132,8 @@ func readExceptions(t *testing.T) map[string]bool {
 	for _, line := range strings.Split(string(text), "\n") {
 		isReason := strings.HasPrefix(line, "#")
 		if line != "" && !isReason {
-			if all[line] = true; !hasReason {
+			all[line] = true
+			if !hasReason {
 				t.Errorf("exceptions.txt gives no reason for %s", line)
 			}
 		}

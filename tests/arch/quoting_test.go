@@ -132,7 +132,8 @@ func unquotedValues(file *ast.File) (found []ast.Expr) {
 		case *ast.CallExpr:
 			for i, arg := range node.Args {
 				var format message
-				if format.addSum(arg); strings.Contains(format.text, "%") {
+				format.addSum(arg)
+				if strings.Contains(format.text, "%") {
 					found = append(found, formatted(strings.ReplaceAll(format.text, value, ""), node.Args[i+1:]).unquoted()...)
 					break
 				}

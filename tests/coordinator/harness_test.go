@@ -52,7 +52,8 @@ func startIn(t testing.TB, n *network, size int, data map[string]string, extra .
 	for i := range size {
 		name := fmt.Sprint("c", i+1)
 		c.names = append(c.names, name)
-		if c.address[name] = n.address(i); n == nil {
+		c.address[name] = n.address(i)
+		if n == nil {
 			c.address[name] = port.Free(t)
 		}
 		c.data[name] = filepath.Join(c.dir, name)

@@ -48,7 +48,8 @@ func (s *someone) take(ctx context.Context, n int) (term uint64, step int) {
 		now, err = reached(w)
 	}
 	o := outcome{term: w.GetLease().GetTerm(), saw: sight{step: now.Step, run: now.Phase, done: int64(now.Progress.Done)}}
-	if s.note(act{who: s.name, verb: takes, plan: s.plans[n]}, call, o, err); err != nil {
+	s.note(act{who: s.name, verb: takes, plan: s.plans[n]}, call, o, err)
+	if err != nil {
 		return 0, 0
 	}
 	return o.term, now.Step

@@ -126,7 +126,8 @@ func (s *someone) note(a act, call int64, o outcome, err error) outcome {
 			}
 		}
 	}
-	if op.Output = o; o.unanswered {
+	op.Output = o
+	if o.unanswered {
 		op.Return = math.MaxInt64
 	}
 	s.add(op)

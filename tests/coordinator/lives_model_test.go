@@ -71,17 +71,21 @@ func TestTheModelOfAPlanExplainsNoFault(t *testing.T) {
 		}, porcupine.Illegal},
 		"work on a plan that is paused": {[]porcupine.Operation{said(act{who: "q", verb: pauses}, outcome{}), again}, porcupine.Illegal},
 	} {
-		t.Run(name, func(t *testing.T) {
-			history := slices.Concat(begin, each.then)
-			for i := range history {
-				o := &history[i]
-				if o.Call, o.Return = int64(2*i), int64(2*i+1); o.Output == any(outcome{unanswered: true}) {
-					o.Return = math.MaxInt64
-				}
-			}
-			if got := porcupine.CheckOperationsTimeout(lives, history, 0); got != each.want {
-				t.Errorf("%s, want %s:\n%s", got, each.want, told(lives, history))
-			}
-		})
+		t.Run(name, func(t *testing.T) { checkSequence(t, slices.Concat(begin, each.then), each.want) })
+	}
+}
+
+// checkSequence checks operations that ran one after the other.
+func checkSequence(t *testing.T, history []porcupine.Operation, want porcupine.CheckResult) {
+	t.Helper()
+	for i := range history {
+		o := &history[i]
+		o.Call, o.Return = int64(2*i), int64(2*i+1)
+		if o.Output == any(outcome{unanswered: true}) {
+			o.Return = math.MaxInt64
+		}
+	}
+	if got := porcupine.CheckOperationsTimeout(lives, history, 0); got != want {
+		t.Errorf("%s, want %s:\n%s", got, want, told(lives, history))
 	}
 }

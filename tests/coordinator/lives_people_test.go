@@ -27,7 +27,8 @@ func (s *someone) ask(ctx context.Context, v verb, n int) {
 			}
 			return api.ChangePlan(ctx, &v1.ChangePlanRequest{Id: string(a.plan), Verb: verbs[v], Token: string(a.plan), Key: key}, o...)
 		})
-	if s.note(a, call, outcome{}, err); err == nil {
+	s.note(a, call, outcome{}, err)
+	if err == nil {
 		s.saw(n, call, m)
 	}
 }

@@ -67,7 +67,8 @@ func TestMixedCoordinators(t *testing.T) {
 		return true, err
 	}))
 	values, err := get(ctx, client)
-	if must(err); values["a"] != 2 {
+	must(err)
+	if values["a"] != 2 {
 		t.Errorf("after the upgrade the policies are %v", values)
 	}
 }

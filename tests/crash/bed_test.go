@@ -234,7 +234,8 @@ func (b *bed) whole(ctx context.Context, s *subject) error {
 		if err != nil {
 			return err
 		}
-		if have = info.Quota; info.Path != r.Context["subvolumePath"] || info.State != "complete" {
+		have = info.Quota
+		if info.Path != r.Context["subvolumePath"] || info.State != "complete" {
 			return fmt.Errorf("subvolume of %s: %+v; the record says %s", s.name, info, r.Context["subvolumePath"])
 		}
 	}

@@ -185,7 +185,8 @@ func sample(count int) []int {
 // count runs the RPC to completion and records its number of points.
 func (r *run) count() {
 	a := r.attempt(0, false)
-	if a.setUp(); a.err != nil {
+	a.setUp()
+	if a.err != nil {
 		r.t.Fatal(a.err)
 	}
 	r.under(func(c csi.ControllerClient, _ int, p *page) {
@@ -201,7 +202,8 @@ func (r *run) count() {
 			r.passed = append(r.passed, r.shim.call(p, i+1))
 		}
 	})
-	if a.heal(); a.err != nil {
+	a.heal()
+	if a.err != nil {
 		r.t.Fatal(a.err)
 	}
 }

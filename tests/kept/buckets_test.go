@@ -80,7 +80,8 @@ func (c *cluster) killSupervisor() {
 	status, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(monitor), "status"))
 	_, rest, _ := strings.Cut(string(status), "PPid:")
 	pid := 0
-	if _, _ = fmt.Sscan(rest, &pid); err != nil || pid <= 1 {
+	_, _ = fmt.Sscan(rest, &pid)
+	if err != nil || pid <= 1 {
 		c.t.Fatalf("find the supervisor: %d, %v", pid, err)
 	}
 	if err := errors.Join(syscall.Kill(pid, syscall.SIGKILL), localapi.AwaitEnd(c.t.Context(), c.dir)); err != nil {

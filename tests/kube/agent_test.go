@@ -90,7 +90,8 @@ func (sp space) agentsDisks(t *testing.T, pod, node string) []string {
 		t.Errorf("%s says that it is %q, and proposes %v", node, status.Node, status.Proposed)
 	}
 	var plans []json.RawMessage
-	if query(&plans, "plan", "--root", "/host", "list"); len(plans) > 0 {
+	query(&plans, "plan", "--root", "/host", "list")
+	if len(plans) > 0 {
 		t.Errorf("%s has plans: %s", node, plans)
 	}
 	var seen disk.Inventory

@@ -61,7 +61,8 @@ func overwriteFiles(dir, seedText string) error {
 		default:
 			_, err = file.Write(data)
 		}
-		if file.Close(); err != nil {
+		file.Close()
+		if err != nil {
 			return err
 		}
 	}

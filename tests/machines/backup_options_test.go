@@ -123,7 +123,8 @@ func TestBackupsOfAnOlderMember(t *testing.T) {
 	m2.backUp("data")
 	m1.backUp("data")
 	for _, m := range l.all() {
-		if m.holdfast("backup", "test", "--full"); len(m.backups()) != 4 {
+		m.holdfast("backup", "test", "--full")
+		if len(m.backups()) != 4 {
 			t.Errorf("%s lists %d of 4 backups", m.name, len(m.backups()))
 		}
 	}

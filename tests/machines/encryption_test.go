@@ -57,7 +57,8 @@ func (m *machine) showsPattern(dir string, watched []*machine) bool {
 	var packets string
 	for _, w := range watched {
 		data, err := os.ReadFile(log + "-" + w.name)
-		if l.must(err); len(data) < 20 {
+		l.must(err)
+		if len(data) < 20 {
 			l.t.Fatalf("the capture on %s has only %d large packets", w.name, len(data))
 		}
 		packets += string(data)

@@ -45,7 +45,8 @@ func (m *machine) bootGuest() *guest {
 	}).Boot(l.t.Context(), "client", []string{"socat", "-t", "3600", "TCP-LISTEN:1000,fork", "EXEC:sh"}, nil)
 	l.must(err)
 	l.t.Cleanup(func() {
-		if g.Stop(); l.t.Failed() {
+		g.Stop()
+		if l.t.Failed() {
 			l.t.Logf("the guest:\n%s%s", g.Output(), g.Console())
 		}
 	})

@@ -28,7 +28,8 @@ func TestTheTutorial(t *testing.T) {
 			args[i] = m.disk("4GiB")
 		}
 		stdout, stderr, err := m.runInput(output, args...)
-		if output = stdout; err != nil {
+		output = stdout
+		if err != nil {
 			t.Fatalf("%s: %v\n%s%s", c[0], err, stdout, stderr)
 		}
 		t.Logf("%s\n%s%s", c[0], stderr, stdout)

@@ -231,7 +231,8 @@ func (o *owner) tidyUp() {
 	o.visit("backups", "Show backups", "Delete")
 	id := o.textOf("#confirmation")
 	o.submit("", "Delete backup", "The task has started", "confirmation", id)
-	if o.awaitJob(); strings.Contains(o.nas.holdfast("backup", "list"), id) {
+	o.awaitJob()
+	if strings.Contains(o.nas.holdfast("backup", "list"), id) {
 		o.t.Errorf("backup %s still exists", id)
 	}
 	o.Press("Remove")
@@ -255,7 +256,8 @@ func (o *owner) getNotified() {
 	o.visit("settings")
 	o.Toggle("summary", "By webhook")
 	o.submit("#webhook", "Add target", "The target was added", "name", "chat", "address", "http://"+listener.Addr().String()+"/topic")
-	if o.submit("", "Send a test", "accepted the test message"); !received.Load() {
+	o.submit("", "Send a test", "accepted the test message")
+	if !received.Load() {
 		o.t.Error("the webhook was not called")
 	}
 	o.submit("", "Remove", "No one is notified")
@@ -280,7 +282,8 @@ func (o *owner) maintainMachines() {
 	o.visit("cluster")
 	o.Toggle("[name=stop]", "")
 	o.submit("", "Start maintenance", "The task has started", "node", "m3", "name", "new fan")
-	if o.awaitJob(); o.nas.status().Machines.Find("m3").State != localapi.MachineMaintenance {
+	o.awaitJob()
+	if o.nas.status().Machines.Find("m3").State != localapi.MachineMaintenance {
 		o.t.Error("m3 is not in maintenance")
 	}
 	o.visit("cluster", "End maintenance")

@@ -92,7 +92,8 @@ func (c *choices) lateKillTime() time.Duration { return c.killTimeIn(100 * time.
 
 // killTimeIn draws at most 320 units, and prefers short times.
 func (c *choices) killTimeIn(unit time.Duration) time.Duration {
-	if c.step.Kill = c.given.Kill; c.random != nil && c.random.IntN(4) == 0 {
+	c.step.Kill = c.given.Kill
+	if c.random != nil && c.random.IntN(4) == 0 {
 		c.step.Kill = time.Duration(1+c.random.IntN(40<<c.random.IntN(4))) * unit
 	}
 	return c.step.Kill

@@ -53,7 +53,8 @@ func (r *randomRun) startFault(c *choices, unusable *machine, begin, end func())
 			r.sleep(duration)
 			r.note("  # %s ends", c.step.Operation)
 			end()
-			if f.until = r.now(); delaysHeartbeats(c.step) {
+			f.until = r.now()
+			if delaysHeartbeats(c.step) {
 				r.slowHeartbeatsUntil = f.until + heartbeatMemory
 			}
 			if c.step.Operation == "kill" || c.step.Operation == "fill-system-disk" {

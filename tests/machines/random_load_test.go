@@ -76,14 +76,16 @@ func (s loadSpec) write(pattern string, number, slot int) error {
 	e, data := s.Event, record(s.Event.Writer, number)
 	e.Kind, e.Value, e.Start = model.Write, fmt.Sprint(e.Writer, " ", number), monotonic()-s.Started
 	file, offset, unique := blocksFile, slot*recordSize, fmt.Sprint(e.Writer, "-", number)
-	switch e.Key = fmt.Sprint("block-", slot); {
+	e.Key = fmt.Sprint("block-", slot)
+	switch {
 	case s.IsRaw:
 		file, offset = "", slot*rawStride
 	case pattern == patternWrite:
 		e.Key = "file-" + unique
 		file, offset = e.Key, 0
 	case pattern == patternRename:
-		if e.Key = "file-" + unique; number%2 == 0 {
+		e.Key = "file-" + unique
+		if number%2 == 0 {
 			e.Key = fmt.Sprint("name-", slot*loadNames/loadBlocks)
 		}
 		file, offset = "new-"+unique, 0
@@ -161,7 +163,8 @@ func printContent(point string, isRaw bool) error {
 		errs = append(errs, unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED)) // the cache can hide a loss, and ceph-fuse's can be old
 		for key, offset := range offsets {
 			value, err := readValue(file, int64(offset))
-			if errs = append(errs, err); value != "" {
+			errs = append(errs, err)
+			if value != "" {
 				content[key] = value
 			}
 		}

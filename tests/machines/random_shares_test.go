@@ -9,7 +9,8 @@ func shareStep(r *randomRun, c *choices) func() {
 	return func() {
 		for _, verb := range []string{"add", "password"} { // an interrupted addition leaves a user without a password
 			user := holdfastOn(m, "share", "user", verb, "ann")
-			if user.input = sharePassword; verb == "add" {
+			user.input = sharePassword
+			if verb == "add" {
 				user = user.killedAfter(kill).unless(r.lists(m, "ann", true, "share", "user"))
 			}
 			r.do(user)

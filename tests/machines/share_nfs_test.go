@@ -24,7 +24,8 @@ func TestSharesWithKernelClients(t *testing.T) {
 	checkNFSFiles(nas, g)
 	checkNFSAccess(nas, g)
 	checkBothProtocols(nas, g)
-	if l.continues("changes of other exports", w, 0); nas.must("pgrep", "ganesha") != server {
+	l.continues("changes of other exports", w, 0)
+	if nas.must("pgrep", "ganesha") != server {
 		t.Error("the server was restarted")
 	}
 	nas.must("pkill", "-KILL", "ganesha")

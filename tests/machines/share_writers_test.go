@@ -239,7 +239,8 @@ func checkNFSCommits(nas *machine, _ *guest) {
 		}
 		confirmed, _ := strconv.Atoi(found[1])
 		stored := strings.Count(nas.must("cat", file), "x")
-		if nas.lab.t.Logf("%s: %d bytes are confirmed, and %d stored", name, confirmed, stored); stored < confirmed {
+		nas.lab.t.Logf("%s: %d bytes are confirmed, and %d stored", name, confirmed, stored)
+		if stored < confirmed {
 			nas.lab.t.Errorf("%s: confirmed writes are lost", name)
 		}
 	}

@@ -162,7 +162,8 @@ func Commands(text string) (commands [][]string) {
 			endWord()
 		case strings.ContainsRune("\n;|&()<>", r):
 			endWord()
-			if comment = false; len(words) > 0 {
+			comment = false
+			if len(words) > 0 {
 				commands, words = append(commands, words), nil
 			}
 		default:

@@ -17,7 +17,8 @@ func report(w io.Writer, parts []part, outcomes []outcome, took, aim time.Durati
 	passed, failed := 0, 0
 	for _, o := range outcomes {
 		verdict := ""
-		if passed++; o.err != nil {
+		passed++
+		if o.err != nil {
 			passed, failed = passed-1, failed+1
 			verdict = "   FAILED: " + o.err.Error()
 		}

@@ -139,7 +139,8 @@ func (c client) requireUnwritable(volume string) {
 func (c *cluster) requireVolumes(want ...string) {
 	c.t.Helper()
 	got := strings.Fields(c.must("volume", "list", "-o", "name"))
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		c.t.Errorf("%s lists the volumes %v, want %v", c.dir, got, want)
 	}
 }

@@ -46,7 +46,8 @@ func serveAndInvalidate(t *testing.T, point string) {
 	}
 	for range 2 { // as in ceph-fuse, the first thread is not the one that hangs
 		go func() {
-			if runtime.LockOSThread(); unix.Gettid() != os.Getpid() {
+			runtime.LockOSThread()
+			if unix.Gettid() != os.Getpid() {
 				send(2, 0, 0, 1, 0, 0, 0, 0, 0) // FUSE_NOTIFY_INVAL_INODE
 			}
 			select {}

@@ -53,7 +53,8 @@ func TestAHelperIsKnownByMoreThanItsPid(t *testing.T) {
 		"another program has the same number": func(p *process) { p.Name = "ceph-fuse" },
 	} {
 		other := p
-		if change(&other); other.alive() {
+		change(&other)
+		if other.alive() {
 			t.Errorf("%s, and it is still taken for alive", name)
 		}
 	}

@@ -118,7 +118,8 @@ func (m module) licenses() (names []string, _ error) {
 	for path, text := range m.texts {
 		if licenseFile.MatchString(filepath.Base(path)) {
 			found := identify(text)
-			if names = append(names, found...); len(found) == 0 {
+			names = append(names, found...)
+			if len(found) == 0 {
 				return nil, fmt.Errorf("the license in %s is unknown: read it, and add it to deploy/internal/licenses if it is acceptable", path)
 			}
 		}

@@ -21,7 +21,8 @@ type progressGate struct {
 func (p *progressGate) report(done, total uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.total = total; p.to != nil {
+	p.total = total
+	if p.to != nil {
 		p.to(done, total)
 	}
 }

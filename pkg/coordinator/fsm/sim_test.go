@@ -304,7 +304,8 @@ func (sim *simulation) hear(m simMessage) {
 // run simulates one seed: first with faults, then without. In the second phase some plan must complete.
 func (sim *simulation) run() string {
 	for range 2500 {
-		if sim.turn(true); sim.wrong != "" {
+		sim.turn(true)
+		if sim.wrong != "" {
 			return sim.wrong
 		}
 	}
@@ -312,7 +313,8 @@ func (sim *simulation) run() string {
 		if _, known := sim.s.Subjects["stack 미디어"]; !known && len(sim.network) == 0 {
 			sim.send(-1, &fsm.SetSubject{Subject: "stack 미디어", State: []byte(`{"disks":["A"]}`)})
 		}
-		if sim.turn(false); sim.wrong != "" {
+		sim.turn(false)
+		if sim.wrong != "" {
 			return sim.wrong
 		}
 		for _, id := range slices.Sorted(maps.Keys(sim.s.Plans)) {
@@ -356,7 +358,8 @@ func TestASimulationFindsStaleTerms(t *testing.T) {
 	for seed := range uint64(400) {
 		sim := newSimulation(t, seed)
 		sim.forget = true
-		if sim.run(); sim.wrong != "" {
+		sim.run()
+		if sim.wrong != "" {
 			t.Logf("seed %d: %s", seed, sim.wrong)
 			return
 		}

@@ -14,7 +14,8 @@ func TestOnlyHoldfastsLUKSLabelNamesAnOSD(t *testing.T) {
 		copy(header[24:], label)
 		copy(header[208:], SubsystemOfOSD+id)
 		var c storage.Content
-		if luks(&c, header); c.OSD == nil || c.OSD.UUID != want || c.OSD.FSID != id {
+		luks(&c, header)
+		if c.OSD == nil || c.OSD.UUID != want || c.OSD.FSID != id {
 			t.Errorf("%s: %+v", label, c.OSD)
 		}
 	}

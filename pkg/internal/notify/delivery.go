@@ -33,7 +33,8 @@ func (n *Notifier) deliver(ctx context.Context, t Target) {
 	for started := time.Now(); ctx.Err() == nil && time.Since(started) < sendTimeout; {
 		var m Message
 		var due bool
-		if n.update(t.Name, func(r *record) { m, due = r.due(time.Now()) }); !due {
+		n.update(t.Name, func(r *record) { m, due = r.due(time.Now()) })
+		if !due {
 			return
 		}
 		err := n.send(sending, t, m)
@@ -58,7 +59,8 @@ func (n *Notifier) deliver(ctx context.Context, t Target) {
 
 func (n *Notifier) runRequestedTest(ctx context.Context, t Target) {
 	var requested bool
-	if n.update(t.Name, func(r *record) { requested = t.TestRequest != "" && t.TestRequest != r.Test.Request }); !requested {
+	n.update(t.Name, func(r *record) { requested = t.TestRequest != "" && t.TestRequest != r.Test.Request })
+	if !requested {
 		return
 	}
 	result := Test{Request: t.TestRequest}

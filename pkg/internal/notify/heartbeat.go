@@ -27,7 +27,8 @@ func (h *heartbeat) untilBeat(interval time.Duration) time.Duration {
 // beat requests the URL of a Heartbeat target if that is due.
 func (n *Notifier) beat(ctx context.Context, t Target) {
 	var due bool
-	if n.update(t.Name, func(r *record) { due = r.untilBeat(t.delay()) <= 0 }); !due {
+	n.update(t.Name, func(r *record) { due = r.untilBeat(t.delay()) <= 0 })
+	if !due {
 		return
 	}
 	now := time.Now()
@@ -39,7 +40,8 @@ func (n *Notifier) beat(ctx context.Context, t Target) {
 		n.Log.Warn("cannot send a heartbeat; will retry", obs.KeyName, t.Name, obs.KeyError, err)
 	}
 	n.update(t.Name, func(r *record) {
-		if r.lastBeat, r.missed = now, r.missed+1; err == nil {
+		r.lastBeat, r.missed = now, r.missed+1
+		if err == nil {
 			r.missed = 0
 		}
 		if err != nil || r.Error != "" || now.Sub(r.Delivered).Abs() >= beatRecordInterval {

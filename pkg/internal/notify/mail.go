@@ -105,7 +105,8 @@ func transfer(session *smtp.Client, letter *mail.Msg, onlyTo []string) error {
 	for _, to := range recipients {
 		err := session.Rcpt(to)
 		if response, isResponse := errors.AsType[*textproto.Error](err); isResponse {
-			if refused = append(refused, fmt.Sprintf("%s (%v)", to, err)); response.Code/100 == 4 {
+			refused = append(refused, fmt.Sprintf("%s (%v)", to, err))
+			if response.Code/100 == 4 {
 				deferred = append(deferred, to)
 			}
 		} else if err != nil {

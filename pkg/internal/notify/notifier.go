@@ -175,7 +175,8 @@ func (n *Notifier) Reload(ctx context.Context) error {
 		}
 		if old, known := find(n.targets, t.Name); !reflect.DeepEqual(old, targets[i]) { // the user may have fixed the target
 			r.retryNow()
-			if r.heartbeat = (heartbeat{}); old.Err != nil || known && r.Lost {
+			r.heartbeat = (heartbeat{})
+			if old.Err != nil || known && r.Lost {
 				r.Error, r.Lost = "", false
 			}
 		}

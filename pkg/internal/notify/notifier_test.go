@@ -59,7 +59,8 @@ func (w *world) restart() {
 			w.attempts++
 			return errors.New("refused")
 		}
-		if *w.sent[t.Name] = append(*w.sent[t.Name], m); t.Name == "a" && w.partly {
+		*w.sent[t.Name] = append(*w.sent[t.Name], m)
+		if t.Name == "a" && w.partly {
 			return partialDelivery{error: errors.New("one recipient was refused")}
 		}
 		return nil
@@ -79,7 +80,8 @@ func (w *world) Targets(context.Context) (list []Target, _ error) {
 func (w *world) Load(context.Context) ([]byte, error) { return w.state, w.loadErr }
 
 func (w *world) Save(_ context.Context, data []byte) error {
-	if w.saves++; w.saveErr == nil {
+	w.saves++
+	if w.saveErr == nil {
 		w.state = data
 	}
 	return w.saveErr
@@ -100,7 +102,8 @@ func (w *world) got(name string, want ...string) []Message {
 	*w.sent[name] = nil
 	var got []string
 	for _, m := range list {
-		if got = append(got, string(m.Event)+" "+m.Code+m.Plan); m.Next == "" || m.Title == "" {
+		got = append(got, string(m.Event)+" "+m.Code+m.Plan)
+		if m.Next == "" || m.Title == "" {
 			w.t.Errorf("incomplete message: %+v", m)
 		}
 	}
@@ -142,7 +145,8 @@ func TestAProblemCausesOneMessageAndItsEndAnother(t *testing.T) {
 		}
 		saves := w.saves
 		w.run(48*time.Hour, cluster(codes.OSDDown))
-		if w.got("a"); w.saves != saves {
+		w.got("a")
+		if w.saves != saves {
 			t.Errorf("%d writes without a change", w.saves-saves)
 		}
 		w.run(while, cluster())

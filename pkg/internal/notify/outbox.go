@@ -78,7 +78,8 @@ func (o *outbox) record(now time.Time, err error) {
 	m, backoff := o.Queue[0], o.backoff
 	partial, isPartial := errors.AsType[partialDelivery](err)
 	refusal := o.Refusal
-	if o.recordTest(now, err); len(m.OnlyTo) > 0 && o.Refusal == "" && refusal != "" {
+	o.recordTest(now, err)
+	if len(m.OnlyTo) > 0 && o.Refusal == "" && refusal != "" {
 		o.Refusal, o.Error, o.Lost = refusal, cmp.Or(o.Error, refusal), true
 	}
 	if err == nil || isPartial {

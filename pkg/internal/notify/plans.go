@@ -60,7 +60,8 @@ func (r *planRecord) observeEnded(s Source, now time.Time, site Site) (list []Me
 		if !r.Ended[p.ID].Equal(p.Ended) {
 			list = append(list, p.endMessage(site))
 		}
-		if ended[p.ID] = p.Ended; now.Sub(p.Ended) > planMemory && p.Ended.After(until) {
+		ended[p.ID] = p.Ended
+		if now.Sub(p.Ended) > planMemory && p.Ended.After(until) {
 			until = p.Ended
 		}
 	}
@@ -78,7 +79,8 @@ func (r *planRecord) observeWaiting(s Source, now time.Time, elapsed, delay time
 			continue
 		}
 		before, seen := r.waited[p.ID]
-		if waited[p.ID] = 0; seen {
+		waited[p.ID] = 0
+		if seen {
 			waited[p.ID] = before + elapsed
 		}
 		switch {

@@ -79,7 +79,8 @@ func TestADeferredRecipientGetsTheMailLaterAndDelaysNoOther(t *testing.T) {
 	if m, _ := o.due(now.Add(time.Minute)); m.ID != "first" || !slices.Equal(m.OnlyTo, deferral.deferred) {
 		t.Fatalf("%+v", o)
 	}
-	if o.record(now.Add(2*maxDeferral), deferral); len(o.Queue) > 0 || !o.status(Target{}).Failing {
+	o.record(now.Add(2*maxDeferral), deferral)
+	if len(o.Queue) > 0 || !o.status(Target{}).Failing {
 		t.Errorf("%+v", o)
 	}
 }
@@ -95,7 +96,8 @@ func TestARetryForADeferredRecipientDoesNotHideARefusedOne(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 	o.add(Message{Time: now})
-	if o.record(now, nil); o.status(Target{}).Failing {
+	o.record(now, nil)
+	if o.status(Target{}).Failing {
 		t.Errorf("a mail has reached all recipients: %+v", o)
 	}
 }

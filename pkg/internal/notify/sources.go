@@ -138,7 +138,8 @@ func readPlans(ctx context.Context, leader v1.CoordinatorClient, approval func(*
 			}
 			s.Plans = append(s.Plans, one)
 		}
-		if request.PageToken = page.GetNextPageToken(); request.GetPageToken() == "" {
+		request.PageToken = page.GetNextPageToken()
+		if request.GetPageToken() == "" {
 			return s, nil
 		}
 	}
@@ -171,7 +172,8 @@ func readNodes(ctx context.Context, leader v1.CoordinatorClient) (sources []Sour
 				sources = append(sources, silentNode(node.GetName(), last))
 			}
 		}
-		if request.PageToken = page.GetNextPageToken(); request.GetPageToken() == "" {
+		request.PageToken = page.GetNextPageToken()
+		if request.GetPageToken() == "" {
 			return sources
 		}
 	}

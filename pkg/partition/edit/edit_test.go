@@ -132,7 +132,8 @@ func TestAPartitionGrowsToTheEndOfTheDisk(t *testing.T) {
 					}
 				}
 				again, err := grow(t, path, size, c.number)
-				if must(t, err); fmt.Sprint(again) != fmt.Sprint(table) {
+				must(t, err)
+				if fmt.Sprint(again) != fmt.Sprint(table) {
 					t.Errorf("grown again: %+v", again)
 				}
 			})
@@ -209,7 +210,8 @@ func TestADamagedGPT(t *testing.T) {
 				return
 			}
 			after, readErr := os.ReadFile(path)
-			if must(t, readErr); !errors.Is(err, fault.Invalid) || !bytes.Equal(before, after[:len(before)]) {
+			must(t, readErr)
+			if !errors.Is(err, fault.Invalid) || !bytes.Equal(before, after[:len(before)]) {
 				t.Errorf("%v; changed %v", err, !bytes.Equal(before, after[:len(before)]))
 			}
 		})

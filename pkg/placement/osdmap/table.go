@@ -93,7 +93,8 @@ func newTable(m *Map, c *crush.Map, before *Table, traced bool) (*Table, error) 
 	}
 	wait.Wait()
 	for i := range t.parts {
-		if t.Mapped += t.parts[i].mapped; t.parts[i].err != nil {
+		t.Mapped += t.parts[i].mapped
+		if t.parts[i].err != nil {
 			return nil, t.parts[i].err
 		}
 	}

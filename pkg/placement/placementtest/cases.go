@@ -134,7 +134,8 @@ func Twelve(seed uint64) (Case, map[osdmap.PG]int64) {
 	bytes := map[osdmap.PG]int64{}
 	for id := range int64(12) {
 		pool := replicated(32 << random.IntN(6))
-		if pool.ID = id + 1; id == 11 {
+		pool.ID = id + 1
+		if id == 11 {
 			pool = Pool{ID: 12, Type: crush.Erasure, Size: 6, Rule: 1, PGs: 2048, PGPs: 2048}
 		}
 		size := int64(1+random.IntN(40)) << 30

@@ -22,7 +22,8 @@ func Diff(now, was Disk, fn func(p []byte, off int64) error) error {
 		if err != nil {
 			return err
 		}
-		if off += empty; empty > 0 {
+		off += empty
+		if empty > 0 {
 			continue
 		}
 		length := min(diffStep, now.Size()-off)

@@ -60,7 +60,8 @@ func Look(disk content.Disk) (*Layout, error) {
 }
 
 func lookAtPart(disk content.Disk, p edit.Partition) (part Part, err error) {
-	if part.Partition = p; p.Extended {
+	part.Partition = p
+	if p.Extended {
 		return part, nil
 	}
 	if part.Content, part.Label, err = probe(disk, p.Start, p.Size); part.Content == "lvm2" {

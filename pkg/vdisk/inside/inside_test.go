@@ -96,7 +96,8 @@ func TestAnExt4GrowsWithItsPartition(t *testing.T) {
 			work, grown := filepath.Join(t.TempDir(), "part.img"), filepath.Join(t.TempDir(), "grown.img")
 			must(t, vdisk.Convert(t.Context(), content.Section(overlay, part.Start, part.Size), vdisk.Target{Path: work, Format: vdisk.Raw}, nil))
 			growth, err := inside.Tool{Run: command.System{}}.GrowFileSystem(t.Context(), work, part)
-			if must(t, err); !growth.Done || growth.AtBoot != "" {
+			must(t, err)
+			if !growth.Done || growth.AtBoot != "" {
 				t.Errorf("%+v", growth)
 			}
 			must(t,
@@ -106,7 +107,8 @@ func TestAnExt4GrowsWithItsPartition(t *testing.T) {
 			at := filepath.Join(t.TempDir(), "out")
 			run(t, "", "debugfs", "-R", "dump /파일 "+at, where)
 			got, err := os.ReadFile(at)
-			if must(t, err); !bytes.Equal(got, want) {
+			must(t, err)
+			if !bytes.Equal(got, want) {
 				t.Error("the file in it has changed")
 			}
 			if out := run(t, "", "debugfs", "-R", "stats -h", where); !strings.Contains(out, fmt.Sprintf("Block count:              %d",

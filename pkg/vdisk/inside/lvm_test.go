@@ -116,18 +116,25 @@ func TestAVolumeOfLVMGrowsWithItsPartition(t *testing.T) {
 	work := filepath.Join(t.TempDir(), "part.img")
 	must(t, vdisk.Convert(t.Context(), content.Section(overlay, part.Start, part.Size), vdisk.Target{Path: work, Format: vdisk.Raw}, nil))
 	growth, err := inside.Tool{Run: command.System{}}.GrowFileSystem(t.Context(), work, part)
-	if must(t, err); !growth.Done || growth.Kind != "ext4 in lvm2" {
+	must(t, err)
+	if !growth.Done || growth.Kind != "ext4 in lvm2" {
 		t.Fatalf("%+v", growth)
 	}
 	if sum(t, twin) != before {
 		t.Error("the group of the same name was changed")
 	}
 
+	checkGrownGroup(t, work, want)
+}
+
+func checkGrownGroup(t *testing.T, work string, want []byte) {
+	t.Helper()
 	image := open(t, work)
 	group, err := inside.ReadGroup(image)
 	must(t, err)
 	root, err := group.Pick("root")
-	if must(t, err); root.Size != 664*mib || group.Free != 0 {
+	must(t, err)
+	if root.Size != 664*mib || group.Free != 0 {
 		t.Errorf("root has %d MiB, and %d are free", root.Size/mib, group.Free/mib)
 	}
 	fs := filepath.Join(t.TempDir(), "root.img")
@@ -136,7 +143,8 @@ func TestAVolumeOfLVMGrowsWithItsPartition(t *testing.T) {
 	at := filepath.Join(t.TempDir(), "out")
 	run(t, "", "debugfs", "-R", "dump /파일 "+at, fs)
 	got, err := os.ReadFile(at)
-	if must(t, err); !bytes.Equal(got, want) {
+	must(t, err)
+	if !bytes.Equal(got, want) {
 		t.Error("the file in it has changed")
 	}
 	if out := run(t, "", "dumpe2fs", "-h", fs); !strings.Contains(out, fmt.Sprintf("Block count:              %d", root.Size/4096)) &&

@@ -133,7 +133,8 @@ func (d *Disk) Piece(off int64) (content.Span, io.ReaderAt, error) {
 	if err != nil {
 		return span, nil, err
 	}
-	if span.Kind = m.kind; m.packed > 0 {
+	span.Kind = m.kind
+	if m.packed > 0 {
 		begin := off &^ (d.cluster() - 1)
 		return content.Clip(span, begin+d.cluster()), &packedCluster{d, m, begin}, nil
 	}

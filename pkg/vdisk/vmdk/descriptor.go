@@ -175,7 +175,8 @@ func (d *Descriptor) decode(charset string) (err error) {
 	d.stored = map[string]string{}
 	for n, e := range d.Extents {
 		d.Extents[n].File, err = decoder.String(e.File)
-		if d.stored[d.Extents[n].File] = e.File; err != nil {
+		d.stored[d.Extents[n].File] = e.File
+		if err != nil {
 			return fault.New(fault.Invalid, "file name of extent %d is not in the encoding %s: %v", n+1, charset, err)
 		}
 	}

@@ -128,7 +128,8 @@ func (c *cephCluster) keyring() ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if entities[i].Key = key; entities[i].Name == daemon.Admin {
+		entities[i].Key = key
+		if entities[i].Name == daemon.Admin {
 			entities[i].Key = c.as.Key
 		}
 	}

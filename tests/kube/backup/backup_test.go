@@ -267,7 +267,8 @@ func (b bed) scrapeOperators(t *testing.T) (pages string, err error) {
 			return pages, err
 		}
 		page, err := io.ReadAll(response.Body)
-		if response.Body.Close(); err != nil {
+		response.Body.Close()
+		if err != nil {
 			return pages, err
 		}
 		pages += string(page)

@@ -150,7 +150,8 @@ func (n namespace) awaitReason(t *testing.T, object, reason string) (message str
 		if ready == nil || ready.ObservedGeneration != o.Metadata.Generation {
 			return false, "no condition"
 		}
-		if message = ready.Message; ready.Reason == v1alpha1.ReasonRestoreFailed && reason != ready.Reason {
+		message = ready.Message
+		if ready.Reason == v1alpha1.ReasonRestoreFailed && reason != ready.Reason {
 			t.Fatalf("%s failed: %s", object, message)
 		}
 		return ready.Reason == reason, ready.Reason + ": " + message

@@ -16,7 +16,8 @@ func TestTheProcessesThatANodeLeavesAreKilled(t *testing.T) {
 	if err := os.WriteFile(cgroup+"/pod/cgroup.procs", fmt.Appendln(nil, attacher.Process.Pid), 0o644); err != nil {
 		t.Error(err)
 	}
-	if killTree(cgroup); attacher.Wait() == nil {
+	killTree(cgroup)
+	if attacher.Wait() == nil {
 		t.Error("the process has survived")
 	}
 }

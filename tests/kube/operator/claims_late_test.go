@@ -206,7 +206,8 @@ func testRenamedSet(t *testing.T, b bed) {
 	var export struct{ Items []json.RawMessage }
 	content, err := os.ReadFile(file)
 	must(t, err)
-	if must(t, json.Unmarshal(content, &export)); len(export.Items) != 5 {
+	must(t, json.Unmarshal(content, &export))
+	if len(export.Items) != 5 {
 		t.Errorf("the export has %d Secrets, want the identity, the OSDs' keys, and one for each claim", len(export.Items))
 	}
 	b.kubectl(t, "apply", "--dry-run=server", "--filename="+file)

@@ -90,7 +90,8 @@ func withSameCRUSHMap(run func(*testing.T, bed)) func(*testing.T, bed) {
 			t.Errorf("the layout has changed from\n%s\nto\n%s", before, now)
 		}
 		for node, restarts := range b.writerRestarts(t) {
-			if b.writesGoOn(t, node); restarts > 0 {
+			b.writesGoOn(t, node)
+			if restarts > 0 {
 				t.Errorf("the writer on %s has failed", node)
 			}
 		}

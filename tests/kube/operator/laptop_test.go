@@ -31,7 +31,8 @@ func (b bed) bootLaptop(t *testing.T) laptop {
 	}).Boot(t.Context(), "laptop", []string{"socat", "-t", "3600", "TCP-LISTEN:1000,fork", "EXEC:sh"}, nil)
 	must(t, err)
 	t.Cleanup(func() {
-		if guest.Stop(); t.Failed() {
+		guest.Stop()
+		if t.Failed() {
 			t.Logf("the laptop:\n%s%s", guest.Output(), guest.Console())
 		}
 	})

@@ -243,7 +243,8 @@ func (f family) awaitWrites(t *testing.T, after string) (last int) {
 		f.route(t)
 		var err error
 		last, err = strconv.Atoi(f.laptop.run(t, "tail -n 1 /mnt/synced"))
-		if must(t, err); first < 0 {
+		must(t, err)
+		if first < 0 {
 			first = last
 		}
 		return last > first+2, f.kubectl(t, "get", "shares", "--output=wide")

@@ -162,7 +162,8 @@ func (b bed) requireCopies(t *testing.T, pool, class string) {
 				zones = append(zones, zoneOf[id])
 			}
 		}
-		if slices.Sort(zones); len(pg.Up) > 0 && !slices.Equal(zones, []string{"a", "b", "c"}) { // a PG that has not reported has no OSDs
+		slices.Sort(zones)
+		if len(pg.Up) > 0 && !slices.Equal(zones, []string{"a", "b", "c"}) { // a PG that has not reported has no OSDs
 			t.Errorf("a PG of %s is on %v; class %s has %v, and the zones are %v", pool, pg.Up, class, ofClass, zoneOf)
 		}
 	}

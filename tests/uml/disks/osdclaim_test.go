@@ -38,22 +38,15 @@ func TestAnEncryptedOSDOnAClaim(t *testing.T) {
 	var err error
 	a.ID, err = osd.Register(ctx, n.Cluster, osd.Request{UUID: a.UUID, Encrypt: true})
 	must(err)
-	name := daemon.OSDRef(a.ID).Name()
-	luks, err := n.Cluster.Mon(ctx, map[string]any{"prefix": "config-key get", "key": osd.EncryptionKeyName(a.UUID)}, nil)
-	must(err)
-	response, err := n.Cluster.Mon(ctx, map[string]any{"prefix": "auth get-key", "entity": name}, nil)
-	var user struct {
-		Key string `json:"key"`
-	}
-	must(errors.Join(err, json.Unmarshal(response, &user)))
-	must(os.WriteFile(n.Paths.Keyring(name), daemon.EncodeKeyring(daemon.Entity{Name: name, Key: storage.NewSecret(user.Key)}), 0o600))
+	luks := fetchKeys(t, n, a)
 	if err := a.Format(ctx, true, false); !errors.Is(err, fault.Precondition) {
 		t.Fatalf("formatted without a key: %v", err)
 	}
 	a.Key = storage.NewSecret(string(luks))
 	must(a.Format(ctx, true, false))
 	head := l.run("head", "-c", "20M", first)
-	if must(a.Format(ctx, true, false)); strings.Contains(head, "bluestore block device") || l.run("head", "-c", "20M", first) != head {
+	must(a.Format(ctx, true, false))
+	if strings.Contains(head, "bluestore block device") || l.run("head", "-c", "20M", first) != head {
 		t.Error("the store is not encrypted, or was created twice")
 	}
 	if started, err := n.ActivateAll(ctx); err != nil || len(started) > 0 {
@@ -69,12 +62,7 @@ func TestAnEncryptedOSDOnAClaim(t *testing.T) {
 		t.Errorf("the OSD has not grown: %+v, %v", d, err)
 	}
 	must(n.Daemons.Start(ctx, a.ID))
-	limited, cancel := context.WithTimeout(ctx, 2*time.Minute)
-	defer cancel()
-	must(poll.Until(limited, time.Second, func() (bool, error) {
-		list, err := n.Standings(ctx, []string{a.UUID})
-		return err == nil && list[0].Up, nil
-	}))
+	must(awaitUp(ctx, n, a.UUID))
 	if _, err := a.Unlock(ctx); err == nil {
 		t.Error("a second pod has opened the running OSD")
 	}
@@ -88,4 +76,36 @@ func TestAnEncryptedOSDOnAClaim(t *testing.T) {
 		_, err := disk.Inspect(device, n.FSID) // fails while a mapping uses the device
 		must(err)
 	}
+}
+
+func awaitUp(ctx context.Context, n *osd.Node, uuid string) error {
+	limited, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	return poll.Until(limited, time.Second, func() (bool, error) {
+		list, err := n.Standings(ctx, []string{uuid})
+		return err == nil && list[0].Up, nil
+	})
+}
+
+// fetchKeys writes the keyring of a registered OSD, and returns its LUKS key.
+func fetchKeys(t *testing.T, n *osd.Node, a osd.Attached) []byte {
+	t.Helper()
+	ctx := t.Context()
+	name := daemon.OSDRef(a.ID).Name()
+	luks, err := n.Cluster.Mon(ctx, map[string]any{"prefix": "config-key get", "key": osd.EncryptionKeyName(a.UUID)}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	response, err := n.Cluster.Mon(ctx, map[string]any{"prefix": "auth get-key", "entity": name}, nil)
+	var user struct {
+		Key string `json:"key"`
+	}
+	if err := errors.Join(err, json.Unmarshal(response, &user)); err != nil {
+		t.Fatal(err)
+	}
+	keyring := daemon.EncodeKeyring(daemon.Entity{Name: name, Key: storage.NewSecret(user.Key)})
+	if err := os.WriteFile(n.Paths.Keyring(name), keyring, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return luks
 }

@@ -60,7 +60,8 @@ func OpenLog(path string) (*WriteLog, error) {
 		if e.flags&logMark != 0 {
 			e.Mark = string(bytes.TrimRight(buf[32:32+word(buf, 3)], "\x00"))
 		}
-		if at = e.data; e.flags&logDiscard == 0 {
+		at = e.data
+		if e.flags&logDiscard == 0 {
 			at += e.sectors * l.sector
 		}
 		l.Entries = append(l.Entries, e)

@@ -37,7 +37,8 @@ func (found *Copies) useRealNodes(ctx context.Context, c cephadmin.Conn, now pla
 	}
 	for _, report := range reports {
 		if host := found.Hosts[report.ID]; IsClaimHost(host) && report.Host != "" {
-			if found.Hosts[report.ID] = report.Host; found.Domains[host] != "" {
+			found.Hosts[report.ID] = report.Host
+			if found.Domains[host] != "" {
 				found.Domains[report.Host] = found.Domains[host]
 			}
 		}

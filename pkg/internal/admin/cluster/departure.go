@@ -129,7 +129,8 @@ func (d Departure) checkSpace(usage []cephadmin.OSDUsage, pools []ceph.PoolInfo,
 	var needed, capacity storage.Bytes
 	byHost := map[string]storage.Bytes{}
 	for _, u := range usage {
-		if needed += storage.Bytes(u.UsedKB) * storage.KiB; slices.Contains(remaining, u.ID) {
+		needed += storage.Bytes(u.UsedKB) * storage.KiB
+		if slices.Contains(remaining, u.ID) {
 			capacity += storage.Bytes(u.KB) * storage.KiB
 			byHost[d.hosts[u.ID]] += storage.Bytes(u.KB) * storage.KiB
 		}
@@ -182,11 +183,13 @@ func planDeparture(ctx context.Context, c ceph.Cluster, host string) (d Departur
 		switch {
 		case n.Type != "osd":
 		case hosts[n.ID] == host:
-			if d.OSDs = append(d.OSDs, n.ID); n.Weight > 0 {
+			d.OSDs = append(d.OSDs, n.ID)
+			if n.Weight > 0 {
 				d.weighted = append(d.weighted, n.ID)
 			}
 		case n.Weight > 0 && n.Status != "destroyed": // an OSD that is down counts, or else its failure would reduce the copies
-			if remaining, others[hosts[n.ID]] = append(remaining, n.ID), true; n.Status != "up" {
+			remaining, others[hosts[n.ID]] = append(remaining, n.ID), true
+			if n.Status != "up" {
 				d.blocker = fmt.Sprintf("%s on %s is down: start it or remove it", n.Name, hosts[n.ID])
 			}
 		}

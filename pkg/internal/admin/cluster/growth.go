@@ -73,7 +73,8 @@ func publishNewOSDs(ctx context.Context, c cephadmin.Conn, now placement.Cluster
 			list = append(list, osd)
 		}
 	}
-	if slices.SortFunc(list, func(a, b placement.NewOSD) int { return int(a.ID - b.ID) }); slices.Equal(stored, list) {
+	slices.SortFunc(list, func(a, b placement.NewOSD) int { return int(a.ID - b.ID) })
+	if slices.Equal(stored, list) {
 		return nil
 	}
 	return storeJSON(ctx, c, dumps.NewOSDsKey, list)

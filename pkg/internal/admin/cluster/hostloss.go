@@ -51,7 +51,8 @@ func CheckHostLoss(ctx context.Context, c cephadmin.Conn, host string) (loss Hos
 		if hosts[osd.ID] != host {
 			continue
 		}
-		if loss.OSDs = append(loss.OSDs, osd.ID); osd.Up == 1 {
+		loss.OSDs = append(loss.OSDs, osd.ID)
+		if osd.Up == 1 {
 			return loss, fault.New(fault.Precondition, "osd.%d on %s is still up. If the machine has just died, wait a minute; if it runs, "+
 				"run `holdfast up` and `holdfast leave` there", osd.ID, host)
 		}

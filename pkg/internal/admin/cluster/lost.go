@@ -27,7 +27,8 @@ func CountLostVolumes(ctx context.Context, c ceph.Cluster) (n int, err error) {
 		if failed == nil {
 			failed = json.Unmarshal(data, &entries)
 		}
-		if n += len(entries); !errors.Is(failed, fault.NotFound) {
+		n += len(entries)
+		if !errors.Is(failed, fault.NotFound) {
 			err = errors.Join(err, failed)
 		}
 	}

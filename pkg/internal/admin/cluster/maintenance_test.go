@@ -46,11 +46,13 @@ func TestAMaintenanceHidesOnlyTheWarningsThatItCauses(t *testing.T) {
 		test.change(&e)
 		var got []string
 		for _, c := range e.Report().Checks {
-			if got = append(got, c.Ceph); strings.Contains(c.Action, "add a disk") {
+			got = append(got, c.Ceph)
+			if strings.Contains(c.Action, "add a disk") {
 				t.Errorf("%s: %s advises %q", name, c.Ceph, c.Action)
 			}
 		}
-		if slices.Sort(got); !slices.Equal(got, test.want) {
+		slices.Sort(got)
+		if !slices.Equal(got, test.want) {
 			t.Errorf("%s: %v, want %v", name, got, test.want)
 		}
 	}
@@ -77,7 +79,8 @@ func TestUnavailableDataIsAnError(t *testing.T) {
 		if got := e.Report().Health; (got == health.Err) != isError {
 			t.Errorf("%s: %s", state, got)
 		}
-		if e.Starting = true; e.Report().Health == health.Err {
+		e.Starting = true
+		if e.Report().Health == health.Err {
 			t.Errorf("%s is an error during the start", state)
 		}
 	}

@@ -57,7 +57,8 @@ func (b BlockedPGs) CheckServing(ctx context.Context, c cephadmin.Conn) error {
 		}
 		states := map[string]pgstate.State{}
 		for _, pg := range pgs {
-			if states[pg.ID] = pg.State; pg.State.BelowMinSize() {
+			states[pg.ID] = pg.State
+			if pg.State.BelowMinSize() {
 				return fault.New(fault.Busy, "PG %s of pool %s is %s", pg.ID, pool, pg.State)
 			}
 		}

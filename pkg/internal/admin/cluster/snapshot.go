@@ -125,7 +125,8 @@ func (s Snapshot) FailedOSDs() map[string]string {
 			where = append(where, "disk "+strings.Join(disks, "+"))
 		}
 		name := daemon.OSDRef(osd.ID).Name()
-		if failed[name] = name + " is down"; len(where) > 0 {
+		failed[name] = name + " is down"
+		if len(where) > 0 {
 			failed[name] += " (" + strings.Join(where, ", ") + ")"
 		}
 	}

@@ -152,7 +152,8 @@ func roll(t *testing.T, f *fakeCeph, r *Rollout) string {
 		if err != nil {
 			return strings.Join(append(f.changes, "error: "+err.Error()), ", ")
 		}
-		if waits++; step.Kind != Wait {
+		waits++
+		if step.Kind != Wait {
 			waits = 0
 		}
 		switch {

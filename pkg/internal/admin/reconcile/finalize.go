@@ -111,7 +111,8 @@ func checkVolumesModule(ctx context.Context, c cephadmin.Conn) error {
 	}
 	reason := "it is not installed"
 	if i := slices.IndexFunc(modules.Available, func(m cephadmin.Module) bool { return m.Name == "volumes" }); i >= 0 {
-		if reason = modules.Available[i].Error; modules.Available[i].CanRun {
+		reason = modules.Available[i].Error
+		if modules.Available[i].CanRun {
 			return nil
 		}
 	}

@@ -155,7 +155,8 @@ func (u *Upkeep) resetFullRatio(ctx context.Context, round Round) error {
 	if err != nil {
 		return err
 	}
-	if u.ratioChecked = time.Now(); ratio > 0 {
+	u.ratioChecked = time.Now()
+	if ratio > 0 {
 		u.Log.Info("restored the full ratio", "ratio", ratio)
 	}
 	return nil
@@ -168,7 +169,8 @@ func (u *Upkeep) recreateFilesystem(ctx context.Context, round Round) error {
 		u.filesystemMissing, u.filesystemFailure = time.Time{}, nil
 	case time.Since(u.filesystemChecked) >= upkeepInterval:
 		err := u.checkFilesystem(ctx, round)
-		if u.filesystemChecked, u.filesystemFailure = time.Now(), nil; !u.filesystemMissing.IsZero() {
+		u.filesystemChecked, u.filesystemFailure = time.Now(), nil
+		if !u.filesystemMissing.IsZero() {
 			u.filesystemFailure = err // the caller shows it until the next attempt
 		}
 		return err

@@ -54,7 +54,8 @@ func TestTheUpkeepCompletesAnInterruptedUpgrade(t *testing.T) {
 		t.Error("degraded data is not given as the reason")
 	}
 	runtime.rollout.Pending = runtime.rollout.All
-	if expect("during a later rollout", ""); u.WhyUnfinished() != "" {
+	expect("during a later rollout", "")
+	if u.WhyUnfinished() != "" {
 		t.Errorf("during a later rollout, the reason is still %q", u.WhyUnfinished())
 	}
 	runtime.rollout.Pending = nil

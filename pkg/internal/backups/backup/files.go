@@ -49,7 +49,8 @@ func (s *saver) saveFiles(ctx context.Context, earlier []Backup) error {
 	if after, err := os.Stat(root); err != nil || !os.SameFile(before, after) {
 		return fault.New(fault.Aborted, "the volume's snapshot was unmounted during the backup")
 	}
-	if s.result.Empty, s.result.traits = s.result.Files == 0, found.traits; !version.KeepsLinks() && found.traits.links > 0 {
+	s.result.Empty, s.result.traits = s.result.Files == 0, found.traits
+	if !version.KeepsLinks() && found.traits.links > 0 {
 		s.result.traits.links, s.result.traits.lostLinks = 0, found.traits.links
 		s.warn("restic %s does not store %s exactly, such as %s (a target that is not UTF-8, or extended attributes): install restic 0.16 "+
 			"or later", version, plural.Count(int(found.traits.links), "symbolic link"), Printable(found.link))
@@ -92,7 +93,8 @@ func (s *saver) writeFiles(ctx context.Context, from restic.Source, parent *Back
 	}
 	from.Parent = first.Snapshot
 	second, err := s.write(ctx, from, 0)
-	if s.result.Unchanged = first.FilesUnmodified; err == nil && second.Files-first.Files < int64(len(doubtful)) {
+	s.result.Unchanged = first.FilesUnmodified
+	if err == nil && second.Files-first.Files < int64(len(doubtful)) {
 		from.Parent = "" // restic has not understood a pattern
 		_, err = s.write(ctx, from, 0)
 	}

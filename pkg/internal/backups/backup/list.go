@@ -32,7 +32,8 @@ func sortOut(snapshots []restic.Snapshot) contents {
 	slices.SortStableFunc(snapshots, func(a, b restic.Snapshot) int { return a.Time.Compare(b.Time) })
 	receipts, tagged, present := map[string]restic.Snapshot{}, map[string]bool{}, map[string]bool{}
 	for _, s := range snapshots {
-		if present[s.ID] = true; slices.Contains(s.Tags, tagReceipt) {
+		present[s.ID] = true
+		if slices.Contains(s.Tags, tagReceipt) {
 			receipts[subjectOf(s)] = s
 		} else if isComplete(s) {
 			tagged[s.Original] = true

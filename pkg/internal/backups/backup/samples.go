@@ -71,7 +71,8 @@ type picker struct {
 }
 
 func (p *picker) offer(file candidate) {
-	if p.seen++; len(p.random) < sampleCount {
+	p.seen++
+	if len(p.random) < sampleCount {
 		p.random = append(p.random, file)
 	} else if i := rand.N(p.seen); i < sampleCount { //nolint:gosec // the choice need not be secret
 		p.random[i] = file
@@ -142,7 +143,8 @@ type headHash struct {
 
 func (h *headHash) Write(p []byte) (int, error) {
 	n, _ := h.Hash.Write(p[:min(int64(len(p)), h.missing)]) // a hash never fails
-	if h.missing -= int64(n); n < len(p) {
+	h.missing -= int64(n)
+	if n < len(p) {
 		h.stopped = true
 		h.stop()
 	}

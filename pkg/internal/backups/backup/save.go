@@ -241,7 +241,8 @@ func (s *saver) warn(format string, args ...any) {
 
 func (s *saver) noteEmptiness(earlier []Backup) {
 	last := s.result.LastWithFiles(earlier)
-	if s.result.Emptied = last != nil; last == nil {
+	s.result.Emptied = last != nil
+	if last == nil {
 		return
 	}
 	s.result.Wiped = s.Backup.Scheduled &&

@@ -32,7 +32,8 @@ type Tested struct {
 
 // Test checks a repository, and compares the samples of some backups with the snapshots from which they were made.
 func Test(ctx context.Context, repo restic.Repository, request TestRequest) (result Tested, err error) {
-	if result.Percent = CheckedPercent; request.Full {
+	result.Percent = CheckedPercent
+	if request.Full {
 		result.Percent = 100
 	}
 	request.Progress(fmt.Sprintf("checking the repository, and reading %d %% of its data", result.Percent))

@@ -148,7 +148,8 @@ func Main(ctx context.Context, request string, log *slog.Logger) error {
 
 func (j *job) runAndReport(ctx context.Context) error {
 	err := j.run(ctx)
-	if j.report.Done = err == nil; err != nil {
+	j.report.Done = err == nil
+	if err != nil {
 		j.report.Message, j.report.Interrupted = err.Error(), ctx.Err() != nil
 		j.noteDamage(err)
 	}

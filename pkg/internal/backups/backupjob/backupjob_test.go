@@ -194,7 +194,8 @@ func TestARestoreDoesNotGuessBetweenClustersOfMachines(t *testing.T) {
 
 func TestALongReportFitsATerminationMessage(t *testing.T) {
 	data, err := Report{Message: strings.Repeat("<세", 5000)}.encode()
-	if must(t, err); len(data) > maxReport || !json.Valid(data) {
+	must(t, err)
+	if len(data) > maxReport || !json.Valid(data) {
 		t.Errorf("the report has %d bytes: %s", len(data), data)
 	}
 }

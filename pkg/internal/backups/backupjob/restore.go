@@ -91,7 +91,8 @@ func namespaceOf(b backup.Backup) string {
 // only a backup that the request names by its ID, because an unreadable one may be newer.
 func (j *job) selected(ctx context.Context) (backup.Backup, error) {
 	list, damage := backup.List(ctx, j.repo)
-	if j.noteDamage(damage); damage != nil && !j.report.Damaged {
+	j.noteDamage(damage)
+	if damage != nil && !j.report.Damaged {
 		return backup.Backup{}, damage
 	}
 	b, err := choose(list, j.Selector, j.Namespace, time.Now())
@@ -199,7 +200,8 @@ func (j *job) reportOwners(ctx context.Context, b backup.Backup) error {
 			unix.Lstat(j.path(VolumeDir, e.Path), &stat) == nil && int(stat.Uid) == e.UID && int(stat.Gid) == e.GID {
 			return
 		}
-		if count++; len(named) < maxNamed {
+		count++
+		if len(named) < maxNamed {
 			named = append(named, fmt.Sprintf("%q was %d:%d", name, e.UID, e.GID))
 		}
 	})

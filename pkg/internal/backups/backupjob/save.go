@@ -82,7 +82,8 @@ func (j *job) test(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if j.report.Passed, j.report.Full = true, j.Full; tested.AppendOnly {
+	j.report.Passed, j.report.Full = true, j.Full
+	if tested.AppendOnly {
 		return nil
 	}
 	ran, err := backup.Prune(ctx, j.repo)

@@ -97,7 +97,8 @@ func (m Mounted) Write(ctx context.Context, e Entry, to io.Writer) error {
 			return err
 		}
 		header := &zip.FileHeader{Name: backup.DataDir + member.Path, Modified: info.ModTime()}
-		if header.SetMode(info.Mode()); info.IsDir() {
+		header.SetMode(info.Mode())
+		if info.IsDir() {
 			header.Name += "/"
 		}
 		content, err := archive.CreateHeader(header)

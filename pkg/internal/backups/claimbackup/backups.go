@@ -160,7 +160,8 @@ func (p *protection) claimSnapshot(
 
 // record writes a run's result to the status.
 func (p *protection) record(r run, report *backupjob.Report) {
-	if r.Finished = true; r.Action == backupjob.Test {
+	r.Finished = true
+	if r.Action == backupjob.Test {
 		p.recordTest(r, report)
 	} else {
 		p.recordBackup(r, report)
@@ -179,7 +180,8 @@ func failureAfter(before *v1alpha1.BackupFailure, message string, now time.Time)
 func (p *protection) recordTest(r run, report *backupjob.Report) {
 	repository, now := &p.Status.Repository, metav1.NewTime(p.now())
 	repository.Damaged = backup.StaysDamaged(repository.Damaged, report.Damaged, report.Passed && report.Full)
-	if repository.TestRequest = r.Request; !report.Done {
+	repository.TestRequest = r.Request
+	if !report.Done {
 		p.warn(v1alpha1.ReasonBackupTestFailed, report.Message)
 		repository.TestFailure = failureAfter(repository.TestFailure, report.Message, p.now())
 		return
@@ -205,7 +207,8 @@ func (p *protection) recordBackup(r run, report *backupjob.Report) {
 	if report.Damaged && markDamaged(repository, "a backup has found damage: "+report.Message, p.now()) {
 		p.warn(v1alpha1.ReasonBackupTestFailed, repository.TestFailure.Message)
 	}
-	if claim.BackupRequest = r.Request; !report.Done || report.ID == "" {
+	claim.BackupRequest = r.Request
+	if !report.Done || report.ID == "" {
 		report.Message = cmp.Or(report.Message, "the Job reported no backup")
 		p.warn(v1alpha1.ReasonBackupFailed, subject+report.Message)
 		claim.BackupFailure = failureAfter(claim.BackupFailure, report.Message, p.now())
@@ -221,7 +224,8 @@ func (p *protection) recordBackup(r run, report *backupjob.Report) {
 		p.events = append(p.events, event{corev1.EventTypeNormal, "AppendOnly",
 			"the repository is append-only, so no backup expires: remove old ones on the server"})
 	}
-	if repository.AppendOnly = report.AppendOnly; report.Emptied {
+	repository.AppendOnly = report.AppendOnly
+	if report.Emptied {
 		p.warn("BackupEmpty", "claim "+claim.Name+" has no files, although an earlier backup has: check the volume")
 	}
 	if report.Message != "" {

@@ -272,7 +272,8 @@ func (b *bed) settle(object client.Object, n int) {
 	b.t.Helper()
 	for range n {
 		busy, err := b.step(b.controller(), object)
-		if must(b.t, err); !busy {
+		must(b.t, err)
+		if !busy {
 			return
 		}
 	}
@@ -315,7 +316,8 @@ func (b *bed) wantActions(want ...string) {
 	for _, r := range b.ran {
 		got = append(got, strings.TrimSpace(r.Action+" "+r.Backup.Volume.Name))
 	}
-	if b.ran = nil; !slices.Equal(got, want) {
+	b.ran = nil
+	if !slices.Equal(got, want) {
 		b.t.Fatalf("the Jobs were %q, want %q", got, want)
 	}
 }
@@ -364,7 +366,8 @@ func (b *bed) settleWithKills(object client.Object) {
 			must(b.t, err)
 		}
 		busy, err := b.step(b.controller(), object)
-		if must(b.t, err); !busy {
+		must(b.t, err)
+		if !busy {
 			return
 		}
 	}

@@ -183,7 +183,8 @@ func testFailures(b *bed) {
 	} {
 		b.program = func(backupjob.Request) (string, int32) { return c.text, c.code }
 		b.now = b.now.Add(10 * time.Hour)
-		if b.settle(p, 4); c.want == "did not start" {
+		b.settle(p, 4)
+		if c.want == "did not start" {
 			b.now = b.now.Add(time.Hour)
 		} else if c.want == "Job was deleted" {
 			must(b.t, b.admin.Delete(b.t.Context(), &b.jobs[len(b.jobs)-1], client.PropagationPolicy(metav1.DeletePropagationBackground)))
@@ -205,6 +206,10 @@ func testFailures(b *bed) {
 			b.t.Errorf("want %s, and no health of the cluster, in:\n%s", want, &text)
 		}
 	}
+	checkFailedRestoreTests(b, p)
+}
+
+func checkFailedRestoreTests(b *bed, p *v1alpha1.VolumeProtection) {
 	for _, step := range []struct {
 		report backupjob.Report
 		full   bool
@@ -240,13 +245,15 @@ func testRequests(b *bed) {
 	b.settle(p, untilIdle)
 	b.wantReady(p.Status.Conditions, v1alpha1.ReasonSuspended, "")
 	b.patch(p, "metadata: {annotations: {holdfast.io/backup-now: a, holdfast.io/test-now: a}}")
-	if b.settle(p, untilIdle); b.ran[0].Backup.Scheduled || len(b.snapshots()) > 0 {
+	b.settle(p, untilIdle)
+	if b.ran[0].Backup.Scheduled || len(b.snapshots()) > 0 {
 		b.t.Error("a suspended schedule has run")
 	}
 	b.wantActions("backup data", "test")
 	b.patch(p, "spec: {repository: {secretName: other}}")
 	p = &v1alpha1.VolumeProtection{}
-	if b.settle(p, untilIdle); p.Status.Claims[0].LastBackup != nil || p.Status.Repository.ID != "" {
+	b.settle(p, untilIdle)
+	if p.Status.Claims[0].LastBackup != nil || p.Status.Repository.ID != "" {
 		b.t.Errorf("the status of the earlier repository remains: %+v", p.Status)
 	}
 }
@@ -260,7 +267,8 @@ func testRecreatedClaim(b *bed) {
 	must(b.t, b.admin.Delete(b.t.Context(), &b.claims[0]))
 	b.playClaims()
 	b.claim("data", rbdClass)
-	if b.settle(p, untilIdle); b.ran[0].Backup.Volume.Lineage == first.Lineage {
+	b.settle(p, untilIdle)
+	if b.ran[0].Backup.Volume.Lineage == first.Lineage {
 		b.t.Error("the new claim would expire the backups of the old one")
 	}
 	b.wantActions("backup data", "test")
@@ -345,7 +353,8 @@ func testFailedRestore(b *bed) {
 	}
 	b.settle(r, untilIdle)
 	b.wantReady(r.Status.Conditions, v1alpha1.ReasonRestoreFailed, "out of space")
-	if b.wantNothingTemporary(); b.restoredClaim() != nil {
+	b.wantNothingTemporary()
+	if b.restoredClaim() != nil {
 		b.t.Error("a failed restore has created its claim")
 	}
 }

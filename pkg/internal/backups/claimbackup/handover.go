@@ -32,7 +32,8 @@ func (s *restore) handOver(ctx context.Context, r run) error {
 		return err
 	}
 	if claim != nil && isBoundTo(&volume, claim) {
-		if r.Waits = "Kubernetes to bind the claim " + claim.Name; claim.Status.Phase == corev1.ClaimBound {
+		r.Waits = "Kubernetes to bind the claim " + claim.Name
+		if claim.Status.Phase == corev1.ClaimBound {
 			s.succeed(r)
 		} else {
 			s.setState(v1alpha1.ReasonRestoring, "waiting for "+r.Waits)

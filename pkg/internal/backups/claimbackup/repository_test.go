@@ -18,7 +18,8 @@ func reporting(change func(backupjob.Request, *backupjob.Report)) func(backupjob
 		report := backupjob.Report{
 			Done: true, RepositoryID: "repository", ID: "0123456789", Time: time.Unix(1e9, 0), Bytes: 1 << 30, Passed: true, Full: request.Full,
 		}
-		if change(request, &report); !report.Done {
+		change(request, &report)
+		if !report.Done {
 			return message(report), 1
 		}
 		return message(report), 0

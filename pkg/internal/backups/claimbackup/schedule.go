@@ -28,7 +28,8 @@ func mayRetry(f *v1alpha1.BackupFailure, limit time.Duration, now time.Time) boo
 func optionsOf(spec v1alpha1.VolumeProtectionSpec) (options backup.Options) {
 	if o := spec.BackupOptions; o != nil {
 		options.At, _ = retention.ParseTimeOfDay(o.At) // the schema has checked it; "" is midnight
-		if options.Exclude = o.Exclude; o.BandwidthLimit != nil {
+		options.Exclude = o.Exclude
+		if o.BandwidthLimit != nil {
 			options.BandwidthLimit = storage.Bytes(o.BandwidthLimit.Value())
 		}
 	}

@@ -77,7 +77,8 @@ func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added 
 	}
 	t := target{Target: backupapi.Target{Name: r.Name, Location: r.Location, Repository: old.Repository}, Access: r.Access}
 	t.Untrusted, t.Removable = r.Untrusted, r.Removable
-	if t.Access.Password = cmp.Or(r.Access.Password, old.Access.Password, rand.Text()); r.ThisMachine || filepath.IsAbs(t.Location) {
+	t.Access.Password = cmp.Or(r.Access.Password, old.Access.Password, rand.Text())
+	if r.ThisMachine || filepath.IsAbs(t.Location) {
 		t.Machine = x.Machine
 	}
 	repo, err := x.repository(t)
@@ -115,7 +116,8 @@ func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added 
 		}
 	}
 	t.HadBackups = len(backups) > 0
-	if added.Target, added.Backups = t.Target, len(backups); r.Access.Password == "" && old.Repository == "" {
+	added.Target, added.Backups = t.Target, len(backups)
+	if r.Access.Password == "" && old.Repository == "" {
 		added.Password = t.Access.Password
 	}
 	if err := x.saveTarget(ctx, t); err != nil || old.Repository == "" {

@@ -43,7 +43,8 @@ func (x *session) chooseSome(found []backupapi.Backup, selector backup.Selector)
 func choose(found []backupapi.Backup, selector backup.Selector, now time.Time) (chosen []backupapi.Backup, err error) {
 	var all, own []backup.Backup
 	for _, b := range found {
-		if all = append(all, b.Backup); !b.OtherCluster {
+		all = append(all, b.Backup)
+		if !b.OtherCluster {
 			own = append(own, b.Backup)
 		}
 	}

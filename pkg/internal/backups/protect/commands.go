@@ -209,7 +209,8 @@ func (x *session) cleanUpCommands(ctx context.Context) (err error) {
 	for _, file := range x.commandFiles() {
 		if strings.HasSuffix(file.Name(), owedSuffix) {
 			pair, failed := x.readCommands(file.Name())
-			if err = errors.Join(err, failed, x.runCommand(ctx, pair, "after", pair.After)); ctx.Err() != nil {
+			err = errors.Join(err, failed, x.runCommand(ctx, pair, "after", pair.After))
+			if ctx.Err() != nil {
 				return err
 			}
 		} else if len(all.damaged) > 0 || slices.ContainsFunc(all.volumes, func(v volumeState) bool { return v.Commands.File == file.Name() }) {

@@ -45,7 +45,8 @@ func (x *session) files(ctx context.Context, request backupapi.FilesRequest) (fi
 		if err != nil {
 			return err
 		}
-		if files = []backupapi.File{}; entry.Type != "dir" {
+		files = []backupapi.File{}
+		if entry.Type != "dir" {
 			content = []restic.Entry{entry}
 		}
 		for _, e := range content {

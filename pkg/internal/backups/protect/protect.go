@@ -221,7 +221,8 @@ func (s *Service) withSession(ctx context.Context, do func(context.Context, *ses
 	}
 	defer client.Close()
 	x := &session{Service: s, store: st, csi: client, progress: func(string) {}}
-	if err = do(ctx, x); x.changed {
+	err = do(ctx, x)
+	if x.changed {
 		_, _ = s.refresh(ctx) // the next pass tries again
 	}
 	if err != nil && ctx.Err() != nil {

@@ -68,7 +68,8 @@ func (x *session) restoreOne(
 		if err != nil {
 			return err
 		}
-		if result.Warnings = b.Limits(version); request.Path != "" {
+		result.Warnings = b.Limits(version)
+		if request.Path != "" {
 			result.Path, err = restorePath(ctx, repo, b.Backup, request)
 		} else if err = x.restoreWhole(ctx, repo, request, others, &result); errors.Is(err, fault.Exhausted) && !b.Volume.Raw {
 			err = fmt.Errorf("%w; if the volume is full, choose a larger one with --size%s", err, sparseAdvice(version))
@@ -122,7 +123,8 @@ func (x *session) restoreWhole(
 	result.Volume, result.Warnings = volume.Name, append(result.Warnings, volumeops.SpaceWarnings(ctx, x.csi, volume)...)
 	exists := func(ctx context.Context) (bool, error) {
 		r, err := x.lookUp(ctx, record.KindVolume, volume.Driver, volume.Name)
-		if result.Skipped = r != nil; r != nil && request.Name != "" && !request.SkipExisting {
+		result.Skipped = r != nil
+		if r != nil && request.Name != "" && !request.SkipExisting {
 			err = fault.New(fault.Exists, "volume %s exists, and a restore overwrites nothing: choose another name with --as", volume.Name)
 		}
 		if result.Skipped {

@@ -38,7 +38,8 @@ func (x *session) planRules(ctx context.Context, name string, others []backupapi
 		return v, err
 	}
 	targetName, problem := ruleTarget(result.From, others, all.targets)
-	if v.Options = old.Options; problem == "" || old.Backups.IsZero() {
+	v.Options = old.Options
+	if problem == "" || old.Backups.IsZero() {
 		problem = errorText(cmp.Or(old.Options.Check(old.Backups), x.requireFormatOf(ctx, v)))
 	}
 	backups := old.Backups
@@ -49,7 +50,8 @@ func (x *session) planRules(ctx context.Context, name string, others []backupapi
 		warn("the scheduled backups go to target %s, which this cluster lacks: add it, or choose another one with `%s`",
 			targetName, protect("--to", "TARGET"))
 	}
-	if v.setRules(old.Snapshots, backups, targetName, x.Now()); !v.Snapshots.IsZero() || !v.Backups.IsZero() {
+	v.setRules(old.Snapshots, backups, targetName, x.Now())
+	if !v.Snapshots.IsZero() || !v.Backups.IsZero() {
 		result.Schedule = &all.rowsOf(v, x.Now())[0]
 	}
 	return v, nil

@@ -36,13 +36,15 @@ func (x *session) backUp(ctx context.Context, t target, v volumeState, scheduled
 				h.Last, h.Formatted = result.Time, !blank
 				h.Emptied, h.Wiped, h.Warning = result.Emptied, result.Wiped, strings.Join(result.Warnings, "; ")
 			}
-			if h.Error, h.Failed, h.Damaged = "", (time.Time{}), errors.Is(err, restic.ErrDamaged); err != nil && ctx.Err() == nil {
+			h.Error, h.Failed, h.Damaged = "", (time.Time{}), errors.Is(err, restic.ErrDamaged)
+			if err != nil && ctx.Err() == nil {
 				h.Error, h.Failed = errorText(err), x.Now().UTC()
 			}
 		})
 	})
 	recorded = errors.Join(recorded, x.editTarget(ending, t.Name, func(s *targetState) {
-		if s.recordBackup(result, err, x.Now().UTC()); result.ID != "" { // after a failure, the disk may not be mounted
+		s.recordBackup(result, err, x.Now().UTC())
+		if result.ID != "" { // after a failure, the disk may not be mounted
 			s.OnSystemDisk = x.isOnSystemDisk(t.Location)
 		}
 	}))
@@ -102,7 +104,8 @@ func (x *session) save(
 		if blank, err = x.mountScratch(ctx, t, r, snapshot, m, !formatted); err != nil {
 			return err
 		}
-		if request.Source = m.path(); !r.Block {
+		request.Source = m.path()
+		if !r.Block {
 			request.Source, request.Backup.Volume.Filesystem = m.dir, backup.FilesystemOf(m.path())
 		}
 		saving, advance, stop := watchProgress(ctx)

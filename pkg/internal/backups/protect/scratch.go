@@ -112,7 +112,8 @@ func (x *session) mountScratch(
 func temporary(request csiclient.Request) csiclient.Request {
 	parameters := map[string]string{temporaryKey: "true"}
 	maps.Copy(parameters, request.Parameters)
-	if request.Parameters = parameters; request.Driver == storage.CephFS { // a clone would copy all files, and give them new inodes
+	request.Parameters = parameters
+	if request.Driver == storage.CephFS { // a clone would copy all files, and give them new inodes
 		parameters[backingSnapshot], request.ReadOnly = "true", true
 	}
 	return request

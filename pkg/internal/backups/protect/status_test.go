@@ -72,7 +72,8 @@ func TestProblemsHaveHealthCodes(t *testing.T) {
 		}, []codes.Code{codes.SnapshotFailed}},
 	} {
 		v := daily(c.history)
-		if c.change(&v); fmt.Sprint(codesOf(v, noon)) != fmt.Sprint(c.want) {
+		c.change(&v)
+		if fmt.Sprint(codesOf(v, noon)) != fmt.Sprint(c.want) {
 			t.Errorf("%s: got %v, want %v", name, codesOf(v, noon), c.want)
 		}
 	}
@@ -113,7 +114,8 @@ func FuzzDecode(f *testing.F) {
 
 func TestATargetIsOnTheSystemDiskIfItsLastBackupWas(t *testing.T) {
 	v := daily(history{})
-	if v.states["usb"] = (targetState{OnSystemDisk: true}); !v.publicTargets()[0].OnSystemDisk {
+	v.states["usb"] = (targetState{OnSystemDisk: true})
+	if !v.publicTargets()[0].OnSystemDisk {
 		t.Error("the target counts as another disk")
 	}
 }

@@ -101,7 +101,8 @@ func (v volumeState) needsNewestFormat() bool {
 
 func (v *volumeState) record(target string, change func(*history)) {
 	h := v.History[target]
-	if change(&h); v.History == nil {
+	change(&h)
+	if v.History == nil {
 		v.History = map[string]history{}
 	}
 	v.History[target] = h
@@ -281,7 +282,8 @@ func (x *session) updateVolume(ctx context.Context, volumeType, name string, cha
 	key := volumeKey(volumeType, name)
 	list := func(listed bool) error {
 		return update(ctx, x, indexObject, func(i *index) error {
-			if i.Volumes = slices.DeleteFunc(i.Volumes, func(k string) bool { return k == key }); listed {
+			i.Volumes = slices.DeleteFunc(i.Volumes, func(k string) bool { return k == key })
+			if listed {
 				i.Volumes = append(i.Volumes, key)
 			}
 			return nil

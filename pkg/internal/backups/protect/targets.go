@@ -67,7 +67,8 @@ func (x *session) findTarget(ctx context.Context, name string) (target, error) {
 	all, err := x.targets(ctx)
 	var names []string
 	for _, t := range all {
-		if names = append(names, t.Name); t.Name == name || name == "" && len(all) == 1 {
+		names = append(names, t.Name)
+		if t.Name == name || name == "" && len(all) == 1 {
 			return t, nil
 		}
 	}

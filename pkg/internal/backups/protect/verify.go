@@ -68,7 +68,8 @@ func (s *targetState) recordTest(err error, percent int, start, end time.Time) {
 	if s.Damaged = backup.StaysDamaged(s.Damaged, errors.Is(err, restic.ErrDamaged), err == nil && percent == 100); err == nil && s.Damaged {
 		return // another command has found the damage during the test
 	}
-	if s.TestError, s.OpenError, s.TestTried = errorText(err), "", end; err == nil {
+	s.TestError, s.OpenError, s.TestTried = errorText(err), "", end
+	if err == nil {
 		s.TestTried, s.Tested = start, start
 	}
 }
@@ -76,7 +77,8 @@ func (s *targetState) recordTest(err error, percent int, start, end time.Time) {
 // recordUnopened records a test that could not open the repository. The backups may be intact, as on a disk that is unplugged, so this
 // only becomes a problem when the test is overdue by a day.
 func (s *targetState) recordUnopened(err error, now time.Time) {
-	if s.TestTried = now; !s.Tested.IsZero() && elapsed(s.Tested, now, testInterval+failedTestInterval) {
+	s.TestTried = now
+	if !s.Tested.IsZero() && elapsed(s.Tested, now, testInterval+failedTestInterval) {
 		s.OpenError = "the weekly test is overdue: " + errorText(err)
 	}
 }

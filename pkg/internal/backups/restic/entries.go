@@ -39,7 +39,8 @@ func (r Repository) Entries(ctx context.Context, id, path string, recursive bool
 		if json.Unmarshal(text, &entry) != nil {
 			return
 		}
-		switch opened = true; {
+		opened = true
+		switch {
 		case entry.Path == "": // the first line describes the snapshot
 			return
 		case strings.ContainsRune(entry.Path, utf8.RuneError):
@@ -67,7 +68,8 @@ func exactPaths(inexact map[int]Entry, each func(Entry)) *lines {
 		if next, found := inexact[line]; found {
 			entry, parts, missing = next, nil, 1+strings.Count(next.Path, "\n")
 		}
-		if line++; missing == 0 {
+		line++
+		if missing == 0 {
 			return
 		}
 		if parts, missing = append(parts, string(text)), missing-1; missing == 0 {

@@ -58,7 +58,8 @@ func TestUnlockSendsNoSignalToAProgramWithAReusedPID(t *testing.T) {
 			lock := fmt.Sprintf(`{"time": %q, "hostname": %q, "pid": %d}`, time.Now().Format(time.RFC3339), c.host, c.pid)
 			return command.Result{Stdout: []byte(map[string]string{"list": "1", "cat": lock}[cmd.Args[1]])}, nil
 		})}
-		if must(t, r.Unlock(t.Context())); unlocks != c.want {
+		must(t, r.Unlock(t.Context()))
+		if unlocks != c.want {
 			t.Errorf("%+v: ran %q", c, unlocks)
 		}
 	}

@@ -81,7 +81,8 @@ func TestMissedPeriodsAreMadeUpForOnce(t *testing.T) {
 	if s.rule.Late(s.last, date(2027, 1, 2).Add(11*time.Hour)) || !s.rule.Late(s.last, date(2027, 1, 2).Add(13*time.Hour)) {
 		t.Error("a daily item should be late after 36 hours")
 	}
-	if s.run(date(2027, 1, 20), date(2027, 1, 21)); s.taken != 1 {
+	s.run(date(2027, 1, 20), date(2027, 1, 21))
+	if s.taken != 1 {
 		t.Errorf("%d items were taken", s.taken)
 	}
 	if s.rule.Due(date(2027, 1, 21), date(2027, 1, 21).Add(-time.Second)) {

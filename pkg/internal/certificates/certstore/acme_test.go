@@ -89,7 +89,8 @@ func testByHand(t *testing.T, ca pebbletest.CA, s Store) {
 	}
 	wantProblem(t, s.reportAt(S3, later), "expires on", "`ui certificate hand.example.org --for s3`, and create the TXT record")
 	for i, service := range Services() { // the keys go with their last user
-		if must(t, s.Remove([]Service{service})); len(s.acmeNames()) != 1-i {
+		must(t, s.Remove([]Service{service}))
+		if len(s.acmeNames()) != 1-i {
 			t.Errorf("after removing %s: %v", service, s.acmeNames())
 		}
 	}

@@ -56,7 +56,8 @@ func (s Store) Report(service Service, now time.Time, command func(words ...stri
 		var settings acmedns.Settings
 		err = readJSON(s.acmePath(source.Name, settingsName), &settings)
 		_ = readJSON(s.acmePath(source.Name, failureName), &last) // the expiry is reported even if this file is unreadable
-		if r.Renewal, r.Directory = RenewalManual, settings.Directory; settings.Unattended() {
+		r.Renewal, r.Directory = RenewalManual, settings.Directory
+		if settings.Unattended() {
 			r.Renewal = RenewalAutomatic
 		}
 	}

@@ -260,7 +260,8 @@ func TestAnInterruptedMoveIsFinishedOnlyOnItsOwnDisk(t *testing.T) {
 			must(t, os.WriteFile("image", left, 0o600))
 		}
 		_, err = inPlace(r).Run(t.Context())
-		if must(t, err); !bytes.Equal(read(t, "image"), bytesOf(t, plan.edits)) || HasJournal("image") {
+		must(t, err)
+		if !bytes.Equal(read(t, "image"), bytesOf(t, plan.edits)) || HasJournal("image") {
 			t.Fatalf("after %d windows: wrong content", windows)
 		}
 	}
@@ -296,7 +297,8 @@ func FuzzJournal(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if j, err := readJournal(vdisktest.New(data)); err == nil && j.Size <= mib {
 			disk := inMemory(make([]byte, j.Size))
-			if _ = j.replay(t.Context(), disk, nil); disk.Size() != j.Size {
+			_ = j.replay(t.Context(), disk, nil)
+			if disk.Size() != j.Size {
 				t.Fatal("a write went past the end of the disk")
 			}
 		}

@@ -44,7 +44,8 @@ func (p *Plan) movePartitions(resized content.Disk, grows inside.Part, enlarged 
 		return err
 	}
 	s, err := table.PlanShift(resized, grows.Partition)
-	if p.shift = s; err != nil || s.By == 0 {
+	p.shift = s
+	if err != nil || s.By == 0 {
 		return err
 	}
 	for _, part := range p.Before.Parts {

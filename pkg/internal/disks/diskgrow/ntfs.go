@@ -46,10 +46,12 @@ func openNTFS(disk content.Disk) (*ntfsVolume, error) {
 		return nil, err
 	}
 	v := &ntfsVolume{disk: disk, sector: int64(le.Uint16(boot[atSectorSize:]))}
-	if v.cluster = v.sector * int64(boot[0x0d]); boot[0x0d] > 0xf0 {
+	v.cluster = v.sector * int64(boot[0x0d])
+	if boot[0x0d] > 0xf0 {
 		v.cluster = v.sector << -int8(boot[0x0d])
 	}
-	if v.recordSize = v.cluster * int64(boot[0x40]); boot[0x40] > 0xe0 {
+	v.recordSize = v.cluster * int64(boot[0x40])
+	if boot[0x40] > 0xe0 {
 		v.recordSize = 1 << -int8(boot[0x40])
 	}
 	v.size = int64(min(le.Uint64(boot[atNTFSSectors:]), 1<<45)) * v.sector

@@ -74,7 +74,8 @@ func (j *journal) move(ctx context.Context, disk writableDisk, progress vdisk.Pr
 		if err != nil {
 			return fmt.Errorf("move the data at offset %d: %w", from, err)
 		}
-		if left -= length; progress != nil {
+		left -= length
+		if progress != nil {
 			progress(j.Length-left, j.Length)
 		}
 	}

@@ -105,7 +105,8 @@ func readMembers(d storage.Disk, r io.ReaderAt) (members []*member, err error) {
 			break
 		}
 		m, failed := readMember(io.NewSectionReader(r, int64(p.Start), int64(p.Size)), int64(p.Size))
-		if err = cmp.Or(err, failed); m != nil {
+		err = cmp.Or(err, failed)
+		if m != nil {
 			m.disk, m.start, m.position = d, int64(p.Start), len(members)
 			members = append(members, m)
 		}

@@ -60,7 +60,8 @@ func (c Checker) Request(id, passphrase, oldPassphrase string) volumeapi.RewrapR
 func (c Checker) Locked(ctx context.Context, list []volumeapi.Record, f File) (locked []volumeapi.Record, failed error) {
 	for _, r := range list {
 		is, err := c.isLocked(ctx, r, f)
-		if failed = cmp.Or(failed, err); is {
+		failed = cmp.Or(failed, err)
+		if is {
 			locked = append(locked, r)
 		}
 	}

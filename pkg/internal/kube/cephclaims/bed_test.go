@@ -225,7 +225,8 @@ func (b *bed) change(cmd map[string]any, input []byte) error {
 		for b.find(o.ID) != nil {
 			o.ID++
 		}
-		if b.osds = append(b.osds, o); bytes.Contains(input, []byte("dmcrypt_key")) {
+		b.osds = append(b.osds, o)
+		if bytes.Contains(input, []byte("dmcrypt_key")) {
 			b.keys[osd.EncryptionKeyName(o.UUID)] = "luks of " + o.UUID
 		}
 	case "config-key set":
@@ -310,7 +311,8 @@ func (b *bed) runOSD(m *modelOSD, d *appsv1.Deployment, volume storage.Bytes) {
 	case *d.Spec.Replicas == 0 || m.isBroken:
 		m.Up = 0
 	case slices.Contains(args, "--claim-format"):
-		if m.size = volume; m.UpFrom > 0 {
+		m.size = volume
+		if m.UpFrom > 0 {
 			b.t.Errorf("the claim of osd.%d may be formatted again", m.ID)
 		}
 	case m.UpFrom == 0:

@@ -98,7 +98,8 @@ func TestADeletedClaimIsReplacedOnlyAfterAnApproval(t *testing.T) {
 	b.expect(small, 0)
 	must(t, b.kube.Delete(t.Context(), b.list()[0].Data))
 	b.find(0).Up, b.find(0).isBroken = 0, true
-	if b.approve(); b.list()[0].Data != nil || len(b.list()) != 1 {
+	b.approve()
+	if b.list()[0].Data != nil || len(b.list()) != 1 {
 		t.Error("a new claim was created")
 	}
 	b.expect(small, 0)
@@ -142,7 +143,8 @@ func TestOnlyAVolumeThatWasCreatedForItsClaimMayHaveRandomBytes(t *testing.T) {
 		b := newBed(t, 1)
 		b.step()
 		o, pod := b.list()[0], &corev1.Pod{}
-		if o.Data.Spec.VolumeName = "pvc-of-an-earlier-claim"; isProvisioned {
+		o.Data.Spec.VolumeName = "pvc-of-an-earlier-claim"
+		if isProvisioned {
 			o.Data.Spec.VolumeName = "pvc-" + string(o.Data.UID)
 		}
 		must(t, b.kube.Get(t.Context(), client.ObjectKey{Namespace: "ns", Name: o.UUID}, pod))
@@ -177,7 +179,8 @@ func TestAnOSDStopsForADriverThatExpandsOnlyUnusedVolumes(t *testing.T) {
 		b.expect(small, 0)
 		b.offlineOnly, b.Sets[0].VolumeClaimTemplates[0] = true, template("data", "20Gi")
 		b.approve()
-		if b.settle(); b.find(0).UpFrom != 1 || b.find(0).size != small {
+		b.settle()
+		if b.find(0).UpFrom != 1 || b.find(0).size != small {
 			t.Fatalf("the OSD has not waited: %+v", b.find(0))
 		}
 		<-time.After(onlineTimeout + time.Second)
@@ -213,7 +216,8 @@ func TestMonitorClaimsGrowAndOnlyReplacedOnesAreDeleted(t *testing.T) {
 	claim := &all.Monitors[0]
 	claim.Status.Phase = corev1.ClaimBound
 	must(t, errors.Join(b.kube.Status().Update(ctx, claim), b.EnsureMonitorClaims(ctx, monitors[:1], new(template("", "20Gi")))))
-	if must(t, b.kube.Get(ctx, client.ObjectKeyFromObject(claim), claim)); requested(claim) != large || claim.OwnerReferences != nil {
+	must(t, b.kube.Get(ctx, client.ObjectKeyFromObject(claim), claim))
+	if requested(claim) != large || claim.OwnerReferences != nil {
 		t.Errorf("%+v", claim)
 	}
 }

@@ -219,7 +219,8 @@ func annotate(ctx context.Context, api client.Client, object client.Object, chan
 	old, all := object.GetAnnotations(), map[string]string{}
 	maps.Copy(all, old)
 	for key, value := range changes {
-		if all[key] = value; value == "" {
+		all[key] = value
+		if value == "" {
 			delete(all, key)
 		}
 	}

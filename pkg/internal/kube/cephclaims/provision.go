@@ -147,7 +147,8 @@ func (p *pass) recoverLocation(o *OSD, changes map[string]string) {
 	if !o.isLeaving() {
 		changes[annotationState] = string(statePrepared)
 	}
-	if changes[annotationHost] = buckets[0].Name; cephcluster.IsClaimHost(buckets[0].Name) {
+	changes[annotationHost] = buckets[0].Name
+	if cephcluster.IsClaimHost(buckets[0].Name) {
 		location := slices.DeleteFunc(buckets, func(b cephcluster.Bucket) bool { return !cephcluster.Wider(b.Type, "host") })
 		changes[annotationTopology] = labels.Set(crushlabels.Of(location)).String()
 	}

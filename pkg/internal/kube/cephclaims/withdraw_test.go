@@ -74,7 +74,8 @@ func TestAnEditDuringAPassStopsTheStepsThatCannotBeUndone(t *testing.T) {
 		for range 5 {
 			_, _ = b.Reconcile(t.Context())
 		}
-		if b.expectRequests(small, small); len(b.osds) != 2 {
+		b.expectRequests(small, small)
+		if len(b.osds) != 2 {
 			t.Errorf("%s: %d OSDs are left", name, len(b.osds))
 		}
 	}
@@ -97,7 +98,8 @@ func TestRestoringTheCountKeepsTheOSDWhereverTheRemovalIs(t *testing.T) {
 		b.Sets[0].Count = 2
 		b.settle()
 		must(t, annotate(t.Context(), b.kube, b.list()[1].Data, map[string]string{annotationRemove: ""}))
-		if b.expect(small, 0, 1); b.list()[1].Claim() != claim || b.find(1).In != 1 {
+		b.expect(small, 0, 1)
+		if b.list()[1].Claim() != claim || b.find(1).In != 1 {
 			t.Fatalf("after %d changes: %s replaces %s, or is out", writes, b.list()[1], claim)
 		}
 		b.Sets[0].Count = 1
@@ -159,7 +161,8 @@ func TestDBClaimsGrowWithTheirTemplate(t *testing.T) {
 	b.expect(small, 0, 1)
 	b.Sets[0].VolumeClaimTemplates[1] = template("metadata", "4Gi")
 	b.approve()
-	if b.expect(small, 0, 1); b.find(0).db != 4*storage.GiB || b.find(1).db != 4*storage.GiB {
+	b.expect(small, 0, 1)
+	if b.find(0).db != 4*storage.GiB || b.find(1).db != 4*storage.GiB {
 		t.Errorf("%+v", b.find(0))
 	}
 }
@@ -173,7 +176,8 @@ func TestUnboundClaimsLeaveWithTheEditThatCreatedThem(t *testing.T) {
 		before := b.Sets[0]
 		b.noVolumes = true
 		edit(&b.Sets[0])
-		if b.settle(); len(b.osds) != 4 {
+		b.settle()
+		if len(b.osds) != 4 {
 			t.Fatalf("%d OSDs", len(b.osds))
 		}
 		b.Sets[0] = before

@@ -75,7 +75,8 @@ func TestOneEvictionIsAllowedOnlyWhileNoNodeIsOpen(t *testing.T) {
 	b.must(WithdrawSpare(t.Context(), b.api, b.objects))
 	b.expect("2 of [osd.0 osd.2]")
 	hasClosed, err := b.read().Close(t.Context(), nil)
-	if b.must(err); !hasClosed {
+	b.must(err)
+	if !hasClosed {
 		t.Error("the open node was not reported")
 	}
 	b.expect("3 of [osd.0 osd.1 osd.2]")

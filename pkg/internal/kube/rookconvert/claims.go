@@ -58,7 +58,8 @@ func (c *conversion) convertClaimSelector(selector *node) {
 		if key == rookSetLabel || key == rookClaimLabel && len(values) == 0 {
 			c.note(e.set("key", setLabel), Changed, "it becomes "+setLabel)
 		}
-		if keys = append(keys, e.get("key").str()); len(values) == 1 {
+		keys = append(keys, e.get("key").str())
+		if len(values) == 1 {
 			apps = append(apps, values[0])
 		}
 	}

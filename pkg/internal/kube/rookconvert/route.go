@@ -27,7 +27,8 @@ func (c *conversion) convertRoute(o *object) {
 			"supports it (docs/web-page-kubernetes.md)")
 	default:
 		port, isTLS := publishedPort(route, o.body.get("gateway"))
-		if route.set("port", port); isTLS {
+		route.set("port", port)
+		if isTLS {
 			c.warn(route, "this HTTPRoute leads to the store's TLS port: the Gateway needs your own BackendTLSPolicy for the new Service")
 		}
 	}

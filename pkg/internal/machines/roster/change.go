@@ -46,7 +46,8 @@ func (r *Roster) KeepOnly(monitor string, on Machine, now time.Time) {
 	kept.Address, kept.Joins, kept.Restored, r.Ceph.Blank = on.Address, false, fmt.Sprintf("rescue-%d-%d", r.Rescues, r.Rescued), nil
 	r.Coordinators = slices.DeleteFunc(r.Coordinators, func(c Coordinator) bool { return c.Monitor != monitor })
 	m := r.Machine(on.Name)
-	if m.Address, m.Maintenance = on.Address, (Maintenance{}); m.Stage == Leaving {
+	m.Address, m.Maintenance = on.Address, (Maintenance{})
+	if m.Stage == Leaving {
 		m.Stage, m.Stays = "", true
 	}
 	kept.Later = kept.Later || len(r.Coordinators) == 0 // so that it gets one

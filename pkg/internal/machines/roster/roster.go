@@ -28,7 +28,8 @@ const encryptedFormat = 2
 
 // SetEncrypted changes whether Ceph's daemons accept only encrypted connections.
 func (r *Roster) SetEncrypted(on bool) {
-	if r.Ceph.Encrypted, r.Format = on, Format; on {
+	r.Ceph.Encrypted, r.Format = on, Format
+	if on {
 		r.Format = encryptedFormat
 	}
 }

@@ -161,7 +161,8 @@ func TestARescueWinsOverLaterRevisions(t *testing.T) {
 	rescued.KeepOnly("c", on, time.Unix(2000, 0))
 	earlier := three()
 	earlier.KeepOnly("a", *earlier.Machine("m1"), time.Unix(1000, 0))
-	if earlier.Revision = 100; !rescued.After(earlier.Version) {
+	earlier.Revision = 100
+	if !rescued.After(earlier.Version) {
 		t.Error("a separate, earlier rescue wins")
 	}
 	if !rescued.After(old.Version) || old.After(rescued.Version) {

@@ -76,11 +76,13 @@ func CloneRequest(ctx context.Context, c *csiclient.Client, request csiclient.Re
 		kind, id = "snapshot", request.FromSnapshot
 	}
 	r, err := RecordOf(ctx, c, kind, request.Driver, id)
-	if request.Parameters = map[string]string{}; err != nil {
+	request.Parameters = map[string]string{}
+	if err != nil {
 		return request, err
 	}
 	if r.ID != "" {
-		if request.Driver, request.Block, request.Bytes = r.Driver, r.Block, r.Bytes; r.Encryption != "" {
+		request.Driver, request.Block, request.Bytes = r.Driver, r.Block, r.Bytes
+		if r.Encryption != "" {
 			request.Parameters["encrypted"] = "true"
 		}
 	} else if _, err := volumeid.ParseForeign(id); err != nil { // a volume of ceph-csi may have no record yet

@@ -79,7 +79,8 @@ func newBed(t *testing.T, change func(*corev1.PersistentVolumeClaim, *corev1.Per
 }
 
 func (b *bed) must(err error) {
-	if b.Helper(); err != nil {
+	b.Helper()
+	if err != nil {
 		b.Fatal(err)
 	}
 }
@@ -227,7 +228,8 @@ func (a adminModel) Mon(_ context.Context, cmd map[string]any, _ []byte) ([]byte
 	if cmd["prefix"] == "auth get" {
 		return fmt.Appendf(nil, `[{"entity": %q, "key": "key"}]`, name), nil
 	}
-	if a.users[name] = true; cmd["prefix"] == "auth rm" {
+	a.users[name] = true
+	if cmd["prefix"] == "auth rm" {
 		delete(a.users, name)
 	}
 	return []byte(`{"key": "key"}`), nil

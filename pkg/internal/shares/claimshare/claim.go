@@ -72,7 +72,8 @@ func (p *pass) locate(ctx context.Context, source *corev1.CSIPersistentVolumeSou
 		return v, err
 	}
 	info, err := c.Subvolumes(v.Filesystem, parts[2]).Info(ctx, parts[3])
-	if v.Path = info.Path; err != nil {
+	v.Path = info.Path
+	if err != nil {
 		return v, fmt.Errorf("find the claim's files: %w", err)
 	}
 	return v, nil

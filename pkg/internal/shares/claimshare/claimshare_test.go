@@ -36,14 +36,16 @@ func TestAnOperatorThatIsKilledAtAnyStepLeavesAtMostOneWriter(t *testing.T) {
 		for _, address := range []string{"10.0.0.1", "10.0.0.2"} {
 			pod := b.addPod(address)
 			interrupt()
-			if b.expect(v1alpha1.ReasonWorks, share.Available); !slices.Equal(b.writers(), []string{address}) {
+			b.expect(v1alpha1.ReasonWorks, share.Available)
+			if !slices.Equal(b.writers(), []string{address}) {
 				t.Fatalf("the writers are %q, want %s", b.writers(), address)
 			}
 			b.must(b.api.Delete(t.Context(), pod))
 		}
 		b.must(b.api.Delete(t.Context(), b.share()))
 		interrupt()
-		if b.settle(); len(b.writers())+len(b.users) > 0 || b.isProtected() || b.hasService() {
+		b.settle()
+		if len(b.writers())+len(b.users) > 0 || b.isProtected() || b.hasService() {
 			t.Fatalf("after %d calls, the removal is incomplete: writers %q, users %v", calls, b.writers(), b.users)
 		}
 	}
@@ -65,7 +67,8 @@ func TestOnlyAnOwnWritableCephFSClaimIsShared(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBed(t, change)
-			if b.expect(v1alpha1.ReasonClaimUnusable, share.Unavailable); b.hasService() {
+			b.expect(v1alpha1.ReasonClaimUnusable, share.Unavailable)
+			if b.hasService() {
 				t.Error("it has a Service")
 			}
 		})
@@ -101,7 +104,8 @@ func TestASecondShareOfAClaimWaits(t *testing.T) {
 	expect(v1alpha1.ReasonDaemonsStarting, b.api.Delete(t.Context(), b.share()))
 	expect(v1alpha1.ReasonDaemonsStarting, b.api.Delete(t.Context(), pod))
 	b.addPod("10.0.0.2")
-	if expect(v1alpha1.ReasonWorks, nil); !slices.Equal(b.specs["10.0.0.1"].Users, b.specs["10.0.0.2"].Users) {
+	expect(v1alpha1.ReasonWorks, nil)
+	if !slices.Equal(b.specs["10.0.0.1"].Users, b.specs["10.0.0.2"].Users) {
 		t.Errorf("the users' IDs have changed: %+v", b.specs)
 	}
 }
@@ -114,11 +118,13 @@ func TestAnInvalidSpecPreventsNeitherAFailoverNorARevocation(t *testing.T) {
 	s.Spec.SMB.Read = []string{"everyone"}
 	b.must(cmp.Or(b.api.Update(t.Context(), s), b.api.Delete(t.Context(), pod)))
 	b.addPod("10.0.0.2")
-	if b.expect(v1alpha1.ReasonInvalidSpec, share.Available); b.specs["10.0.0.2"].Hashes[share.GID+1] != "8846F7EAEE8FB117AD06BDD830B7586C" {
+	b.expect(v1alpha1.ReasonInvalidSpec, share.Available)
+	if b.specs["10.0.0.2"].Hashes[share.GID+1] != "8846F7EAEE8FB117AD06BDD830B7586C" {
 		t.Errorf("the new server got %+v", b.specs["10.0.0.2"])
 	}
 	b.must(b.api.Delete(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: s.Name}}))
-	if b.settle(); len(b.specs["10.0.0.2"].Hashes) > 0 {
+	b.settle()
+	if len(b.specs["10.0.0.2"].Hashes) > 0 {
 		t.Error("the password of a deleted Secret is still valid")
 	}
 }
@@ -126,7 +132,8 @@ func TestAnInvalidSpecPreventsNeitherAFailoverNorARevocation(t *testing.T) {
 func TestAShareIsUnknownWithoutCeph(t *testing.T) {
 	b := newBed(t, nil)
 	b.addPod("10.0.0.1")
-	if b.expect(v1alpha1.ReasonWorks, share.Available); b.share().Status.SMB.ClientCount != nil {
+	b.expect(v1alpha1.ReasonWorks, share.Available)
+	if b.share().Status.SMB.ClientCount != nil {
 		t.Error("the server has not listed its clients, but they are counted")
 	}
 	b.callsLeft = 0
@@ -195,7 +202,8 @@ func TestAShareIsTheFirstConsumerOfACephFSClaim(t *testing.T) {
 		}
 		b.expect(v1alpha1.ReasonClaimUnusable, share.Unavailable)
 		var claim corev1.PersistentVolumeClaim
-		if b.must(b.api.Get(t.Context(), b.key, &claim)); claim.Annotations[annotationSelectedNode] != want {
+		b.must(b.api.Get(t.Context(), b.key, &claim))
+		if claim.Annotations[annotationSelectedNode] != want {
 			t.Errorf("%s: the claim has the annotations %v", driver, claim.Annotations)
 		}
 	}

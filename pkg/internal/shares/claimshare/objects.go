@@ -60,7 +60,8 @@ func (p *pass) ensureService(ctx context.Context, s share.Share, spec v1alpha1.S
 	if apierrors.IsInvalid(err) {
 		err = newProblem(v1alpha1.ReasonInvalidSpec, "spec.service: %v", err)
 	}
-	if err = cmp.Or(err, p.readService(ctx)); p.service == nil {
+	err = cmp.Or(err, p.readService(ctx))
+	if p.service == nil {
 		return cmp.Or(err, errStopping)
 	}
 	p.flaw = cmp.Or(p.flaw, err)
@@ -93,7 +94,8 @@ func (p *pass) buildService(s share.Share, spec v1alpha1.ShareService) *corev1.S
 	if spec.LoadBalancerClass != "" {
 		service.Spec.LoadBalancerClass = &spec.LoadBalancerClass
 	}
-	if service.Spec.LoadBalancerSourceRanges = spec.LoadBalancerSourceRanges; len(spec.LoadBalancerSourceRanges) == 0 {
+	service.Spec.LoadBalancerSourceRanges = spec.LoadBalancerSourceRanges
+	if len(spec.LoadBalancerSourceRanges) == 0 {
 		service.Spec.LoadBalancerSourceRanges = defaultSources(s, p.cluster.IsIPv6)
 	}
 	return service

@@ -28,7 +28,8 @@ func (c *Controller) ForPage(ctx context.Context) (shown []overview.Share, _ err
 			e.Name, e.Volume, e.State = s.Name, s.Namespace+"/"+s.Spec.ClaimName, share.Unknown
 			if status != nil {
 				e.Limits = status.Limits
-				if e.State = share.State(status.State); status.ClientCount != nil {
+				e.State = share.State(status.State)
+				if status.ClientCount != nil {
 					e.Clients = append([]string{}, status.Clients...)
 				}
 				if status.Path == "" && e.Responds() {

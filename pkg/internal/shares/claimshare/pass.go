@@ -138,7 +138,8 @@ func (p *pass) call(ctx context.Context, pod *corev1.Pod, now sharestore.State, 
 	defer server.CloseIdleConnections()
 	report, err := shareserver.Apply.Call(ctx, server, spec)
 	if err != nil {
-		if p.isSilent = true; session.silence.Extend() { // the next pass creates another pod, and then fences this one
+		p.isSilent = true
+		if session.silence.Extend() { // the next pass creates another pod, and then fences this one
 			p.forget(p.claim)
 			err = errors.Join(err, p.deleteOwn(context.WithoutCancel(ctx), &appsv1.Deployment{}))
 		}

@@ -50,7 +50,8 @@ func TestIDsAreNeverReused(t *testing.T) {
 	if err := c.Put(photos()); err != nil || len(c.Shares) != 1 || c.Shares[0].ID != 1 {
 		t.Errorf("after a change: %+v, %v", c, err)
 	}
-	if c.RemoveUser("ann"); len(c.Shares[0].SMB.Users()) > 0 {
+	c.RemoveUser("ann")
+	if len(c.Shares[0].SMB.Users()) > 0 {
 		t.Error("the share keeps a removed user")
 	}
 	c.Shares = nil

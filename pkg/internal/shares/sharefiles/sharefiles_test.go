@@ -102,7 +102,8 @@ func TestAWalkPreparesSettledFilesAndFollowsNoLink(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	os.Remove(root + "/d/aux.txt")
-	if found.forgetMissing(root); len(found.warnings()) != 1 {
+	found.forgetMissing(root)
+	if len(found.warnings()) != 1 {
 		t.Errorf("got %q", found.warnings())
 	}
 }

@@ -98,7 +98,8 @@ func (g *ganesha) apply(ctx context.Context, spec Spec, volumes map[share.ID]sha
 	all, isIncomplete := map[share.ID]share.Status{}, false
 	for _, one := range wanted {
 		c := cmp.Or(g.exports[one.ID], &cephClient{name: g.server.NFSUser(one.ID)})
-		if all[one.ID] = status; g.isRunning() {
+		all[one.ID] = status
+		if g.isRunning() {
 			g.exports[one.ID] = c
 		}
 		switch {
@@ -151,7 +152,8 @@ func (g *ganesha) followLog(log io.ReadCloser) {
 	defer log.Close()
 	for lines := bufio.NewReader(log); ; {
 		line, err := lines.ReadString('\n')
-		if fmt.Fprint(os.Stderr, line); err != nil {
+		fmt.Fprint(os.Stderr, line)
+		if err != nil {
 			return
 		}
 		if strings.HasSuffix(line, ":Reread exports complete\n") {

@@ -47,7 +47,8 @@ func (s *samba) apply(ctx context.Context, spec Spec, volumes map[share.ID]share
 		if !slices.ContainsFunc(one.SMB.Users(), func(name string) bool { return passwords[*spec.User(name)] != "" }) {
 			status = unavailable(errors.New("it needs a user who has a password"))
 		}
-		if all[one.ID] = status; status.Responds() || status.Reason == reasonStalled {
+		all[one.ID] = status
+		if status.Responds() || status.Reason == reasonStalled {
 			served = append(served, one)
 		}
 		mayStart = mayStart && status.State != share.Starting // a client that reconnects gives up if its share is missing

@@ -106,7 +106,8 @@ func writeUsers(spec Spec) error {
 	var hashes []byte
 	passwords := passwordsOf(spec)
 	for _, u := range spec.Users {
-		if passwd = fmt.Appendf(passwd, "%s:x:%d:%d::/:/bin/false\n", u.Name, u.UID, share.GID); passwords[u] != "" {
+		passwd = fmt.Appendf(passwd, "%s:x:%d:%d::/:/bin/false\n", u.Name, u.UID, share.GID)
+		if passwords[u] != "" {
 			hashes = fmt.Appendf(hashes, "%s:%d:%s:%s:[UX         ]:LCT-60000000:\n", u.Name, u.UID, strings.Repeat("X", 32), passwords[u])
 		}
 	}

@@ -109,7 +109,8 @@ func useSameDisks(a, b ceph.PoolInfo) bool {
 
 // Record takes the report for the spec of a state. It stores the server's Ceph clients, fences all others, and may add a note.
 func (s *Session) Record(ctx context.Context, st Store, now State, r *shareserver.Report) error {
-	if s.hasFault = r.Count(share.Unavailable, share.Starting) > 0; s.hasEarlyReplies {
+	s.hasFault = r.Count(share.Unavailable, share.Starting) > 0
+	if s.hasEarlyReplies {
 		r.Notes = append(r.Notes, "Ceph's option mds_early_reply is true, so a failure can lose new or renamed files: set it to false")
 	}
 	// The clients come first, because a failover fences only recorded ones.

@@ -70,7 +70,8 @@ type Client struct {
 }
 
 func (st Store) decode(raw []byte) (now State, err error) {
-	if err = json.Unmarshal(raw, &now); now.Format > NewestFormat {
+	err = json.Unmarshal(raw, &now)
+	if now.Format > NewestFormat {
 		return State{}, fault.New(fault.Unsupported, "a newer Holdfast has stored the shares: upgrade this machine")
 	}
 	if err == nil && now.Format < 1 {

@@ -100,7 +100,8 @@ func (t *Table) Status(name string) (d localapi.Daemon, looping bool) {
 func (t *Table) List() (daemons []localapi.Daemon, looping []string) {
 	for _, c := range t.all() {
 		d, loops := c.status()
-		if daemons = append(daemons, d); loops {
+		daemons = append(daemons, d)
+		if loops {
 			looping = append(looping, c.name)
 		}
 	}
@@ -120,7 +121,8 @@ func (t *Table) Supervise(name string, cmd command.Cmd) (started bool, err error
 	}
 	c := newChild(t.paths, name, cmd, t.log)
 	ctx, cancel := context.WithCancel(context.Background())
-	if c.cancel, c.done = cancel, make(chan struct{}); t.isClosed {
+	c.cancel, c.done = cancel, make(chan struct{})
+	if t.isClosed {
 		cancel()
 	}
 	t.children = append(t.children, c)

@@ -39,7 +39,8 @@ func TestOnlyAUsableNewCertificateRestartsTheGateway(t *testing.T) {
 		t.Error("the unchanged file is new")
 	}
 	for left, want := range map[time.Duration]bool{-time.Hour: false, time.Hour: true} {
-		if writeCertificate(t, g.Certificate, left); s.hasNewCertificate(g) != want {
+		writeCertificate(t, g.Certificate, left)
+		if s.hasNewCertificate(g) != want {
 			t.Errorf("with %s left, want %v", left, want)
 		}
 	}

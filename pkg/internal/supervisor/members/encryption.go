@@ -113,7 +113,8 @@ func (e *Encryption) Inspect(ctx context.Context) (secure map[string]bool, err e
 		case unknown != nil: // it reads ceph.conf when it starts
 			continue
 		}
-		if secure[ref.Name()] = mode == "secure"; e.Roster().Ceph.Encrypted && mode != "secure" {
+		secure[ref.Name()] = mode == "secure"
+		if e.Roster().Ceph.Encrypted && mode != "secure" {
 			lagging = append(lagging, ref.Name())
 		}
 	}

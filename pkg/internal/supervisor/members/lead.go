@@ -84,7 +84,8 @@ func (s *Member) Lead(ctx context.Context) {
 	defer api.Close()
 	for wait.For(ctx, leadInterval) {
 		rescued := s.Roster().Rescued
-		if l.leads.Store(s.readOwnCoordinators(ctx, api)); !l.leads.Load() {
+		l.leads.Store(s.readOwnCoordinators(ctx, api))
+		if !l.leads.Load() {
 			l.setWork(nil)
 			l.absences.Reset()
 			situation = ""

@@ -109,7 +109,8 @@ func (m machineMonitors) Rewrite(ctx context.Context, change func(*cephd.Cluster
 		return nil
 	}
 	next := m.Roster().Clone()
-	if _ = apply(next); bytes.Equal(next.Encode(), m.Roster().Encode()) {
+	_ = apply(next)
+	if bytes.Equal(next.Encode(), m.Roster().Encode()) {
 		return next.Ceph, nil
 	}
 	err := m.ChangeRoster(ctx, "", apply)

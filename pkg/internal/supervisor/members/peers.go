@@ -291,7 +291,8 @@ func (s *Member) ProblemsOfOthers() (all Problems) {
 // report completes the machine's own part of a report.
 func (s *Member) report(ctx context.Context, request reportRequest) Report {
 	r, report := s.Roster(), s.machine.Describe(ctx, request.Fresh)
-	if report.Version, report.Work = r.Version, s.leader.currentWork(); r.After(request.Roster) {
+	report.Version, report.Work = r.Version, s.leader.currentWork()
+	if r.After(request.Roster) {
 		report.Roster = r.Encode()
 	}
 	return report

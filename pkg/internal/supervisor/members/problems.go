@@ -27,7 +27,8 @@ func (p Problems) On(machine string) Problems {
 			if c.Severity == localapi.SeverityInfo {
 				continue
 			}
-			if c.Machine, c.Message = machine, machine+": "+c.Message; c.Action != "" {
+			c.Machine, c.Message = machine, machine+": "+c.Message
+			if c.Action != "" {
 				c.Action = "on " + machine + ": " + c.Action
 			}
 			list = append(list, c)

@@ -53,7 +53,8 @@ func (s *Member) Leave(
 	ctx context.Context, request machineapi.ChangeRequest, checkUnused func() error,
 ) (change machineapi.Change, err error) {
 	me := s.Self()
-	if change.Machine = me.Name; request.Cancel {
+	change.Machine = me.Name
+	if request.Cancel {
 		return change, s.ChangeMachine(ctx, me.Name, me.Name+" stays", func(_ *roster.Roster, m *roster.Machine) error {
 			if m.Stage == roster.Leaving {
 				m.Stage, m.Stays = "", true

@@ -172,7 +172,8 @@ func (w *Watch) restoreMount(ctx context.Context, client *csiclient.Client, m St
 	if check, err := client.CheckMounts(ctx, m.Volume); err == nil {
 		m.MountCheck = check
 	}
-	if m.Failure, m.tried = failure, time.Now(); failure == nil {
+	m.Failure, m.tried = failure, time.Now()
+	if failure == nil {
 		m.tried = time.Time{}
 	}
 	w.mu.Lock()

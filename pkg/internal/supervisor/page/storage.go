@@ -72,7 +72,8 @@ func (p *Page) listVolumes(ctx context.Context) (all overview.Storage, err error
 
 func describeVolume(ctx context.Context, client *csiclient.Client, v csiclient.Volume) overview.Volume {
 	shown := overview.Volume{ID: v.ID, Name: v.Name, Claim: v.Claim, Shared: v.Driver == storage.CephFS, Size: v.Bytes, Mounts: v.Mounts}
-	if shown.PageMount = uitasks.PageMount(v); len(v.Mounts) == 0 {
+	shown.PageMount = uitasks.PageMount(v)
+	if len(v.Mounts) == 0 {
 		shown.Mounts = csiclient.MachineNames(slices.DeleteFunc(v.Nodes, func(node string) bool { return node == share.Node })...)
 	} else {
 		ctx, cancel := context.WithTimeout(ctx, statsTimeout)

@@ -133,7 +133,8 @@ func (f Files) replaceCA(j Journal) error {
 		if !entry.IsDir() || dir == f.CA {
 			continue
 		}
-		if errs = append(errs, certs.Discard(dir)); dir != f.Member {
+		errs = append(errs, certs.Discard(dir))
+		if dir != f.Member {
 			errs = append(errs, certs.TrustOnly(dir, j.CA.Cert))
 		}
 	}

@@ -244,7 +244,8 @@ func (w *world) checkWorking() {
 	w.t.Helper()
 	for _, h := range w.machines {
 		keyring, err := os.ReadFile(daemon.Paths{Dir: h.files.Dir}.Keyring("osd.0"))
-		if w.must(err); h.rotator != nil && (!h.isMounted || !bytes.Contains(keyring, []byte(w.keys["osd.0"]))) {
+		w.must(err)
+		if h.rotator != nil && (!h.isMounted || !bytes.Contains(keyring, []byte(w.keys["osd.0"]))) {
 			w.t.Errorf("%s lacks its volumes or Ceph's key", h.name)
 		}
 	}
@@ -321,7 +322,8 @@ func TestARotationIsRefusedUnlessEveryMachineCanTakePart(t *testing.T) {
 			w.pass(1)
 			w.checkWorking()
 			trusted, err := os.ReadFile(filepath.Join(w.machines[0].files.Member, "ca.crt"))
-			if w.must(err); w.keys[daemon.Admin] != w.first.Keys[daemon.Admin] || !bytes.Equal(trusted, w.first.CA.Cert) ||
+			w.must(err)
+			if w.keys[daemon.Admin] != w.first.Keys[daemon.Admin] || !bytes.Equal(trusted, w.first.CA.Cert) ||
 				!slices.Equal(w.machines[0].codes(), []codes.Code{codes.KeysExposed}) {
 				t.Errorf("%s: the refusal has changed something", want)
 			}
@@ -379,7 +381,8 @@ func TestAJournalThatIsCopiedFromAnotherMachineIsApplied(t *testing.T) {
 		w := newWorld(t)
 		m1, m3 := w.machines[0], w.machines[2]
 		_, err := m1.rotate()
-		if w.must(err); !errors.Is(m3.files.CheckSettled(), fault.Busy) {
+		w.must(err)
+		if !errors.Is(m3.files.CheckSettled(), fault.Busy) {
 			t.Error("a machine could join with the old keys")
 		}
 		m3.rotator = nil

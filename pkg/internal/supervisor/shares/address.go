@@ -25,7 +25,8 @@ func (s *Service) changeAddress(ctx context.Context, r shareapi.AddressRequest) 
 	if err == nil && r.Address.IsValid() && r.Address.Addr() != v.Address.Addr() {
 		err = s.checkAddress(r.Address)
 	}
-	if v.Address = r.Address; err == nil {
+	v.Address = r.Address
+	if err == nil {
 		server := v.Holder
 		if r.Address.IsValid() && (v.silence != nil || len(v.Shares) == 0) { // this machine can take over
 			server = s.Machine
@@ -66,7 +67,8 @@ func (s *Service) setAddress(address netip.Prefix, lifetime time.Duration) error
 		}
 		os.Remove(file)
 	}
-	if s.address = address.Addr(); !address.IsValid() {
+	s.address = address.Addr()
+	if !address.IsValid() {
 		return nil
 	}
 	err := floating.Hold(address, lifetime)                             // first, because a slow disk would extend the lease

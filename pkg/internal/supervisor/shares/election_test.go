@@ -48,8 +48,10 @@ func TestTwoMachinesNeverHaveALease(t *testing.T) {
 					if now, err := e.step(t.Context(), st, now, suspicious()); err != nil || !isHeldBy(now, name) || time.Since(started) > leaseTime {
 						continue
 					}
-					if mu.Lock(); holder != name {
-						if moves++; time.Now().Before(expires) {
+					mu.Lock()
+					if holder != name {
+						moves++
+						if time.Now().Before(expires) {
 							t.Errorf("%s has taken over %s before the lease of %s expires", name, time.Until(expires), holder)
 						}
 					}
@@ -58,7 +60,8 @@ func TestTwoMachinesNeverHaveALease(t *testing.T) {
 				}
 			})
 		}
-		if machines.Wait(); moves < 5 {
+		machines.Wait()
+		if moves < 5 {
 			t.Errorf("the shares have moved only %d times", moves)
 		}
 	})
@@ -104,7 +107,8 @@ func TestAHolderThatKeepsFailingYieldsForAWhile(t *testing.T) {
 		if took := time.Since(started); took < failureLimit || took > 2*failureLimit {
 			t.Errorf("it yields after %s", took)
 		}
-		if time.Sleep(yieldTime); f.shouldYield() {
+		time.Sleep(yieldTime)
+		if f.shouldYield() {
 			t.Error("it never takes the shares again")
 		}
 	})

@@ -64,13 +64,15 @@ func (l *localServer) serve(ctx context.Context, now state, hasLease func() bool
 			return got, err
 		}
 	}
-	if l.isStopped = false; l.IsUp() { // the startup may stop the child of an earlier supervisor
+	l.isStopped = false
+	if l.IsUp() { // the startup may stop the child of an earlier supervisor
 		if _, err := l.Children.Supervise(child.Shares, l.Server); err != nil {
 			return got, err
 		}
 	}
 	spec, err := l.session.Spec(ctx, l.store(), now)
-	if spec.FSID, spec.Monitors = l.FSID, l.Monitors(); err == nil {
+	spec.FSID, spec.Monitors = l.FSID, l.Monitors()
+	if err == nil {
 		spec.Hashes, err = l.passwords.get(ctx, now.Config, l.hashes)
 	}
 	if err != nil || !hasLease() { // a late NFS server would evict that of the next holder

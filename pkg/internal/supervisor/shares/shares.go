@@ -129,7 +129,8 @@ func (s *Service) repeat(ctx context.Context, woken <-chan struct{}, lock *sync.
 	for ctx.Err() == nil {
 		var err error
 		limited, cancel := context.WithTimeout(ctx, callTimeout)
-		if lock.Lock(); !s.isPaused.Load() {
+		lock.Lock()
+		if !s.isPaused.Load() {
 			err = pass(limited)
 		}
 		lock.Unlock()
@@ -198,13 +199,17 @@ func (s *Service) followLease(ctx context.Context) (err error) {
 	var silence error
 	if isHeldBy(v.state, s.Machine) {
 		got.Report, err = s.local.serve(ctx, v.state, func() bool { return s.current().hasLease(s.Machine) })
-		if got.Host = s.Host(); cmp.Or(v.noAddress, err) != nil {
+		got.Host = s.Host()
+		if cmp.Or(v.noAddress, err) != nil {
 			got.Problem = cmp.Or(v.noAddress, err).Error()
 		}
 		s.record(func(v *view) { v.failures.observe(got) })
 		got.IsUnfit = got.hasFault() && !s.canServe(v.Config)
-	} else if err = s.local.stop(ctx); len(v.Shares) > 0 {
-		got, silence = s.queryHolder(ctx, v.state, false)
+	} else {
+		err = s.local.stop(ctx)
+		if len(v.Shares) > 0 {
+			got, silence = s.queryHolder(ctx, v.state, false)
+		}
 	}
 	s.record(func(now *view) {
 		if now.Holder == v.Holder {

@@ -26,7 +26,8 @@ func TestAShareIsAvailableOnlyWithRecentEvidence(t *testing.T) {
 		s.view = view{read: time.Now(), reported: time.Now()}
 		s.view.Shares = []share.Share{{ID: 2, Name: "photos", SMB: &share.SMBAccess{}, NFS: &share.NFSAccess{}}}
 		s.view.report.Status = map[share.Protocol]map[share.ID]share.Status{share.SMB: works, share.NFS: works}
-		if change(&s.view); len(s.Checks()) != min(len(name), 1) {
+		change(&s.view)
+		if len(s.Checks()) != min(len(name), 1) {
 			t.Errorf("with %q, the checks are %+v", name, s.Checks())
 		}
 	}

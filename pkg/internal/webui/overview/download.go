@@ -49,7 +49,8 @@ func (d *download) Write(p []byte) (int, error) {
 		h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": d.Name}))
 		h.Set("Content-Security-Policy", "default-src 'none'; sandbox allow-downloads")
 		h.Set("X-Accel-Buffering", "no")
-		if d.started = true; d.Size >= 0 {
+		d.started = true
+		if d.Size >= 0 {
 			h.Set("Content-Length", strconv.FormatInt(d.Size, 10))
 		}
 	}

@@ -143,7 +143,8 @@ func (b *Backend) overview(ctx context.Context) overview.Overview {
 	plans, fromCoordinators := b.plans.last()
 	stored, fromVolumes := b.storage.last()
 	if fromCeph.Current() {
-		if fromCeph.At = ceph.Snapshot.At; ceph.Snapshot.Stale() {
+		fromCeph.At = ceph.Snapshot.At
+		if ceph.Snapshot.Stale() {
 			fromCeph.Error = "the monitors do not respond"
 		}
 	} else {
@@ -151,7 +152,8 @@ func (b *Backend) overview(ctx context.Context) overview.Overview {
 	}
 	o.Sources = []overview.Source{fromCeph, fromAgents, fromCoordinators, fromVolumes}
 	o.Daemons, o.Targets, o.Storage, o.Plans = ceph.Daemons, ceph.Targets, stored, slices.Concat(plans.plans, ceph.Plans)
-	if o.BackupTargets, o.Jobs, o.Maintenance = ceph.BackupTargets, b.jobs.list(), plans.nodes; ceph.BackupsError != nil {
+	o.BackupTargets, o.Jobs, o.Maintenance = ceph.BackupTargets, b.jobs.list(), plans.nodes
+	if ceph.BackupsError != nil {
 		o.BackupsError = ceph.BackupsError.Error()
 	}
 	addSnapshot(&o, ceph.Snapshot)

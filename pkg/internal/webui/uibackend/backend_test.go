@@ -161,11 +161,13 @@ func TestAProblemThatBecameAnotherOneIsNotResolved(t *testing.T) {
 	o := &overview.Overview{Sources: []overview.Source{{Kind: overview.FromCeph, At: now}, {Kind: overview.FromAgents, At: now}}}
 	o.Checks = []localapi.Check{{Code: "HF-DAEMON-CRASHLOOP", Severity: localapi.HealthWarn}}
 	s := &stored{Failing: map[string]string{"HF-DAEMON-DOWN": "osd.1 exited"}}
-	if s.recordChecks(o, nil, now); len(s.Events) != 1 || s.Events[0].Kind != overview.EventRaised {
+	s.recordChecks(o, nil, now)
+	if len(s.Events) != 1 || s.Events[0].Kind != overview.EventRaised {
 		t.Errorf("the events are %+v", s.Events)
 	}
 	o.Checks = nil
-	if s.recordChecks(o, nil, now); len(s.Events) != 2 || s.Events[1].Code != "HF-DAEMON-CRASHLOOP" {
+	s.recordChecks(o, nil, now)
+	if len(s.Events) != 2 || s.Events[1].Code != "HF-DAEMON-CRASHLOOP" {
 		t.Errorf("the events are %+v", s.Events)
 	}
 }

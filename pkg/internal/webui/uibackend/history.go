@@ -157,7 +157,8 @@ func (h *history) label(ctx context.Context, key, name string) error {
 		if s.Labels == nil {
 			s.Labels = map[string]string{}
 		}
-		if s.Labels[key] = name; name == "" {
+		s.Labels[key] = name
+		if name == "" {
 			delete(s.Labels, key)
 		}
 		return true

@@ -68,7 +68,8 @@ func TestTheGraphsHaveAFixedSizeAndWriteLessThan20MBADay(t *testing.T) {
 		})
 		time.Sleep(day - time.Second)
 		b.Close()
-		if t.Logf("wrote %d bytes", written); written > 20e6 || bytes.Count(m.history, []byte(`"t":`)) != 60+96+120 {
+		t.Logf("wrote %d bytes", written)
+		if written > 20e6 || bytes.Count(m.history, []byte(`"t":`)) != 60+96+120 {
 			t.Errorf("the history is %s", m.history)
 		}
 		d, err := m.start(t).Read(t.Context(), overview.Query{Topic: overview.TopicGraphs})

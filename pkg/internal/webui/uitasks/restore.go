@@ -30,7 +30,8 @@ func (m Machine) restoreFiles(ctx context.Context, o volumeops.Volumes, v csicli
 			progress("copying the files; the folder " + folder + " appears when they are complete")
 			restored, err := m.Backups.RestoreInto(ctx, sourceOf(a.From), name, v, folder)
 			r.Summary = fmt.Sprintf("it is in volume %s, at %s", v.Name, backup.Printable(path.Join(folder, name)))
-			if r.Warnings = restored.Limits; restored.Reduced > 0 {
+			r.Warnings = restored.Limits
+			if restored.Reduced > 0 {
 				r.Warnings = append(r.Warnings, "devices, setuid and setgid bits and capabilities were not restored, which affects "+
 					plural.Count(restored.Reduced, "file")+"; the restore of a whole volume keeps them")
 			}

@@ -24,7 +24,8 @@ func (m Machine) AddShares(ctx context.Context, to *overview.Storage) {
 	ctx, cancel := context.WithTimeout(ctx, sharesTimeout)
 	defer cancel()
 	o, err := shareapi.List.Call(ctx, m.supervisor(), peer.None{})
-	if to.ShareNotes = o.Notes; err != nil {
+	to.ShareNotes = o.Notes
+	if err != nil {
 		to.SharesError = err.Error()
 	}
 	for _, e := range o.Shares {
@@ -111,7 +112,8 @@ func (m Machine) setSharePassword(_ context.Context, a action) (task, error) {
 	hash, err := share.HashPassword(storage.NewSecret(string(a.Password)))
 	request := shareapi.PasswordRequest{IsNew: a.Verb == overview.AddShareUser, Hash: hash.Reveal()}
 	title := "changed the password of share user "
-	if request.Name = a.Name; request.IsNew {
+	request.Name = a.Name
+	if request.IsNew {
 		title = "added share user "
 	}
 	return shareTask(m, title+a.Name, shareapi.SetPassword, request, ""), err

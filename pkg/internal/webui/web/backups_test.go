@@ -41,7 +41,8 @@ func crowdedCluster(t testing.TB) overview.Overview {
 		id, name, shared := fmt.Sprintf("%0128d", i), fmt.Sprint(strings.Repeat("사", 30), i), o.Storage.Shares[0]
 		o.Storage.Volumes = append(o.Storage.Volumes, overview.Volume{ID: id, Name: name, Shared: true, Mounts: []string{"/mnt/" + name}})
 		o.Storage.Snapshots = append(o.Storage.Snapshots, overview.Snapshot{ID: id, Name: name, Volume: "postgres"})
-		if shared.Name, shared.Volume = name, name; i%2 == 0 {
+		shared.Name, shared.Volume = name, name
+		if i%2 == 0 {
 			o.Storage.Shares = append(o.Storage.Shares, shared)
 			o.Protected = append(o.Protected, localapi.Protected{Volume: name, Type: "cephfs", Target: "usb", LastBackup: time.Now()})
 		}

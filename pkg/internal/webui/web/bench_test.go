@@ -42,7 +42,8 @@ func BenchmarkThousandOSDs(b *testing.B) {
 			times[page] = append(times[page], time.Since(started))
 			size, _ := io.Copy(io.Discard, response.Body)
 			response.Body.Close()
-			if largest = max(largest, size); response.Request.URL.Path == "/login" {
+			largest = max(largest, size)
+			if response.Request.URL.Path == "/login" {
 				b.Fatal("the session was refused")
 			}
 		}

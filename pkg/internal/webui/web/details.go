@@ -77,7 +77,8 @@ func (s *Server) readDetails(ctx context.Context, v *view) bool {
 func (s *Server) download(topic overview.Topic) func(http.ResponseWriter, *http.Request, *view) {
 	return func(w http.ResponseWriter, r *http.Request, v *view) {
 		status, q := http.StatusForbidden, v.query()
-		switch q.Topic = topic; {
+		q.Topic = topic
+		switch {
 		case !v.HasFullAccess():
 			v.Unread = v.whyLimited()
 		case r.Method == http.MethodHead || strings.HasSuffix(r.Header.Get("Sec-Fetch-Site"), "-site"): // a link on another site

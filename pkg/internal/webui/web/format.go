@@ -35,7 +35,8 @@ func prose(text string) template.HTML {
 		parts = []string{"", text, ""}
 	}
 	for i, part := range parts {
-		switch part = template.HTMLEscapeString(part); {
+		part = template.HTMLEscapeString(part)
+		switch {
 		case i%2 == 0:
 			b.WriteString(part)
 		case i == len(parts)-1: // the backquote is not closed

@@ -51,7 +51,8 @@ func eachPicture(t *testing.T, selected string, visit func(b *browser.Browser, n
 						b.Press("한국어")
 						language = code
 					}
-					if b.Look(look.width, look.scheme); !opened {
+					b.Look(look.width, look.scheme)
+					if !opened {
 						b.Open(base + urls[page])
 						opened = true
 					}

@@ -73,7 +73,8 @@ func TestForeignHostsOriginsLargeBodiesAndViewersAreRefused(t *testing.T) {
 		t.Fatalf("refused actions reached the backend: %v", s.actions)
 	}
 	w := s.request("plans", form, "Cookie", cookie, "Sec-Fetch-Site", "same-origin")
-	if wantResponse(t, w, http.StatusSeeOther); len(s.actions) != 1 || w.Header().Get("Content-Security-Policy") != securityPolicy {
+	wantResponse(t, w, http.StatusSeeOther)
+	if len(s.actions) != 1 || w.Header().Get("Content-Security-Policy") != securityPolicy {
 		t.Errorf("the actions are %v, the headers %v", s.actions, w.Header())
 	}
 	if back := s.request("preferences", url.Values{"back": {"//other.example/"}}).Header().Get("Location"); back != "./" {
@@ -100,7 +101,8 @@ func TestLoginsAreLimitedForEachClient(t *testing.T) {
 		if limited := attempt("198.51.100.2") == http.StatusTooManyRequests; limited == trusted {
 			t.Errorf("the proxy is trusted: %v; another client behind it is limited: %v", trusted, limited)
 		}
-		if s.ahead = time.Minute; attempt("198.51.100.1") != http.StatusForbidden {
+		s.ahead = time.Minute
+		if attempt("198.51.100.1") != http.StatusForbidden {
 			t.Error("the limit lasts for more than a minute")
 		}
 	}

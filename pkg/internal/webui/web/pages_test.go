@@ -135,7 +135,8 @@ func TestARefusedFormKeepsItsValuesAndShowsTheReasonOnce(t *testing.T) {
 	form.Set("size", "1.5")
 	s.refusal = errors.New("no space for " + hostileName)
 	w := s.request("storage", form, "Cookie", cookie)
-	if wantResponse(t, w, http.StatusUnprocessableEntity, "!<i>"); strings.Count(w.Body.String(), "no space for") != 1 {
+	wantResponse(t, w, http.StatusUnprocessableEntity, "!<i>")
+	if strings.Count(w.Body.String(), "no space for") != 1 {
 		t.Errorf("the reason is not shown exactly once:\n%s", w.Body)
 	}
 	want := []overview.Action{{

@@ -64,7 +64,8 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, v *view) {
 
 // nextPage returns the page that follows a successful action, and the key of its notice.
 func (v *view) nextPage(a overview.Action, result overview.Result) (notice, target string) {
-	switch notice = string(a.Verb); {
+	notice = string(a.Verb)
+	switch {
 	case result.Plan != "":
 		return "proposed", link("plan", "id", result.Plan)
 	case result.Located != "":

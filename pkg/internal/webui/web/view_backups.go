@@ -45,7 +45,8 @@ func (v *view) Backups() listOf[backupRow] {
 		return 600 + 4*escapedLength(r.Volume) + escapedLength(r.Error+r.TestError+r.SnapshotError+r.Warning)
 	})
 	for i, row := range list.Items {
-		if list.Items[i].Badge = v.badge(row.Badge.Tone, row.Badge.Word); !v.KnowsBackups() {
+		list.Items[i].Badge = v.badge(row.Badge.Tone, row.Badge.Word)
+		if !v.KnowsBackups() {
 			list.Items[i].Badge = v.badge(unknown, "state.unknown")
 		}
 	}

@@ -83,7 +83,8 @@ func (v *view) columns(l layout.Layout, node overview.Node, scale storage.Bytes,
 		var offset storage.Bytes
 		add := func(class string, size storage.Bytes) {
 			b := band{Y: top(offset + size), Height: top(offset) - top(offset+size), Class: class}
-			if offset += size; b.Height >= minLabelHeight {
+			offset += size
+			if b.Height >= minLabelHeight {
 				b.Label = size.Decimal()
 			}
 			col.Bands = append(col.Bands, b)

@@ -59,14 +59,16 @@ func progress(p overview.Plan) (done, total storage.Bytes, inPercent int) {
 	}
 	at := p.Status
 	for i, step := range p.Body.Steps {
-		switch total += step.Sync; {
+		total += step.Sync
+		switch {
 		case i < at.Step:
 			done += step.Sync
 		case i == at.Step && at.Progress.Total > 0:
 			done += storage.Bytes(float64(step.Sync) * min(1, float64(at.Progress.Done)/float64(at.Progress.Total)))
 		}
 	}
-	if inPercent = percent(done, total); total == 0 {
+	inPercent = percent(done, total)
+	if total == 0 {
 		inPercent = 100 * at.Step / max(1, len(p.Body.Steps))
 	}
 	if p.Phase != executor.Succeeded {

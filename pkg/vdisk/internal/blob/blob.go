@@ -84,7 +84,8 @@ func (j *joined) ReadAt(p []byte, off int64) (int, error) {
 		r := j.locate(off + int64(n))
 		part := p[n:][:min(int64(len(p)-n), r.Length)]
 		got, err := r.File.ReadAt(part, r.From)
-		if n += got; got < len(part) {
+		n += got
+		if got < len(part) {
 			return n, err
 		}
 	}

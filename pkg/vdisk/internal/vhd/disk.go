@@ -122,7 +122,8 @@ func (d *Disk) Piece(off int64) (content.Span, io.ReaderAt, error) {
 		for end < min(d.blockSize/d.sector, first+maxRun) && d.isPresent(bitmap, end) == present {
 			end++
 		}
-		if span = content.Clip(span, off-inside+end*d.sector); !present {
+		span = content.Clip(span, off-inside+end*d.sector)
+		if !present {
 			span.Kind = content.Hole
 			return span, nil, nil
 		}
@@ -151,7 +152,8 @@ func (d *Disk) Check(limit int) ([]string, error) {
 		if !found.Add(err) || b.kind != content.Data {
 			continue
 		}
-		if stored = append(stored, placed{number, b.at}); b.bitmap != 0 {
+		stored = append(stored, placed{number, b.at})
+		if b.bitmap != 0 {
 			_, err := d.bitmap(b)
 			found.Add(err)
 		}

@@ -102,7 +102,8 @@ func (d *Disk) readTable(at int64) error {
 		return err
 	}
 	be := binary.BigEndian
-	if d.blockSize = int64(be.Uint32(header[atBlockSize:])); !isIntact(header, headerCookie, atHeaderChecksum) {
+	d.blockSize = int64(be.Uint32(header[atBlockSize:]))
+	if !isIntact(header, headerCookie, atHeaderChecksum) {
 		return fault.New(fault.Invalid, "the VHD header at byte %d has a wrong signature or checksum: the file is damaged", at)
 	}
 	if d.blockSize < 512 || d.blockSize > 256<<20 || d.blockSize&(d.blockSize-1) != 0 {
