@@ -1,0 +1,83 @@
+package codes
+
+func mountTexts() map[Code]Text {
+	return map[Code]Text{
+		VolumeDown: {
+			Meaning:  "A volume that `holdfast volume mount` mounted on this machine is not mounted, or its mount does not work.",
+			Impact:   "Programs get errors at the mount point. The data that the volume had stored is unchanged.",
+			Diagnose: "`holdfast status` gives the cause. `fuser -vm PATH` lists the processes that use a stale mount. Also see DIR/log/csi.out.",
+			Fix: "Stop the processes that use the mount point; the volume is then reattached automatically. If it is not, run " +
+				"`holdfast volume mount NAME PATH`. If you no longer need the mount, run `holdfast volume umount NAME`.",
+			Verify: "`holdfast volume list` shows the mount point and no fault.",
+		},
+		VolumeEvicted: {
+			Meaning: "Ceph has evicted a machine's client of a CephFS volume, usually because the machine could not reach the others.",
+			Impact: "Changes that the client made just before it lost contact may be lost. Holdfast mounts the volume again once no " +
+				"process uses the old mount.",
+			Diagnose: "`holdfast status` gives the time. Check the logs of the programs that use the volume, and the machine's network.",
+			Fix:      "Check the files that were changed at that time. Then repeat `holdfast volume mount NAME PATH` on that machine.",
+			Verify:   "`holdfast status` shows no HF-VOLUME-EVICTED.",
+		},
+		VolumeCached: {
+			Meaning: "This machine has mounted a CephFS volume with ceph-fuse, and another machine has mounted it too, or Holdfast " +
+				"could not check that.",
+			Impact: "A program on this machine may read old data from an open file that another machine is changing, even under a lock. " +
+				"Programs that do not share open files are not affected.",
+			Diagnose: "`holdfast volume list` shows the other machines.",
+			Fix: "If your programs share files in this way, use the kernel's client, or run " +
+				"`holdfast ceph config set client fuse_disable_pagecache true`. With that option, reads are slower and a shared mmap fails. " +
+				"It applies to files that are opened afterwards.",
+			Verify: "Within a minute, `holdfast status` shows no HF-VOLUME-CACHED.",
+		},
+		VolumeWaits: {
+			Meaning: "This machine has mounted a CephFS volume, and another machine does not respond, or the metadata server reports " +
+				"waiting requests. CephFS lets a machine cache the files that it uses, and others must wait until it gives them back.",
+			Impact: "A program that uses such a file or directory waits until that machine returns, or until Ceph evicts its client. That " +
+				"takes one to five minutes. Other files and RBD volumes are not affected by this.",
+			Diagnose: "`holdfast volume list` shows which machines have mounted the volume. `ceph health detail` names a client that " +
+				"does not respond.",
+			Fix:    "Wait, or bring the other machine back.",
+			Verify: "`holdfast status` shows no HF-VOLUME-WAITS.",
+		},
+	}
+}
+
+func volumeTexts() map[Code]Text {
+	return map[Code]Text{
+		VolumeLost: {
+			Meaning: "The last search for orphans found a volume or snapshot whose data was removed outside of Holdfast, for example by " +
+				"`rbd rm` or with its pool.",
+			Impact: "The volume cannot be mounted, or the snapshot cannot be restored. Ceph has no other copy of it.",
+			Diagnose: "`holdfast volume orphans` names it, and shows whether its image is only in the trash, or its CephFS file system " +
+				"can be recovered.",
+			Fix: "Move the image out of the trash with `holdfast rbd -- trash restore POOL/ID`, or recover the file system " +
+				"(docs/volumes.md). Otherwise delete the volume or snapshot, and restore a backup.",
+			Verify: "Within a minute of `holdfast volume orphans`, `holdfast status` shows no HF-VOLUME-LOST.",
+		},
+		VolumeNearFull: {
+			Meaning:  "A volume that is shared, or mounted on this machine, has less than a tenth of its space or inodes left.",
+			Impact:   "Programs that write to the volume will get errors when it is full. Other volumes are not affected.",
+			Diagnose: "`holdfast volume list` shows the free space. `du -xsh PATH/*` shows what uses it.",
+			Fix:      "Delete files, or run `holdfast volume expand NAME SIZE`. The volume can stay mounted. For a Share, enlarge its claim.",
+			Verify:   "`holdfast status` no longer names the volume.",
+		},
+		VolumeFull: {
+			Meaning:  "A volume that is shared, or mounted on this machine, has no space or no inodes left.",
+			Impact:   "Writes to the volume fail with \"No space left on device\" or \"Disk quota exceeded\". Other volumes are not affected.",
+			Diagnose: "`holdfast volume list` shows the free space. `du -xsh PATH/*` shows what uses it.",
+			Fix: "Delete files, or run `holdfast volume expand NAME SIZE`; for a Share, enlarge its claim. Then check the programs " +
+				"whose writes have failed.",
+			Verify: "`holdfast status` no longer names the volume.",
+		},
+		VolumeOrphans: {
+			Meaning: "The last search for orphans found images, subvolumes, snapshots or volume records that no volume needs, or whose creation " +
+				"or deletion was never finished.",
+			Impact: "Orphans use space. If the creation of a claim's volume is unfinished, the claim stays pending.",
+			Diagnose: "`holdfast volume orphans` lists each orphan, the reason, and the effect of deleting it. " +
+				"`holdfast volume why-pending NAME` explains why a claim is pending.",
+			Fix: "`holdfast volume orphans --delete --dry-run` prints the confirmation token for deleting the orphans. Holdfast checks each " +
+				"orphan again before it deletes the orphan. An orphan that a client has open is not deleted; stop the client first.",
+			Verify: "`holdfast volume orphans` lists nothing.",
+		},
+	}
+}
