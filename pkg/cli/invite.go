@@ -37,17 +37,17 @@ func inviteCommand() *cobra.Command {
 			} else if cmd.Flags().Changed("cancel") {
 				return cancelInvitations(cmd, cancel, dryRun)
 			}
-			sharing, err := callSupervisor(cmd, machineapi.Share, machineapi.ShareRequest{Address: address, DryRun: true})
+			change, err := callSupervisor(cmd, machineapi.EnableJoining, machineapi.EnableJoiningRequest{Address: address, DryRun: true})
 			if err != nil {
 				return err
 			}
 			if dryRun {
-				return emit(cmd, sharing, nil, func(w io.Writer) {
-					fmt.Fprintf(w, "~ the cluster would listen on %s, and invite one machine (dry run: nothing was done)\n", sharing.To)
+				return emit(cmd, change, nil, func(w io.Writer) {
+					fmt.Fprintf(w, "~ the cluster would listen on %s, and invite one machine (dry run: nothing was done)\n", change.To)
 				})
 			}
 			if memberName(cmd) == "" {
-				if err := shareCluster(cmd, sharing, yes); err != nil {
+				if err := enableJoining(cmd, change, yes); err != nil {
 					return err
 				}
 			}
@@ -82,22 +82,22 @@ func inviteCommand() *cobra.Command {
 // restartTimeout is how long a supervisor may take to replace itself.
 const restartTimeout = time.Minute
 
-// shareCluster makes a cluster of one machine ready for more, and waits until it is up again.
-func shareCluster(cmd *cobra.Command, sharing machineapi.Sharing, yes bool) error {
-	if sharing.To != sharing.From && !yes {
-		to := sharing.To
-		if sharing.Interface != "" {
-			to += " (" + sharing.Interface + ")"
+// enableJoining makes a cluster of one machine ready for more, and waits until it is up again.
+func enableJoining(cmd *cobra.Command, change machineapi.AddressChange, yes bool) error {
+	if change.To != change.From && !yes {
+		to := change.To
+		if change.Interface != "" {
+			to += " (" + change.Interface + ")"
 		}
 		if terminalOf(cmd) == nil {
 			return fault.New(fault.Precondition, "this cluster listens on %s, which other machines cannot reach. Add --yes to move it to %s; "+
-				"volumes pause for some seconds", sharing.From, to)
+				"volumes pause for some seconds", change.From, to)
 		}
-		if !askYes(cmd, fmt.Sprintf("This cluster listens on %s. Move it to %s? Volumes pause for some seconds.", sharing.From, to)) {
+		if !askYes(cmd, fmt.Sprintf("This cluster listens on %s. Move it to %s? Volumes pause for some seconds.", change.From, to)) {
 			return fault.New(fault.Precondition, "nothing was done; --ceph-addr chooses another address")
 		}
 	}
-	if _, err := callSupervisor(cmd, machineapi.Share, machineapi.ShareRequest{Address: sharing.To}); err != nil {
+	if _, err := callSupervisor(cmd, machineapi.EnableJoining, machineapi.EnableJoiningRequest{Address: change.To}); err != nil {
 		return err
 	}
 	dir, _ := dataDir(cmd) // the call has checked it

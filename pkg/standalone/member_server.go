@@ -71,7 +71,7 @@ func (s *Supervisor) peerHandler() http.Handler {
 
 // registerMachines adds the calls of the CLI to the local API.
 func (s *Supervisor) registerMachines(mux *http.ServeMux) {
-	machineapi.Share.Handle(mux, s.share)
+	machineapi.EnableJoining.Handle(mux, s.enableJoining)
 	machineapi.RotateKeys.Handle(mux, s.rotator.Rotate)
 	machineapi.FollowRotation.Handle(mux, s.rotator.Progress)
 	machineapi.DismissRotation.Handle(mux, s.rotator.Dismiss)

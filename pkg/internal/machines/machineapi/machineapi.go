@@ -13,8 +13,8 @@ import (
 
 // The calls.
 const (
-	// Share prepares a cluster of one machine for more. Unless it is a dry run, the supervisor restarts afterwards.
-	Share peer.Method[ShareRequest, Sharing] = "/v1/machines/share"
+	// EnableJoining prepares a cluster of one machine for more. Unless it is a dry run, the supervisor restarts afterwards.
+	EnableJoining peer.Method[EnableJoiningRequest, AddressChange] = "/v1/machines/share"
 	// Invite creates a token.
 	Invite peer.Method[InviteRequest, Invitation] = "/v1/machines/invite"
 	// Invitations lists or cancels the open invitations.
@@ -49,14 +49,14 @@ type MountNotes struct {
 // AgentPath returns the prefix of the paths that the supervisor passes on to the agent of a machine.
 func AgentPath(machine string) string { return "/v1/machines/agent/" + machine }
 
-// ShareRequest is the request of Share.
-type ShareRequest struct {
+// EnableJoiningRequest is the request of EnableJoining.
+type EnableJoiningRequest struct {
 	Address string `json:"address,omitempty"` // by default the current one, or instead of loopback that of the machine's network
 	DryRun  bool   `json:"dry_run,omitempty"`
 }
 
-// Sharing describes the result of Share.
-type Sharing struct {
+// AddressChange describes the result of EnableJoining.
+type AddressChange struct {
 	From      string `json:"from"`
 	To        string `json:"to"`
 	Interface string `json:"interface,omitempty"`

@@ -29,9 +29,12 @@ import (
 
 // This file turns a cluster of one machine into one that other machines can join.
 
-// share writes the roster and the new state, and restarts the supervisor. If the address changes, the next startup moves the daemons.
-func (s *Supervisor) share(ctx context.Context, request machineapi.ShareRequest) (result machineapi.Sharing, err error) {
-	result = machineapi.Sharing{From: s.state.Address, To: cmp.Or(request.Address, s.state.Address)}
+// enableJoining writes the roster and the new state, and restarts the supervisor. If the address changes, the next startup moves the
+// daemons.
+func (s *Supervisor) enableJoining(ctx context.Context, request machineapi.EnableJoiningRequest) (
+	result machineapi.AddressChange, err error,
+) {
+	result = machineapi.AddressChange{From: s.state.Address, To: cmp.Or(request.Address, s.state.Address)}
 	onLoopback := isLoopback(result.From)
 	switch {
 	case result.To != result.From && !onLoopback:
