@@ -2,42 +2,20 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"strings"
-	"sync"
 	"time"
 
-	systemd "github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/csi/server"
 	"github.com/holdfast-storage/holdfast/pkg/agent"
-	"github.com/holdfast-storage/holdfast/pkg/agent/uplink"
-	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
-	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/ledger"
 	"github.com/holdfast-storage/holdfast/pkg/machine"
-	"github.com/holdfast-storage/holdfast/pkg/manual"
-	"github.com/holdfast-storage/holdfast/pkg/md"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
-	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/smart"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -128,144 +106,6 @@ func agentCommand() *cobra.Command {
 	return cmd
 }
 
-func (f *agentFlags) run(cmd *cobra.Command) error {
-	log, err := loggerOf(cmd)
-	if err != nil {
-		return err
-	}
-	log = log.With(obs.KeyDaemon, "agent")
-	limits, err := f.read()
-	if err != nil {
-		return err
-	}
-	store, err := f.identity(cmd.Context(), log)
-	if err != nil {
-		return err
-	}
-	listener, err := server.ListenUnix(cmd.Context(), agentapi.Socket(f.dataDir))
-	if errors.Is(err, fault.Busy) && localapi.NewClient(f.dataDir).YieldAgent(cmd.Context()) == nil {
-		log.Info("taking over from the agent that `holdfast up` started, until the cluster is restarted")
-		listener, err = server.ListenUnix(cmd.Context(), agentapi.Socket(f.dataDir))
-	}
-	if err != nil {
-		return err
-	}
-	shown := store // the certificate for serving metrics
-	metrics, err := listenMetrics(cmd.Context(), f.metricsListen, func() (*certs.Store, error) {
-		if shown == nil {
-			shown, err = identify(cmd.Context(), f.certs, "", certs.Identity{Role: certs.Agent, Name: f.node}, log)
-		}
-		return shown, err
-	})
-	// Another cluster's agent may be using the address. OSDs and stacks still need this agent, so it keeps running.
-	if errors.Is(err, unix.EADDRINUSE) {
-		log.Error("metrics are off: the address is in use", obs.KeyError, err)
-		err = nil
-	}
-	if err != nil {
-		return errors.Join(err, listener.Close())
-	}
-	if err := needsCeph(); err != nil {
-		log.Warn("this agent cannot manage OSDs; it manages only storage stacks", obs.KeyError, err)
-	}
-	dialer := newDialer()
-	defer dialer.Close()
-	paths := daemon.Paths{Dir: f.dataDir}
-	if f.ceph != "" {
-		if err := cephd.Join(cmd.Context(), command.System{}, paths, f.ceph, f.node); err != nil {
-			return err
-		}
-	}
-	f.disks.FSID, f.disks.Parts = paths.FSID(), f.takeDisks
-	if f.osdRequestDir == "" {
-		f.disks.Asked = append(f.disks.Asked, loopsOfOSDs(f.dataDir)...)
-	}
-	osds := &machine.OSDs{Paths: paths, Disks: f.disks, Dial: machine.Administrator(dialer, paths)}
-	if f.osdRequestDir != "" {
-		osds.Runs, osds.Host = cephd.Wishes{Dir: f.osdRequestDir}, f.node
-	}
-	records := f.ledger(cmd.Context(), osds)
-	osds.Volumes = func() ([]string, error) { return machine.VolumesOf(records) }
-	var expires func() time.Time
-	if store != nil {
-		expires = store.Expires
-	}
-	var a *agent.Agent
-	watcher := disk.NewWatcher(disk.NewScanner(f.disks), disk.WatcherConfig{Every: f.rescan, Changed: func(i disk.Inventory) {
-		log.Info("disk inventory changed", "inventory", i.String())
-		a.DisksChanged()
-	}})
-	if f.osdRequestDir == "" {
-		osds.Generation = func() uint64 { return watcher.Inventory().Generation }
-	}
-	worker := &machine.Machine{
-		Ledger: records, Devices: machine.NewDisks(f.disks), Limits: limits, More: osds.Registry(),
-		Warn: func(err error) { log.Warn("cannot write the stack's metadata to a disk", obs.KeyError, err) },
-	}
-	monitor := f.monitor(records, watcher, log)
-	monitor.Remember = worker.Remember
-	a = agent.New(agent.Config{
-		Version: manual.Version(version), Node: f.node, DataDir: f.dataDir, MetricsURL: metricsURL(metrics, f.dataDir),
-		Coordinated: store != nil, Expires: expires, Ledger: records, OSDs: osds, Inventory: watcher.Inventory, Log: log,
-		Problems: func() []agentapi.Check { return monitor.Sight().Checks() }, Examined: monitor.Examined,
-		PlansDone: watcher.RequestScan, Observed: monitor.Sight, Fits: worker.Fits, Root: f.disks.Root, FSID: f.disks.FSID,
-		Worker: worker, AllUp: readyNotifier(), Encrypt: f.encrypt, Failing: func(id storage.DiskID) string {
-			return monitor.Sight().Against(id)
-		},
-	})
-	monitor.Looked = a.Propose
-	if a.Selected, err = f.diskSelection(monitor); err != nil {
-		return err
-	}
-	if f.osdRequestDir != "" {
-		a.TellLeft = osds.TellLeft
-	}
-	group, ctx := errgroup.WithContext(cmd.Context())
-	group.Go(func() error { return a.Serve(ctx, listener) })
-	if f.ceph != "" {
-		group.Go(func() error { return cephd.Follow(ctx, command.System{}, paths, f.ceph, f.node, log) })
-	}
-	group.Go(func() error { return a.Run(ctx) })
-	group.Go(func() error { return a.KeepOSDs(ctx) })
-	group.Go(func() error { return a.WatchOSDs(ctx) })
-	group.Go(func() error { return monitor.Run(ctx) })
-	if metrics != nil {
-		group.Go(func() error { return a.ServeMetrics(ctx, metrics, monitor.Sight) })
-	}
-	group.Go(func() error { return watchDisks(ctx, watcher, log) })
-	if store != nil {
-		client := coordinatorapi.New(store, f.coordinators)
-		defer client.Close()
-		up := uplink.New(uplink.Config{
-			Node: f.node, Client: client, Agent: a, Records: journalReader(records), Withdraw: func(id plan.ID) error {
-				return journal.Withdraw(records.Dir, id)
-			},
-			State: stateReader(records, osds), Inventory: watcher.Inventory, Status: a.Status, Log: log,
-			Report: a.Report, Locate: a.Locate,
-		})
-		group.Go(func() error { return up.Run(ctx) })
-	}
-	if shown != nil {
-		group.Go(func() error {
-			shown.Follow(ctx, certReloadInterval, func(err error) { log.Warn("cannot load the new certificate", obs.KeyError, err) })
-			return nil
-		})
-	}
-	return group.Wait()
-}
-
-// loopsOfOSDs returns the loop devices that back the OSDs in dir. The agent treats these devices as disks, so that their OSDs start after a
-// reboot.
-func loopsOfOSDs(dir string) (devices []string) {
-	stores, _ := filepath.Glob(filepath.Join(dir, "osd.*", daemon.BlockFile)) // fails only for a bad pattern
-	for _, store := range stores {
-		if device, err := filepath.EvalSymlinks(store); err == nil && strings.HasPrefix(device, "/dev/loop") {
-			devices = append(devices, device)
-		}
-	}
-	return devices
-}
-
 // diskSelection returns the disk selection that the --take flags specify. Without these flags it returns nil, and unselected disks are not
 // reported.
 func (f *agentFlags) diskSelection(monitor *agent.Monitor) (*agent.Selection, error) {
@@ -302,17 +142,6 @@ func (f *agentFlags) diskSelection(monitor *agent.Monitor) (*agent.Selection, er
 	}, nil
 }
 
-// readyTimeout is the maximum time that services wait for this machine's file systems. The wait is limited because a disk may be
-// permanently missing.
-const readyTimeout = time.Minute
-
-// readyNotifier returns a function that notifies systemd, once, that the agent is ready. It does nothing without systemd.
-func readyNotifier() func() {
-	report := sync.OnceFunc(func() { _, _ = systemd.SdNotify(false, systemd.SdNotifyReady) })
-	time.AfterFunc(readyTimeout, report)
-	return report
-}
-
 // identity opens the certificate that identifies this node to the coordinators. It returns nil without --coordinators and --join.
 func (f *agentFlags) identity(ctx context.Context, log *slog.Logger) (*certs.Store, error) {
 	if len(f.coordinators) == 0 && f.join == "" {
@@ -323,36 +152,6 @@ func (f *agentFlags) identity(ctx context.Context, log *slog.Logger) (*certs.Sto
 		f.coordinators, err = endpoints(f.certs, f.join)
 	}
 	return store, err
-}
-
-// journalReader returns a function that reads a plan's journal.
-func journalReader(records ledger.Ledger) func(plan.ID) ([]executor.Record, error) {
-	return func(id plan.ID) ([]executor.Record, error) {
-		e, err := journal.Read(records.Dir, id)
-		if errors.Is(err, fault.NotFound) {
-			return nil, nil
-		}
-		return e.Records, err
-	}
-}
-
-// stateReader returns a function that reads the current state of a plan's subject.
-func stateReader(records ledger.Ledger, osds *machine.OSDs) func(context.Context, plan.Plan) (json.RawMessage, error) {
-	return func(ctx context.Context, p plan.Plan) (json.RawMessage, error) {
-		var now any
-		var err error
-		if kind, _ := ledger.Subject(p); kind == ledger.Stacks {
-			now, err = records.Now(p)
-		} else {
-			ctx, cancel := context.WithTimeout(ctx, clusterStateTimeout)
-			defer cancel()
-			now, err = osds.Now(ctx, p)
-		}
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(now)
-	}
 }
 
 // read validates the flags.
@@ -370,59 +169,4 @@ func (f *agentFlags) read() (limits machine.Limits, err error) {
 		}
 	}
 	return limits, nil
-}
-
-// clusterStateTimeout is the timeout for reading the cluster state that a plan is compared with.
-const clusterStateTimeout = 30 * time.Second
-
-// ledger returns the data directory's ledger, which checks OSD plans against the cluster.
-func (f *agentFlags) ledger(ctx context.Context, osds *machine.OSDs) ledger.Ledger {
-	records := ledger.Of(f.dataDir)
-	records.Fresh = func(p plan.Plan) error {
-		ctx, cancel := context.WithTimeout(ctx, clusterStateTimeout)
-		defer cancel()
-		return osds.Fresh(ctx, p)
-	}
-	return records
-}
-
-// diskHealthTimeout is the timeout for reading a disk's health.
-const diskHealthTimeout = 30 * time.Second
-
-// arrayPollInterval is the polling interval for arrays.
-const arrayPollInterval = 5 * time.Second
-
-// monitor returns a Monitor for the node's disks and arrays.
-func (f *agentFlags) monitor(records ledger.Ledger, watcher *disk.Watcher, log *slog.Logger) *agent.Monitor {
-	tool := md.Tool{Run: command.System{}, Sys: "/sys"}
-	return &agent.Monitor{
-		Ledger: records, Inventory: watcher.Inventory, Arrays: tool.Arrays, Scrub: tool.Scrub, Every: arrayPollInterval,
-		HealthEvery: f.healthEvery, ScrubEvery: f.scrubEvery, Log: log, Now: time.Now,
-		Health: func(ctx context.Context, name string) (smart.Health, error) {
-			ctx, cancel := context.WithTimeout(ctx, diskHealthTimeout)
-			defer cancel()
-			return smart.Read(ctx, command.System{}, filepath.Join(f.disks.Root, "dev", name))
-		},
-	}
-}
-
-// watchDisks keeps the inventory up to date. Without kernel events it relies on the periodic scans.
-func watchDisks(ctx context.Context, watcher *disk.Watcher, log *slog.Logger) error {
-	uevents, err := disk.OpenUevents()
-	if err != nil {
-		log.Warn("cannot receive kernel events: disk changes will be detected by the next full scan", obs.KeyError, err)
-		return watcher.Run(ctx, noEvents{})
-	}
-	return errors.Join(watcher.Run(ctx, uevents), uevents.Close())
-}
-
-// noEvents is an event source that never delivers an event.
-type noEvents struct{}
-
-var _ disk.Events = noEvents{}
-
-// Next implements disk.Events.
-func (noEvents) Next(ctx context.Context) (disk.Event, error) {
-	<-ctx.Done()
-	return disk.Event{}, ctx.Err()
 }

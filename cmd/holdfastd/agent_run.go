@@ -1,0 +1,310 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	systemd "github.com/coreos/go-systemd/v22/daemon"
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/csi/server"
+	"github.com/holdfast-storage/holdfast/pkg/agent"
+	"github.com/holdfast-storage/holdfast/pkg/agent/uplink"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/disk"
+	"github.com/holdfast-storage/holdfast/pkg/executor"
+	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/ledger"
+	"github.com/holdfast-storage/holdfast/pkg/machine"
+	"github.com/holdfast-storage/holdfast/pkg/manual"
+	"github.com/holdfast-storage/holdfast/pkg/md"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/smart"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// agentProcess holds the parts of a running agent.
+type agentProcess struct {
+	*agentFlags
+	log *slog.Logger
+
+	certificate        *certs.Store // identifies the node to the coordinators; nil without them
+	metricsCertificate *certs.Store // nil if neither the coordinators nor the metrics need one
+	socket, metrics    net.Listener // metrics may be nil
+
+	paths   daemon.Paths
+	osds    *machine.OSDs
+	records ledger.Ledger
+	watcher *disk.Watcher
+	health  *agent.Monitor
+	agent   *agent.Agent
+}
+
+func (f *agentFlags) run(cmd *cobra.Command) error {
+	log, err := loggerOf(cmd)
+	if err != nil {
+		return err
+	}
+	ctx := cmd.Context()
+	p := &agentProcess{agentFlags: f, log: log.With(obs.KeyDaemon, "agent"), paths: daemon.Paths{Dir: f.dataDir}}
+	limits, err := f.read()
+	if err != nil {
+		return err
+	}
+	if p.certificate, err = f.identity(ctx, p.log); err != nil {
+		return err
+	}
+	if err := p.listen(ctx); err != nil {
+		return err
+	}
+	if err := needsCeph(); err != nil {
+		p.log.Warn("this agent cannot manage OSDs; it manages only storage stacks", obs.KeyError, err)
+	}
+	dialer := newDialer()
+	defer dialer.Close()
+	if f.ceph != "" {
+		if err := cephd.Join(ctx, command.System{}, p.paths, f.ceph, f.node); err != nil {
+			return err
+		}
+	}
+	f.disks.FSID, f.disks.Parts = p.paths.FSID(), f.takeDisks
+	if f.osdRequestDir == "" {
+		f.disks.Asked = append(f.disks.Asked, loopsOfOSDs(f.dataDir)...)
+	}
+	p.osds = &machine.OSDs{Paths: p.paths, Disks: f.disks, Dial: machine.Administrator(dialer, p.paths)}
+	if err := p.assemble(ctx, limits); err != nil {
+		return err
+	}
+	return p.serve(ctx)
+}
+
+// listen opens the agent's socket and the port of its metrics.
+func (p *agentProcess) listen(ctx context.Context) (err error) {
+	p.socket, err = server.ListenUnix(ctx, agentapi.Socket(p.dataDir))
+	if errors.Is(err, fault.Busy) && localapi.NewClient(p.dataDir).YieldAgent(ctx) == nil {
+		p.log.Info("taking over from the agent that `holdfast up` started, until the cluster is restarted")
+		p.socket, err = server.ListenUnix(ctx, agentapi.Socket(p.dataDir))
+	}
+	if err != nil {
+		return err
+	}
+	p.metricsCertificate = p.certificate
+	p.metrics, err = listenMetrics(ctx, p.metricsListen, func() (_ *certs.Store, err error) {
+		if p.metricsCertificate == nil {
+			p.metricsCertificate, err = identify(ctx, p.certs, "", certs.Identity{Role: certs.Agent, Name: p.node}, p.log)
+		}
+		return p.metricsCertificate, err
+	})
+	// Another cluster's agent may be using the address. OSDs and stacks still need this agent, so it keeps running.
+	if errors.Is(err, unix.EADDRINUSE) {
+		p.log.Error("metrics are off: the address is in use", obs.KeyError, err)
+		return nil
+	}
+	if err != nil {
+		return errors.Join(err, p.socket.Close())
+	}
+	return nil
+}
+
+// assemble creates the agent and its parts, and starts none of them.
+func (p *agentProcess) assemble(ctx context.Context, limits machine.Limits) (err error) {
+	p.records = p.ledger(ctx, p.osds)
+	p.osds.Volumes = func() ([]string, error) { return machine.VolumesOf(p.records) }
+	var expires func() time.Time
+	if p.certificate != nil {
+		expires = p.certificate.Expires
+	}
+	p.watcher = disk.NewWatcher(disk.NewScanner(p.disks), disk.WatcherConfig{Every: p.rescan, Changed: func(i disk.Inventory) {
+		p.log.Info("disk inventory changed", "inventory", i.String())
+		p.agent.DisksChanged()
+	}})
+	if p.osdRequestDir != "" {
+		p.osds.Runs, p.osds.Host = cephd.Wishes{Dir: p.osdRequestDir}, p.node
+	} else {
+		p.osds.Generation = func() uint64 { return p.watcher.Inventory().Generation }
+	}
+	worker := &machine.Machine{
+		Ledger: p.records, Devices: machine.NewDisks(p.disks), Limits: limits, More: p.osds.Registry(),
+		Warn: func(err error) { p.log.Warn("cannot write the stack's metadata to a disk", obs.KeyError, err) },
+	}
+	p.health = p.monitor(p.records, p.watcher, p.log)
+	p.health.Remember = worker.Remember
+	p.agent = agent.New(agent.Config{
+		Version: manual.Version(version), Node: p.node, DataDir: p.dataDir, MetricsURL: metricsURL(p.metrics, p.dataDir),
+		Coordinated: p.certificate != nil, Expires: expires, Ledger: p.records, OSDs: p.osds, Inventory: p.watcher.Inventory, Log: p.log,
+		Problems: func() []agentapi.Check { return p.health.Sight().Checks() }, Examined: p.health.Examined,
+		PlansDone: p.watcher.RequestScan, Observed: p.health.Sight, Fits: worker.Fits, Root: p.disks.Root, FSID: p.disks.FSID,
+		Worker: worker, AllUp: readyNotifier(), Encrypt: p.encrypt, Failing: func(id storage.DiskID) string {
+			return p.health.Sight().Against(id)
+		},
+	})
+	p.health.Looked = p.agent.Propose
+	if p.osdRequestDir != "" {
+		p.agent.TellLeft = p.osds.TellLeft
+	}
+	p.agent.Selected, err = p.diskSelection(p.health)
+	return err
+}
+
+// serve runs all parts until one of them fails.
+func (p *agentProcess) serve(ctx context.Context) error {
+	a := p.agent
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return a.Serve(ctx, p.socket) })
+	if p.ceph != "" {
+		group.Go(func() error { return cephd.Follow(ctx, command.System{}, p.paths, p.ceph, p.node, p.log) })
+	}
+	group.Go(func() error { return a.Run(ctx) })
+	group.Go(func() error { return a.KeepOSDs(ctx) })
+	group.Go(func() error { return a.WatchOSDs(ctx) })
+	group.Go(func() error { return p.health.Run(ctx) })
+	if p.metrics != nil {
+		group.Go(func() error { return a.ServeMetrics(ctx, p.metrics, p.health.Sight) })
+	}
+	group.Go(func() error { return watchDisks(ctx, p.watcher, p.log) })
+	if p.certificate != nil {
+		client := coordinatorapi.New(p.certificate, p.coordinators)
+		defer client.Close()
+		up := uplink.New(uplink.Config{
+			Node: p.node, Client: client, Agent: a, Records: journalReader(p.records), Withdraw: func(id plan.ID) error {
+				return journal.Withdraw(p.records.Dir, id)
+			},
+			State: stateReader(p.records, p.osds), Inventory: p.watcher.Inventory, Status: a.Status, Log: p.log,
+			Report: a.Report, Locate: a.Locate,
+		})
+		group.Go(func() error { return up.Run(ctx) })
+	}
+	if p.metricsCertificate != nil {
+		group.Go(func() error {
+			warn := func(err error) { p.log.Warn("cannot load the new certificate", obs.KeyError, err) }
+			p.metricsCertificate.Follow(ctx, certReloadInterval, warn)
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
+// loopsOfOSDs returns the loop devices that back the OSDs in dir. The agent treats these devices as disks, so that their OSDs start after a
+// reboot.
+func loopsOfOSDs(dir string) (devices []string) {
+	stores, _ := filepath.Glob(filepath.Join(dir, "osd.*", daemon.BlockFile)) // fails only for a bad pattern
+	for _, store := range stores {
+		if device, err := filepath.EvalSymlinks(store); err == nil && strings.HasPrefix(device, "/dev/loop") {
+			devices = append(devices, device)
+		}
+	}
+	return devices
+}
+
+// readyTimeout is the maximum time that services wait for this machine's file systems. The wait is limited because a disk may be
+// permanently missing.
+const readyTimeout = time.Minute
+
+// readyNotifier returns a function that notifies systemd, once, that the agent is ready. It does nothing without systemd.
+func readyNotifier() func() {
+	report := sync.OnceFunc(func() { _, _ = systemd.SdNotify(false, systemd.SdNotifyReady) })
+	time.AfterFunc(readyTimeout, report)
+	return report
+}
+
+// journalReader returns a function that reads a plan's journal.
+func journalReader(records ledger.Ledger) func(plan.ID) ([]executor.Record, error) {
+	return func(id plan.ID) ([]executor.Record, error) {
+		e, err := journal.Read(records.Dir, id)
+		if errors.Is(err, fault.NotFound) {
+			return nil, nil
+		}
+		return e.Records, err
+	}
+}
+
+// stateReader returns a function that reads the current state of a plan's subject.
+func stateReader(records ledger.Ledger, osds *machine.OSDs) func(context.Context, plan.Plan) (json.RawMessage, error) {
+	return func(ctx context.Context, p plan.Plan) (json.RawMessage, error) {
+		var now any
+		var err error
+		if kind, _ := ledger.Subject(p); kind == ledger.Stacks {
+			now, err = records.Now(p)
+		} else {
+			ctx, cancel := context.WithTimeout(ctx, clusterStateTimeout)
+			defer cancel()
+			now, err = osds.Now(ctx, p)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(now)
+	}
+}
+
+// clusterStateTimeout is the timeout for reading the cluster state that a plan is compared with.
+const clusterStateTimeout = 30 * time.Second
+
+// ledger returns the data directory's ledger, which checks OSD plans against the cluster.
+func (f *agentFlags) ledger(ctx context.Context, osds *machine.OSDs) ledger.Ledger {
+	records := ledger.Of(f.dataDir)
+	records.Fresh = func(p plan.Plan) error {
+		ctx, cancel := context.WithTimeout(ctx, clusterStateTimeout)
+		defer cancel()
+		return osds.Fresh(ctx, p)
+	}
+	return records
+}
+
+// diskHealthTimeout is the timeout for reading a disk's health.
+const diskHealthTimeout = 30 * time.Second
+
+// arrayPollInterval is the polling interval for arrays.
+const arrayPollInterval = 5 * time.Second
+
+// monitor returns a Monitor for the node's disks and arrays.
+func (f *agentFlags) monitor(records ledger.Ledger, watcher *disk.Watcher, log *slog.Logger) *agent.Monitor {
+	tool := md.Tool{Run: command.System{}, Sys: "/sys"}
+	return &agent.Monitor{
+		Ledger: records, Inventory: watcher.Inventory, Arrays: tool.Arrays, Scrub: tool.Scrub, Every: arrayPollInterval,
+		HealthEvery: f.healthEvery, ScrubEvery: f.scrubEvery, Log: log, Now: time.Now,
+		Health: func(ctx context.Context, name string) (smart.Health, error) {
+			ctx, cancel := context.WithTimeout(ctx, diskHealthTimeout)
+			defer cancel()
+			return smart.Read(ctx, command.System{}, filepath.Join(f.disks.Root, "dev", name))
+		},
+	}
+}
+
+// watchDisks keeps the inventory up to date. Without kernel events it relies on the periodic scans.
+func watchDisks(ctx context.Context, watcher *disk.Watcher, log *slog.Logger) error {
+	uevents, err := disk.OpenUevents()
+	if err != nil {
+		log.Warn("cannot receive kernel events: disk changes will be detected by the next full scan", obs.KeyError, err)
+		return watcher.Run(ctx, noEvents{})
+	}
+	return errors.Join(watcher.Run(ctx, uevents), uevents.Close())
+}
+
+// noEvents is an event source that never delivers an event.
+type noEvents struct{}
+
+var _ disk.Events = noEvents{}
+
+// Next implements disk.Events.
+func (noEvents) Next(ctx context.Context) (disk.Event, error) {
+	<-ctx.Done()
+	return disk.Event{}, ctx.Err()
+}
