@@ -108,3 +108,16 @@ func TestNoSelectorMatchesAPart(t *testing.T) {
 		}
 	}
 }
+
+func TestThePathsOfPartitionsAndLogicalVolumesAreRecognised(t *testing.T) {
+	for path, want := range map[string]bool{
+		"/dev/disk/by-partuuid/0a": true, "/dev/disk/by-partlabel/db": true, "/dev/disk/by-id/ata-S1-part2": true, "/dev/vg/lv": true,
+		"/dev/disk/by-path/pci-0000:00:17.0-ata-1-part10": true, "/dev/mapper/vg-lv": true,
+
+		"/dev/disk/by-id/ata-S1": false, "/dev/md/NAME": false, "/dev/block/8:1": false, "/dev/sda1": false, "/srv/a-part1": false,
+	} {
+		if got := disk.IsPartPath(path); got != want {
+			t.Errorf("%s: got %v, want %v", path, got, want)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -168,14 +169,13 @@ func (c *conversion) convertPartitionFilter(level *node) {
 }
 
 // isPart reports whether a device's name is that of a partition or a logical volume.
-func isPart(name string) bool { return storage.IsPartitionName(name) || partPath.MatchString(name) }
+func isPart(name string) bool { return storage.IsPartitionName(name) || disk.IsPartPath(name) }
 
 const noVirtualDevices = "Holdfast does not use md arrays or device-mapper devices by this name: name a disk, a partition, or a logical " +
 	"volume as /dev/VG/LV"
 
 var (
-	virtualDevice = regexp.MustCompile(`^(/dev/)?(md|dm-)[0-9]`)
-	partPath      = regexp.MustCompile(`^/dev/(disk/by-part.*|disk/.*-part[0-9]+|[^/]+/[^/]+)$`)
+	virtualDevice = regexp.MustCompile(`^(/dev/)?(md|dm-)[0-9]|^/dev/md/`)
 	kernelName    = regexp.MustCompile(`^(/dev/)?[^/$]+$`)
 	kernelPath    = regexp.MustCompile(`^\^?/dev/(sd|vd|xvd|nvme)`)
 	// mentionsPartition matches a filter with the link of a partition, or with a kernel name that requires a partition's number.
