@@ -74,3 +74,18 @@ func describeType(t reflect.Type) string {
 		return "an object in braces"
 	}
 }
+
+// Aliases returns the cluster ID that a config.json gives to each of ceph-csi's cluster IDs. Unlike Parse, it accepts incomplete entries.
+func Aliases(data []byte) (map[string]string, error) {
+	entries, err := decode(data)
+	if err != nil {
+		return nil, err
+	}
+	aliases := map[string]string{}
+	for _, e := range entries {
+		for _, alias := range e.CephCSI.ClusterIDs {
+			aliases[alias] = e.ClusterID
+		}
+	}
+	return aliases, nil
+}

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
@@ -127,22 +128,8 @@ func Replace(old []byte, gone, kept []string) ([]byte, error) {
 
 // CephCSIAliases returns the cluster ID that a cluster map gives to each of ceph-csi's cluster IDs.
 func CephCSIAliases(clusterMap []byte) (map[string]string, error) {
-	var entries []struct {
-		ID      string `json:"clusterID"`
-		CephCSI struct {
-			Aliases []string `json:"clusterIDs"`
-		} `json:"cephCSI"`
+	if len(clusterMap) == 0 {
+		return map[string]string{}, nil
 	}
-	if len(clusterMap) > 0 {
-		if err := json.Unmarshal(clusterMap, &entries); err != nil {
-			return nil, fault.New(fault.Invalid, "%s is not a list of clusters: %w", MapFile, err)
-		}
-	}
-	aliases := map[string]string{}
-	for _, e := range entries {
-		for _, alias := range e.CephCSI.Aliases {
-			aliases[alias] = e.ID
-		}
-	}
-	return aliases, nil
+	return clustermap.Aliases(clusterMap)
 }
