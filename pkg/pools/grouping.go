@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/crushtypes"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
@@ -64,7 +65,7 @@ func (w world) checkGrouping(name string, root *crush.Bucket, a *placement.Advic
 	}
 	switch g := want.grouping; {
 	case g.Copies == 0 || p != nil && a.Size <= p.Size:
-	case !w.isNarrower(g.SubDomain, a.Domain):
+	case !crushtypes.Of(w.crush).Wider(a.Domain, g.SubDomain):
 		return fault.New(fault.Invalid, "pool %s: %s and %s must be CRUSH types, and the second must be narrower, as with room and host",
 			name, a.Domain, g.SubDomain)
 	case a.Inventory.Count(a.Domain) == 0:
@@ -74,15 +75,6 @@ func (w world) checkGrouping(name string, root *crush.Bucket, a *placement.Advic
 			ErrTooFewDomains, name, a.Size, a.Size/g.Copies, a.Domain, g.Copies, g.SubDomain)
 	}
 	return nil
-}
-
-func (w world) isNarrower(inner, outer string) bool {
-	ids := map[string]int{}
-	for _, t := range w.crush.Types {
-		ids[t.Name] = t.ID
-	}
-	id, exists := ids[inner]
-	return exists && id < ids[outer]
 }
 
 // ensureGroupingRule adds a rule to the CRUSH map unless its name exists, because no command creates a rule with two steps.

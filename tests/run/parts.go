@@ -90,7 +90,7 @@ var computing = []string{
 	"./pkg/internal/certificates/acmedns/...", "./pkg/internal/certificates/certstore", "./pkg/internal/certificates/tlscert/...",
 	"./pkg/internal/cephadmin/...", "./pkg/internal/admin/cluster", "./pkg/internal/kube/kubectl", "./pkg/internal/keys/passphrase",
 	"./pkg/internal/keys/csiuser", "./pkg/internal/admin/pgstate",
-	"./pkg/internal/admin/cephconf", "./pkg/internal/machines/sizing", "./pkg/internal/machines/bench",
+	"./pkg/internal/admin/cephconf", "./pkg/internal/admin/crushtypes", "./pkg/internal/machines/sizing", "./pkg/internal/machines/bench",
 	"./pkg/internal/notify/...", "./pkg/internal/admin/cephjson", "./pkg/internal/admin/dumpfile", "./pkg/internal/text/sizes",
 	"./pkg/internal/kube/rookconvert", "./pkg/internal/kube/cephclaims", "./pkg/internal/kube/crushlabels",
 	"./pkg/internal/kube/evictions", "./pkg/internal/kube/externalceph",

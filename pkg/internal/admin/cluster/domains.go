@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/crushtypes"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/pools"
@@ -16,15 +17,10 @@ import (
 )
 
 // FailureDomains returns Ceph's default CRUSH types below the root, from the narrowest.
-func FailureDomains() []string {
-	return []string{"osd", "host", "chassis", "rack", "row", "pdu", "pod", "room", "datacenter", "zone", "region"}
-}
+func FailureDomains() []string { return crushtypes.Default() }
 
 // Wider reports whether a bucket of type a can contain buckets of type b. It is false if either is not a default type.
-func Wider(a, b string) bool {
-	i := slices.Index(FailureDomains(), b)
-	return i >= 0 && slices.Index(FailureDomains(), a) > i
-}
+func Wider(a, b string) bool { return crushtypes.Default().Wider(a, b) }
 
 func isInternal(pool string) bool { return pool == daemon.PoolRecords || placement.OfManager(pool) }
 
