@@ -1,4 +1,4 @@
-# Publishes the files of `make release` for a version's tag. CONTRIBUTING.md has the steps and the repository's settings.
+# Publishes the files of `make release` for a version's tag. docs/development/releases.md has the steps and the settings.
 name: release
 
 on:

@@ -9,6 +9,8 @@ import (
 	"testing"
 )
 
+const packagesPage = "docs/development/packages.md"
+
 // layerNames are the names that the documents give to the layers.
 var layerNames = []string{"programs", "services", "drivers", "adapters", "pure", "domain"}
 
@@ -24,7 +26,7 @@ func expand(cell string) (names []string) {
 }
 
 func TestTheMapListsEveryPackageInItsLayer(t *testing.T) {
-	_, table, _ := strings.Cut(pages(t, filepath.Join("..", ".."))["CONTRIBUTING.md"], "| layer | packages | job |\n|---|---|---|\n")
+	_, table, _ := strings.Cut(pages(t, filepath.Join("..", ".."))[packagesPage], "| layer | packages | job |\n|---|---|---|\n")
 	table, _, _ = strings.Cut(table, "\n\n")
 	all, layer := packages(t), -1
 	for row := range strings.Lines(table) {
@@ -34,13 +36,13 @@ func TestTheMapListsEveryPackageInItsLayer(t *testing.T) {
 		}
 		for _, name := range expand(cells[2]) {
 			if _, ok := all[name]; !ok || layerOf(name) != layer {
-				t.Errorf("the map in CONTRIBUTING.md lists %s twice or in the wrong layer, or the package does not exist", name)
+				t.Errorf("%s lists %s twice or in the wrong layer, or the package does not exist", packagesPage, name)
 			}
 			delete(all, name)
 		}
 	}
 	for name := range all {
-		t.Errorf("the map in CONTRIBUTING.md omits %s", name)
+		t.Errorf("%s omits %s", packagesPage, name)
 	}
 }
 
@@ -53,11 +55,13 @@ func TestTheInternalPackagesAreGroupedBySubject(t *testing.T) {
 
 var sourcePath = regexp.MustCompile("`((?:pkg|csi|cmd)/[\\w/.]+)`")
 
-func TestTheArchitectureNamesFilesThatExist(t *testing.T) {
+func TestTheIntroductionsNameFilesThatExist(t *testing.T) {
 	root := filepath.Join("..", "..")
-	for _, match := range sourcePath.FindAllStringSubmatch(pages(t, root)["docs/explanations/architecture.md"], -1) {
-		if found, _ := filepath.Glob(filepath.Join(root, match[1])); len(found) == 0 {
-			t.Errorf("docs/explanations/architecture.md names %s, which does not exist", match[1])
+	for _, page := range []string{"CONTRIBUTING.md", "docs/explanations/architecture.md"} {
+		for _, match := range sourcePath.FindAllStringSubmatch(pages(t, root)[page], -1) {
+			if found, _ := filepath.Glob(filepath.Join(root, match[1])); len(found) == 0 {
+				t.Errorf("%s names %s, which does not exist", page, match[1])
+			}
 		}
 	}
 }
