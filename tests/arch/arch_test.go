@@ -169,7 +169,7 @@ var neighbours = map[string][]string{
 	"pkg/vdisk/internal/unpack":     {"pkg/vdisk"},
 	"pkg/vdisk/internal/vhd":        {"pkg/vdisk"},
 	"pkg/obs/codes":                 {"pkg/health", "pkg/obs/alerts"},
-	"pkg/crush":                     {"pkg/placement", "pkg/placement/osdmap"},
+	"pkg/crush":                     {"pkg/internal/admin/crushtypes", "pkg/placement", "pkg/placement/osdmap"},
 	"pkg/placement":                 {"pkg/health"},
 	"pkg/placement/osdmap":          {"pkg/placement"},
 	"pkg/partition":                 {"pkg/disk/signature"},
