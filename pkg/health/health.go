@@ -78,6 +78,8 @@ type OSD struct {
 	Disk string
 	// Weightless is true if the OSD gets no data, because its CRUSH weight is 0.
 	Weightless bool
+	// NeverStarted is true if the OSD is registered, but has never been up, and so has no copies.
+	NeverStarted bool
 	// DiskUnknown is true if the physical disk could not be determined. The OSD may then share the disk of any other OSD of its host.
 	DiskUnknown bool
 }

@@ -124,7 +124,7 @@ func TestAnUnknownInputNeverImprovesTheVerdict(t *testing.T) {
 
 func TestEveryInputOfTheVerdictIsTestedAsUnknown(t *testing.T) {
 	// These come from the OSD map, without which nothing is known.
-	covered := []string{"OSD.ID", "OSD.Up", "OSD.In", "Pool.Name", "Pool.Size", "Pool.MinSize", "Pool.Data"}
+	covered := []string{"OSD.ID", "OSD.Up", "OSD.In", "OSD.NeverStarted", "Pool.Name", "Pool.Size", "Pool.MinSize", "Pool.Data"}
 	for _, l := range losses() {
 		covered = append(covered, l.fields...)
 	}

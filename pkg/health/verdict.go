@@ -276,7 +276,7 @@ func (f Facts) missingCopies() (missing int) {
 	for _, osd := range f.OSDs {
 		// An OSD that is out no longer counts as missing once all PGs are clean, because its data has then been copied. An OSD that is down
 		// but still in always counts, because any clean PG state is then outdated.
-		if !osd.Up && osd.In || !osd.In && clean < all {
+		if !osd.NeverStarted && (!osd.Up && osd.In || !osd.In && clean < all) {
 			missing++
 		}
 	}

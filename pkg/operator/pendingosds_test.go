@@ -80,6 +80,14 @@ func TestAnOSDThatHasNeverStartedBlocksNothing(t *testing.T) {
 	}
 }
 
+func TestAnOSDThatHasNeverStartedDoesNotLowerTheVerdict(t *testing.T) {
+	cluster, pending := &v1alpha1.CephCluster{}, working()
+	pending.OSDMap.OSDs = append(pending.OSDMap.OSDs, cephadmin.OSD{ID: 3, In: 1})
+	if got, want := evaluateHealth(cluster, pending, nil).Verdict.Spare, evaluateHealth(cluster, working(), nil).Verdict.Spare; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestMissingOSDsAreNotHealthy(t *testing.T) {
 	for name, c := range map[string]struct {
 		up, count int

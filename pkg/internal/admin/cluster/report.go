@@ -333,6 +333,7 @@ func (s Snapshot) Facts(probe health.Probe) health.Facts {
 		f.OSDs = append(f.OSDs, health.OSD{
 			ID: osd.ID, Host: s.Copies.Hosts[osd.ID], Up: osd.Up == 1, In: osd.In == 1, Disk: s.Disks[osd.ID],
 			Weightless: slices.Contains(s.Copies.Weightless, osd.ID), DiskUnknown: inspected && len(disks) == 0 && osd.UpFrom > 0,
+			NeverStarted: osd.NeverStarted(),
 		})
 	}
 	if len(s.OSDMap.Pools) > 0 && !slices.ContainsFunc(s.OSDMap.Pools, isUserPool) {
