@@ -49,6 +49,7 @@ type bed struct {
 
 	writesLeft   int  // the operator crashes after this many changes; negative for never
 	offlineOnly  bool // the driver expands only unused volumes
+	staysSmall   bool // a device keeps its size, although its claim reports more
 	keepsOldFree bool // an expanded OSD counts the new space as used
 	// noVolumes leaves new claims unbound, stuckVolumes keeps bound ones from growing, and a request above quota is forbidden.
 	noVolumes, stuckVolumes bool
@@ -321,7 +322,7 @@ func (b *bed) runOSD(m *modelOSD, d *appsv1.Deployment, volume storage.Bytes) {
 		b.t.Errorf("osd.%d moves from %s: %s", m.ID, m.host, args[1])
 	default:
 		m.UpFrom, m.Up = m.UpFrom+1-m.Up, 1
-		if slices.Contains(args, fmt.Sprintf("--claim-expand-to=%d", int64(volume))) {
+		if slices.Contains(args, fmt.Sprintf("--claim-expand-to=%d", int64(volume))) && !b.staysSmall {
 			if b.keepsOldFree {
 				m.used += volume - m.size
 			}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
@@ -119,21 +120,27 @@ func (p *pass) endResizes(ctx context.Context) (failed error) {
 	}
 	for _, o := range filter(waiting, (*OSD).isResizeRevocable) {
 		r := o.resize()
-		set, exists := findSet(p.Sets, o.Set)
-		if exists {
-			size, dbSize := sizesOf(set)
-			exists = size >= r.Size && dbSize >= r.DBSize
-		}
+		set, _ := findSet(p.Sets, o.Set)
 		failedElsewhere := r.Phase == phaseApproved && slices.ContainsFunc(p.membersOf(set), func(other *OSD) bool {
 			last := other.resize()
 			return last.Failure != "" && last.Size == r.Size && other.canGrow() && (other.size() < last.Size || other.dbSize() < last.DBSize)
 		})
-		if !exists || failedElsewhere {
+		if !p.isResizeWanted(o) || failedElsewhere {
 			p.Log.Info("ending the expansion of an OSD", "claim", o.Claim())
 			failed = cmp.Or(failed, p.endPlan(ctx, o, o.resizeAnnotations(o.revokedResize())))
 		}
 	}
 	return failed
+}
+
+// isResizeWanted reports whether the spec still requests the sizes of an OSD's expansion.
+func (p *pass) isResizeWanted(o *OSD) bool {
+	set, exists := findSet(p.Sets, o.Set)
+	if !exists {
+		return false
+	}
+	size, dbSize := sizesOf(set)
+	return size >= o.resize().Size && dbSize >= o.resize().DBSize
 }
 
 func (p *pass) failResize(ctx context.Context, o *OSD, why string) error {
@@ -169,6 +176,11 @@ func (p *pass) advanceResizes(ctx context.Context) (failed error) {
 			now = usage[i]
 		}
 		next, wait := o.nextResize(storage.Bytes(now.KB)*storage.KiB, storage.Bytes(now.UsedKB)*storage.KiB)
+		if last := o.resize(); last.Phase == phaseRestart && now.KB > 0 && storage.Bytes(now.KB)*storage.KiB <= last.Total &&
+			time.Since(last.Since) > onlineTimeout && !p.isResizeWanted(o) {
+			p.task("the expansion of %s ends, because it has not grown and the edit was undone", o)
+			return p.endPlan(ctx, o, o.resizeAnnotations(last.ended()))
+		}
 		err := p.storeResize(ctx, o, next)
 		if o.resize().Phase == phaseApproved && (apierrors.IsForbidden(err) || apierrors.IsInvalid(err)) { // for example because of a quota
 			return p.failResize(ctx, o, err.Error())

@@ -155,7 +155,8 @@ func (o *OSD) nextResize(total, used storage.Bytes) (resize, string) {
 	case !hasVolume:
 		return r, "is waiting for its larger volume; the claim's Events show any error"
 	case total <= r.Total && total-Capacity(o.DB) < max(r.Size, o.size()):
-		return r, "must restart; if it has and is still small, its log shows why"
+		return r, fmt.Sprintf("must restart to grow to %s; if it has restarted, its device is smaller than its claim reports: check the "+
+			"volume's driver, or undo the edit", r.Size)
 	case total-dbGrowth > r.Total && used-dbGrowth-r.Used > (total-dbGrowth-r.Total)/2:
 		return r, "has grown, but counts the new space as used, so its weight is not raised: see docs/guides/operator-claims.md"
 	}

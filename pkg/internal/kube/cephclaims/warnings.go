@@ -33,7 +33,8 @@ func (p *pass) describe() {
 		}
 		size, _ := sizesOf(set)
 		p.warnAboutOSDs(members, func(o *OSD) bool { return o.hasRun() && requested(o.Data) > size && o.resize().Phase == phaseNone },
-			"they request more than the template of "+set.Name+", and Kubernetes cannot take that back")
+			"they request more than the template of "+set.Name+": raise its size to use that space, or lower the request of a claim "+
+				"whose volume has not grown")
 		if len(p.membersOf(set)) <= set.Count {
 			p.warnAboutOSDs(members, func(o *OSD) bool { return o.isChosen() && o.isUp() },
 				"their OSDs are up, so the annotation "+annotationRemove+" takes effect only with a lower count")

@@ -62,6 +62,22 @@ func TestUndoingALargerSizeEnlargesNoFurtherClaim(t *testing.T) {
 	b.expect(large, 0, 1, 2)
 }
 
+func TestUndoingALargerSizeEndsTheExpansionOfADeviceThatStaysSmall(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		b := startExpansion(t)
+		b.stuckVolumes, b.staysSmall = false, true
+		if text := b.settle().Unapplied(); !strings.Contains(text, "or undo the edit") {
+			t.Errorf("after the restart: %q", text)
+		}
+		b.setSize("10Gi")
+		time.Sleep(onlineTimeout + time.Minute)
+		if r := b.settle(); r.Unapplied() != "" || r.Refusal != nil {
+			t.Errorf("%+v", r)
+		}
+		b.expectRequests(large, small, small)
+	})
+}
+
 func TestAnEditDuringAPassStopsTheStepsThatCannotBeUndone(t *testing.T) {
 	for name, edit := range map[string]func(*bed){
 		"size": func(b *bed) { b.setSize("20Gi") }, "count": func(b *bed) { b.Sets[0].Count = 1 },
