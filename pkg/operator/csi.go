@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
@@ -162,11 +163,35 @@ func (c *clusterReconciler) applySecret(ctx context.Context, cluster *v1alpha1.C
 	if now.Labels[pods.LabelCluster] != cluster.Name && hasOtherKeys(&now, object) {
 		return c.addToSecret(ctx, client.ObjectKeyFromObject(secret), kubejoin.Beside(fsid, object.StringData))
 	}
+	if err := c.keepReplacedPassphrase(ctx, cluster, &now, secret.Data[kms.Passphrase]); err != nil {
+		return err
+	}
 	for key, value := range secret.Data {
 		if !bytes.Equal(now.Data[key], value) {
 			return c.apply(ctx, secret)
 		}
 	}
+	return nil
+}
+
+// keepReplacedPassphrase keeps a passphrase that a user has put into one of the operator's Secrets as the old one, before the operator
+// restores its own. A volume that was created in the meantime needs it.
+func (c *clusterReconciler) keepReplacedPassphrase(
+	ctx context.Context, cluster *v1alpha1.CephCluster, now *corev1.Secret, own []byte,
+) error {
+	other, old := now.Data[kms.Passphrase], now.Data[kms.OldPassphrase]
+	if len(own) == 0 || len(other) == 0 || bytes.Equal(other, own) {
+		return nil
+	}
+	text := fmt.Sprintf("the operator has restored %s in the Secret %s. For another passphrase, name your own Secrets in a StorageClass",
+		kms.Passphrase, now.Name)
+	if len(old) == 0 || bytes.Equal(old, own) {
+		if err := c.addToSecret(ctx, client.ObjectKeyFromObject(now), map[string]string{kms.OldPassphrase: string(other)}); err != nil {
+			return err
+		}
+		text += ". The replaced value is now " + kms.OldPassphrase + ", which no export of the keys contains"
+	}
+	c.emit(ctx, "CephCluster", cluster, []change{{corev1.EventTypeWarning, "PassphraseRestored", text}})
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
@@ -97,4 +98,22 @@ func TestVolumesOfAnotherCephClusterKeepTheirKeys(t *testing.T) {
 		}
 	}
 	c.jobs.running.Wait()
+}
+
+func TestAPassphraseThatTheOperatorReplacesStillOpensVolumes(t *testing.T) {
+	c, show := runningBed(t)
+	show(working())
+	key, secret := client.ObjectKey{Namespace: name.Namespace, Name: "holdfast-csi-rbd-node"}, &corev1.Secret{}
+	noError(t, c.Get(t.Context(), key, secret))
+	own := string(secret.Data[kms.Passphrase])
+	secret.Data[kms.Passphrase], secret.Data[kms.OldPassphrase] = []byte("new"), []byte(own)
+	noError(t, c.Update(t.Context(), secret))
+	_, events := show(working())
+	noError(t, c.Get(t.Context(), key, secret))
+	if string(secret.Data[kms.Passphrase]) != own || string(secret.Data[kms.OldPassphrase]) != "new" {
+		t.Error("the Secret lacks one of the passphrases")
+	}
+	if !slices.Contains(events, "CephCluster Warning PassphraseRestored") {
+		t.Errorf("the Events are %q", events)
+	}
 }
