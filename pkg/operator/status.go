@@ -69,7 +69,9 @@ func setDaemonStatus(
 // awaitTestWrite keeps a cluster from becoming Ready before a test write has completed. A test that started while OSDs were down would
 // otherwise take that back a moment later.
 func awaitTestWrite(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephCluster, seen observation) {
-	isReady := func(s *v1alpha1.CephClusterStatus) bool { return meta.IsStatusConditionTrue(s.Conditions, v1alpha1.Ready) }
+	isReady := func(s *v1alpha1.CephClusterStatus) bool {
+		return meta.IsStatusConditionTrue(s.Conditions, v1alpha1.Ready)
+	}
 	if isReady(status) && !isReady(&cluster.Status) && seen.IsProbed() && seen.Probe != health.ProbeWritten {
 		setReady(&status.Conditions, cluster.Generation, readiness{v1alpha1.ReasonWaits, "a test write has not completed yet"})
 	}
