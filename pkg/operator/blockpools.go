@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/pools"
 )
@@ -36,7 +37,7 @@ func (c *clusterReconciler) ensureBlockPool(ctx context.Context, s *cephConnecti
 	}
 	for _, p := range known {
 		if p.Name == pool.Name && !p.MayHoldImages() {
-			return withReason(v1alpha1.ReasonInvalidSpec, fault.New(fault.Precondition,
+			return progress.WithReason(v1alpha1.ReasonInvalidSpec, fault.New(fault.Precondition,
 				"metadata.name: pool %s already exists and is used for %s: choose another name", p.Name, strings.Join(p.Applications, ", ")))
 		}
 	}

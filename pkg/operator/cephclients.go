@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -35,7 +36,7 @@ func (c *clusterReconciler) ensureCephClient(ctx context.Context, s *cephConnect
 	err := c.Get(ctx, name, &existing)
 	switch {
 	case err == nil && !metav1.IsControlledBy(&existing, user):
-		return withReason(v1alpha1.ReasonInvalidSpec, fault.New(fault.Precondition,
+		return progress.WithReason(v1alpha1.ReasonInvalidSpec, fault.New(fault.Precondition,
 			"spec.secretName: the Secret %s already exists and does not belong to this CephClient: choose another name", name.Name))
 	case err != nil && !apierrors.IsNotFound(err):
 		return fmt.Errorf("read the Secret %s: %w", name.Name, err)

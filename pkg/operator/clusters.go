@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -18,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	runnables "sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/claimshare"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -40,15 +41,14 @@ const maxConcurrentClusters = 4
 type clusterReconciler struct {
 	Config
 	client.Client
-	observer *observer
-	jobs     jobs
+	observer *observe.Observer
+	jobs     observe.Jobs
 	waiting  proposals
 	applied  applyCache
 	// capsMu serializes updates of the CSI users' capabilities, which depend on all file systems and pools.
 	capsMu         sync.Mutex
-	clusterMapMu   sync.Mutex      // serializes changes to the cluster map
-	revokeMu       sync.Mutex      // limits the tool's memory use when many users are deleted at once
-	lifetime       context.Context //nolint:containedctx // of the operator, for what goes on between reconciles
+	clusterMapMu   sync.Mutex // serializes changes to the cluster map
+	revokeMu       sync.Mutex // limits the tool's memory use when many users are deleted at once
 	requests       requestLedger
 	problems       podProblems
 	pullSecrets    []corev1.LocalObjectReference // copied from the operator's pod to every pod that it creates
@@ -56,8 +56,8 @@ type clusterReconciler struct {
 	absences       reconcile.Absences
 	topology       topologyState
 	deviceSets     deviceSetState
-	moduleWarnings latestWarnings
-	configWarnings latestWarnings
+	moduleWarnings observe.Warnings
+	configWarnings observe.Warnings
 	keys           keyState
 	notifiers      notifiers
 	ui             uiServer
@@ -71,6 +71,13 @@ type clusterReconciler struct {
 	imageByFlag bool
 }
 
+// newClusterReconciler returns a reconciler whose background work ends with the context.
+func newClusterReconciler(lifetime context.Context, config Config, api client.Client) *clusterReconciler {
+	c := &clusterReconciler{Config: config, Client: api, jobs: observe.Jobs{Lifetime: lifetime}}
+	c.observer = &observe.Observer{Log: c.Log, Dialer: c.Dialer, Changes: make(chan event.TypedGenericEvent[*v1alpha1.CephCluster])}
+	return c
+}
+
 func (c *clusterReconciler) setUp(manager ctrl.Manager) error {
 	if err := manager.Add(runnables.RunnableFunc(c.takeOverCSI)); err != nil {
 		return err
@@ -82,8 +89,8 @@ func (c *clusterReconciler) setUp(manager ctrl.Manager) error {
 		Watches(&corev1.ConfigMap{}, handler.EnqueueRequestsFromMapFunc(requestForCluster),
 			builder.WithPredicates(predicate.Funcs{UpdateFunc: isDeleted})).
 		Watches(&corev1.Node{}, handler.EnqueueRequestsFromMapFunc(c.requestAllClusters),
-			builder.WithPredicates(predicate.Funcs{UpdateFunc: nodeChanged})).
-		WatchesRawSource(source.Channel(c.observer.changes, &handler.TypedEnqueueRequestForObject[*v1alpha1.CephCluster]{})).
+			builder.WithPredicates(predicate.Funcs{UpdateFunc: observe.NodeChanged})).
+		WatchesRawSource(source.Channel(c.observer.Changes, &handler.TypedEnqueueRequestForObject[*v1alpha1.CephCluster]{})).
 		WithOptions(controller.Options{MaxConcurrentReconciles: maxConcurrentClusters}).
 		Complete(c)
 }
@@ -113,7 +120,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 		return ctrl.Result{}, fmt.Errorf("read the CephCluster: %w", err)
 	}
 	if err != nil || !cluster.DeletionTimestamp.IsZero() {
-		c.observer.forget(request.NamespacedName)
+		c.observer.Forget(request.NamespacedName)
 		c.notifiers.stop(request.NamespacedName)
 		c.ui.stop(request.Name)
 		c.ownChecks.Delete(request.Name)
@@ -129,7 +136,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 	}
 	failed := err // this error is retried with backoff
 	if err != nil {
-		setReady(&status.Conditions, cluster.Generation, readinessOf(err))
+		progress.SetReady(&status.Conditions, cluster.Generation, progress.ReadinessOf(err))
 	}
 	if errors.Is(err, fault.Precondition) || errors.Is(err, fault.Invalid) { // retrying does not help: something must change first
 		c.Log.Info("reconciliation of the cluster is waiting", "cluster", request.Name, "for", err)
@@ -140,7 +147,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 	c.ownChecks.Store(request.Name, own)
 	// Update the health even after a failure, so that the status does not keep an outdated verdict. Skip the update while the first
 	// observation is pending. That is safe because the observation has a time limit, and triggers a reconcile when it finishes.
-	if seen, _ := c.observer.last(request.NamespacedName); !c.observer.pending(request.NamespacedName) {
+	if seen, _ := c.observer.Last(request.NamespacedName); !c.observer.Pending(request.NamespacedName) {
 		setHealthStatus(status, &cluster, c.healthReport(ctx, &cluster, seen))
 		awaitTestWrite(status, &cluster, seen)
 	}
@@ -149,15 +156,15 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 	if err != nil {
 		c.Log.Error("cannot check the pods", "error", err)
 	}
-	status.Warnings = withCheckFailure(status.Warnings, "whether all pods run", err)
+	status.Warnings = progress.WithCheckFailure(status.Warnings, "whether all pods run", err)
 	showPodProblems(&status.Conditions, problems)
 	status.ObservedGeneration = progress.Set(&status.Conditions, cluster.Status.Conditions, func() string {
 		return cmp.Or(c.unappliedOfCluster(ctx, &cluster), unappliedKeys(cephxOf(&cluster), status.CephX))
 	})
-	keepTransitionTimes(cluster.Status.Conditions, status.Conditions)
-	again := ctrl.Result{RequeueAfter: resyncInterval}
-	if status.Task != "" || unsettled || uiFailed || isApplying(status.Conditions) {
-		again.RequeueAfter = retryInterval
+	progress.KeepTransitionTimes(cluster.Status.Conditions, status.Conditions)
+	again := ctrl.Result{RequeueAfter: observe.ResyncInterval}
+	if status.Task != "" || unsettled || uiFailed || progress.IsApplying(status.Conditions) {
+		again.RequeueAfter = observe.RetryInterval
 	}
 	if err := c.writeStatus(ctx, &cluster, status); err != nil {
 		return ctrl.Result{}, err
@@ -187,18 +194,18 @@ func (c *clusterReconciler) writeStatus(ctx context.Context, cluster *v1alpha1.C
 func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alpha1.CephCluster) (*v1alpha1.CephClusterStatus, error) {
 	status := cluster.Status.DeepCopy()
 	if err := c.checkOnlyCluster(ctx, cluster); err != nil {
-		return status, withReason(v1alpha1.ReasonDuplicateCluster, err)
+		return status, progress.WithReason(v1alpha1.ReasonDuplicateCluster, err)
 	}
 	if err := checkRanges(cluster.Spec.Network.Ranges()); err != nil {
 		return status, err
 	}
 	name := client.ObjectKeyFromObject(cluster)
-	known, err := c.readMonitorList(ctx, name)
+	known, err := observe.MonitorList(ctx, c.Client, name)
 	if err != nil {
 		return status, err
 	}
 	if adopt, err := wantsAdoption(cluster, known); err != nil {
-		return status, withReason(v1alpha1.ReasonInvalidSpec, err)
+		return status, progress.WithReason(v1alpha1.ReasonInvalidSpec, err)
 	} else if adopt {
 		c.reconcileRescue(cluster, c.objects(cluster, cluster.Spec.Adopt), status)
 		return status, nil
@@ -215,9 +222,9 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 		if err != nil {
 			return status, err
 		}
-		c.observer.watch(c.lifetime, name, to, as)
+		c.observer.Watch(c.jobs.Lifetime, name, to, as)
 	}
-	last, _ := c.observer.last(name)
+	last, _ := c.observer.Last(name)
 	restore, refused, err := c.wantsRestore(ctx, cluster, known, last)
 	if err != nil {
 		return status, err
@@ -238,13 +245,11 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	}
 	described, err := c.ensureMonitorList(ctx, cluster, objects, id, known)
 	if err != nil {
-		return status, withReason(v1alpha1.ReasonMonitorsNotPlaced, err)
+		return status, progress.WithReason(v1alpha1.ReasonMonitorsNotPlaced, err)
 	}
 	monitors := described.Monitors
 	if monitors == nil {
-		setReady(&status.Conditions, cluster.Generation, readiness{
-			v1alpha1.ReasonMonitorsStarting, "the monitors are waiting for their IP addresses",
-		})
+		progress.SetReady(&status.Conditions, cluster.Generation, progress.Readiness{Reason: v1alpha1.ReasonMonitorsStarting, Message: "the monitors are waiting for their IP addresses"})
 		return status, nil
 	}
 	keys, keyWarnings, unrenewed := keyRenewal{c, name, id}.reconcile(ctx, cluster, status, objects.Image, last)
@@ -253,7 +258,7 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	if err != nil {
 		return status, err
 	}
-	seen := c.observer.watch(c.lifetime, name, to, as)
+	seen := c.observer.Watch(c.jobs.Lifetime, name, to, as)
 	skipped, err := c.skippedNodes(ctx, cluster.Spec, seen)
 	if err != nil {
 		return status, err
@@ -280,13 +285,13 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 		return status, err
 	}
 	status.Plans, status.Warnings = c.waiting.of(name), append(c.warnings(ctx, cluster, monitors, seen), keyWarnings...)
-	status.Warnings = withCheckFailure(status.Warnings, "the copies of the OSDs' LUKS keys", c.saveOSDKeys(name, id, seen))
+	status.Warnings = progress.WithCheckFailure(status.Warnings, "the copies of the OSDs' LUKS keys", c.saveOSDKeys(name, id, seen))
 	sets, unapplied := deviceSets{c, cluster.DeepCopy(), objects, id, monitors}.reconcile(ctx, status, seen)
 	// In the task text, repairs come before other changes.
-	status.Task = joinTasks(refused, nodes, cmp.Or(approval, approvalRequest(cluster, status.Plans)), sets, under, image.holdReason, keys,
+	status.Task = progress.JoinTasks(refused, nodes, cmp.Or(approval, approvalRequest(cluster, status.Plans)), sets, under, image.holdReason, keys,
 		id.deletionWarning())
-	return status, cmp.Or(started, storage, unapplied, unguarded, unrenewed, withReason(v1alpha1.ReasonConfigNotApplied, wrong),
-		withReason(v1alpha1.ReasonImageRefused, image.refusalErr),
+	return status, cmp.Or(started, storage, unapplied, unguarded, unrenewed, progress.WithReason(v1alpha1.ReasonConfigNotApplied, wrong),
+		progress.WithReason(v1alpha1.ReasonImageRefused, image.refusalErr),
 		c.maintain(name, objects.Image, seen), c.reconcileCSI(ctx, cluster, id, described, seen),
 		c.reconcileToolbox(ctx, cluster, objects, id, described))
 }
@@ -303,7 +308,7 @@ func (c *clusterReconciler) identifyWithImage(
 		}
 	}
 	if id, err = ensureIdentity(ctx, c.Client, client.ObjectKeyFromObject(cluster), version, fsid); err != nil {
-		return id, image, withReason(v1alpha1.ReasonIdentityUnavailable, err)
+		return id, image, progress.WithReason(v1alpha1.ReasonIdentityUnavailable, err)
 	}
 	image, err = c.chooseImage(ctx, cluster, id, known)
 	return id, image, err
@@ -311,33 +316,13 @@ func (c *clusterReconciler) identifyWithImage(
 
 // checkOnlyCluster rejects a second cluster in a namespace, because both would use the same disks.
 func (c *clusterReconciler) checkOnlyCluster(ctx context.Context, cluster *v1alpha1.CephCluster) error {
-	first, err := c.clusterOf(ctx, cluster.Namespace)
+	first, err := observe.ClusterOf(ctx, c.Client, cluster.Namespace)
 	if err == nil && first.Name != cluster.Name {
 		err = fault.New(fault.Precondition,
 			"the namespace already has the CephCluster %s, and only one cluster can own the nodes' disks: delete this second CephCluster",
 			first.Name)
 	}
 	return err
-}
-
-// clusterOf returns the cluster of a namespace: the oldest, if there are several.
-func (c *clusterReconciler) clusterOf(ctx context.Context, namespace string) (*v1alpha1.CephCluster, error) {
-	var list v1alpha1.CephClusterList
-	if err := c.List(ctx, &list, client.InNamespace(namespace)); err != nil {
-		return nil, fmt.Errorf("find the CephCluster: %w", err)
-	}
-	if len(list.Items) == 0 {
-		return nil, fault.New(fault.Precondition, "a CephCluster is required, but the namespace %s has none", namespace)
-	}
-	oldest := slices.MinFunc(list.Items, func(a, b v1alpha1.CephCluster) int {
-		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
-	})
-	return &oldest, nil
-}
-
-// joinTasks joins the non-empty descriptions of work in progress.
-func joinTasks(tasks ...string) string {
-	return strings.Join(slices.DeleteFunc(tasks, func(task string) bool { return task == "" }), "; ")
 }
 
 // objects returns the builder for the cluster's Kubernetes objects.

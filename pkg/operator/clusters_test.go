@@ -1,7 +1,6 @@
 package operator
 
 import (
-	"context"
 	"errors"
 	"log/slog"
 	"slices"
@@ -24,11 +23,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/claims"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
-	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -54,15 +53,10 @@ func bed(t *testing.T, objects ...client.Object) *clusterReconciler {
 		WithIndex(&corev1.Pod{}, "spec.nodeName", func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }).
 		WithIndex(&corev1.Event{}, "type", func(o client.Object) []string { return []string{o.(*corev1.Event).Type} }).
 		WithObjects(append(objects, cluster)...).Build()
-	o := &observer{
-		dialer: cephtest.NewFake().Dialer(), clusters: map[types.NamespacedName]*watchedCluster{},
-		changes: make(chan event.TypedGenericEvent[*v1alpha1.CephCluster]),
-	}
-	return &clusterReconciler{
-		Config: Config{
-			Namespace: name.Namespace, Image: "holdfast", Ceph: daemon.Version{Major: 20}, Log: slog.New(slog.DiscardHandler),
-		}, Client: api, observer: o, lifetime: t.Context(),
-	}
+	return newClusterReconciler(t.Context(), Config{
+		Namespace: name.Namespace, Image: "holdfast", Ceph: daemon.Version{Major: 20}, Log: slog.New(slog.DiscardHandler),
+		Dialer: cephtest.NewFake().Dialer(),
+	}, api)
 }
 
 // theCluster is the CephCluster of a bed.
@@ -143,8 +137,8 @@ func TestANodeIsNewsWhenDaemonsMayRunThereOrNoLonger(t *testing.T) {
 	before, reported, cordoned := node("n1"), node("n1"), node("n1")
 	reported.Status.Conditions[0].LastHeartbeatTime = metav1.Now()
 	cordoned.Spec.Unschedulable = true
-	if nodeChanged(event.UpdateEvent{ObjectOld: before, ObjectNew: reported}) ||
-		!nodeChanged(event.UpdateEvent{ObjectOld: before, ObjectNew: cordoned}) {
+	if observe.NodeChanged(event.UpdateEvent{ObjectOld: before, ObjectNew: reported}) ||
+		!observe.NodeChanged(event.UpdateEvent{ObjectOld: before, ObjectNew: cordoned}) {
 		t.Error("a heartbeat is news, or a cordon is none")
 	}
 }
@@ -189,7 +183,7 @@ func TestASelectionThatIsTakenBackReachesTheAgentsAndRemovesNoOSD(t *testing.T) 
 		cluster.Spec.Storage.Match = match
 		cluster.Spec.Storage.Config = &v1alpha1.StorageConfig{EncryptedDevice: strconv.FormatBool(match != "")}
 		if err := c.reconcileStorage(t.Context(), &cluster, c.objects(&cluster, id.fsid), id, cephd.Cluster{},
-			observed("a").withOSDs("n1")); err != nil {
+			withOSDs(observed("a"), "n1")); err != nil {
 			t.Fatal(err)
 		}
 		var agent appsv1.DaemonSet
@@ -208,10 +202,10 @@ func TestASelectionThatIsTakenBackReachesTheAgentsAndRemovesNoOSD(t *testing.T) 
 
 func TestTheCapacityRemainsButTheOSDsAreUnknownWithoutMonitors(t *testing.T) {
 	cluster, status := &v1alpha1.CephCluster{}, &v1alpha1.CephClusterStatus{}
-	seen := observed("a").withOSDs("n1", "n2")
+	seen := withOSDs(observed("a"), "n1", "n2")
 	seen.Usable = 95 * storage.GiB
 	setDaemonStatus(status, cluster, 1, seen, nil, "")
-	for _, s := range []observation{{Err: errors.New("the monitors do not answer")}, {}} {
+	for _, s := range []observe.Observation{{Err: errors.New("the monitors do not answer")}, {}} {
 		setDaemonStatus(status, cluster, 1, s, nil, "")
 		setHealthStatus(status, cluster, evaluateHealth(cluster, s, nil))
 		if status.Usable != "95 GiB" || status.OSDs != "?/2" || status.Mons != "0/1" || status.Health != "HEALTH_UNKNOWN" {
@@ -277,36 +271,5 @@ func TestAClusterWithoutOSDsSaysWhyNoDiskBecameOne(t *testing.T) {
 		if message := meta.FindStatusCondition(status.Conditions, v1alpha1.Ready).Message; !strings.Contains(message, test.want) {
 			t.Errorf("it says %q, want %q", message, test.want)
 		}
-	}
-}
-
-// deafTo is a dialer that simulates one cluster that never responds.
-type deafTo struct {
-	ceph.Dialer
-	id storage.ClusterID
-}
-
-func (s deafTo) Dial(ctx context.Context, to ceph.Endpoint, as ceph.Credentials) (ceph.Cluster, error) {
-	if to.ID == s.id {
-		<-ctx.Done()
-		return nil, ctx.Err()
-	}
-	return s.Dialer.Dial(ctx, to, as)
-}
-
-func TestAClusterThatDoesNotAnswerHoldsUpNoOther(t *testing.T) {
-	o := bed(t).observer
-	o.dialer = deafTo{o.dialer, "hangs"}
-	ctx, stop := context.WithCancel(t.Context())
-	defer func() { stop(); o.running.Wait() }()
-	hangs, works := types.NamespacedName{Name: "hangs"}, types.NamespacedName{Name: "works"}
-	for _, cluster := range []types.NamespacedName{hangs, works} {
-		o.watch(ctx, cluster, ceph.Endpoint{ID: storage.ClusterID(cluster.Name)}, ceph.Credentials{})
-	}
-	if told := <-o.changes; told.Object.Name != works.Name {
-		t.Errorf("%s is told of first", told.Object.Name)
-	}
-	if seen, _ := o.last(hangs); seen.attempted() {
-		t.Errorf("the one that does not answer is seen: %+v", seen)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 )
 
 // options holds the values of Ceph's options, keyed by section and name.
@@ -58,8 +59,8 @@ func optionsOf(spec v1alpha1.CephClusterSpec) (options, error) {
 // reconcileConfig applies a cluster's options in the background, and returns the error of the last attempt for the current
 // spec. It suppresses that error while no manager is active, because the monitors only know the options of manager modules once a manager
 // has reported them.
-func (c *clusterReconciler) reconcileConfig(cluster *v1alpha1.CephCluster, to ceph.Endpoint, as ceph.Credentials, seen observation) error {
-	if !seen.hasQuorum() {
+func (c *clusterReconciler) reconcileConfig(cluster *v1alpha1.CephCluster, to ceph.Endpoint, as ceph.Credentials, seen observe.Observation) error {
+	if !seen.HasQuorum() {
 		return nil
 	}
 	wanted, err := optionsOf(cluster.Spec)
@@ -69,8 +70,8 @@ func (c *clusterReconciler) reconcileConfig(cluster *v1alpha1.CephCluster, to ce
 	name := client.ObjectKeyFromObject(cluster)
 	key, version := optionsJob(cluster, seen)
 	storage := cluster.Spec.Storage.RookStorageFields
-	_ = c.jobs.do(c.lifetime, key, version, func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+	_ = c.jobs.Do(key, version, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)
 		defer cancel()
 		reached, err := c.Dialer.Dial(ctx, to, as)
 		if err != nil {
@@ -80,18 +81,18 @@ func (c *clusterReconciler) reconcileConfig(cluster *v1alpha1.CephCluster, to ce
 		if !seen.Status.MgrMap.Available {
 			refused = nil
 		}
-		c.configWarnings.set("spec.cephConfig: ", refused)
+		c.configWarnings.Set("spec.cephConfig: ", refused)
 		return errors.Join(cephcluster.RestoreInitialWeight(ctx, reached), err, setRatios(ctx, reached, storage))
-	}, func() { c.observer.notify(c.lifetime, name) })
+	}, func() { c.observer.Notify(c.jobs.Lifetime, name) })
 	if !seen.Status.MgrMap.Available {
 		return nil
 	}
-	_, err = c.jobs.result(key, version)
+	_, err = c.jobs.Result(key, version)
 	return err
 }
 
 // optionsJob identifies the job that applies a cluster's options.
-func optionsJob(cluster *v1alpha1.CephCluster, seen observation) (key, version string) {
+func optionsJob(cluster *v1alpha1.CephCluster, seen observe.Observation) (key, version string) {
 	return "options of " + cluster.Name, fmt.Sprint(cluster.UID, cluster.Generation, seen.Status.MgrMap.Available)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -27,7 +28,7 @@ func (k *monitorReconciler) reconcileCoordinators(ctx context.Context, described
 
 // removeCoordinator removes a monitor's coordinator from the raft cluster.
 func (k *monitorReconciler) removeCoordinator(ctx context.Context, id string) error {
-	described, err := k.readMonitorList(ctx, client.ObjectKeyFromObject(k.cluster))
+	described, err := observe.MonitorList(ctx, k.Client, client.ObjectKeyFromObject(k.cluster))
 	if err != nil {
 		return err
 	}

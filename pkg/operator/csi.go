@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -27,7 +28,7 @@ import (
 // reconcileCSI gives the CSI services the cluster's addresses and keys, and runs the services. Like the volumes, the services and their
 // configuration outlive the CephCluster.
 func (c *clusterReconciler) reconcileCSI(
-	ctx context.Context, cluster *v1alpha1.CephCluster, id identity, described cephd.Cluster, seen observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, id identity, described cephd.Cluster, seen observe.Observation,
 ) error {
 	locations, err := c.readLocations(ctx, cluster.Spec, seen)
 	if err != nil {
@@ -51,7 +52,7 @@ func (c *clusterReconciler) reconcileCSI(
 	generation, _ := id.csiGenerations()
 	c.keys.published.Store(generation)
 	cluster = cluster.DeepCopy() // the job outlives this reconcile
-	return c.jobs.do(c.lifetime, "csi services", c.Image, func(ctx context.Context) error {
+	return c.jobs.Do("csi services", c.Image, func(ctx context.Context) error {
 		return errors.Join(c.runCSI(ctx, true), ensureSnapshotClasses(ctx, c.Client, cluster))
 	}, func() {})
 }
@@ -120,7 +121,7 @@ func (c *clusterReconciler) earlierFSIDs(
 		if id == fsid {
 			continue
 		}
-		holds, err := c.describeVolumes(ctx, id, func(h volumeid.Handle) bool { return string(h.Cluster) == id })
+		holds, err := observe.DescribeVolumes(ctx, c.Client, c.Namespace, id, func(h volumeid.Handle) bool { return string(h.Cluster) == id })
 		if err != nil {
 			return nil, nil, err
 		}

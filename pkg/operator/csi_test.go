@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 )
 
@@ -81,7 +82,7 @@ func TestVolumesOfAnotherCephClusterKeepTheirKeys(t *testing.T) {
 	}
 	for range 2 {
 		if err := c.reconcileCSI(t.Context(), &cluster, id,
-			cephd.Cluster{Monitors: []cephd.Monitor{{ID: "a", Address: "10.0.0.1"}}}, observation{}); err != nil {
+			cephd.Cluster{Monitors: []cephd.Monitor{{ID: "a", Address: "10.0.0.1"}}}, observe.Observation{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -97,7 +98,7 @@ func TestVolumesOfAnotherCephClusterKeepTheirKeys(t *testing.T) {
 			t.Errorf("%s has %q for %s, want %q", test.secret, got, test.key, test.has)
 		}
 	}
-	c.jobs.running.Wait()
+	c.jobs.Wait()
 }
 
 func TestAPassphraseThatTheOperatorReplacesStillOpensVolumes(t *testing.T) {

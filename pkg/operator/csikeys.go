@@ -17,9 +17,9 @@ import (
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/csiuser"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // unusedKeyTime is how long no client must have been connected with a key before it is removed. It outlasts a client's search for another
@@ -33,14 +33,14 @@ type unusedGenerations struct {
 }
 
 // maxCheckGap is the longest time between two checks that counts as observed. After a loss of the quorum, clients are still reconnecting.
-const maxCheckGap = resyncInterval + cephTimeout + 15*time.Second
+const maxCheckGap = observe.ResyncInterval + observe.CephTimeout + 15*time.Second
 
 // renewCSIKeys creates the CSI users of the wanted generation, and removes those that are no longer needed.
 func (k keyRenewal) renewCSIKeys(ctx context.Context, c cephcluster.ClientCluster, spec v1alpha1.CSIKeysSpec) (err error) {
 	before := k.keys.unused
 	k.keys.unused = unusedGenerations{} // a failure restarts the wait
 	var warnings []string
-	defer func() { k.keys.warnings.set("spec.security.cephx.csi: ", warnings) }()
+	defer func() { k.keys.warnings.Set("spec.security.cephx.csi: ", warnings) }()
 	if k.id, err = k.copyKeys(ctx, c, 0); err != nil || spec.KeyRotationPolicy != v1alpha1.KeyGenerationPolicy {
 		return err
 	}
@@ -135,7 +135,7 @@ func (k keyRenewal) whyMountsMayRemain(ctx context.Context, generation int64) (s
 	}
 	var names []string
 	for _, a := range attachments.Items {
-		if isOwnDriver(a.Spec.Attacher) && !a.CreationTimestamp.After(replaced) {
+		if observe.IsOwnDriver(a.Spec.Attacher) && !a.CreationTimestamp.After(replaced) {
 			names = append(names, a.Spec.NodeName)
 		}
 	}
@@ -144,17 +144,13 @@ func (k keyRenewal) whyMountsMayRemain(ctx context.Context, generation int64) (s
 		return "volumes on " + plural.List(slices.Compact(names), maxAwaitedNames) +
 			" were attached before their renewal: drain these nodes one after another", nil
 	}
-	nodes, err := k.nodes(ctx)
+	nodes, err := observe.Nodes(ctx, k.Client)
 	for _, n := range nodes {
 		if !n.Ready {
 			return "the node " + n.Name + " is not ready, and may have mounts that use them: repair or delete the node", err
 		}
 	}
 	return "", err
-}
-
-func isOwnDriver(name string) bool {
-	return name == string(storage.RBD) || name == string(storage.CephFS)
 }
 
 // renewedEntries returns new values for the entries of a CSI Secret that have one of the cluster's earlier keys. That includes the entries

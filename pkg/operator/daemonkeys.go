@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -61,7 +62,7 @@ func keyGenerationOf(podAnnotations map[string]string) int64 {
 }
 
 func (k keyRenewal) daemonProgress(
-	ctx context.Context, cluster *v1alpha1.CephCluster, image string, seen observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, image string, seen observe.Observation,
 ) (p daemonKeyProgress, err error) {
 	wanted := wantedGeneration(cephxOf(cluster).Daemon.KeyRenewal)
 	if wanted <= k.id.renewed.daemonGeneration {
@@ -84,7 +85,7 @@ func (k keyRenewal) daemonProgress(
 		}
 		p.entities = append(p.entities, r.Entity())
 		p.upgrade = p.upgrade || imageOf(d) != cmp.Or(cluster.Spec.CephVersion.Image, image)
-		isDead := r.Kind == daemon.OSD && seen.isUnused(r.ID)
+		isDead := r.Kind == daemon.OSD && seen.IsUnused(r.ID)
 		if keyGenerationOf(d.Spec.Template.Annotations) < wanted || isRollingOut(d) && !isDead {
 			p.waiting = append(p.waiting, d.Name)
 		}
@@ -95,7 +96,7 @@ func (k keyRenewal) daemonProgress(
 
 // admit decides whether daemons get new keys now, and returns the task for the status. An upgrade comes first, because it may bring a newer
 // key type. Without a quorum no key can change, and that must not block other changes of the daemons.
-func (k keyRenewal) admit(p daemonKeyProgress, seen observation) (task string) {
+func (k keyRenewal) admit(p daemonKeyProgress, seen observe.Observation) (task string) {
 	k.keys.mu.Lock()
 	defer k.keys.mu.Unlock()
 	k.keys.admitted = daemonKeyRequest{}
@@ -103,7 +104,7 @@ func (k keyRenewal) admit(p daemonKeyProgress, seen observation) (task string) {
 	switch {
 	case p.generation == 0:
 		return ""
-	case !seen.hasQuorum():
+	case !seen.HasQuorum():
 		return "the daemons get new keys when the monitors have a quorum"
 	case p.upgrade || checked.generation != p.generation || checked.renewal.id.fsid != k.id.fsid:
 		return "the daemons get new keys when no upgrade is in progress"
@@ -118,7 +119,7 @@ func (k keyRenewal) admit(p daemonKeyProgress, seen observation) (task string) {
 
 // advanceDaemonKeys checks whether the monitors are ready for a renewal. Once all daemons run with new keys, it renews the keys of those
 // that no longer exist, such as a second manager or the metadata servers of a deleted file system, and records the end.
-func (k keyRenewal) advanceDaemonKeys(ctx context.Context, c cephcluster.ClientCluster, p daemonKeyProgress, seen observation) error {
+func (k keyRenewal) advanceDaemonKeys(ctx context.Context, c cephcluster.ClientCluster, p daemonKeyProgress, seen observe.Observation) error {
 	if p.generation == 0 {
 		return nil
 	}
@@ -127,7 +128,7 @@ func (k keyRenewal) advanceDaemonKeys(ctx context.Context, c cephcluster.ClientC
 		return err
 	}
 	var request daemonKeyRequest
-	if !p.upgrade && seen.Versions != "" && !keyTypes.CanRaiseTo(newestIn(seen.Versions).KeyType()) {
+	if !p.upgrade && seen.Versions != "" && !keyTypes.CanRaiseTo(observe.NewestIn(seen.Versions).KeyType()) {
 		request = daemonKeyRequest{generation: p.generation, keyType: keyTypes.OfDaemons(), renewal: k}
 	}
 	k.keys.mu.Lock()
@@ -230,7 +231,7 @@ func (s *keyState) renewBeforeRestart(ctx context.Context, api client.Client, d 
 
 // replaceKey gives a daemon a new key, and puts it where the next pod reads it.
 func (k keyRenewal) replaceKey(ctx context.Context, d *appsv1.Deployment, keyType daemon.KeyType) error {
-	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+	ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)
 	defer cancel()
 	c, err := k.dial(ctx)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -37,7 +38,7 @@ func (c *clusterReconciler) releaseRetained(ctx context.Context, cluster client.
 		case err != nil:
 			return ctrl.Result{}, fmt.Errorf("read %s: %w", kept.name, err)
 		case kept.object.GetDeletionTimestamp().IsZero() || !deletionApproved(kept.object):
-			again.RequeueAfter = retryInterval
+			again.RequeueAfter = observe.RetryInterval
 		default:
 			if err := c.removeFinalizer(ctx, kept.object, pods.FinalizerHolds); err != nil {
 				return ctrl.Result{}, err

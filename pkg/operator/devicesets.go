@@ -19,6 +19,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
@@ -61,8 +63,8 @@ func (c *clusterReconciler) claimOwner(objects pods.Cluster) cephclaims.Owner {
 	return cephclaims.Owner{
 		API: client.WithFieldOwner(c.Client, string(fieldOwner)), Objects: objects,
 		IsOwnClass: func(ctx context.Context, class *storagev1.StorageClass) (bool, error) {
-			ids, err := c.clusterIDs(ctx, objects.FSID)
-			return ids.serves(class), err
+			ids, err := observe.ReadClusterIDs(ctx, c.Client, c.Namespace, objects.FSID)
+			return ids.Serves(class), err
 		},
 	}
 }
@@ -78,7 +80,7 @@ type deviceSets struct {
 }
 
 // reconcile runs the controller in the background, adds the plans and warnings of its last pass to the status, and returns its task.
-func (d deviceSets) reconcile(ctx context.Context, status *v1alpha1.CephClusterStatus, seen observation) (string, error) {
+func (d deviceSets) reconcile(ctx context.Context, status *v1alpha1.CephClusterStatus, seen observe.Observation) (string, error) {
 	claims, err := cephclaims.List(ctx, d.Client, d.objects)
 	if err != nil {
 		return "", err
@@ -87,9 +89,9 @@ func (d deviceSets) reconcile(ctx context.Context, status *v1alpha1.CephClusterS
 	var failed error
 	if len(spec.DeviceSets)+len(claims.OSDs)+len(claims.Foreign)+len(seen.Claims) == 0 {
 		d.deviceSets.store(d.cluster, cephclaims.Result{})
-	} else if seen.hasQuorum() {
+	} else if seen.HasQuorum() {
 		version := fmt.Sprint(specVersion(d.cluster), approvedBy(d.cluster.Annotations), seen.OSDMap.Epoch)
-		failed = d.jobs.do(d.lifetime, "device sets of "+name.Name, version, d.run, func() { d.observer.notify(d.lifetime, name) })
+		failed = d.jobs.Do("device sets of "+name.Name, version, d.run, func() { d.observer.Notify(d.jobs.Lifetime, name) })
 	}
 	result := d.deviceSets.resultFor(d.cluster)
 	tasks := append([]string{result.Creating}, result.Tasks...)
@@ -110,11 +112,11 @@ func (d deviceSets) reconcile(ctx context.Context, status *v1alpha1.CephClusterS
 	if spec.Encrypted() && slices.ContainsFunc(spec.DeviceSets, func(s v1alpha1.DeviceSet) bool { return !s.Encrypted }) {
 		status.Warnings = append(status.Warnings, field+"config.encryptedDevice applies only to the nodes' disks: set encrypted in each set")
 	}
-	return joinTasks(tasks...), cmp.Or(result.Refusal, err)
+	return progress.JoinTasks(tasks...), cmp.Or(result.Refusal, err)
 }
 
 func (d deviceSets) describeStuck(ctx context.Context, claims cephclaims.Claims) (string, error) {
-	nodes, err := d.nodes(ctx)
+	nodes, err := observe.Nodes(ctx, d.Client)
 	if err != nil {
 		return "", err
 	}
@@ -127,7 +129,7 @@ var errSetsInProgress = errors.New("the device sets are changing")
 func (d deviceSets) run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*planningTimeout)
 	defer cancel()
-	reached, err := d.observer.dial(ctx, client.ObjectKeyFromObject(d.cluster))
+	reached, err := d.observer.Dial(ctx, client.ObjectKeyFromObject(d.cluster))
 	if err != nil {
 		return err
 	}
@@ -204,7 +206,7 @@ const minZonesForDefault = 3
 // policyWithClaims returns the cluster's default policy for pools. With portable OSDs, the default failure domain is the zone, because
 // the scheduler may put several of their CRUSH hosts on one node.
 func policyWithClaims(
-	ctx context.Context, api client.Reader, cluster *v1alpha1.CephCluster, objects pods.Cluster, seen observation,
+	ctx context.Context, api client.Reader, cluster *v1alpha1.CephCluster, objects pods.Cluster, seen observe.Observation,
 ) (*v1alpha1.PolicySpec, error) {
 	policy, sets := cluster.Spec.Policy, cluster.Spec.Storage.DeviceSets
 	if len(sets)+len(seen.Claims) == 0 {

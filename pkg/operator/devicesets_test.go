@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -18,7 +19,7 @@ func TestPoolsDefaultToZonesWithPortableOSDsInThreeZones(t *testing.T) {
 	cluster := theCluster(t, c)
 	cluster.Spec.Storage.DeviceSets = []v1alpha1.DeviceSet{{Name: "main", Count: 3}}
 	domain := func() string {
-		policy, err := policyWithClaims(t.Context(), c.Client, cluster, c.objects(cluster, "fsid"), observation{})
+		policy, err := policyWithClaims(t.Context(), c.Client, cluster, c.objects(cluster, "fsid"), observe.Observation{})
 		if err != nil {
 			t.Fatal(err)
 		}

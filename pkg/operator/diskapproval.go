@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 )
 
 // diskUse is the use of a blank disk that an approval would allow.
@@ -17,13 +18,13 @@ const (
 	useForDBs
 )
 
-func requestedUse(cluster *v1alpha1.CephCluster, d blankDisk) diskUse {
-	switch name, approved := dbKernelName(cluster.Spec.Storage, d.node), approvedDB(cluster, d.node); {
-	case approved != "" && string(d.id) == approved: // the agent's report is older than the approval
+func requestedUse(cluster *v1alpha1.CephCluster, d observe.BlankDisk) diskUse {
+	switch name, approved := dbKernelName(cluster.Spec.Storage, d.Node), approvedDB(cluster, d.Node); {
+	case approved != "" && string(d.ID) == approved: // the agent's report is older than the approval
 		return noUse
-	case approved == "" && name != "" && d.name == name: // after the approval, a boot may give the name to any other disk
+	case approved == "" && name != "" && d.Name == name: // after the approval, a boot may give the name to any other disk
 		return useForDBs
-	case diskSelectionOf(cluster.Spec.Storage, d.node, nil).wantsApproval(d):
+	case diskSelectionOf(cluster.Spec.Storage, d.Node, nil).wantsApproval(d):
 		return useAsOSD
 	}
 	return noUse
@@ -31,7 +32,7 @@ func requestedUse(cluster *v1alpha1.CephCluster, d blankDisk) diskUse {
 
 // approveDisks records the approved blank disks in status, and returns a message about those that wait for approval. One token approves
 // all of them, each for one use.
-func approveDisks(cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterStatus, unselected []blankDisk) (waits string, err error) {
+func approveDisks(cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterStatus, unselected []observe.BlankDisk) (waits string, err error) {
 	spec := cluster.Spec.Storage
 	status.DisksApproved = slices.DeleteFunc(slices.Clone(cluster.Status.DisksApproved), func(one string) bool {
 		node, id, _ := strings.Cut(one, "/")
@@ -45,10 +46,10 @@ func approveDisks(cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterSta
 	dbs := slices.Clone(status.MetadataDevicesApproved)
 	for _, d := range unselected {
 		if use := requestedUse(cluster, d); use == useForDBs {
-			dbs = append(dbs, v1alpha1.ApprovedDevice{Node: d.node, Name: d.name, ID: string(d.id)})
-			requests = append(requests, d.key()+" for DBs")
-		} else if use == useAsOSD && !slices.Contains(status.DisksApproved, d.key()) {
-			requests, osds = append(requests, d.key()), append(osds, d.key())
+			dbs = append(dbs, v1alpha1.ApprovedDevice{Node: d.Node, Name: d.Name, ID: string(d.ID)})
+			requests = append(requests, d.Key()+" for DBs")
+		} else if use == useAsOSD && !slices.Contains(status.DisksApproved, d.Key()) {
+			requests, osds = append(requests, d.Key()), append(osds, d.Key())
 		}
 	}
 	if len(requests) == 0 {
@@ -74,17 +75,17 @@ func approveDisks(cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterSta
 
 // markAwaitingApproval updates the reported reason of each disk that the pending approval covers, so that the user sees which disks the
 // token would overwrite. An agent cannot report this itself, because it does not know which kernel names the spec selects.
-func markAwaitingApproval(cluster *v1alpha1.CephCluster, reports agentReports) []v1alpha1.DiskLeft {
+func markAwaitingApproval(cluster *v1alpha1.CephCluster, reports observe.AgentReports) []v1alpha1.DiskLeft {
 	list := slices.Clone(reports.Left)
 	for _, d := range reports.Unselected {
-		i := slices.IndexFunc(list, func(left v1alpha1.DiskLeft) bool { return left.Node == d.node && left.Disk == d.name })
+		i := slices.IndexFunc(list, func(left v1alpha1.DiskLeft) bool { return left.Node == d.Node && left.Disk == d.Name })
 		if i < 0 {
 			continue
 		}
-		switch use, noDB := requestedUse(cluster, d), whyNoDB(cluster, d.node, reports.Unselected); {
+		switch use, noDB := requestedUse(cluster, d), whyNoDB(cluster, d.Node, reports.Unselected); {
 		case use == useForDBs:
 			list[i].Why = "the disk is blank, and becomes the node's metadataDevice when you approve it"
-		case use == useAsOSD && !d.matches:
+		case use == useAsOSD && !d.Matches:
 			list[i].Why = "the disk is blank, and becomes an OSD when you approve it" + noDB
 		case noDB != "":
 			list[i].Why = "the disk is blank" + noDB
@@ -94,11 +95,11 @@ func markAwaitingApproval(cluster *v1alpha1.CephCluster, reports agentReports) [
 }
 
 // whyNoDB returns the end of a sentence about a node whose metadataDevice has no approval, or "".
-func whyNoDB(cluster *v1alpha1.CephCluster, node string, unselected []blankDisk) string {
+func whyNoDB(cluster *v1alpha1.CephCluster, node string, unselected []observe.BlankDisk) string {
 	switch name := dbKernelName(cluster.Spec.Storage, node); {
 	case name == "" || approvedDB(cluster, node) != "":
 		return ""
-	case slices.ContainsFunc(unselected, func(d blankDisk) bool { return d.node == node && d.name == name }):
+	case slices.ContainsFunc(unselected, func(d observe.BlankDisk) bool { return d.Node == node && d.Name == name }):
 		return "; new OSDs wait for the approval of the metadataDevice " + name
 	default:
 		return "; new OSDs wait for the metadataDevice " + name + ", which is missing or not blank. If it already has this cluster's DBs, " +

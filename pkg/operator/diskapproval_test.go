@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 )
 
 type approvalBed struct {
@@ -25,7 +26,7 @@ func newApprovalBed(t *testing.T, spec string) *approvalBed {
 }
 
 // report returns the request for approval that follows from an agent's report.
-func (b *approvalBed) report(disks ...blankDisk) string {
+func (b *approvalBed) report(disks ...observe.BlankDisk) string {
 	waits, err := approveDisks(&b.cluster, &b.cluster.Status, disks)
 	noError(b.T, err)
 	return waits
@@ -47,11 +48,11 @@ func (b *approvalBed) expect(want string) {
 
 func TestAPartitionByItsKernelNameWaitsForApproval(t *testing.T) {
 	b := newApprovalBed(t, "devices: [{name: /dev/sda3}]")
-	partition := blankDisk{node: "n1", id: "partuuid.1", name: "sda3"}
+	partition := observe.BlankDisk{Node: "n1", ID: "partuuid.1", Name: "sda3"}
 	b.approve(b.report(partition))
 	b.expect("[] [sda3] db=")
 	b.report(partition)
-	if b.report(blankDisk{node: "n1", id: "partuuid.2", name: "sda3"}) == "" {
+	if b.report(observe.BlankDisk{Node: "n1", ID: "partuuid.2", Name: "sda3"}) == "" {
 		t.Error("another partition with that name needs no approval")
 	}
 	b.expect("[] [partuuid.1 sda3] db=")
@@ -59,8 +60,8 @@ func TestAPartitionByItsKernelNameWaitsForApproval(t *testing.T) {
 
 func TestADBDeviceByItsKernelNameWaitsForApproval(t *testing.T) {
 	b := newApprovalBed(t, "{match: size=4TB.., useAllDevices: true, config: {metadataDevice: /dev/sdb}}")
-	before := []blankDisk{{node: "n1", id: "ssd", name: "sdb"}, {node: "n1", id: "hdd", name: "sdc"}}
-	swapped := []blankDisk{{node: "n1", id: "ssd", name: "sdc"}, {node: "n1", id: "hdd", name: "sdb"}}
+	before := []observe.BlankDisk{{Node: "n1", ID: "ssd", Name: "sdb"}, {Node: "n1", ID: "hdd", Name: "sdc"}}
+	swapped := []observe.BlankDisk{{Node: "n1", ID: "ssd", Name: "sdc"}, {Node: "n1", ID: "hdd", Name: "sdb"}}
 	b.approve(b.report(before...))
 	if b.report(swapped...) == "" {
 		t.Error("the token also approves the disks with swapped uses")
@@ -72,14 +73,14 @@ func TestADBDeviceByItsKernelNameWaitsForApproval(t *testing.T) {
 	b.report(swapped...)
 	b.expect("[size=4TB..] [hdd] db=ssd")
 
-	added := blankDisk{node: "n1", id: "new", name: "sdb"}
+	added := observe.BlankDisk{Node: "n1", ID: "new", Name: "sdb"}
 	b.approve(b.report(added))
 	b.report(added)
 	b.expect("[size=4TB..] [hdd new] db=ssd")
 
 	b.cluster.Spec.Storage.Config.MetadataDevice = "nvme0n1p2"
 	b.expect("[] [nvme0n1p2] db=")
-	left := markAwaitingApproval(&b.cluster, agentReports{Unselected: before, Left: []v1alpha1.DiskLeft{{Node: "n1", Disk: "sdc"}}})
+	left := markAwaitingApproval(&b.cluster, observe.AgentReports{Unselected: before, Left: []v1alpha1.DiskLeft{{Node: "n1", Disk: "sdc"}}})
 	if !strings.Contains(left[0].Why, "nvme0n1p2, which is missing or not blank") {
 		t.Error(left)
 	}

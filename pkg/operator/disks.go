@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -39,26 +40,15 @@ func (w diskSelection) keepsApproval(id string) bool {
 		len(w.Disks) > 0 && storage.DiskID(id).OfPart()
 }
 
-// blankDisk is a blank disk that an agent does not take without an approval.
-type blankDisk struct {
-	node    string
-	id      storage.DiskID
-	name    string // the disk's kernel name
-	matches bool   // see disk.Wanted.NeedsApproval
-}
-
-// key returns the disk's entry in status.disksApproved.
-func (d blankDisk) key() string { return d.node + "/" + string(d.id) }
-
 // wantsApproval reports whether the user is asked to approve a disk.
-func (w diskSelection) wantsApproval(d blankDisk) bool {
+func (w diskSelection) wantsApproval(d observe.BlankDisk) bool {
 	matches := func(expressions []string, text string) bool {
 		return slices.ContainsFunc(expressions, func(expression string) bool {
 			matched, _ := regexp.MatchString(expression, text) // the API server rejects invalid expressions
 			return matched
 		})
 	}
-	return w.rest || d.matches && w.keepsApproval(string(d.id)) || matches(w.names, d.name) || matches(w.devices, "/dev/"+d.name)
+	return w.rest || d.Matches && w.keepsApproval(string(d.ID)) || matches(w.names, d.Name) || matches(w.devices, "/dev/"+d.Name)
 }
 
 // selectorsOf returns the disk selectors for a node. Selectors in the node's entry in spec.Nodes replace the cluster-wide selectors. If

@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -41,23 +42,23 @@ func TestEachNodeGetsItsOwnSelection(t *testing.T) {
 func equal(a, b diskSelection) bool { return a.rest == b.rest && cmp.Equal(a.Selection, b.Selection) }
 
 // blank returns disks that are given as NODE/ID or NODE/ID=NAME.
-func blank(text string) (list []blankDisk) {
+func blank(text string) (list []observe.BlankDisk) {
 	for word := range strings.FieldsSeq(text) {
 		node, rest, _ := strings.Cut(word, "/")
 		id, name, _ := strings.Cut(rest, "=")
-		list = append(list, blankDisk{node: node, id: storage.DiskID(id), name: name})
+		list = append(list, observe.BlankDisk{Node: node, ID: storage.DiskID(id), Name: name})
 	}
 	return list
 }
 
-func approvedOSDs(cluster *v1alpha1.CephCluster, disks []blankDisk) (approved []string, waits string, err error) {
+func approvedOSDs(cluster *v1alpha1.CephCluster, disks []observe.BlankDisk) (approved []string, waits string, err error) {
 	var status v1alpha1.CephClusterStatus
 	waits, err = approveDisks(cluster, &status, disks)
 	return status.DisksApproved, waits, err
 }
 
 // approve approves the disks that wait, as a user would.
-func approve(t *testing.T, cluster *v1alpha1.CephCluster, disks []blankDisk) {
+func approve(t *testing.T, cluster *v1alpha1.CephCluster, disks []observe.BlankDisk) {
 	t.Helper()
 	_, waits, _ := approvedOSDs(cluster, disks)
 	_, token, _ := strings.Cut(waits, v1alpha1.Approve+"=")
@@ -91,7 +92,7 @@ func TestNoFurtherDiskIsTakenWhenKernelNamesChangePlaces(t *testing.T) {
 
 func TestAMatchingDiskWithoutIdentityWaitsForApproval(t *testing.T) {
 	cluster, disks := clusterWith(t, bed(t), "storage: {match: size=1GB..}"), blank("n1/port.scsi1=sdb n1/port.small=sdc")
-	disks[0].matches = true
+	disks[0].Matches = true
 	approve(t, cluster, disks)
 	if taken := diskSelectionOf(cluster.Spec.Storage, "n1", cluster.Status.DisksApproved).Disks; !cmp.Equal(taken, []string{"port.scsi1"}) {
 		t.Errorf("taken are %v", taken)

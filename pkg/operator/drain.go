@@ -22,6 +22,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/evictions"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -33,7 +35,7 @@ type drainReconciler struct {
 
 	objects      pods.Cluster
 	cephdCluster cephd.Cluster
-	observed     observation
+	observed     observe.Observation
 	nodes        []fleet.Node
 	nooutTimeout time.Duration // how long a host may keep the noout flag
 }
@@ -41,7 +43,7 @@ type drainReconciler struct {
 // reconcileNodes handles drains, replaces the monitors of lost nodes, and releases the volumes of dead nodes. It returns a description of
 // the work in progress.
 func (c *clusterReconciler) reconcileNodes(
-	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, described cephd.Cluster, id identity, seen observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, described cephd.Cluster, id identity, seen observe.Observation,
 ) (string, error) {
 	drains, err := c.reconcileDrains(ctx, cluster, objects, described, id, seen)
 	if err != nil {
@@ -52,18 +54,18 @@ func (c *clusterReconciler) reconcileNodes(
 		return "", err
 	}
 	dead, err := c.taintDeadNodes(ctx, cluster, described, id, seen)
-	return joinTasks(replaced, dead, drains), err
+	return progress.JoinTasks(replaced, dead, drains), err
 }
 
 // reconcileDrains maintains the PodDisruptionBudgets that control `kubectl drain`. It returns the reason why drains are waiting, or "".
 func (c *clusterReconciler) reconcileDrains(
-	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, described cephd.Cluster, id identity, seen observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, described cephd.Cluster, id identity, seen observe.Observation,
 ) (string, error) {
-	nodes, err := c.nodes(ctx)
-	if err != nil || !seen.attempted() {
+	nodes, err := observe.Nodes(ctx, c.Client)
+	if err != nil || !seen.Attempted() {
 		return "", err
 	}
-	if !seen.hasQuorum() {
+	if !seen.HasQuorum() {
 		return c.blockEvictions(ctx, objects, nodes)
 	}
 	to, as, err := id.admin(described.Endpoints())
@@ -73,8 +75,8 @@ func (c *clusterReconciler) reconcileDrains(
 	version := fmt.Sprint(cluster.Generation, nodes, seen.Nodes, seen.DownOSDs(), seen.Status.Quorum, described.Monitors, seen.Copies.Domains,
 		canSpareOne(seen, len(described.Monitors)), c.applied.isRestarting())
 	name := client.ObjectKeyFromObject(cluster)
-	err = c.jobs.do(c.lifetime, "drains of "+name.Name, version, func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+	err = c.jobs.Do("drains of "+name.Name, version, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)
 		defer cancel()
 		reached, err := c.Dialer.Dial(ctx, to, as)
 		if err != nil {
@@ -85,7 +87,7 @@ func (c *clusterReconciler) reconcileDrains(
 			nooutTimeout: cluster.Spec.DisruptionManagement.Maintenance(),
 		}
 		return d.reconcile(ctx, time.Now())
-	}, func() { c.observer.notify(c.lifetime, name) })
+	}, func() { c.observer.Notify(c.jobs.Lifetime, name) })
 	if err != nil {
 		return err.Error(), nil
 	}
@@ -120,7 +122,7 @@ func (c *clusterReconciler) budgetClient() client.Client {
 }
 
 // canSpareOne reports whether all daemons work, and whether the data and the quorum would stay available without any one of them.
-func canSpareOne(seen observation, monitors int) bool {
+func canSpareOne(seen observe.Observation, monitors int) bool {
 	const minMonitors = 3
 	facts, state := seen.Facts(seen.Probe), seen.State()
 	hosts := facts.HostTolerance()
@@ -168,7 +170,7 @@ func (d *drainReconciler) reconcile(ctx context.Context, now time.Time) error {
 		}
 		allowsOne = allowsOne && !h.Cordoned && !h.Open && h.Down == ""
 		h.Host = h.Turn(opens, now)
-		isUnused := func(name string) bool { return d.observed.isUnused(strings.TrimPrefix(name, "osd.")) }
+		isUnused := func(name string) bool { return d.observed.IsUnused(strings.TrimPrefix(name, "osd.")) }
 		wanted = append(wanted, evictions.Host{
 			Node: h.Name, Daemons: slices.DeleteFunc(daemonsOf(h), isUnused),
 			Disruption: pods.Disruption{Open: opens, Since: h.Since, Stopped: h.Stopped},
@@ -206,7 +208,7 @@ func (d *drainReconciler) reconcileNoOut(ctx context.Context, hosts []*host, now
 	for bucket := range states {
 		wanted[bucket] = false
 	}
-	for id, bucket := range d.observed.crushHosts() {
+	for id, bucket := range d.observed.CrushHosts() {
 		wanted[bucket] = slices.ContainsFunc(hosts, func(h *host) bool { return h.Name == d.observed.Nodes[id] && h.NoOut(d.nooutTimeout, now) })
 	}
 	for _, bucket := range slices.Sorted(maps.Keys(wanted)) {

@@ -53,7 +53,7 @@ func (b *realBed) testDrains(t *testing.T) {
 	d := &drainReconciler{
 		clusterReconciler: b.clusterReconciler, Cluster: b.site.Cluster, objects: b.site.objects, nooutTimeout: time.Hour,
 		cephdCluster: cephd.Cluster{Monitors: []cephd.Monitor{{ID: "a", Node: crushHost}}},
-		observed:     observed("a").withOSDs(crushHost, crushHost, "other"),
+		observed:     withOSDs(observed("a"), crushHost, crushHost, "other"),
 	}
 	now := time.Now().Truncate(time.Second)
 	look := func(after time.Duration, cordoned ...string) string {

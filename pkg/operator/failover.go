@@ -21,6 +21,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -42,12 +44,12 @@ type monitorReconciler struct {
 
 // reconcileMonitors replaces lost monitors and adjusts their number. It describes the work in progress, or returns "".
 func (c *clusterReconciler) reconcileMonitors(
-	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, described cephd.Cluster, id identity, seen observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, described cephd.Cluster, id identity, seen observe.Observation,
 ) (string, error) {
-	if !seen.hasQuorum() {
+	if !seen.HasQuorum() {
 		return "", nil
 	}
-	nodes, err := c.nodesFor(ctx, cluster.Spec, daemon.Mon)
+	nodes, err := observe.NodesFor(ctx, c.Client, cluster.Spec, daemon.Mon)
 	if err != nil {
 		return "", err
 	}
@@ -56,7 +58,7 @@ func (c *clusterReconciler) reconcileMonitors(
 		return "", err
 	}
 	name := client.ObjectKeyFromObject(cluster)
-	err = c.jobs.do(c.lifetime, "monitors of "+name.Name, fmt.Sprint(cluster.Generation, nodes, seen.Status.Quorum),
+	err = c.jobs.Do("monitors of "+name.Name, fmt.Sprint(cluster.Generation, nodes, seen.Status.Quorum),
 		func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, monitorsTimeout)
 			defer cancel()
@@ -71,12 +73,12 @@ func (c *clusterReconciler) reconcileMonitors(
 			}
 			described, all, waits, err := k.reconcile(ctx)
 			if all == nil {
-				return cmp.Or(err, busyError(waits))
+				return cmp.Or(err, progress.Busy(waits))
 			}
 			// This runs after an error too: the last coordinator cannot be removed until its successor has been added.
 			coordinators := k.reconcileCoordinators(ctx, described, all)
-			return cmp.Or(err, busyError(waits), coordinators)
-		}, func() { c.observer.notify(c.lifetime, name) })
+			return cmp.Or(err, progress.Busy(waits), coordinators)
+		}, func() { c.observer.Notify(c.jobs.Lifetime, name) })
 	if err != nil {
 		return err.Error(), nil
 	}

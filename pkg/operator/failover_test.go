@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -117,7 +118,7 @@ func TestALostMonitorIsReplacedWhereverTheOperatorEnds(t *testing.T) {
 			} else if err != nil {
 				t.Fatal(err)
 			}
-			now, err := c.readMonitorList(t.Context(), name)
+			now, err := observe.MonitorList(t.Context(), c.Client, name)
 			if err != nil {
 				t.Fatal(err)
 			}

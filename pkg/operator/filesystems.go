@@ -14,6 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -63,7 +65,7 @@ func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnect
 	active := 0
 	if now != nil {
 		active = now.Active()
-		holds, err := c.describeVolumes(ctx, s.objects.FSID, func(h volumeid.Handle) bool {
+		holds, err := observe.DescribeVolumes(ctx, c.Client, c.Namespace, s.objects.FSID, func(h volumeid.Handle) bool {
 			return h.Driver == storage.CephFS && h.Pool == now.ID
 		})
 		if err != nil {
@@ -82,7 +84,7 @@ func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnect
 		if step.ranks.Active < wanted {
 			reason = ": the remaining metadata servers become active once all metadata servers have restarted with the same image"
 		}
-		return withReason(v1alpha1.ReasonDaemonsStarting,
+		return progress.WithReason(v1alpha1.ReasonDaemonsStarting,
 			fault.New(fault.Precondition, "%d of %d metadata servers are active%s", active, wanted, reason))
 	}
 	if err := cephcluster.EnsureCSIGroup(ctx, s, fs.Name); err != nil {

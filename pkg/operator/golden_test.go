@@ -22,6 +22,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 )
 
 // recorder writes down how each reconcile changes the objects and the status. HOLDFAST_UPDATE_GOLDEN=1 rewrites the golden files.
@@ -84,9 +85,9 @@ func (r *recorder) reconcile(step string) {
 	r.last = now
 }
 
-func (r *recorder) observe(step string, seen observation) {
+func (r *recorder) observe(step string, seen observe.Observation) {
 	r.t.Helper()
-	r.c.observer.clusters[name] = &watchedCluster{last: seen, stop: func() {}}
+	r.c.observer.Assume(name, seen)
 	r.reconcile(step)
 }
 
@@ -109,9 +110,9 @@ func TestReconcilesWriteTheRecordedObjects(t *testing.T) {
 	keys, err := newIdentity(client.ObjectKey{Namespace: name.Namespace, Name: "ceph-identity"}, name.Name, daemon.Version{Major: 18}, fsid)
 	noError(t, err)
 	c := bed(t, keys, node("n1"), node("n2"), node("n3"), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name.Namespace}})
-	c.lifetime, c.Ceph = stopped(), daemon.Version{Major: 18, Minor: 2, Patch: 7}
+	c.jobs.Lifetime, c.Ceph = stopped(), daemon.Version{Major: 18, Minor: 2, Patch: 7}
 	r := &recorder{t: t, c: c}
-	seen := working().withVersions("18.2.7")
+	seen := withVersions(working(), "18.2.7")
 	r.createCluster(fsid, seen)
 	r.compare("new")
 
@@ -130,8 +131,8 @@ func TestReconcilesWriteTheRecordedObjects(t *testing.T) {
 	cordoned.Spec.Unschedulable = true
 	noError(t, c.Update(t.Context(), cordoned))
 	r.observe("a cordoned node", seen)
-	r.observe("its OSD is down", seen.withDown(2).withPGs("active+undersized"))
-	r.observe("the monitors do not respond", observation{Err: errors.New("timeout")})
+	r.observe("its OSD is down", withPGs(withDown(seen, 2), "active+undersized"))
+	r.observe("the monitors do not respond", observe.Observation{Err: errors.New("timeout")})
 	r.compare("drain")
 
 	noError(t, c.Delete(t.Context(), theCluster(t, c)))
@@ -144,7 +145,7 @@ func TestReconcilesWriteTheRecordedObjects(t *testing.T) {
 }
 
 // createCluster does the part of Kubernetes and Ceph until a new cluster is ready.
-func (r *recorder) createCluster(fsid string, seen observation) {
+func (r *recorder) createCluster(fsid string, seen observe.Observation) {
 	t, c := r.t, r.c
 	editSpec(t, c, func(s *v1alpha1.CephClusterSpec) {
 		s.DataDirHostPath, s.Storage.Match = "/var/lib/holdfast", "size=1GB.."
@@ -156,7 +157,7 @@ func (r *recorder) createCluster(fsid string, seen observation) {
 		s.Spec.ClusterIP = fmt.Sprint("10.0.0.", i+1)
 		noError(t, c.Update(t.Context(), &s))
 	}
-	r.observe("the monitors have addresses", observation{})
+	r.observe("the monitors have addresses", observe.Observation{})
 	startOSDPods(t, c, fsid)
 	r.observe("Ceph works", seen)
 	finishWork(t, c, seen)

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/pools"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
@@ -25,7 +26,7 @@ func TestTwoCopiesOnEachOfTwoHostsInRealCeph(t *testing.T) {
 	system.Only(t)
 	ceph := realceph.Own(t, scratch.Dir(t, "pairs"), "--osds", "5", "--osd-size", "6GiB", "--no-csi")
 	s := &cephConnection{
-		Cluster: admin.Of(t, ceph).Cluster, observed: observed("a").withOSDs("", "", "", "", ""),
+		Cluster: admin.Of(t, ceph).Cluster, observed: withOSDs(observed("a"), "", "", "", "", ""),
 		placementStatus: func(context.Context) (string, error) { return "", nil },
 	}
 	w := poolSpec{name: "pairs", share: 1, spec: &v1alpha1.PoolSpec{
@@ -67,7 +68,7 @@ func testChangedGrouping(t *testing.T, ceph realceph.Cluster, s *cephConnection,
 	changed.spec.Replicated.Size, changed.spec.Replicated.ReplicasPerFailureDomain = 6, 3
 	changed.spec.Quotas = &v1alpha1.QuotaSpec{MaxObjects: 12345}
 	states, _, err := s.reconcilePools(t.Context(), []poolSpec{changed, next})
-	if readinessOf(err).reason != v1alpha1.ReasonInvalidSpec || len(states) != 2 {
+	if progress.ReadinessOf(err).Reason != v1alpha1.ReasonInvalidSpec || len(states) != 2 {
 		t.Errorf("%+v, %v", states, err)
 	}
 	if quota := ceph.Tool(t, "ceph", "osd", "pool", "get-quota", w.name, "--format=json"); !strings.Contains(quota, "12345") {

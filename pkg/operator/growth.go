@@ -21,6 +21,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rebalance"
@@ -33,7 +35,7 @@ const planningTimeout = 5 * time.Minute
 
 // reconcileGrowth places new OSDs, and describes the work in progress.
 func (c *clusterReconciler) reconcileGrowth(
-	ctx context.Context, cluster *v1alpha1.CephCluster, monitors []cephd.Monitor, seen observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, monitors []cephd.Monitor, seen observe.Observation,
 ) (string, error) {
 	name := client.ObjectKeyFromObject(cluster)
 	all, _, err := c.daemons(ctx, name, seen)
@@ -49,16 +51,16 @@ func (c *clusterReconciler) reconcileGrowth(
 		return "", err
 	}
 	cluster = cluster.DeepCopy() // the job outlives this reconcile
-	err = c.jobs.do(c.lifetime, "growth of "+name.Name, fmt.Sprint(seen.Nodes, approvedBy(cluster.Annotations), locations),
+	err = c.jobs.Do("growth of "+name.Name, fmt.Sprint(seen.Nodes, approvedBy(cluster.Annotations), locations),
 		func(ctx context.Context) error {
 			s, err := c.connect(ctx, name.Namespace)
 			if err != nil {
 				return err
 			}
 			return c.placeNewOSDs(ctx, cluster, s, monitors)
-		}, func() { c.observer.notify(c.lifetime, name) })
+		}, func() { c.observer.Notify(c.jobs.Lifetime, name) })
 	if err != nil {
-		return joinTasks(changes, err.Error()), nil
+		return progress.JoinTasks(changes, err.Error()), nil
 	}
 	return changes, nil
 }
@@ -86,7 +88,7 @@ func (c *clusterReconciler) placeNewOSDs(
 	if err := c.topology.report(hosts, held); err != nil {
 		return err
 	}
-	nodes := s.observed.crushHosts()
+	nodes := s.observed.CrushHosts()
 	maps.DeleteFunc(nodes, func(osd int, _ string) bool { return slices.Contains(fresh, osd) }) // OSDs without a weight get no data
 	if err := cephcluster.FitManagerPools(ctx, s, nodes); err != nil {
 		return err
@@ -109,7 +111,7 @@ func (c *clusterReconciler) placeNewOSDs(
 	}
 	c.waiting.set(types.NamespacedName{Namespace: s.objects.Namespace, Name: s.objects.Name}, waiting)
 	if under, err := placementProgress(ctx, api, s.objects.Namespace, list); err != nil || under != "" {
-		return errors.Join(err, busyError(under))
+		return errors.Join(err, progress.Busy(under))
 	}
 	if len(ready) == 0 {
 		if err := cephcluster.RaiseInternalPools(ctx, s, maxUnapprovedCopy); err != nil {
@@ -121,7 +123,7 @@ func (c *clusterReconciler) placeNewOSDs(
 		return c.moveHosts(ctx, cluster, api, hosts)
 	}
 	if s.pending.isArriving() {
-		return busyError("data moves to the new OSDs in a minute, or when the others have started")
+		return progress.Busy("data moves to the new OSDs in a minute, or when the others have started")
 	}
 	request := &coordinatorv1.PlanRebalanceRequest{}
 	for _, osd := range ready {
@@ -142,7 +144,7 @@ func (c *clusterReconciler) startPlacement(
 		return err
 	}
 	c.Log.Info("moving data", "for", purpose, "changes", fmt.Sprint(request.GetChanges()), "plan", created.GetId())
-	return busyError(created.GetWhat())
+	return progress.Busy(created.GetWhat())
 }
 
 func planRebalance(ctx context.Context, api *coordinatorapi.Client, r *coordinatorv1.PlanRebalanceRequest) (*coordinatorv1.Plan, error) {
@@ -150,13 +152,6 @@ func planRebalance(ctx context.Context, api *coordinatorapi.Client, r *coordinat
 		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Plan, error) {
 			return api.PlanRebalance(ctx, r, o...)
 		})
-}
-
-func busyError(what string) error {
-	if what == "" {
-		return nil
-	}
-	return fault.New(fault.Busy, "%s", what)
 }
 
 // approvePlan approves a proposed plan.

@@ -5,9 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
-	"slices"
-	"strconv"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -18,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -41,14 +39,14 @@ func (c *clusterReconciler) chooseImage(
 	if known.FSID != id.fsid {
 		return imageChoice{Images: cephd.Images{Name: objects.Image}}, nil
 	}
-	seen, _ := c.observer.last(name)
+	seen, _ := c.observer.Last(name)
 	all, _, err := c.daemons(ctx, name, seen)
 	if err != nil {
 		return imageChoice{}, err
 	}
 	reported := cmp.Or(seen.Versions, cluster.Status.Ceph)
-	choice := imageChoice{Images: known.Images, keyType: keyTypeIn(reported)}
-	oldest, newest := releasesIn(reported)
+	choice := imageChoice{Images: known.Images, keyType: observe.KeyTypeIn(reported)}
+	oldest, newest := observe.ReleasesIn(reported)
 	if choice.Name == "" { // a new cluster, or an older operator did not record the image
 		choice.Name = inheritedImage(all, objects.Image)
 	}
@@ -129,38 +127,6 @@ func inheritedImage(all []fleet.Daemon, wanted string) string {
 	return image
 }
 
-var versionPattern = regexp.MustCompile(`([1-9]\d*)\.(\d+)\.(\d+)`)
-
-// versionsIn parses the output of Versions.String.
-func versionsIn(text string) (list []daemon.Version) {
-	for _, match := range versionPattern.FindAllStringSubmatch(text, -1) {
-		number := func(i int) int { n, _ := strconv.Atoi(match[i]); return n }
-		list = append(list, daemon.Version{Major: number(1), Minor: number(2), Patch: number(3)})
-	}
-	return list
-}
-
-// keyTypeIn returns the newest key type that all versions in the text support, or 0 if the text contains no version.
-func keyTypeIn(text string) (kind daemon.KeyType) {
-	for _, version := range versionsIn(text) {
-		kind = min(cmp.Or(kind, version.KeyType()), version.KeyType())
-	}
-	return kind
-}
-
-// newestIn returns the newest version in the text, or the zero value.
-func newestIn(text string) daemon.Version {
-	return slices.MaxFunc(append(versionsIn(text), daemon.Version{}), daemon.Version.Compare)
-}
-
-// releasesIn returns the oldest and the newest release in the text, or zeros if the text contains no version.
-func releasesIn(text string) (oldest, newest int) {
-	for _, v := range versionsIn(text) {
-		oldest, newest = min(cmp.Or(oldest, v.Major), v.Major), max(newest, v.Major)
-	}
-	return oldest, newest
-}
-
 // setMonitorsImage records the old image that some monitor still uses during an upgrade to another release. At all other times, the image
 // is "".
 func (a *applyCache) setMonitorsImage(image string) {
@@ -181,7 +147,7 @@ func (c *clusterReconciler) followMonitors(ctx context.Context, object client.Ob
 	}
 	switch wanted := object.(type) {
 	case *appsv1.Deployment:
-		seen, _ := c.observer.last(client.ObjectKey{Namespace: wanted.Namespace, Name: wanted.Labels[pods.LabelCluster]})
+		seen, _ := c.observer.Last(client.ObjectKey{Namespace: wanted.Namespace, Name: wanted.Labels[pods.LabelCluster]})
 		if working, err := c.restartedBy(ctx, seen, wanted); err != nil || working != nil {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/tests/executable"
 )
@@ -60,7 +61,7 @@ func runningCluster(t *testing.T, version string) (*clusterReconciler, *v1alpha1
 // choose returns the objects with the chosen image, and the status message.
 func choose(t *testing.T, c *clusterReconciler, cluster *v1alpha1.CephCluster) (pods.Cluster, string) {
 	t.Helper()
-	known, err := c.readMonitorList(t.Context(), name)
+	known, err := observe.MonitorList(t.Context(), c.Client, name)
 	noError(t, err)
 	id, choice, err := c.identifyWithImage(t.Context(), cluster, known)
 	noError(t, err)
@@ -87,7 +88,7 @@ func TestDaemonsGetOnlyAnImageThatCephCanFollow(t *testing.T) {
 		if (objects.Image == test.next) != (test.refusal == "") || !strings.Contains(message, test.refusal) {
 			t.Errorf("%+v: %s, %q", test, objects.Image, message)
 		}
-		if known, err := c.readMonitorList(t.Context(), name); err != nil || known.Images.Name != objects.Image {
+		if known, err := observe.MonitorList(t.Context(), c.Client, name); err != nil || known.Images.Name != objects.Image {
 			t.Errorf("%+v: the record is %+v, %v", test, known.Images, err)
 		}
 	}
@@ -126,9 +127,9 @@ func TestANewOperatorChangesNoRelease(t *testing.T) {
 
 func TestMonitorsGetANewReleaseFirstAndThenThereIsNoWayBack(t *testing.T) {
 	c, cluster := runningCluster(t, "18.2.7")
-	seen := observed("a").withOSDs("").withDown(0)
+	seen := withDown(withOSDs(observed("a"), ""), 0)
 	seen.OSDMap.OSDs[0].In = 0
-	c.observer.clusters[name] = &watchedCluster{last: seen}
+	c.observer.Assume(name, seen)
 	others := func(objects pods.Cluster) (images string) { // an OSD that is down, a new daemon, and an agent
 		osd, manager, agent := objects.OSD(0, "n1"), objects.Manager("a"), objects.Agent("n1", pods.Selection{}, nil)
 		noError(t, client.IgnoreNotFound(c.Delete(t.Context(), objects.Manager("a"))))
@@ -150,7 +151,7 @@ func TestMonitorsGetANewReleaseFirstAndThenThereIsNoWayBack(t *testing.T) {
 	}
 	allowMonitorRestarts(t, c, seen, objects.Image)
 	noError(t, c.apply(t.Context(), objects.Monitor(cephd.Monitor{ID: "a", Address: "10.0.0.1", Node: "n1"})))
-	c.observer.clusters[name].last.Versions = "18.2.7 (2), 20.2.4 (1)"
+	c.observer.Assume(name, withVersions(seen, "18.2.7 (2), 20.2.4 (1)"))
 	cluster.Spec.CephVersion.Image = "18.2.7"
 	objects, message := choose(t, c, cluster)
 	if got := others(objects); got != "20.2.4 20.2.4 20.2.4" || !strings.Contains(message, "cannot be downgraded") {
@@ -207,7 +208,7 @@ func TestTheProbeRequiresHoldfastd(t *testing.T) {
 
 func TestAnImageThatNeverRanCanBeReverted(t *testing.T) {
 	c, cluster := runningCluster(t, "18.2.7")
-	c.observer.clusters[name] = &watchedCluster{last: observed("b", "c").withVersions("18.2.7")}
+	c.observer.Assume(name, withVersions(observed("b", "c"), "18.2.7"))
 	c.versions.Store("20.2.4", daemon.Version{Major: 20, Minor: 2, Patch: 4})
 	for _, image := range []string{"20.2.4", "20.2.4", "18.2.7"} {
 		cluster.Spec.CephVersion.Image = image
@@ -239,10 +240,10 @@ func TestAnotherReleaseUnderTheSameNameRestartsNothing(t *testing.T) {
 		c.versions.Store(upgrade, daemon.Version{Major: 20, Minor: 2, Patch: 4})
 		objects, _ := choose(t, c, cluster)
 		noError(t, c.apply(t.Context(), objects.Agent("n1", pods.Selection{}, nil)))
-		c.observer.clusters[name] = &watchedCluster{last: observed("a").withVersions(test.runs)}
+		c.observer.Assume(name, withVersions(observed("a"), test.runs))
 		c.Ceph, cluster.Spec.CephVersion.Image = daemon.Version{Major: test.operator}, test.spec
 		objects, message := choose(t, c, cluster)
-		allowMonitorRestarts(t, c, c.observer.clusters[name].last, objects.Image)
+		allowMonitorRestarts(t, c, withVersions(observed("a"), test.runs), objects.Image)
 		monitor, agent := objects.Monitor(cephd.Monitor{ID: "a", Address: "10.0.0.1", Node: "n1"}), objects.Agent("n1", pods.Selection{}, nil)
 		for object, pod := range map[client.Object]*corev1.PodSpec{monitor: &monitor.Spec.Template.Spec, agent: &agent.Spec.Template.Spec} {
 			pod.Hostname = "changed"

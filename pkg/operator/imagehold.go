@@ -8,6 +8,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -28,7 +29,7 @@ func (c *clusterReconciler) holdRebuiltImage(choice *imageChoice, oldest int) {
 		if c.Ceph.Major > max(was, choice.Newest) && c.Ceph.WhyNotAfter(oldest, choice.Newest) == "" {
 			next += fmt.Sprintf(" to stay on that release, or with Ceph %d to upgrade, which cannot be undone", c.Ceph.Major)
 		}
-		choice.holdReason = joinTasks(choice.holdReason,
+		choice.holdReason = progress.JoinTasks(choice.holdReason,
 			fmt.Sprintf("the image %s now contains Ceph %s instead of Ceph %d. The operator does not restart running daemons, but a pod that "+
 				"restarts for another reason may pull that version. Set spec.cephVersion.image to an image with a version-specific tag, %s", image,
 				c.Ceph, was, next))

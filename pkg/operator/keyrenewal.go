@@ -15,6 +15,7 @@ import (
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/csiuser"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 )
 
 // keyRenewal carries out spec.security.cephx. It needs no journal: the monitors have the keys, and each Deployment has its generation.
@@ -36,7 +37,7 @@ type keyState struct {
 	mu sync.Mutex
 	// checked is the request that the monitors are ready for, and admitted the one that restarting daemons follow now.
 	checked, admitted daemonKeyRequest
-	warnings          latestWarnings
+	warnings          observe.Warnings
 }
 
 func cephxOf(cluster *v1alpha1.CephCluster) v1alpha1.CephXSpec {
@@ -65,7 +66,7 @@ func (k keyRenewal) startAt(ctx context.Context, spec v1alpha1.CephXSpec, isNew 
 
 // reconcile starts the work that needs Ceph in the background, and sets status.cephx. It returns the status's task and warnings.
 func (k keyRenewal) reconcile(
-	ctx context.Context, cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterStatus, image string, seen observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterStatus, image string, seen observe.Observation,
 ) (task string, warnings []string, err error) {
 	spec, has := cephxOf(cluster), k.status()
 	if k.keys.published.Load() != has.CSI.KeyGeneration {
@@ -79,26 +80,26 @@ func (k keyRenewal) reconcile(
 		return "", nil, err
 	}
 	task = k.admit(daemons, seen)
-	if !seen.hasQuorum() {
+	if !seen.HasQuorum() {
 		return task, nil, nil
 	}
 	version := fmt.Sprint(cluster.UID, spec.Daemon, spec.CSI, daemons.generation, daemons.upgrade, daemons.isComplete(), seen.Versions)
-	err = k.jobs.do(k.lifetime, "keys of "+k.cluster.Name, version, func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+	err = k.jobs.Do("keys of "+k.cluster.Name, version, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)
 		defer cancel()
 		reached, err := k.dial(ctx)
 		if err != nil {
 			return err
 		}
 		return errors.Join(k.renewCSIKeys(ctx, reached, spec.CSI), k.advanceDaemonKeys(ctx, reached, daemons, seen))
-	}, func() { k.observer.notify(k.lifetime, k.cluster) })
+	}, func() { k.observer.Notify(k.jobs.Lifetime, k.cluster) })
 	if cluster.Spec.SecuritySettings == nil { // the job only copies keys that have changed
 		if err != nil {
 			warnings = append(warnings, "cannot compare Ceph's keys with the operator's Secrets: "+err.Error())
 		}
 		return task, warnings, nil
 	}
-	warnings = append(ignoredKeySettings(spec, has), k.keys.warnings.get()...)
+	warnings = append(ignoredKeySettings(spec, has), k.keys.warnings.Get()...)
 	if err != nil {
 		warnings = append(warnings, "spec.security.cephx: "+err.Error())
 	}
@@ -106,7 +107,7 @@ func (k keyRenewal) reconcile(
 }
 
 func (k keyRenewal) dial(ctx context.Context) (cephcluster.ClientCluster, error) {
-	reached, err := k.observer.dial(ctx, k.cluster)
+	reached, err := k.observer.Dial(ctx, k.cluster)
 	if err != nil {
 		return nil, err
 	}

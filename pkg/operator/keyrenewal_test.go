@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -112,7 +113,7 @@ type renewalBed struct {
 	first    map[string]string // the keys at the start
 	cluster  *v1alpha1.CephCluster
 	spec     *v1alpha1.CephXSpec
-	seen     observation
+	seen     observe.Observation
 	image    string
 	task     string
 	warnings string
@@ -120,14 +121,14 @@ type renewalBed struct {
 
 func newRenewalBed(t *testing.T) *renewalBed {
 	t.Helper()
-	b := &renewalBed{clusterReconciler: bed(t, node("n1")), t: t, seen: observed("a").withOSDs("", ""), image: "one"}
+	b := &renewalBed{clusterReconciler: bed(t, node("n1")), t: t, seen: withOSDs(observed("a"), "", ""), image: "one"}
 	b.Ceph, b.seen.Versions = daemon.Version{Major: 18}, "18.2.7"
 	b.first = keysIn(b.identity().keyring)
 	for _, entity := range []string{"osd.0", "osd.1", "mds.files-a", "mds.deleted-a", "mds.foreign", "client.mine", "client.rgw.mine"} {
 		b.first[entity] = b.first[daemon.Admin]
 	}
 	b.ceph = &keyStore{keys: maps.Clone(b.first), imports: map[string]int{}, connected: []string{"mds.foreign"}}
-	b.observer.dialer, b.observer.changes = b.ceph, make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 1000)
+	b.observer.Dialer, b.observer.Changes = b.ceph, make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 1000)
 	b.cluster = theCluster(t, b.clusterReconciler)
 	b.cluster.Spec.SecuritySettings = &v1alpha1.SecuritySpec{}
 	b.spec = &b.cluster.Spec.SecuritySettings.CephX
@@ -149,12 +150,13 @@ func renewal(generation int64) v1alpha1.KeyRenewal {
 func (b *renewalBed) rounds(n int) (err error) {
 	for range n {
 		ctx, id := b.t.Context(), b.identity()
-		b.observer.clusters[name], b.applied.restartedAt = &watchedCluster{last: b.seen}, time.Time{}
-		b.jobs.forget("keys of " + name.Name)
+		b.observer.Assume(name, b.seen)
+		b.applied.restartedAt = time.Time{}
+		b.jobs.Forget("keys of " + name.Name)
 		var warnings []string
 		b.task, warnings, err = keyRenewal{b.clusterReconciler, name, id}.reconcile(ctx, b.cluster, &b.cluster.Status, b.image, b.seen)
 		b.warnings = strings.Join(warnings, "\n")
-		b.jobs.running.Wait()
+		b.jobs.Wait()
 		generation, _ := id.csiGenerations()
 		b.keys.published.Store(generation)
 		objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: id.fsid, HostDir: "/d", Image: b.image}
@@ -167,7 +169,7 @@ func (b *renewalBed) rounds(n int) (err error) {
 		} {
 			err = errors.Join(err, b.apply(ctx, object))
 		}
-		b.jobs.running.Wait()
+		b.jobs.Wait()
 		b.checkAndStartPods()
 	}
 	return err
@@ -228,12 +230,12 @@ func TestEachDaemonGetsOneNewKeyWhenItRestarts(t *testing.T) {
 }
 
 func TestADaemonThatCannotRestartKeepsItsKey(t *testing.T) {
-	well := observed("a").withOSDs("", "")
+	well := withOSDs(observed("a"), "", "")
 	well.Versions = "18.2.7"
 	upgraded := well
 	upgraded.Versions = "20.2.4"
 	for cause, set := range map[string]func(*renewalBed){
-		"no quorum":     func(b *renewalBed) { b.seen = observation{Err: errors.New("no monitor responds")} },
+		"no quorum":     func(b *renewalBed) { b.seen = observe.Observation{Err: errors.New("no monitor responds")} },
 		"a newer image": func(b *renewalBed) { b.cluster.Spec.CephVersion.Image = "two" },
 		"an upgrade that is not finalized": func(b *renewalBed) {
 			b.seen, b.ceph.ciphers = upgraded, `"auth_service_cipher": {"value": 1}, "auth_allowed_ciphers": [{"value": 1}, {"value": 2}]`
@@ -302,7 +304,7 @@ func TestOnlyTheClustersOwnEntriesOfASecretAreRenewed(t *testing.T) {
 
 func TestOSDsKeepTheirKeysWhileCopiesAreMissing(t *testing.T) {
 	b := newRenewalBed(t)
-	b.spec.Daemon.KeyRenewal, b.seen = renewal(1), b.seen.withPGs("active+undersized")
+	b.spec.Daemon.KeyRenewal, b.seen = renewal(1), withPGs(b.seen, "active+undersized")
 	noError(t, b.rounds(8))
 	if b.ceph.imports["osd.0"]+b.ceph.imports["osd.1"] > 0 || b.cluster.Status.CephX.Daemon.KeyGeneration != 0 ||
 		!strings.Contains(b.task, "ceph-osd-0, ceph-osd-1") {
@@ -391,7 +393,7 @@ func TestKeySettingsWithoutEffectAreReported(t *testing.T) {
 	}
 	b.spec.CSI.KeyRenewal = renewal(1)
 	noError(t, b.rounds(1))
-	if _, err := b.jobs.result("keys of "+name.Name, b.jobs.all["keys of "+name.Name].version); !errors.Is(err, fault.Precondition) {
+	if err := b.jobs.LastError("keys of " + name.Name); !errors.Is(err, fault.Precondition) {
 		t.Errorf("a key type that Ceph 18 lacks: %v", err)
 	}
 	b.wantRenewed()
@@ -424,7 +426,7 @@ func TestAFailureToReadTheKeysIsReportedWithoutSecuritySettings(t *testing.T) {
 	b.cluster.Spec.SecuritySettings, b.ceph.dialErr = nil, errors.New("no route")
 	noError(t, b.rounds(1))
 	_, warnings, err := keyRenewal{b.clusterReconciler, name, b.identity()}.reconcile(t.Context(), b.cluster, &b.cluster.Status, "one", b.seen)
-	b.jobs.running.Wait()
+	b.jobs.Wait()
 	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "no route") {
 		t.Errorf("got %q, %v", warnings, err)
 	}

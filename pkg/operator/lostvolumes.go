@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -15,7 +16,7 @@ func lostVolumesJob(cluster string) string { return "lost volumes of " + cluster
 
 // lostVolumeWarnings reports that the last attempt to read the losses has failed.
 func (c *clusterReconciler) lostVolumeWarnings(cluster string) []string {
-	if _, err := c.jobs.result(lostVolumesJob(cluster), ""); err != nil {
+	if err := c.jobs.LastError(lostVolumesJob(cluster)); err != nil {
 		return []string{"it is unknown whether volumes have lost their data: " + err.Error()}
 	}
 	return nil
@@ -24,11 +25,11 @@ func (c *clusterReconciler) lostVolumeWarnings(cluster string) []string {
 // lostVolumeChecks reports the losses that the CSI controllers have found. It reads them in the background, because that waits for OSDs.
 // The last count stays while they cannot be read; until the first one, the check that the status already has stays.
 func (c *clusterReconciler) lostVolumeChecks(name types.NamespacedName, status *v1alpha1.CephClusterStatus) []localapi.Check {
-	if seen, _ := c.observer.last(name); seen.UpOSDs() > 0 {
-		_ = c.jobs.do(c.lifetime, lostVolumesJob(name.Name), "", func(ctx context.Context) error { // see lostVolumeWarnings
-			ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+	if seen, _ := c.observer.Last(name); seen.UpOSDs() > 0 {
+		_ = c.jobs.Do(lostVolumesJob(name.Name), "", func(ctx context.Context) error { // see lostVolumeWarnings
+			ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)
 			defer cancel()
-			reached, err := c.observer.dial(ctx, name)
+			reached, err := c.observer.Dial(ctx, name)
 			if err != nil {
 				return err
 			}
@@ -37,7 +38,7 @@ func (c *clusterReconciler) lostVolumeChecks(name types.NamespacedName, status *
 				c.lostVolumes.Store(name.Name, n)
 			}
 			return err
-		}, func() { c.observer.notify(c.lifetime, name) })
+		}, func() { c.observer.Notify(c.jobs.Lifetime, name) })
 	}
 	stored, _ := c.lostVolumes.Load(name.Name)
 	if n, isKnown := stored.(int); isKnown {

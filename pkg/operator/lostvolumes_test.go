@@ -18,12 +18,13 @@ func TestALostVolumeReachesTheStatusAndSurvivesARestartOfTheOperator(t *testing.
 	c, show := runningBed(t)
 	fake, list := cephtest.NewFake(), []byte(`[{"key": "a"}, {"key": "b"}]`)
 	notes := fake.Connect().Notes(daemon.PoolRecords, daemon.NamespaceLost)
-	c.observer.dialer, c.observer.changes = fake.Dialer(), make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 10)
+	c.observer.Dialer, c.observer.Changes = fake.Dialer(), make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 10)
 	count := func() {
-		c.lifetime, c.jobs.all = t.Context(), nil
+		c.jobs.Lifetime = t.Context()
+		c.jobs.Forget(lostVolumesJob(name.Name))
 		c.lostVolumeChecks(name, &v1alpha1.CephClusterStatus{})
-		c.jobs.running.Wait()
-		c.lifetime = stopped()
+		c.jobs.Wait()
+		c.jobs.Lifetime = stopped()
 	}
 	expect := func(when string, want bool) {
 		t.Helper()

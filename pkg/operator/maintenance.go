@@ -15,22 +15,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 )
 
-// omittedDuties has the recurring repairs that the cluster's controller leaves out.
-var omittedDuties = map[reconcile.Duty]string{
-	reconcile.RecreateFilesystem: "each CephFilesystem recreates its own file system, with the pools of its spec",
-}
-
 // saveOSDKeys runs osdKeys.sync in the background, at once for a new OSD. It returns the error of the last attempt.
-func (c *clusterReconciler) saveOSDKeys(name types.NamespacedName, id identity, seen observation) error {
-	if !seen.hasQuorum() {
+func (c *clusterReconciler) saveOSDKeys(name types.NamespacedName, id identity, seen observe.Observation) error {
+	if !seen.HasQuorum() {
 		return nil
 	}
-	return c.jobs.do(c.lifetime, "LUKS keys of "+name.Name, fmt.Sprint(seen.totalOSDs(), seen.UpOSDs()), func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+	return c.jobs.Do("LUKS keys of "+name.Name, fmt.Sprint(seen.TotalOSDs(), seen.UpOSDs()), func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)
 		defer cancel()
-		reached, err := c.observer.dial(ctx, name)
+		reached, err := c.observer.Dial(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -39,22 +35,22 @@ func (c *clusterReconciler) saveOSDKeys(name types.NamespacedName, id identity, 
 }
 
 // maintain runs the recurring repairs in the background. It returns the error of the last attempt.
-func (c *clusterReconciler) maintain(name types.NamespacedName, image string, seen observation) error {
-	upkeep := c.observer.upkeepOf(name)
-	if !seen.hasQuorum() || upkeep == nil {
+func (c *clusterReconciler) maintain(name types.NamespacedName, image string, seen observe.Observation) error {
+	upkeep := c.observer.UpkeepOf(name)
+	if !seen.HasQuorum() || upkeep == nil {
 		return nil
 	}
-	return c.jobs.do(c.lifetime, "maintenance of "+name.Name, fmt.Sprint(seen.Versions, seen.State()), func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, 2*cephTimeout)
+	return c.jobs.Do("maintenance of "+name.Name, fmt.Sprint(seen.Versions, seen.State()), func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, 2*observe.CephTimeout)
 		defer cancel()
-		reached, err := c.observer.dial(ctx, name)
+		reached, err := c.observer.Dial(ctx, name)
 		if err != nil {
 			return err
 		}
 		return upkeep.Run(ctx, reconcile.Round{
-			Ceph: reached, Seen: seen.Snapshot, Target: newestIn(seen.Versions), Runtime: deployedDaemons{c, name, image, reached},
+			Ceph: reached, Seen: seen.Snapshot, Target: observe.NewestIn(seen.Versions), Runtime: deployedDaemons{c, name, image, reached},
 		})
-	}, func() { c.observer.notify(c.lifetime, name) })
+	}, func() { c.observer.Notify(c.jobs.Lifetime, name) })
 }
 
 // deployedDaemons is the reconcile.UpkeepRuntime of Kubernetes.
@@ -67,17 +63,17 @@ type deployedDaemons struct {
 
 // Rollout counts a daemon as pending if it has another image, or waits for a restart with new settings.
 func (d deployedDaemons) Rollout(ctx context.Context) (reconcile.Rollout, error) {
-	seen, _ := d.c.observer.last(d.name)
+	seen, _ := d.c.observer.Last(d.name)
 	r, err := d.c.rolloutOf(ctx, d.name, seen, d.image)
 	r.All = slices.DeleteFunc(r.All, func(one fleet.Daemon) bool {
-		return one.Kind == fleet.OSD && seen.isUnused(one.ID)
+		return one.Kind == fleet.OSD && seen.IsUnused(one.ID)
 	})
 	r.Ceph, r.Pending = d.ceph, slices.DeleteFunc(slices.Clone(r.All), func(one fleet.Daemon) bool {
 		return one.Image == d.image && d.c.applied.whyWaiting(one.Name) == ""
 	})
 	// chooseImage refuses an older image by the observed versions, so they must allow the newer key type before Ceph uses it.
 	if step, _ := r.Peek(); err == nil && step.Kind != reconcile.Admit && seen.Versions != "" &&
-		keyTypeIn(seen.Versions) < r.Target.KeyType() {
+		observe.KeyTypeIn(seen.Versions) < r.Target.KeyType() {
 		err = fault.New(fault.Busy, "the daemons run Ceph %s", seen.Versions)
 	}
 	return r, err

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 )
 
 // cannedMonitors return fixed responses and record all other commands. Each record is the command prefix followed by the argument values,
@@ -51,25 +51,25 @@ func (m *cannedMonitors) TellMonitor(context.Context, string, map[string]any) ([
 }
 
 // maintenanceOf returns the mutating commands of one maintenance run. Responses default to empty.
-func maintenanceOf(t *testing.T, seen observation, responses map[string]string) []string {
+func maintenanceOf(t *testing.T, seen observe.Observation, responses map[string]string) []string {
 	t.Helper()
 	return maintenanceWith(t, bed(t), seen, responses)
 }
 
-func maintenanceWith(t *testing.T, c *clusterReconciler, seen observation, responses map[string]string) []string {
+func maintenanceWith(t *testing.T, c *clusterReconciler, seen observe.Observation, responses map[string]string) []string {
 	t.Helper()
 	m := &cannedMonitors{responses: map[string]string{
 		"versions": "{}", "osd dump": "{}", "mon dump": "{}", "config-key dump": "{}", "auth ls": "{}",
 		"mgr dump": `{"available_modules": [{"name": "volumes", "can_run": true}]}`,
 	}}
 	maps.Copy(m.responses, responses)
-	c.observer.dialer, c.observer.changes = m, make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 2)
-	c.observer.clusters[name] = &watchedCluster{last: seen, upkeep: reconcile.Upkeep{Log: c.Log, Omitted: omittedDuties}}
+	c.observer.Dialer, c.observer.Changes = m, make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 2)
+	c.observer.Assume(name, seen)
 	for range 2 { // the second call returns the result of the first
 		if err := c.maintain(name, c.Image, seen); err != nil {
 			t.Error(err)
 		}
-		c.jobs.running.Wait()
+		c.jobs.Wait()
 	}
 	return m.sent
 }
@@ -80,7 +80,7 @@ func TestTheFullRatioIsRestoredAfterAKilledReclaim(t *testing.T) {
 		"2999-01-01T00:00:00Z": nil, // the command still runs
 	} {
 		stored := fmt.Sprintf(`{"holdfast/full-ratio": %q}`, `{"ratio": 0.95, "until": "`+until+`"}`)
-		if sent := maintenanceOf(t, observed("a").withOSDs(""), map[string]string{"config-key dump": stored}); !slices.Equal(sent, want) {
+		if sent := maintenanceOf(t, withOSDs(observed("a"), ""), map[string]string{"config-key dump": stored}); !slices.Equal(sent, want) {
 			t.Errorf("raised until %s: sent %q, want %q", until, sent, want)
 		}
 	}
@@ -89,20 +89,20 @@ func TestTheFullRatioIsRestoredAfterAKilledReclaim(t *testing.T) {
 func TestTheNewerKeyTypeIsUsedAfterAnUpgrade(t *testing.T) {
 	const before, after = `"ceph version 20.2.1 (a) tentacle (stable)": 1`, `"ceph version 20.2.4 (b) tentacle (stable)": 7`
 	both := []string{"mon set auth_preferred_cipher aes256k", "mon set auth_service_cipher aes256k"}
-	up := observed("a").withOSDs("", "")
+	up := withOSDs(observed("a"), "", "")
 	up.Versions = "20.2.4"
 	for what, c := range map[string]struct {
 		running            string
-		seen               observation
+		seen               observe.Observation
 		service, preferred int
 		want               []string
 	}{
 		"all daemons are upgraded":                  {after, up, 1, 1, both},
 		"the operator stopped half way":             {after, up, 1, 2, both[1:]},
 		"one daemon is not upgraded":                {before + "," + after, up, 1, 1, nil},
-		"an OSD is down, so its version is unknown": {after, up.withDown(1), 1, 1, nil},
-		"data is degraded":                          {after, up.withPGs("active+undersized"), 1, 1, nil},
-		"the operator still sees an old daemon":     {after, up.withVersions("20.2.1 (1), 20.2.4 (6)"), 1, 1, nil},
+		"an OSD is down, so its version is unknown": {after, withDown(up, 1), 1, 1, nil},
+		"data is degraded":                          {after, withPGs(up, "active+undersized"), 1, 1, nil},
+		"the operator still sees an old daemon":     {after, withVersions(up, "20.2.1 (1), 20.2.4 (6)"), 1, 1, nil},
 		"an administrator prefers the older type":   {after, up, 2, 1, nil},
 		"an old daemon appears later":               {before + "," + after, up, 2, 2, nil},
 	} {
@@ -118,7 +118,7 @@ func TestTheNewerKeyTypeIsUsedAfterAnUpgrade(t *testing.T) {
 }
 
 func TestOSDsAreAdmittedAfterAnUnfinishedUpgrade(t *testing.T) {
-	seen := observed("a").withOSDs("").withDown(0).withVersions("20.2.4")
+	seen := withVersions(withDown(withOSDs(observed("a"), ""), 0), "20.2.4")
 	seen.OSDMap.RequireOSDRelease = "pacific"
 	sent := maintenanceOf(t, seen, map[string]string{"osd dump": `{"require_osd_release": "pacific"}`})
 	if !slices.Equal(sent, []string{"osd require-osd-release reef true"}) {
@@ -128,7 +128,7 @@ func TestOSDsAreAdmittedAfterAnUnfinishedUpgrade(t *testing.T) {
 
 func TestOnlyADeadOSDThatIsOutDoesNotDelayTheFinalization(t *testing.T) {
 	for in, want := range []string{"", "an OSD is down"} {
-		c, seen := bed(t), observed("a").withOSDs("n1", "n1").withDown(1).withVersions("20.2.4")
+		c, seen := bed(t), withVersions(withDown(withOSDs(observed("a"), "n1", "n1"), 1), "20.2.4")
 		seen.OSDMap.OSDs[1].In = in
 		noError(t, c.apply(t.Context(), c.objects(theCluster(t, c), "f").OSD(1, "n1")))
 		sent := maintenanceWith(t, c, seen, map[string]string{
@@ -144,8 +144,8 @@ func TestOnlyADeadOSDThatIsOutDoesNotDelayTheFinalization(t *testing.T) {
 
 func TestAMonitorWithAStuckOperationIsRestarted(t *testing.T) {
 	c, _ := appliedBed(t)
-	c.lifetime = t.Context()
-	seen := working().withCheck("SLOW_OPS", health.Warn, "1 slow ops, oldest one blocked for 290 sec, mon.b has slow ops")
+	c.jobs.Lifetime = t.Context()
+	seen := withCheck(working(), "SLOW_OPS", health.Warn, "1 slow ops, oldest one blocked for 290 sec, mon.b has slow ops")
 	status, err := json.Marshal(seen.Status)
 	noError(t, err)
 	maintenanceWith(t, c, seen, map[string]string{"status": string(status)})

@@ -18,6 +18,7 @@ import (
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
@@ -34,8 +35,8 @@ func (b *realBed) testMDSUpgrade(t *testing.T) {
 	fs.UID, fs.Spec.DataPools = "u-ranks", []v1alpha1.DataPoolSpec{{Name: "data"}}
 	fs.Spec.MetadataServer.ActiveCount, fs.Spec.MetadataServer.ActiveStandby = 2, true
 	s := *b.site
-	b.observer.clusters[name] = &watchedCluster{last: observed("a"), stop: func() {}}
-	defer b.observer.forget(name)
+	b.observer.Assume(name, observed("a"))
+	defer b.observer.Forget(name)
 	images := map[string]string{} // by server
 	for _, image := range []string{"old", "new"} {
 		s.objects.Image = image
@@ -55,7 +56,7 @@ func (b *realBed) testMDSUpgrade(t *testing.T) {
 		if err != nil {
 			t.Fatalf("two ranks and standby-replay with the %s image: %v; %v; %v", image, err, waits, images)
 		}
-		if seen, err := observe(t.Context(), b.site, &cephcluster.Observer{}); err != nil || !seen.State().Serving {
+		if seen, err := observe.Take(t.Context(), b.site, &cephcluster.Observer{}); err != nil || !seen.State().Serving {
 			t.Error("a server in standby-replay keeps all daemons from restarting")
 		}
 	}
@@ -127,7 +128,7 @@ func TestRestartsWaitForDamagedAndStalePGs(t *testing.T) {
 		"active+clean": "", "active+remapped+backfilling": "", "active+undersized": "is degraded",
 		"active+clean+inconsistent": "damaged", "stale+active+clean": "unknown",
 	} {
-		seen := observed("a").withPGs(state)
+		seen := withPGs(observed("a"), state)
 		reason := fleet.WhyNotRestart(fleet.Daemon{Kind: fleet.OSD}, "", nil, seen.State())
 		if !strings.Contains(reason, want) || (reason == "") != (want == "") {
 			t.Errorf("%s: an OSD waits because of %q, want %q", state, reason, want)

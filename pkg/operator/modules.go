@@ -9,24 +9,25 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 )
 
 // reconcileModules applies spec.mgr.modules in the background. Its failures are warnings, because the cluster works without these modules.
-func (c *clusterReconciler) reconcileModules(cluster *v1alpha1.CephCluster, to ceph.Endpoint, as ceph.Credentials, seen observation) {
+func (c *clusterReconciler) reconcileModules(cluster *v1alpha1.CephCluster, to ceph.Endpoint, as ceph.Credentials, seen observe.Observation) {
 	const field = "spec.mgr.modules: "
 	if cluster.Spec.Mgr.Modules == nil {
-		c.moduleWarnings.set(field, nil)
+		c.moduleWarnings.Set(field, nil)
 		return
 	}
-	if !seen.hasQuorum() || !seen.Status.MgrMap.Available {
+	if !seen.HasQuorum() || !seen.Status.MgrMap.Available {
 		return
 	}
 	name, enabled := client.ObjectKeyFromObject(cluster), map[string]bool{}
 	for _, m := range *cluster.Spec.Mgr.Modules {
 		enabled[m.Name] = m.Enabled
 	}
-	_ = c.jobs.do(c.lifetime, "modules of "+name.Name, fmt.Sprint(cluster.UID, enabled), func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+	_ = c.jobs.Do("modules of "+name.Name, fmt.Sprint(cluster.UID, enabled), func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)
 		defer cancel()
 		var problems []string
 		reached, err := c.Dialer.Dial(ctx, to, as)
@@ -36,7 +37,7 @@ func (c *clusterReconciler) reconcileModules(cluster *v1alpha1.CephCluster, to c
 		if err != nil {
 			problems = append(problems, err.Error())
 		}
-		c.moduleWarnings.set(field, problems)
+		c.moduleWarnings.Set(field, problems)
 		return err
-	}, func() { c.observer.notify(c.lifetime, name) })
+	}, func() { c.observer.Notify(c.jobs.Lifetime, name) })
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -63,7 +64,7 @@ func placeOnClaims(ctx context.Context, owner cephclaims.Owner, spec v1alpha1.Mo
 }
 
 func (k *monitorReconciler) retireClaim(ctx context.Context, id string) error {
-	described, err := k.readMonitorList(ctx, client.ObjectKeyFromObject(k.cluster))
+	described, err := observe.MonitorList(ctx, k.Client, client.ObjectKeyFromObject(k.cluster))
 	if i := slices.IndexFunc(described.Monitors, func(m cephd.Monitor) bool { return m.ID == id }); i >= 0 && err == nil {
 		return k.claimOwner(k.objects).RetireMonitor(ctx, described.Monitors[i])
 	}

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
@@ -17,21 +16,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
-
-// readMonitorList reads a cluster's monitor list. It returns the zero value if the monitors are not placed yet.
-func (c *clusterReconciler) readMonitorList(ctx context.Context, cluster client.ObjectKey) (cephd.Cluster, error) {
-	var known corev1.ConfigMap
-	err := c.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: pods.MapName(cluster.Name)}, &known)
-	switch {
-	case apierrors.IsNotFound(err):
-		return cephd.Cluster{}, nil
-	case err != nil:
-		return cephd.Cluster{}, fmt.Errorf("read the monitor list: %w", err)
-	}
-	return pods.ParseMap(&known)
-}
 
 // ensureMonitorList gives every monitor a permanent node and address. It returns no monitors while addresses are missing.
 func (c *clusterReconciler) ensureMonitorList(
@@ -58,7 +45,7 @@ func (c *clusterReconciler) ensureMonitorList(
 		}
 		return known, id.markFormed(ctx, c.Client)
 	}
-	nodes, err := c.nodes(ctx)
+	nodes, err := observe.Nodes(ctx, c.Client)
 	if err := cmp.Or(err, checkFamily(cluster.Spec.Network, nil, nodes)); err != nil { // an existing cluster gets a warning instead
 		return known, err
 	}
@@ -112,7 +99,7 @@ func (c *clusterReconciler) placeMonitors(ctx context.Context, cluster *v1alpha1
 		id := strings.TrimPrefix(s.Labels[pods.LabelDaemon], string(daemon.Mon)+".")
 		have[id], addresses[id] = s.Annotations[pods.AnnotationNode], s.Spec.ClusterIP
 	}
-	nodes, err := c.nodesFor(ctx, cluster.Spec, daemon.Mon)
+	nodes, err := observe.NodesFor(ctx, c.Client, cluster.Spec, daemon.Mon)
 	if err != nil {
 		return nil, err
 	}

@@ -6,13 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -85,24 +82,6 @@ func checkFamily(network v1alpha1.Network, monitors []cephd.Monitor, nodes []fle
 		}
 	}
 	return nil
-}
-
-// addressesOf returns the addresses that a monitor could have on a node. Kubernetes knows only the node's primary addresses.
-func addressesOf(n *corev1.Node) []string {
-	list := []string{n.Annotations[v1alpha1.MonitorIP]}
-	for _, a := range n.Status.Addresses {
-		list = append(list, a.Address)
-	}
-	return list
-}
-
-// withMonitorAddress sets a node's address in the public network, or records why the node cannot run a new monitor.
-func withMonitorAddress(node fleet.Node, n *corev1.Node, public cephd.Ranges) fleet.Node {
-	if node.Address = public.Pick(addressesOf(n)...); node.Address == "" {
-		node.Not = cmp.Or(node.Not, fmt.Sprintf("has no known address in %s (set it with `kubectl annotate node %s %s=ADDRESS`)",
-			public, shell.Quote(n.Name), v1alpha1.MonitorIP))
-	}
-	return node
 }
 
 // monitorsOutsideRanges warns of the monitors that were created before the public network was set.

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 )
 
 func TestAMonitorGetsAnAddressInThePublicRange(t *testing.T) {
@@ -24,7 +25,7 @@ func TestAMonitorGetsAnAddressInThePublicRange(t *testing.T) {
 	}
 	ranges := v1alpha1.AddressRanges{Public: []string{"10.1.0.0/24"}}
 	spec := v1alpha1.CephClusterSpec{Network: v1alpha1.Network{AddressRanges: &ranges}}
-	nodes, err := bed(t, annotated, listed, outside).nodesFor(t.Context(), spec, daemon.Mon)
+	nodes, err := observe.NodesFor(t.Context(), bed(t, annotated, listed, outside).Client, spec, daemon.Mon)
 	if err != nil || nodes[0].Address != "10.1.0.1" || nodes[1].Address != "10.1.0.2" || nodes[0].Not+nodes[1].Not != "" ||
 		!strings.Contains(nodes[2].Not, "kubectl annotate node n3") || nodes[2].Excluded {
 		t.Errorf("%+v, %v", nodes, err)
@@ -72,7 +73,7 @@ func TestReadAffinityIsOffOnTheVersionThatLosesData(t *testing.T) {
 	spec := v1alpha1.CephClusterSpec{}
 	spec.CSI = &v1alpha1.RookCSI{ReadAffinity: &v1alpha1.Off{Enabled: true}}
 	for versions, off := range map[string]bool{"18.2.7, 20.2.0": true, "20.2.4": false} {
-		if warnings := readAffinityWarnings(spec, observation{Versions: versions}); (warnings != nil) != off {
+		if warnings := readAffinityWarnings(spec, observe.Observation{Versions: versions}); (warnings != nil) != off {
 			t.Errorf("%s: %q", versions, warnings)
 		}
 	}

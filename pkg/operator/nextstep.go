@@ -9,13 +9,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
 // nextStep returns the suggested action for the health codes that need Kubernetes-specific steps.
-func nextStep(cluster *v1alpha1.CephCluster, seen observation, nodes []fleet.Member, code codes.Code) string {
+func nextStep(cluster *v1alpha1.CephCluster, seen observe.Observation, nodes []fleet.Member, code codes.Code) string {
 	kubectl := "kubectl -n " + shell.Quote(cluster.Namespace)
 	nodeStep, osdStep := downOSDSteps(cluster, seen, nodes)
 	listPods := func(kind daemon.Kind) string {
@@ -49,7 +50,7 @@ func nextStep(cluster *v1alpha1.CephCluster, seen observation, nodes []fleet.Mem
 
 // downOSDSteps looks at the OSDs that are down and that Ceph still waits for. It returns the step for the first one on a node that is not
 // ready, and the step for the first one on any other node. A step is "" without such an OSD.
-func downOSDSteps(cluster *v1alpha1.CephCluster, seen observation, nodes []fleet.Member) (nodeStep, osdStep string) {
+func downOSDSteps(cluster *v1alpha1.CephCluster, seen observe.Observation, nodes []fleet.Member) (nodeStep, osdStep string) {
 	for _, osd := range seen.OSDMap.OSDs {
 		node := seen.Nodes[osd.ID]
 		if osd.Up == 1 || osd.In == 0 || node == "" {

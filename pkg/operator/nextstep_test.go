@@ -6,15 +6,16 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 )
 
 func TestADeadNodeHidesNoFailureOnAnotherNode(t *testing.T) {
 	cluster := &v1alpha1.CephCluster{ObjectMeta: metaOf("ceph")}
 	nodes := []fleet.Member{{Name: "n1", Ready: true}, {Name: "n2"}, {Name: "n3", Ready: true}}
-	one, two := working().withDown(1), working().withDown(1).withDown(2)
+	one, two := withDown(working(), 1), withDown(withDown(working(), 1), 2)
 	for _, test := range []struct {
-		seen observation
+		seen observe.Observation
 		code codes.Code
 		end  string
 	}{

@@ -14,6 +14,7 @@ import (
 	resourcehelper "k8s.io/component-helpers/resource"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -75,7 +76,7 @@ func (c *clusterReconciler) tolerateOwnNode(ctx context.Context, wanted, now wor
 			return fmt.Errorf("read node %s: %w", name, err)
 		}
 		for _, taint := range node.Spec.Taints {
-			if taint.Effect == corev1.TaintEffectNoSchedule && !isLifecycleTaint(taint) && !tolerates(wanted.pod.Spec.Tolerations, taint) {
+			if taint.Effect == corev1.TaintEffectNoSchedule && !observe.IsLifecycleTaint(taint) && !observe.Tolerates(wanted.pod.Spec.Tolerations, taint) {
 				keys = append(keys, taint.Key)
 			}
 		}
@@ -218,7 +219,7 @@ func changeResources(total corev1.ResourceList, pod *corev1.Pod, sign int) {
 func (l *requestLedger) warning() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	maps.DeleteFunc(l.refused, func(_ string, r refusedRequests) bool { return time.Since(r.at) > 5*resyncInterval })
+	maps.DeleteFunc(l.refused, func(_ string, r refusedRequests) bool { return time.Since(r.at) > 5*observe.ResyncInterval })
 	if len(l.refused) == 0 {
 		return ""
 	}

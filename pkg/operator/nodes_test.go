@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -66,7 +67,7 @@ func TestTaintedStorageNodesGetAllDaemonsAndOtherNodesNone(t *testing.T) {
 	if err != nil || monitors[0].Node != "n5" || monitors[1].Node != "n2" || monitors[2].Node != "n3" {
 		t.Errorf("monitors: %+v, %v", monitors, err)
 	}
-	if agents, _, err := c.agentNodes(t.Context(), cluster, observation{}); err != nil || namesOf(agents) != "n2 n3 n4 n5" {
+	if agents, _, err := c.agentNodes(t.Context(), cluster, observe.Observation{}); err != nil || namesOf(agents) != "n2 n3 n4 n5" {
 		t.Errorf("agents: %+v, %v", agents, err)
 	}
 }
@@ -75,7 +76,7 @@ func TestANodeWithOSDsKeepsItsAgentAndADeletedNodeLosesIt(t *testing.T) {
 	objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name}
 	c := bed(t, node("unlabelled"), node("registered-again"), node("other"), storageNode("n1"),
 		objects.Agent("unlabelled", pods.Selection{}, nil), objects.Agent("deleted", pods.Selection{}, nil))
-	cluster, seen := clusterWith(t, c, onStorageNodes), observation{}
+	cluster, seen := clusterWith(t, c, onStorageNodes), observe.Observation{}
 	seen.Nodes = map[int]string{0: "unlabelled", 1: "registered-again", 2: "deleted"}
 	agents, orphans, err := c.agentNodes(t.Context(), cluster, seen)
 	if err != nil || namesOf(agents) != "n1 registered-again unlabelled" || len(orphans) != 1 || orphans[0].GetName() != "ceph-agent-deleted" {
@@ -89,7 +90,7 @@ func TestANodeWithOSDsKeepsItsAgentAndADeletedNodeLosesIt(t *testing.T) {
 
 func TestAnInvalidAffinityMovesNoMonitorAndSelectsNoDisk(t *testing.T) {
 	c := bed(t, storageNode("n1"))
-	nodes, err := c.nodesFor(t.Context(), clusterWith(t, c, strings.Replace(onStorageNodes, "operator: In", "operator: Is", 1)).Spec,
+	nodes, err := observe.NodesFor(t.Context(), c.Client, clusterWith(t, c, strings.Replace(onStorageNodes, "operator: In", "operator: Is", 1)).Spec,
 		daemon.Mon)
 	if err != nil || nodes[0].Excluded || !nodes[0].Reserved || !strings.Contains(nodes[0].Not, `"Is"`) {
 		t.Errorf("%+v, %v", nodes, err)
@@ -130,7 +131,7 @@ func TestAnOSDReturnsToItsNodeAfterATaintButNotDuringADrain(t *testing.T) {
 	c := bed(t, n)
 	tolerated := func(d *appsv1.Deployment) (keys []string) {
 		for _, taint := range n.Spec.Taints {
-			if tolerates(d.Spec.Template.Spec.Tolerations, taint) {
+			if observe.Tolerates(d.Spec.Template.Spec.Tolerations, taint) {
 				keys = append(keys, taint.Key)
 			}
 		}

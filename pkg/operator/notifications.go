@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
@@ -62,20 +63,20 @@ func (c *clusterReconciler) notifierOf(cluster *v1alpha1.CephCluster) *notify.No
 		running.stop() // the cluster was deleted and created again
 		delete(c.notifiers.all, name)
 	}
-	if len(cluster.Spec.Notifications) == 0 || c.lifetime.Err() != nil {
+	if len(cluster.Spec.Notifications) == 0 || c.jobs.Lifetime.Err() != nil {
 		return nil
 	}
-	ctx, stop := context.WithCancel(c.lifetime)
+	ctx, stop := context.WithCancel(c.jobs.Lifetime)
 	n := notify.New(notify.Config{
 		Site: notifySite(name), Store: notifyStore{c.Client, name}, Log: c.Log,
 		Observe: func(ctx context.Context) []notify.Source { return c.notifySources(ctx, name) },
-		Changed: func() { c.observer.notify(ctx, name) },
+		Changed: func() { c.observer.Notify(ctx, name) },
 	})
 	if c.notifiers.all == nil {
 		c.notifiers.all = map[types.NamespacedName]*runningNotifier{}
 	}
 	c.notifiers.all[name] = &runningNotifier{Notifier: n, stop: stop, uid: cluster.UID, version: version}
-	c.jobs.running.Go(func() { n.Run(ctx) })
+	c.jobs.Go(func() { n.Run(ctx) })
 	return n
 }
 
@@ -121,7 +122,7 @@ func (c *clusterReconciler) notifySources(ctx context.Context, name types.Namesp
 	if c.Get(ctx, name, &cluster) != nil || cluster.Status.OSDs == "" || strings.HasSuffix(cluster.Status.OSDs, "/0") {
 		return nil
 	}
-	if seen, _ := c.observer.last(name); seen.attempted() {
+	if seen, _ := c.observer.Last(name); seen.Attempted() {
 		var status v1alpha1.CephClusterStatus
 		setHealthStatus(&status, &cluster, c.healthReport(ctx, &cluster, seen))
 		own := notify.Source{Name: notify.ClusterSource, FailedOSDs: seen.FailedOSDs()}
@@ -149,10 +150,10 @@ func (c *clusterReconciler) clearRemovedNodes(ctx context.Context, name types.Na
 // coordinatorSources reads the coordinators' checks and plans. It returns nothing if the cluster's monitors or keys cannot be read; the
 // reconcile reports that error.
 func (c *clusterReconciler) coordinatorSources(ctx context.Context, cluster *v1alpha1.CephCluster) []notify.Source {
-	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+	ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)
 	defer cancel()
 	name := client.ObjectKeyFromObject(cluster)
-	known, err := c.readMonitorList(ctx, name)
+	known, err := observe.MonitorList(ctx, c.Client, name)
 	if err != nil || known.FSID == "" {
 		return nil
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify/notifytest"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
@@ -32,15 +33,15 @@ type notifyBed struct {
 
 	t    *testing.T
 	hook *notifytest.Server
-	seen func() observation
+	seen func() observe.Observation
 }
 
 func newNotifyBed(t *testing.T) *notifyBed {
 	pool := &v1alpha1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "vms"}}
 	pool.Status.Pool = &v1alpha1.PoolStatus{Plan: &v1alpha1.PlanStatus{What: "copies 2 -> 3", Token: "0123"}}
 	b := &notifyBed{clusterReconciler: bed(t, pool), t: t, hook: notifytest.Receiver(t), seen: working}
-	b.observer.changes = make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 100)
-	t.Cleanup(b.jobs.running.Wait)
+	b.observer.Changes = make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 100)
+	t.Cleanup(b.jobs.Wait)
 	cluster := theCluster(t, b.clusterReconciler)
 	cluster.Spec.Notifications = []v1alpha1.NotificationTarget{
 		{Name: "hook", SecretName: "hook", DelaySeconds: 1, Webhook: &v1alpha1.WebhookTarget{Format: "json"}},
@@ -65,9 +66,7 @@ func (b *notifyBed) await(what string, done func(v1alpha1.CephClusterStatus) boo
 	defer cancel()
 	var status v1alpha1.CephClusterStatus
 	if poll.Until(ctx, 100*time.Millisecond, func() (bool, error) {
-		b.observer.mu.Lock()
-		b.observer.clusters[name] = &watchedCluster{stop: func() {}, last: b.seen()}
-		b.observer.mu.Unlock()
+		b.observer.Assume(name, b.seen())
 		_, _ = b.Reconcile(ctx, ctrl.Request{NamespacedName: name}) // there are no nodes for monitors
 		status = theCluster(b.t, b.clusterReconciler).Status
 		return len(status.Notifications) == 1 && done(status), nil
@@ -83,12 +82,12 @@ func isUndelivered(s v1alpha1.CephClusterStatus) bool {
 func TestNotificationsSurviveAMissingSecretAndARestart(t *testing.T) {
 	b := newNotifyBed(t)
 	startOSDPods(t, b.clusterReconciler, "")
-	b.seen = func() observation { return working().withCheck("OSD_DOWN", health.Warn, "1 osds down") }
+	b.seen = func() observe.Observation { return withCheck(working(), "OSD_DOWN", health.Warn, "1 osds down") }
 	b.await("the missing Secret holds up two messages", func(s v1alpha1.CephClusterStatus) bool {
 		return isUndelivered(s) && s.Notifications[0].Queued == 2 && strings.Contains(s.Notifications[0].Error, "Secret hook does not exist")
 	})
 	b.notifiers.stop(name)
-	b.jobs.running.Wait()
+	b.jobs.Wait()
 	b.must(b.Create(t.Context(), &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "hook"},
 		Data:       map[string][]byte{"url": []byte(b.hook.Address + "\n"), "ca.crt": []byte(b.hook.CA)},
@@ -142,7 +141,7 @@ func TestOnlyANodeThatShouldHaveAnAgentCountsAsSilent(t *testing.T) {
 
 func TestAClusterThatIsBeingCreatedCausesNoMessages(t *testing.T) {
 	c := bed(t)
-	c.observer.clusters[name] = &watchedCluster{last: observation{Err: errors.New("no monitor responds")}}
+	c.observer.Assume(name, observe.Observation{Err: errors.New("no monitor responds")})
 	if sources := c.notifySources(t.Context(), name); sources != nil {
 		t.Errorf("%+v", sources)
 	}

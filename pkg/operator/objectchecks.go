@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -23,7 +24,7 @@ func (c *clusterReconciler) objectChecks(
 		return fewCopiesChecks(ctx, c.Client, cluster.Namespace)
 	}
 	osds := func(ctx context.Context) (_ []localapi.Check, err error) {
-		seen, steady := c.observer.last(client.ObjectKeyFromObject(cluster))
+		seen, steady := c.observer.Last(client.ObjectKeyFromObject(cluster))
 		seen.Unready, err = findUnreadyOSDs(ctx, c.Client, cluster, seen)
 		agents, uncounted := c.countAgentNodes(ctx, cluster.Spec)
 		pending := findPendingOSDs(cluster.Spec.Storage.DeviceSets, seen, steady, 0, agents)
@@ -45,7 +46,7 @@ func (c *clusterReconciler) objectChecks(
 		if err != nil {
 			checks = lastChecks(&cluster.Status, source.codes...)
 		}
-		status.Warnings = withCheckFailure(status.Warnings, source.subject, err)
+		status.Warnings = progress.WithCheckFailure(status.Warnings, source.subject, err)
 		all = append(all, checks...)
 	}
 	return all

@@ -21,6 +21,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
@@ -77,7 +79,7 @@ func (c *clusterReconciler) ensureObjectStore(ctx context.Context, s *cephConnec
 		store.Status.Endpoint = endpoint("http", host, plain)
 	}
 	if working < store.Spec.Gateway.Instances {
-		return withReason(v1alpha1.ReasonDaemonsStarting,
+		return progress.WithReason(v1alpha1.ReasonDaemonsStarting,
 			fault.New(fault.Precondition, "%d of %d gateways are running", working, store.Spec.Gateway.Instances))
 	}
 	store.Status.Garbage = c.garbageOf(ctx, s, store.Name) // done last, because a waiting store is reconciled every few seconds
@@ -101,7 +103,7 @@ func describeBuckets(list []objectstore.Bucket) string {
 	for _, b := range list {
 		names = append(names, b.Name)
 	}
-	return fmt.Sprintf("%d buckets: %s", len(list), plural.List(names, maxListedNames))
+	return fmt.Sprintf("%d buckets: %s", len(list), plural.List(names, observe.MaxListedNames))
 }
 
 func zoneOf(store *v1alpha1.CephObjectStore) cephcluster.Zone {
@@ -182,9 +184,9 @@ func (c *clusterReconciler) startGateways(
 	store.Status.Gateways = fmt.Sprintf("%d/%d", now.Status.AvailableReplicas, spec.Instances)
 	if now.Status.AvailableReplicas == 0 {
 		if reason := c.explainDaemons(ctx, r.Name()); reason != "" {
-			return 0, withReason(v1alpha1.ReasonDaemonsStarting, fault.New(fault.Precondition, "no gateway is running yet%s", reason))
+			return 0, progress.WithReason(v1alpha1.ReasonDaemonsStarting, fault.New(fault.Precondition, "no gateway is running yet%s", reason))
 		}
-		return 0, withReason(v1alpha1.ReasonDaemonsStarting, fault.New(fault.Precondition,
+		return 0, progress.WithReason(v1alpha1.ReasonDaemonsStarting, fault.New(fault.Precondition,
 			"no gateway is running yet: see kubectl -n %s logs deployment/%s", shell.Quote(store.Namespace), shell.Quote(objects.ObjectName(r))))
 	}
 	return now.Status.AvailableReplicas, nil

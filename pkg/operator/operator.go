@@ -26,7 +26,6 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/claims"
@@ -106,15 +105,10 @@ func Run(ctx context.Context, c Config) error {
 	if !imageByFlag {
 		c.Image = own.Containers[0].Image
 	}
-	o := &observer{
-		log:    c.Log,
-		dialer: c.Dialer, clusters: map[types.NamespacedName]*watchedCluster{},
-		changes: make(chan event.TypedGenericEvent[*v1alpha1.CephCluster]),
-	}
 	life, end := context.WithCancel(ctx) // the manager also stops when it loses the leadership
-	clusters := &clusterReconciler{Config: c, Client: manager.GetClient(), observer: o, lifetime: life, imageByFlag: imageByFlag}
-	clusters.pullSecrets = own.ImagePullSecrets
-	defer func() { end(); o.running.Wait(); clusters.jobs.running.Wait() }()
+	clusters := newClusterReconciler(life, c, manager.GetClient())
+	clusters.imageByFlag, clusters.pullSecrets = imageByFlag, own.ImagePullSecrets
+	defer func() { end(); clusters.observer.Wait(); clusters.jobs.Wait() }()
 	if err := setUpTenantKinds(manager, clusters); err != nil {
 		return err
 	}

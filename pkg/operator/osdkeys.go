@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
@@ -206,5 +207,5 @@ const attributeEncrypted = "encrypted"
 
 // needsPassphrase reports whether a volume's key may be wrapped with the passphrase in the identity. The attributes do not show its KMS.
 func needsPassphrase(v *corev1.CSIPersistentVolumeSource) bool {
-	return v != nil && isOwnDriver(v.Driver) && v.VolumeAttributes[attributeEncrypted] == "true"
+	return v != nil && observe.IsOwnDriver(v.Driver) && v.VolumeAttributes[attributeEncrypted] == "true"
 }

@@ -131,10 +131,10 @@ func TestANodeThatCannotHoldItsOSDsIsNamed(t *testing.T) {
 	small := node("small")
 	small.Status.Allocatable = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("6Gi")}
 	nodes, spec := []corev1.Node{*small}, v1alpha1.CephClusterSpec{}
-	if got := memoryWarnings(spec, nodes, observed("a").withOSDs("small", "other")); got != nil {
+	if got := memoryWarnings(spec, nodes, withOSDs(observed("a"), "small", "other")); got != nil {
 		t.Errorf("one OSD: %v", got)
 	}
-	seen := observed("a").withOSDs("small", "small")
+	seen := withOSDs(observed("a"), "small", "small")
 	if got := memoryWarnings(spec, nodes, seen); len(got) != 1 || !strings.Contains(got[0], "limits.memory to 2304Mi") {
 		t.Errorf("two OSDs: %v", got)
 	}

@@ -8,13 +8,14 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // memoryWarnings names the nodes that cannot hold the caches of their OSDs. It ignores the OSDs whose memory the user has set.
-func memoryWarnings(spec v1alpha1.CephClusterSpec, nodes []corev1.Node, seen observation) []string {
+func memoryWarnings(spec v1alpha1.CephClusterSpec, nodes []corev1.Node, seen observe.Observation) []string {
 	isSet := func(r *corev1.ResourceRequirements) bool {
 		return r != nil && (!r.Requests.Memory().IsZero() || !r.Limits.Memory().IsZero())
 	}
@@ -46,5 +47,5 @@ func memoryWarnings(spec v1alpha1.CephClusterSpec, nodes []corev1.Node, seen obs
 	}
 	slices.Sort(small)
 	return []string{fmt.Sprintf("spec.resources.osd: a busy OSD uses %s, which the memory of %s cannot hold for all its OSDs, so they can be "+
-		"killed: add memory, or set limits.memory to %dMi", target, plural.List(small, maxListedNames), int64(share/storage.MiB))}
+		"killed: add memory, or set limits.memory to %dMi", target, plural.List(small, observe.MaxListedNames), int64(share/storage.MiB))}
 }

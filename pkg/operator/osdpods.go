@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -18,7 +19,7 @@ import (
 
 // findUnreadyOSDs names the OSDs that Ceph lists as up although their pods are not ready. If all OSDs have stopped together, none has
 // reported the others, and the monitors keep the old OSD map for 15 minutes.
-func findUnreadyOSDs(ctx context.Context, api client.Reader, cluster *v1alpha1.CephCluster, seen observation) (names []string, err error) {
+func findUnreadyOSDs(ctx context.Context, api client.Reader, cluster *v1alpha1.CephCluster, seen observe.Observation) (names []string, err error) {
 	var list appsv1.DeploymentList
 	if err := api.List(ctx, &list, client.InNamespace(cluster.Namespace),
 		client.MatchingLabels{pods.LabelCluster: cluster.Name, pods.LabelKind: string(daemon.OSD)}); err != nil {
@@ -38,7 +39,7 @@ func findUnreadyOSDs(ctx context.Context, api client.Reader, cluster *v1alpha1.C
 }
 
 // unreadyOSDChecks keeps an old OSD map from showing as healthy.
-func unreadyOSDChecks(cluster *v1alpha1.CephCluster, seen observation) []localapi.Check {
+func unreadyOSDChecks(cluster *v1alpha1.CephCluster, seen observe.Observation) []localapi.Check {
 	if len(seen.Unready) == 0 {
 		return nil
 	}

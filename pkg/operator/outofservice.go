@@ -19,11 +19,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
-
-// operatorTaintValue is the value of out-of-service taints that the operator has set. Kubernetes only checks the key.
-const operatorTaintValue = "holdfast"
 
 // attachedPrefix starts the names of CSI volumes in a node's status: attachedPrefix + DRIVER^HANDLE.
 const attachedPrefix = "kubernetes.io/csi/"
@@ -35,14 +34,14 @@ type outOfServiceMarker struct {
 	*clusterReconciler
 	ceph.Cluster
 
-	observed    observation
+	observed    observe.Observation
 	monitors    []cephd.Monitor
 	gracePeriod time.Duration
 }
 
 // untaintReturnedNodes removes the operator's taint from nodes that are ready again, regardless of the cluster's state.
 func (c *clusterReconciler) untaintReturnedNodes(ctx context.Context) error {
-	nodes, err := c.listMembers(ctx, nil)
+	nodes, err := observe.Members(ctx, c.Client, nil)
 	if err != nil {
 		return err
 	}
@@ -58,26 +57,26 @@ func (c *clusterReconciler) untaintReturnedNodes(ctx context.Context) error {
 // taintDeadNodes taints dead nodes as out of service if the CephCluster enables that. It returns the reasons why any dead nodes were not
 // tainted, or "".
 func (c *clusterReconciler) taintDeadNodes(
-	ctx context.Context, cluster *v1alpha1.CephCluster, described cephd.Cluster, id identity, seen observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, described cephd.Cluster, id identity, seen observe.Observation,
 ) (string, error) {
 	after, now := cluster.Spec.DisruptionManagement.OutOfServiceAfter(), time.Now()
-	nodes, err := c.listMembers(ctx, nil)
+	nodes, err := observe.Members(ctx, c.Client, nil)
 	if err != nil {
 		return "", err
 	}
 	name := client.ObjectKeyFromObject(cluster)
 	silent := slices.DeleteFunc(nodes, func(m fleet.Member) bool { return m.Taken || !m.Silent(after, now) })
-	if len(silent) == 0 || !seen.hasQuorum() { // fencing needs Ceph
-		c.jobs.forget("dead nodes of " + name.Name)
+	if len(silent) == 0 || !seen.HasQuorum() { // fencing needs Ceph
+		c.jobs.Forget("dead nodes of " + name.Name)
 		return "", nil
 	}
 	to, as, err := id.admin(described.Endpoints())
 	if err != nil {
 		return "", err
 	}
-	err = c.jobs.do(c.lifetime, "dead nodes of "+name.Name, fmt.Sprint(after, silent, seen.DownOSDs(), seen.Status.Quorum),
+	err = c.jobs.Do("dead nodes of "+name.Name, fmt.Sprint(after, silent, seen.DownOSDs(), seen.Status.Quorum),
 		func(ctx context.Context) error {
-			ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+			ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)
 			defer cancel()
 			reached, err := c.Dialer.Dial(ctx, to, as)
 			if err != nil {
@@ -86,41 +85,11 @@ func (c *clusterReconciler) taintDeadNodes(
 			return (&outOfServiceMarker{
 				clusterReconciler: c, Cluster: reached, observed: seen, monitors: described.Monitors, gracePeriod: after,
 			}).reconcile(ctx, time.Now())
-		}, func() { c.observer.notify(c.lifetime, name) })
+		}, func() { c.observer.Notify(c.jobs.Lifetime, name) })
 	if err != nil {
 		return err.Error(), nil
 	}
 	return "", nil
-}
-
-// listMembers lists the nodes. If a callback is given, it is called to add details to each node.
-func (c *clusterReconciler) listMembers(ctx context.Context, look func(*corev1.Node, *fleet.Member) error) ([]fleet.Member, error) {
-	var list corev1.NodeList
-	if err := c.List(ctx, &list); err != nil {
-		return nil, fmt.Errorf("list the nodes: %w", err)
-	}
-	all := make([]fleet.Member, 0, len(list.Items))
-	for i := range list.Items {
-		n := &list.Items[i]
-		m := fleet.Member{Name: n.Name, Since: n.CreationTimestamp.Time}
-		for _, condition := range n.Status.Conditions {
-			if condition.Type == corev1.NodeReady {
-				m.Ready, m.Since = condition.Status == corev1.ConditionTrue, condition.LastTransitionTime.Time
-			}
-		}
-		for _, taint := range n.Spec.Taints {
-			if taint.Key == corev1.TaintNodeOutOfService {
-				m.Taken, m.Ours = true, taint.Value == operatorTaintValue
-			}
-		}
-		if look != nil {
-			if err := look(n, &m); err != nil {
-				return nil, err
-			}
-		}
-		all = append(all, m)
-	}
-	return all, nil
 }
 
 // reconcile taints dead nodes. If some dead nodes must keep their volumes, it returns an error that lists those nodes with the reasons.
@@ -129,7 +98,7 @@ func (u *outOfServiceMarker) reconcile(ctx context.Context, now time.Time) error
 	if err := u.List(ctx, &attached); err != nil {
 		return fmt.Errorf("list the VolumeAttachments: %w", err)
 	}
-	all, err := u.listMembers(ctx, func(n *corev1.Node, m *fleet.Member) (err error) {
+	all, err := observe.Members(ctx, u.Client, func(n *corev1.Node, m *fleet.Member) (err error) {
 		if !m.Silent(u.gracePeriod, now) || m.Taken {
 			return nil
 		}
@@ -153,7 +122,7 @@ func (u *outOfServiceMarker) reconcile(ctx context.Context, now time.Time) error
 	for _, name := range slices.Sorted(maps.Keys(next.Waits)) {
 		waits = append(waits, fmt.Sprintf("%s is not ready, but its volumes stay attached: %s", name, next.Waits[name]))
 	}
-	return busyError(strings.Join(waits, "; "))
+	return progress.Busy(strings.Join(waits, "; "))
 }
 
 // liveDaemon names a daemon on a node that Ceph considers up; "" if there is none.
@@ -251,12 +220,12 @@ func (c *clusterReconciler) setOutOfService(ctx context.Context, name string, ou
 	}
 	before := n.DeepCopy()
 	n.Spec.Taints = slices.DeleteFunc(n.Spec.Taints, func(t corev1.Taint) bool {
-		return t.Key == corev1.TaintNodeOutOfService && t.Value == operatorTaintValue
+		return t.Key == corev1.TaintNodeOutOfService && t.Value == observe.OperatorTaintValue
 	})
 	reason, kind := "InService", corev1.EventTypeNormal
 	if out {
 		n.Spec.Taints = append(n.Spec.Taints, corev1.Taint{
-			Key: corev1.TaintNodeOutOfService, Value: operatorTaintValue, Effect: corev1.TaintEffectNoExecute,
+			Key: corev1.TaintNodeOutOfService, Value: observe.OperatorTaintValue, Effect: corev1.TaintEffectNoExecute,
 		})
 		reason, kind = "OutOfService", corev1.EventTypeWarning
 	}

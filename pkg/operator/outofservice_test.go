@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -55,7 +56,7 @@ func TestADeadNodeLosesItsVolumesOnlyIfAllCanBeFenced(t *testing.T) {
 		name    string
 		objects []client.Object
 		note    *fence.Note
-		seen    observation
+		seen    observe.Observation
 		keeps   string // why the node keeps its volumes; "" if it loses them
 	}{
 		{name: "its clients are known", objects: append(volume("a", rbd),
@@ -69,8 +70,7 @@ func TestADeadNodeLosesItsVolumesOnlyIfAllCanBeFenced(t *testing.T) {
 			silent("n1", time.Hour, listed(other, "a"))), keeps: "a is managed by the driver " + other},
 		{name: "a volume of Kubernetes' own kinds", objects: append(volume("a", rbd),
 			silent("n1", time.Hour, "kubernetes.io/iscsi/x")), keeps: "kubernetes.io/iscsi/x, which is not managed by Holdfast"},
-		{name: "its OSD works", objects: append(volume("a", rbd), silent("n1", time.Hour)), seen: observed().withOSDs("", "", "", "n1", "n2").
-			withDown(4), keeps: "its osd.3 is still running"},
+		{name: "its OSD works", objects: append(volume("a", rbd), silent("n1", time.Hour)), seen: withDown(withOSDs(observed(), "", "", "", "n1", "n2"), 4), keeps: "its osd.3 is still running"},
 		{name: "its monitor works", objects: append(volume("a", rbd), silent("n1", time.Hour)), seen: observed("a",
 			"b"), keeps: "its mon.a is still running"},
 	} {
@@ -121,7 +121,7 @@ func fakeCeph(t *testing.T) ceph.Cluster {
 
 func TestANodeThatIsBackGetsPodsAgainUnlessAPersonHasTaintedIt(t *testing.T) {
 	ours, theirs, away := node("n1"), node("n2"), silent("n3", time.Hour)
-	for n, value := range map[*corev1.Node]string{ours: operatorTaintValue, theirs: "nodeshutdown", away: operatorTaintValue} {
+	for n, value := range map[*corev1.Node]string{ours: observe.OperatorTaintValue, theirs: "nodeshutdown", away: observe.OperatorTaintValue} {
 		n.Spec.Taints = []corev1.Taint{{Key: corev1.TaintNodeOutOfService, Value: value, Effect: corev1.TaintEffectNoExecute}}
 	}
 	ours.Spec.Taints = append(ours.Spec.Taints, corev1.Taint{Key: "mine", Effect: corev1.TaintEffectNoSchedule})

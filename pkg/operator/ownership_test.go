@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -96,7 +97,7 @@ func TestVolumesAdoptedFromCephCSIPreventTheDeletion(t *testing.T) {
 			ObjectMeta: metaOf(kubejoin.ConfigMap), Data: map[string]string{kubejoin.MapFile: `[
 				{"clusterID": "f", "cephCSI": {"clusterIDs": ["rook-ceph"]}}, {"clusterID": "g", "cephCSI": {"clusterIDs": ["elsewhere"]}}]`},
 		})
-	holds, err := c.describeVolumes(t.Context(), "f", func(h volumeid.Handle) bool {
+	holds, err := observe.DescribeVolumes(t.Context(), c.Client, c.Namespace, "f", func(h volumeid.Handle) bool {
 		return h.Driver == storage.CephFS && h.Pool == 1 && h.Cluster == "f"
 	})
 	if err != nil || holds != "the volume of adopted" {

@@ -117,10 +117,10 @@ func operatorCluster(t *testing.T) ceph.Cluster {
 	pod := bareCluster{t: t, dir: dir, where: cephd.Cluster{FSID: id.fsid, Monitors: []cephd.Monitor{{ID: "a", Address: bareAddress}}}}
 	s := &cephConnection{
 		Cluster: pod.start(id), objects: pods.Cluster{Namespace: name.Namespace, Name: name.Name},
-		observed: observed("a").withOSDs("", "", ""), id: id,
+		observed: withOSDs(observed("a"), "", "", ""), id: id,
 		placementStatus: func(context.Context) (string, error) { return "", nil },
 	}
-	c.observer.clusters[name] = &watchedCluster{last: s.observed, stop: func() {}}
+	c.observer.Assume(name, s.observed)
 	pod.await("the block pool", func() error {
 		return c.ensureBlockPool(t.Context(), s, &v1alpha1.CephBlockPool{ObjectMeta: metaOf(daemon.PoolRBD)})
 	})

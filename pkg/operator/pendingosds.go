@@ -12,6 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
@@ -41,7 +43,7 @@ type pendingOSDs struct {
 }
 
 // findPendingOSDs takes the numbers of all nodes, and of those that have an agent.
-func findPendingOSDs(sets []v1alpha1.DeviceSet, seen observation, steady time.Duration, nodes, agents int) pendingOSDs {
+func findPendingOSDs(sets []v1alpha1.DeviceSet, seen observe.Observation, steady time.Duration, nodes, agents int) pendingOSDs {
 	p := pendingOSDs{preparing: len(seen.Agents.Preparing), silentNodes: max(0, agents-seen.Agents.Nodes), maxHosts: nodes, steady: steady}
 	p.isNew = !slices.ContainsFunc(seen.OSDMap.Pools, func(pool cephadmin.Pool) bool {
 		return pool.Name != daemon.PoolRecords && !placement.OfManager(pool.Name)
@@ -117,14 +119,14 @@ func (p pendingOSDs) awaitRedundancy(ctx context.Context, c cephadmin.Conn, w po
 }
 
 // checks warns about pending OSDs: at once in a new cluster, and otherwise after some minutes. A warning stays until they have started.
-func (p pendingOSDs) checks(cluster *v1alpha1.CephCluster, seen observation) []localapi.Check {
+func (p pendingOSDs) checks(cluster *v1alpha1.CephCluster, seen observe.Observation) []localapi.Check {
 	last := lastChecks(&cluster.Status, codes.OSDPending)
 	check := localapi.Check{Code: string(codes.OSDPending), Severity: localapi.HealthWarn}
 	check.Action = "`kubectl -n " + shell.Quote(cluster.Namespace) + " get cephclusters.holdfast.io -o wide` shows why"
 	switch {
 	case seen.At.IsZero():
 		return last
-	case seen.totalOSDs() == 0:
+	case seen.TotalOSDs() == 0:
 		check.Message = "the cluster has no OSDs"
 	case p.onClaims+p.onDisks+p.silentNodes > 0 && (p.isNew || p.steady >= nodeReportTimeout || last != nil):
 		check.Message = "the cluster is waiting for " + p.String()
@@ -135,10 +137,10 @@ func (p pendingOSDs) checks(cluster *v1alpha1.CephCluster, seen observation) []l
 }
 
 // describeOSDs returns the readiness of a cluster whose OSDs are not all up.
-func describeOSDs(seen observation) readiness {
-	r := readiness{v1alpha1.ReasonOSDsDown, fmt.Sprintf("%d of %d OSDs are up", seen.workingOSDs(), seen.totalOSDs())}
-	if n := seen.totalOSDs() - seen.startedOSDs(); n > 0 {
-		r.message += fmt.Sprintf(", and %d never started", n)
+func describeOSDs(seen observe.Observation) progress.Readiness {
+	r := progress.Readiness{Reason: v1alpha1.ReasonOSDsDown, Message: fmt.Sprintf("%d of %d OSDs are up", seen.WorkingOSDs(), seen.TotalOSDs())}
+	if n := seen.TotalOSDs() - seen.StartedOSDs(); n > 0 {
+		r.Message += fmt.Sprintf(", and %d never started", n)
 	}
 	return r
 }

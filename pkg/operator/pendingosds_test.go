@@ -20,13 +20,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // onClaims returns an observation of a set whose first OSDs are up, and whose others have never started.
-func onClaims(up, count int, pools ...string) (observation, []v1alpha1.DeviceSet) {
+func onClaims(up, count int, pools ...string) (observe.Observation, []v1alpha1.DeviceSet) {
 	seen := observed("a", "b", "c")
 	seen.Status.MgrMap.Available, seen.Claims = true, map[int]cephclaims.Record{}
 	for id := range count {
@@ -75,7 +76,7 @@ func TestNoDelayGivesANewPoolLessRedundancy(t *testing.T) {
 
 func TestAnOSDThatHasNeverStartedBlocksNothing(t *testing.T) {
 	seen, sets := onClaims(3, 4, "rbd")
-	if err := findPendingOSDs(sets, seen, 0, 3, 0).awaitFirst("ceph"); err != nil || seen.State().Down > 0 || !seen.isUnused("3") {
+	if err := findPendingOSDs(sets, seen, 0, 3, 0).awaitFirst("ceph"); err != nil || seen.State().Down > 0 || !seen.IsUnused("3") {
 		t.Errorf("%d OSDs are down: %v", seen.State().Down, err)
 	}
 }

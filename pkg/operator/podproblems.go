@@ -18,6 +18,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -41,7 +43,7 @@ type podProblems struct {
 }
 
 const (
-	podSearchInterval = 4 * time.Second  // the search interval while problems are new; later resyncInterval applies
+	podSearchInterval = 4 * time.Second  // the search interval while problems are new; later ResyncInterval applies
 	podSettleTime     = 2 * time.Minute  // how long problems count as new
 	mountGracePeriod  = 30 * time.Second // kubelet reports failed mounts while a new pod's Secrets arrive
 )
@@ -67,7 +69,7 @@ func (c *clusterReconciler) findPodProblems(ctx context.Context) (list []podProb
 		p.affected, p.changedAt = affected, time.Now()
 	}
 	unsettled = len(affected) > 0 && time.Since(p.changedAt) < podSettleTime
-	if age := time.Since(p.at); age < podSearchInterval || !unsettled && age < resyncInterval {
+	if age := time.Since(p.at); age < podSearchInterval || !unsettled && age < observe.ResyncInterval {
 		return p.list, unsettled, nil
 	}
 	if list, err = c.searchPodProblems(ctx); err != nil {
@@ -234,10 +236,10 @@ func showPodProblems(conditions *[]metav1.Condition, list []podProblem) {
 	switch {
 	case ready.Status != metav1.ConditionTrue:
 		own, _, _ := strings.Cut(ready.Message, "; "+podProblemsIntro)
-		ready.Message = joinTasks(own, text)
+		ready.Message = progress.JoinTasks(own, text)
 	case text != "":
 		ready.Reason, ready.Message = v1alpha1.ReasonPodsNotRunning, text
 	case ready.Reason == v1alpha1.ReasonPodsNotRunning:
-		setReady(conditions, ready.ObservedGeneration, readiness{})
+		progress.SetReady(conditions, ready.ObservedGeneration, progress.Readiness{})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -74,13 +75,13 @@ func TestTheStatusGivesKubernetesReasonForAPod(t *testing.T) {
 func TestPodProblemsReplaceEarlierOnesInTheReadyCondition(t *testing.T) {
 	first := []podProblem{{object: "pod a", reason: "first"}}
 	second := []podProblem{{object: "pod b", reason: "second"}, {object: "pod c"}}
-	for _, start := range []readiness{{}, {v1alpha1.ReasonOSDsDown, "1 of 2 OSDs are up"}} {
+	for _, start := range []progress.Readiness{{}, {v1alpha1.ReasonOSDsDown, "1 of 2 OSDs are up"}} {
 		var conditions []metav1.Condition
-		setReady(&conditions, 1, start)
+		progress.SetReady(&conditions, 1, start)
 		before := conditions[0]
 		showPodProblems(&conditions, first)
 		showPodProblems(&conditions, second)
-		want := joinTasks(start.message, "Kubernetes reports for pod b: second (and 1 more problem, such as pod c)")
+		want := progress.JoinTasks(start.Message, "Kubernetes reports for pod b: second (and 1 more problem, such as pod c)")
 		if now := conditions[0]; now.Message != want || now.Status != before.Status || now.Reason == v1alpha1.ReasonWorks {
 			t.Errorf("with problems: %+v", now)
 		}

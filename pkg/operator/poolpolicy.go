@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -148,7 +149,7 @@ func noteUnusedZones(now *v1alpha1.PoolStatus, namedDomain string, zones int) {
 }
 
 // countZones counts the zones whose nodes have OSDs.
-func countZones(nodes []fleet.Node, seen observation) int {
+func countZones(nodes []fleet.Node, seen observe.Observation) int {
 	zones, used := map[string]bool{}, slices.Collect(maps.Values(seen.Nodes))
 	for _, n := range nodes {
 		if n.Zone != "" && slices.Contains(used, n.Name) {

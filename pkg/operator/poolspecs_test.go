@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
-	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -123,10 +122,7 @@ func TestAPlanDoesNotMakeAPoolUnready(t *testing.T) {
 	if _, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, ""); err != nil {
 		t.Fatal(err)
 	}
-	c.Dialer = c.observer.dialer
-	c.observer.clusters[name] = &watchedCluster{
-		last: observed("a").withOSDs("", "", ""), osdsChangedAt: time.Now().Add(-time.Minute), stop: func() {},
-	}
+	c.observer.Assume(name, withOSDs(observed("a"), "", "", ""))
 	kind := blockPools(c)
 	kind.ensure = func(_ context.Context, _ *cephConnection, p *v1alpha1.CephBlockPool) error {
 		p.Status.Pool = &v1alpha1.PoolStatus{Name: "vms", Size: 2}

@@ -6,32 +6,26 @@ import (
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// isApplying reports whether an object works, but does not match its spec yet.
-func isApplying(conditions []metav1.Condition) bool {
-	c := meta.FindStatusCondition(conditions, v1alpha1.Reconciling)
-	return c != nil && c.Reason == v1alpha1.ReasonApplying
-}
-
 // unappliedOfCluster describes a part of a cluster's spec that has not taken effect yet, or returns "".
 func (c *clusterReconciler) unappliedOfCluster(ctx context.Context, cluster *v1alpha1.CephCluster) string {
-	seen, _ := c.observer.last(client.ObjectKeyFromObject(cluster))
-	if !seen.attempted() {
-		return errNotObserved.Error()
+	seen, _ := c.observer.Last(client.ObjectKeyFromObject(cluster))
+	if !seen.Attempted() {
+		return observe.ErrNotObserved.Error()
 	}
-	if finished, err := c.jobs.result(optionsJob(cluster, seen)); !finished || err != nil {
+	if finished, err := c.jobs.Result(optionsJob(cluster, seen)); !finished || err != nil {
 		return "Ceph's options are being set"
 	}
-	nodes, err := c.nodes(ctx)
+	nodes, err := observe.Nodes(ctx, c.Client)
 	if err != nil {
 		return "cannot check the nodes: " + err.Error()
 	}
@@ -45,7 +39,7 @@ func (c *clusterReconciler) unappliedOfCluster(ctx context.Context, cluster *v1a
 
 // unappliedImage names a daemon that lacks the image of spec.cephVersion, or returns "". The image also applies to metadata servers and
 // gateways, and no Deployment gets it until its Ceph version has been checked.
-func (c *clusterReconciler) unappliedImage(ctx context.Context, cluster *v1alpha1.CephCluster, seen observation) string {
+func (c *clusterReconciler) unappliedImage(ctx context.Context, cluster *v1alpha1.CephCluster, seen observe.Observation) string {
 	image := cluster.Spec.CephVersion.Image
 	if image == "" {
 		return ""
@@ -83,7 +77,7 @@ func (c *clusterReconciler) findUnapplied(
 ) string {
 	var deployments appsv1.DeploymentList
 	var agents appsv1.DaemonSetList
-	nodes, err := c.nodes(ctx)
+	nodes, err := observe.Nodes(ctx, c.Client)
 	if err = cmp.Or(err, list(ctx, "Deployment", &deployments), list(ctx, "DaemonSet", &agents)); err != nil {
 		return "cannot check the daemons: " + err.Error()
 	}

@@ -21,14 +21,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
 // finishWork does the work of Ceph and Kubernetes: the options are set, and the pods of all Deployments become available.
-func finishWork(t *testing.T, c *clusterReconciler, seen observation) {
+func finishWork(t *testing.T, c *clusterReconciler, seen observe.Observation) {
 	t.Helper()
-	key, version := optionsJob(theCluster(t, c), seen)
-	c.jobs.all = withEntry(c.jobs.all, key, &job{version: version, finished: version})
+	finishOptions(t, c, seen, nil)
 	var list appsv1.DeploymentList
 	noError(t, c.List(t.Context(), &list))
 	for _, d := range list.Items {
@@ -39,6 +39,18 @@ func finishWork(t *testing.T, c *clusterReconciler, seen observation) {
 		}
 		noError(t, c.Status().Update(t.Context(), &d))
 	}
+}
+
+// finishOptions completes the job that sets Ceph's options, with the given result.
+func finishOptions(t *testing.T, c *clusterReconciler, seen observe.Observation, result error) {
+	t.Helper()
+	key, version := optionsJob(theCluster(t, c), seen)
+	lifetime := c.jobs.Lifetime
+	c.jobs.Lifetime = t.Context()
+	c.jobs.Forget(key)
+	_ = c.jobs.Do(key, version, func(context.Context) error { return result }, func() {})
+	c.jobs.Wait()
+	c.jobs.Lifetime = lifetime
 }
 
 // editSpec changes the cluster's spec, and counts the generation as the API server does.
@@ -54,14 +66,14 @@ func editSpec(t *testing.T, c *clusterReconciler, edit func(*v1alpha1.CephCluste
 func appliedBed(t *testing.T) (c *clusterReconciler, step clusterStep) {
 	t.Helper()
 	c, show := runningBed(t)
-	step = func(seen observation, want, message string) {
+	step = func(seen observe.Observation, want, message string) {
 		t.Helper()
 		show(seen)
 		expectTools(t, c, theCluster(t, c), want, message)
 	}
 	editSpec(t, c, func(*v1alpha1.CephClusterSpec) {})
 	expectTools(t, c, theCluster(t, c), toolsWait, "")
-	step(observation{}, toolsWait, "the monitors are starting")
+	step(observe.Observation{}, toolsWait, "the monitors are starting")
 	step(working(), toolsWait, "options")
 	finishWork(t, c, working())
 	finishAgents(t, c)
@@ -82,7 +94,7 @@ func finishAgents(t *testing.T, c *clusterReconciler) {
 }
 
 // clusterStep reconciles after an observation, and checks what the deployment tools report.
-type clusterStep func(seen observation, want, message string)
+type clusterStep func(seen observe.Observation, want, message string)
 
 // The parts share a cluster, and each leaves it applied.
 func TestDeploymentToolsUnderstandACluster(t *testing.T) {
@@ -99,11 +111,11 @@ func testDegradedCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
 	if theCluster(t, c).ResourceVersion != version {
 		t.Error("the status of an idle cluster was written")
 	}
-	step(working().withCheck("MON_CLOCK_SKEW", health.Warn, "skew"), toolsDone, "")
-	step(working().withDown(1).withPGs("active+undersized"), toolsOutage, "2 of 3 OSDs are up")
-	step(working().withDown(1).withPGs("undersized+peered"), toolsOutage, "2 of 3 OSDs are up")
-	step(observation{Err: errors.New("timeout")}, toolsOutage, "timeout")
-	nodeDown := observed("a", "b").withOSDs("n1", "n2", "n3").withDown(2).withPGs("active+undersized")
+	step(withCheck(working(), "MON_CLOCK_SKEW", health.Warn, "skew"), toolsDone, "")
+	step(withPGs(withDown(working(), 1), "active+undersized"), toolsOutage, "2 of 3 OSDs are up")
+	step(withPGs(withDown(working(), 1), "undersized+peered"), toolsOutage, "2 of 3 OSDs are up")
+	step(observe.Observation{Err: errors.New("timeout")}, toolsOutage, "timeout")
+	nodeDown := withPGs(withDown(withOSDs(observed("a", "b"), "n1", "n2", "n3"), 2), "active+undersized")
 	step(nodeDown, toolsOutage, "2 of 3 monitors")
 
 	c.pullSecrets = []corev1.LocalObjectReference{{Name: "new"}} // a new operator wants to restart the daemons, and must wait
@@ -128,7 +140,7 @@ func testChangedCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
 	before := theCluster(t, c).Generation
 	editSpec(t, c, func(s *v1alpha1.CephClusterSpec) { s.PriorityClassNames = map[string]string{"mon": "storage"} })
 	expectTools(t, c, theCluster(t, c), toolsWait, "")
-	step(observation{}, toolsWait, "") // a restarted operator
+	step(observe.Observation{}, toolsWait, "") // a restarted operator
 	if got := theCluster(t, c).Status.ObservedGeneration; got != before {
 		t.Errorf("generation %d is reported before the monitors were queried", got)
 	}
@@ -143,8 +155,7 @@ func testChangedCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
 	step(working(), toolsDone, "")
 
 	editSpec(t, c, func(s *v1alpha1.CephClusterSpec) { s.Mgr.Count = 2 })
-	key, version := optionsJob(theCluster(t, c), working())
-	c.jobs.all[key].finished = version
+	finishOptions(t, c, working(), nil)
 	step(working(), toolsWait, "ceph-mgr-b is starting")
 	finishWork(t, c, working())
 	step(working(), toolsDone, "")
@@ -159,8 +170,7 @@ func testChangedCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
 func testWrongCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
 	editSpec(t, c, func(s *v1alpha1.CephClusterSpec) { s.CephConfig = options{"osd": {"nonsense": "1"}} })
 	finishWork(t, c, working())
-	key, _ := optionsJob(theCluster(t, c), working())
-	c.jobs.all[key].err = fault.New(fault.Invalid, "unrecognized option")
+	finishOptions(t, c, working(), fault.New(fault.Invalid, "unrecognized option"))
 	step(working(), toolsFail, "unrecognized option")
 	editSpec(t, c, func(s *v1alpha1.CephClusterSpec) { s.CephConfig = nil })
 	step(working(), toolsWait, "options") // the refusal belongs to the earlier generation
@@ -170,7 +180,7 @@ func testWrongCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
 
 func TestAnObjectOfAnEarlierOperatorIsCurrentAtOnce(t *testing.T) {
 	var stored []metav1.Condition
-	setReady(&stored, 4, readiness{})
+	progress.SetReady(&stored, 4, progress.Readiness{})
 	conditions := append([]metav1.Condition{}, stored...)
 	got := progress.Set(&conditions, stored, func() string { return "a restart" })
 	if got != 4 || !meta.IsStatusConditionFalse(conditions, v1alpha1.Reconciling) {
@@ -283,6 +293,5 @@ func startMonitors(t *testing.T, c *clusterReconciler) {
 	})
 	noError(t, err)
 	noError(t, c.Create(t.Context(), where))
-	c.Dialer = c.observer.dialer
-	c.observer.clusters[name] = &watchedCluster{last: working(), stop: func() {}}
+	c.observer.Assume(name, working())
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/crushlabels"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 )
 
 // losesDataWithReadAffinity matches the Ceph version in which reads from replicas can lose data (https://tracker.ceph.com/issues/73997).
@@ -19,7 +20,7 @@ func wantsReadAffinity(spec v1alpha1.CephClusterSpec) bool {
 }
 
 // readAffinityWarnings returns a warning if read affinity was requested but had to be turned off.
-func readAffinityWarnings(spec v1alpha1.CephClusterSpec, seen observation) []string {
+func readAffinityWarnings(spec v1alpha1.CephClusterSpec, seen observe.Observation) []string {
 	if !wantsReadAffinity(spec) || !losesDataWithReadAffinity.MatchString(seen.Versions) {
 		return nil
 	}
@@ -29,7 +30,7 @@ func readAffinityWarnings(spec v1alpha1.CephClusterSpec, seen observation) []str
 
 // readLocations returns the CRUSH locations of the nodes that should read from the nearest copy. They go into the CSI cluster map, so the
 // node services need no permission to read their Node. The result is nil while Ceph's version is unknown, which leaves the map unchanged.
-func (c *clusterReconciler) readLocations(ctx context.Context, spec v1alpha1.CephClusterSpec, seen observation) (map[string]string, error) {
+func (c *clusterReconciler) readLocations(ctx context.Context, spec v1alpha1.CephClusterSpec, seen observe.Observation) (map[string]string, error) {
 	var locations map[string]string
 	switch {
 	case !wantsReadAffinity(spec) || readAffinityWarnings(spec, seen) != nil:

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -44,7 +45,7 @@ func TestWhatObjectsDescribeIsMadeInRealCeph(t *testing.T) {
 	var commands transcript.Recorder
 	s := &cephConnection{
 		Cluster: commands.Cluster(admin.Of(t, ceph).Cluster), objects: pods.Cluster{Namespace: name.Namespace, Name: name.Name},
-		observed: observed("a").withOSDs("", "", ""), id: id, monitors: ceph.Entry.Monitors,
+		observed: withOSDs(observed("a"), "", "", ""), id: id, monitors: ceph.Entry.Monitors,
 		placementStatus: func(context.Context) (string, error) { return "", nil },
 	}
 	cluster := &v1alpha1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name}}
@@ -239,7 +240,7 @@ func (b *realBed) testSafeguards(t *testing.T) {
 	if got != "replicated 3/2 over osd" || !errors.As(err, &waits) || !strings.Contains(err.Error(), "one host can contain several copies") {
 		t.Errorf("a pool over OSDs that should be over hosts: %q, %v", got, err)
 	}
-	seen, err := observe(t.Context(), b.site, &cephcluster.Observer{})
+	seen, err := observe.Take(t.Context(), b.site, &cephcluster.Observer{})
 	if err != nil || seen.Usable < 5*storage.GiB || seen.Usable > 6*storage.GiB {
 		t.Errorf("three copies on three OSDs of 6 GiB hold %q: %v", seen.Usable, err)
 	}

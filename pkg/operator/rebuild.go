@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
@@ -30,7 +31,7 @@ func (r *rescuer) rebuild(ctx context.Context, found foundStores) error {
 		return fault.New(fault.Precondition, "no node has a monitor store or a readable OSD of the cluster %s%s",
 			r.objects.FSID, reasons(append(found.storeProblems(), found.lockedDisks...), found.unresponsive))
 	}
-	nodes, err := r.nodes(ctx)
+	nodes, err := observe.Nodes(ctx, r.Client)
 	if err != nil {
 		return err
 	}
@@ -39,7 +40,7 @@ func (r *rescuer) rebuild(ctx context.Context, found foundStores) error {
 		return fault.New(fault.Precondition, "no node and no monitor's claim responds, so the new store has no place")
 	}
 	sites := slices.Concat(claims, order)
-	known, err := r.readMonitorList(ctx, client.ObjectKeyFromObject(r.cluster))
+	known, err := observe.MonitorList(ctx, r.Client, client.ObjectKeyFromObject(r.cluster))
 	if err != nil {
 		return err
 	}
@@ -153,7 +154,7 @@ func (r *rescuer) users(ctx context.Context) ([]byte, error) {
 
 // nextMonitor returns an ID that no monitor has had.
 func (r *rescuer) nextMonitor(ctx context.Context, found foundStores) (string, error) {
-	known, err := r.readMonitorList(ctx, client.ObjectKeyFromObject(r.cluster))
+	known, err := observe.MonitorList(ctx, r.Client, client.ObjectKeyFromObject(r.cluster))
 	last := known.Last
 	for _, m := range known.Monitors {
 		last = fleet.NewestID(last, m.ID)

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 )
 
 const invalidLabel = "not a label"
@@ -39,7 +40,7 @@ func TestTheStatusNamesARejectedPodSettingBetweenAttempts(t *testing.T) {
 	if _, err := c.Reconcile(t.Context(), ctrl.Request{NamespacedName: name}); !apierrors.IsInvalid(err) {
 		t.Fatalf("the first attempt returned %v", err)
 	}
-	c.applied.restartedAt = c.applied.restartedAt.Add(resyncInterval) // a slow machine must not reach the next attempt
+	c.applied.restartedAt = c.applied.restartedAt.Add(observe.ResyncInterval) // a slow machine must not reach the next attempt
 	step(working(), toolsWait, invalidLabel)
 	if task := theCluster(t, c).Status.Task; !strings.Contains(task, invalidLabel) {
 		t.Errorf("the task is %q", task)

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
 )
@@ -223,7 +224,7 @@ func (r *rescuer) publishMonitor(ctx context.Context, from fleet.Store, found fo
 		now.Annotations[v1alpha1.Restore] != r.cluster.Annotations[v1alpha1.Restore] {
 		return fault.New(fault.Precondition, "the request was withdrawn")
 	}
-	nodes, err := r.nodesFor(ctx, r.cluster.Spec, daemon.Mon)
+	nodes, err := observe.NodesFor(ctx, r.Client, r.cluster.Spec, daemon.Mon)
 	if err != nil {
 		return err
 	}

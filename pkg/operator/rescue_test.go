@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -177,7 +178,7 @@ func TestMonitorsAreRestoredWhereverTheOperatorEnds(t *testing.T) {
 			}
 			r.approve(t, err, "mon.b on n2 continues as the only monitor", "the store of mon.a on n1: it is damaged", "mon.c was not found")
 		}
-		now, err := r.readMonitorList(t.Context(), name)
+		now, err := observe.MonitorList(t.Context(), r.Client, name)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -260,7 +261,7 @@ func TestAClusterThatKubernetesHasLostIsAdopted(t *testing.T) {
 	if string(secret.Data["ca.key"]) != "s" || len(secret.Data[kms.Passphrase]) == 0 {
 		t.Error("the Secret lacks the keys")
 	}
-	described, err := r.readMonitorList(t.Context(), name)
+	described, err := observe.MonitorList(t.Context(), r.Client, name)
 	if err != nil || len(described.Monitors) != 1 || described.Monitors[0].ID != "b" || described.Monitors[0].Node != "n2" ||
 		described.Monitors[0].Address != "127.79.0.9" || described.FSID != adopted {
 		t.Errorf("%+v, %v", described, err)
@@ -297,7 +298,7 @@ func TestAClusterWhoseKeysAreLostGetsNewOnes(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		described, err := r.readMonitorList(t.Context(), name)
+		described, err := observe.MonitorList(t.Context(), r.Client, name)
 		if err != nil || len(described.Monitors) != 1 || described.Monitors[0].ID != created[0].ID || described.Monitors[0].ID == "a" {
 			t.Errorf("cut off before write %d: %+v, %v; %q", cut, described, err, calls)
 		}
@@ -353,7 +354,7 @@ func TestMonitorsAreMadeOfWhatOSDsKnow(t *testing.T) {
 	if !slices.Equal(calls, want) {
 		t.Errorf("%q, want %q", calls, want)
 	}
-	described, err := r.readMonitorList(t.Context(), name)
+	described, err := observe.MonitorList(t.Context(), r.Client, name)
 	if err != nil || len(described.Monitors) != 1 || described.Monitors[0].ID != "a" || described.Monitors[0].Node != "n2" ||
 		described.Monitors[0].Restored != created[0].Rebuilt {
 		t.Errorf("%+v, %v", described, err)
@@ -371,7 +372,7 @@ func TestMonitorsThatWereDownForAMomentStartAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	desired := theCluster(t, r.clusterReconciler).Annotations[v1alpha1.Restore]
-	if described, err := r.readMonitorList(t.Context(), name); err != nil || len(described.Monitors) != 0 ||
+	if described, err := observe.MonitorList(t.Context(), r.Client, name); err != nil || len(described.Monitors) != 0 ||
 		!strings.HasPrefix(desired, refusedPrefix) {
 		t.Errorf("the wish is %q, and the monitors are %+v, %v", desired, described, err)
 	}
@@ -381,19 +382,19 @@ func TestMonitorsThatWereDownForAMomentStartAgain(t *testing.T) {
 func TestMonitorsAreNotRestoredWhileThereIsAQuorum(t *testing.T) {
 	r := rescueBed(t, nil)
 	known := cephd.Cluster{FSID: adopted, Monitors: []cephd.Monitor{{ID: "a", Address: "127.79.0.1", Node: "n1"}}}
-	wants := func(seen observation, want bool, message string) {
+	wants := func(seen observe.Observation, want bool, message string) {
 		t.Helper()
 		got, reported, err := r.wantsRestore(t.Context(), r.cluster, known, seen)
 		if err != nil || got != want || !strings.Contains(reported, message) {
 			t.Errorf("%v %q, %v; want %v %q", got, reported, err, want, message)
 		}
 	}
-	wants(observation{}, false, "")
+	wants(observe.Observation{}, false, "")
 	metav1.SetMetaDataAnnotation(&r.cluster.ObjectMeta, v1alpha1.Restore, v1alpha1.RestoreMonitors)
-	wants(observation{}, false, "is checking whether")
-	wants(observation{Err: errors.New("nobody answers")}, true, "")
+	wants(observe.Observation{}, false, "is checking whether")
+	wants(observe.Observation{Err: errors.New("nobody answers")}, true, "")
 	wants(observed("a", "b"), false, "there is a quorum (a, b)")
-	wants(observation{Err: errors.New("nobody answers")}, false, "there is a quorum (a, b)") // a refused request stays refused
+	wants(observe.Observation{Err: errors.New("nobody answers")}, false, "there is a quorum (a, b)") // a refused request stays refused
 	r.cluster.Annotations[v1alpha1.Restore] = v1alpha1.RestoreMonitors
 	d := r.objects.Monitor(known.Monitors[0])
 	if err := r.apply(t.Context(), d); err != nil {
@@ -407,12 +408,12 @@ func TestMonitorsAreNotRestoredWhileThereIsAQuorum(t *testing.T) {
 	if err := r.Status().Update(t.Context(), &now); err != nil {
 		t.Fatal(err)
 	}
-	wants(observation{Err: errors.New("nobody answers")}, false, "there is a quorum (a)")
+	wants(observe.Observation{Err: errors.New("nobody answers")}, false, "there is a quorum (a)")
 
 	known.Monitors[0].Restored = "token"
 	r.cluster.Annotations[v1alpha1.Restore] = v1alpha1.RestoreMonitors
 	r.cluster.Annotations[v1alpha1.Approve] = "other,token"
-	wants(observation{}, false, "")
+	wants(observe.Observation{}, false, "")
 	var cluster v1alpha1.CephCluster
 	if err := r.Get(t.Context(), name, &cluster); err != nil {
 		t.Fatal(err)

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -222,7 +223,7 @@ func (r foundStores) storeProblems() (list []string) {
 // queryNodes collects the reports of all nodes. A node that does not respond in time is skipped.
 func (r *rescuer) queryNodes(ctx context.Context, nodes []string, as *certs.Store) (found foundStores, err error) {
 	found.nodes, found.at = map[string]rescueClient{}, map[string]string{}
-	known, err := r.readMonitorList(ctx, client.ObjectKeyFromObject(r.cluster))
+	known, err := observe.MonitorList(ctx, r.Client, client.ObjectKeyFromObject(r.cluster))
 	if err != nil {
 		return found, err
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -68,7 +69,7 @@ type cephConnection struct {
 	ceph.Cluster
 
 	objects       pods.Cluster
-	observed      observation
+	observed      observe.Observation
 	pending       pendingOSDs
 	zones         int                  // the number of zones with OSDs
 	clusterPolicy *v1alpha1.PolicySpec // the CephCluster's default for pools
@@ -110,30 +111,30 @@ func (i *resourceReconciler[T]) Reconcile(ctx context.Context, request ctrl.Requ
 	err := i.Get(ctx, request.NamespacedName, object)
 	ends := err == nil && !object.GetDeletionTimestamp().IsZero()
 	if err != nil || ends && !controllerutil.ContainsFinalizer(object, cleanupFinalizer) {
-		i.jobs.forget(key)
+		i.jobs.Forget(key)
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	if ends {
-		_ = i.jobs.do(i.lifetime, key, "ends", func(ctx context.Context) error { return i.finalize(ctx, object) }, func() {})
-		return ctrl.Result{RequeueAfter: i.jobs.nextCheck(key)}, nil
+		_ = i.jobs.Do(key, "ends", func(ctx context.Context) error { return i.finalize(ctx, object) }, func() {})
+		return ctrl.Result{RequeueAfter: i.jobs.NextCheck(key)}, nil
 	}
 	if i.isOurs != nil {
 		ours, err := i.isOurs(ctx, object)
 		if errors.Is(err, fault.NotFound) {
-			return ctrl.Result{RequeueAfter: resyncInterval}, nil
+			return ctrl.Result{RequeueAfter: observe.ResyncInterval}, nil
 		}
 		if err != nil || !ours {
 			return ctrl.Result{}, err
 		}
 	}
 	version := fmt.Sprint(object.GetUID(), object.GetGeneration(), object.GetAnnotations()[v1alpha1.Approve])
-	longestWait := retryInterval
+	longestWait := observe.RetryInterval
 	if i.quickStart && time.Since(object.GetCreationTimestamp().Time).Abs() < startPeriod { // the API server's clock may be ahead
-		i.jobs.retryNow(key)
+		i.jobs.RetryNow(key)
 		longestWait = startRetryInterval
 	}
-	_ = i.jobs.do(i.lifetime, key, version, func(ctx context.Context) error { return i.ensureAndReport(ctx, object) }, func() {})
-	return ctrl.Result{RequeueAfter: min(longestWait, i.jobs.nextCheck(key))}, nil
+	_ = i.jobs.Do(key, version, func(ctx context.Context) error { return i.ensureAndReport(ctx, object) }, func() {})
+	return ctrl.Result{RequeueAfter: min(longestWait, i.jobs.NextCheck(key))}, nil
 }
 
 // ensureAndReport applies a resource, and writes the result to its status.
@@ -147,29 +148,29 @@ func (i *resourceReconciler[T]) ensureAndReport(ctx context.Context, object T) e
 	}
 	before, _ := object.DeepCopyObject().(client.Object)
 	s, err := i.connect(ctx, i.Namespace)
-	if err = withReason(v1alpha1.ReasonClusterNotReady, err); err == nil {
+	if err = progress.WithReason(v1alpha1.ReasonClusterNotReady, err); err == nil {
 		err = i.ensure(ctx, s, object)
 	}
-	if errors.Is(err, errNotObserved) && progress.IsCurrent(*object.Conditions(), object.GetGeneration()) {
+	if errors.Is(err, observe.ErrNotObserved) && progress.IsCurrent(*object.Conditions(), object.GetGeneration()) {
 		return err // the operator has restarted, which does not affect the resource
 	}
-	ready, conditions := readinessOf(err), slices.Clone(*object.Conditions())
+	ready, conditions := progress.ReadinessOf(err), slices.Clone(*object.Conditions())
 	var plan *pendingChange
 	if errors.As(err, &plan) {
-		ready, err = readiness{v1alpha1.ReasonChangePending, plan.Error()}, nil
+		ready, err = progress.Readiness{Reason: v1alpha1.ReasonChangePending, Message: plan.Error()}, nil
 	}
 	if err != nil {
 		i.Log.Info("waits", "kind", i.kind, "name", object.GetName(), "for", err.Error())
 	}
-	setReady(object.Conditions(), object.GetGeneration(), ready)
+	progress.SetReady(object.Conditions(), object.GetGeneration(), ready)
 	object.SetObservedGeneration(progress.Set(object.Conditions(), conditions, func() string {
 		if !i.hasDaemons {
 			return ""
 		}
 		return i.unappliedDaemons(ctx, object)
 	}))
-	if err == nil && isApplying(*object.Conditions()) {
-		err = busyError("the daemons are being updated") // returning an error causes an early retry
+	if err == nil && progress.IsApplying(*object.Conditions()) {
+		err = progress.Busy("the daemons are being updated") // returning an error causes an early retry
 	}
 	if equality.Semantic.DeepEqual(before, object) {
 		return err
@@ -207,7 +208,7 @@ func (i *resourceReconciler[T]) addFinalizer(ctx context.Context, object T) erro
 func (i *resourceReconciler[T]) finalize(ctx context.Context, object T) error {
 	ctx, cancel := context.WithTimeout(ctx, ensureTimeout)
 	defer cancel()
-	_, without := i.clusterOf(ctx, i.Namespace)
+	_, without := observe.ClusterOf(ctx, i.Client, i.Namespace)
 	s, err := i.connect(ctx, i.Namespace)
 	if err == nil {
 		err = i.cleanUp(ctx, s, object)
@@ -218,9 +219,7 @@ func (i *resourceReconciler[T]) finalize(ctx context.Context, object T) error {
 		since, _ := i.cleanupStarted.LoadOrStore(object.GetUID(), time.Now())
 		if start, ok := since.(time.Time); ok && time.Since(start) < finalizeTimeout {
 			before, _ := object.DeepCopyObject().(client.Object)
-			setReady(object.Conditions(), object.GetGeneration(), readiness{
-				v1alpha1.ReasonDeleting, "the resource will be deleted when its cleanup is finished: " + err.Error(),
-			})
+			progress.SetReady(object.Conditions(), object.GetGeneration(), progress.Readiness{Reason: v1alpha1.ReasonDeleting, Message: "the resource will be deleted when its cleanup is finished: " + err.Error()})
 			return errors.Join(err, client.IgnoreNotFound(i.Status().Patch(ctx, object, client.MergeFrom(before), fieldOwner)))
 		}
 	}
@@ -228,17 +227,14 @@ func (i *resourceReconciler[T]) finalize(ctx context.Context, object T) error {
 	return i.removeFinalizer(ctx, object, cleanupFinalizer)
 }
 
-// errNotObserved is returned for every cluster briefly after the operator starts, until the first observation has finished.
-var errNotObserved = errors.New("the operator has not queried the monitors yet")
-
 // connect connects to the Ceph cluster of a namespace, once it is ready for pools.
 func (c *clusterReconciler) connect(ctx context.Context, namespace string) (*cephConnection, error) {
-	cluster, err := c.clusterOf(ctx, namespace)
+	cluster, err := observe.ClusterOf(ctx, c.Client, namespace)
 	if err != nil {
 		return nil, err
 	}
 	name := client.ObjectKeyFromObject(cluster)
-	known, err := c.readMonitorList(ctx, name)
+	known, err := observe.MonitorList(ctx, c.Client, name)
 	if err != nil {
 		return nil, err
 	}
@@ -246,20 +242,20 @@ func (c *clusterReconciler) connect(ctx context.Context, namespace string) (*cep
 	if err != nil {
 		return nil, err
 	}
-	seen, steady := c.observer.last(name)
+	seen, steady := c.observer.Last(name)
 	switch {
 	case known.FSID == "":
 		return nil, fault.New(fault.Precondition, "the monitors of CephCluster %s are starting", name.Name)
-	case !seen.attempted():
-		return nil, fault.New(fault.Precondition, "check the monitors of CephCluster %s: %w", name.Name, errNotObserved)
+	case !seen.Attempted():
+		return nil, fault.New(fault.Precondition, "check the monitors of CephCluster %s: %w", name.Name, observe.ErrNotObserved)
 	case seen.Err != nil:
 		return nil, fault.New(fault.Precondition, "CephCluster %s: %v", name.Name, seen.Err)
 	case seen.UpOSDs() == 0:
 		return nil, fault.New(fault.Precondition, "no OSD of CephCluster %s is up", name.Name)
 	case steady < osdStartTimeout && seen.State().Down > 0:
-		return nil, fault.New(fault.Precondition, "%d of %d OSDs of CephCluster %s are up", seen.UpOSDs(), seen.totalOSDs(), name.Name)
+		return nil, fault.New(fault.Precondition, "%d of %d OSDs of CephCluster %s are up", seen.UpOSDs(), seen.TotalOSDs(), name.Name)
 	}
-	nodes, err := c.nodes(ctx)
+	nodes, err := observe.Nodes(ctx, c.Client)
 	pending := findPendingOSDs(cluster.Spec.Storage.DeviceSets, seen, steady, len(nodes), agents)
 	if err := cmp.Or(err, pending.awaitFirst(name.Name)); err != nil {
 		return nil, err
@@ -299,3 +295,9 @@ func requestsFor(list client.ObjectList) (requests []ctrl.Request) {
 	})
 	return requests
 }
+
+// A new resource may be retried every startRetryInterval until it is startPeriod old.
+const (
+	startRetryInterval = time.Second
+	startPeriod        = 2 * time.Minute
+)

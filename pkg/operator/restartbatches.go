@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 )
 
 // restartBatch is the set of OSDs whose turn it is to restart for a change to their pods. They are all in one failure domain. The zero
@@ -50,7 +51,7 @@ func (a *applyCache) whyNotInBatch(name string) (reason string, decided bool) {
 
 // chooseRestartBatch decides once for all OSDs with changed pods, because the restart of the first would block the rest of its batch.
 func (c *clusterReconciler) chooseRestartBatch(
-	ctx context.Context, cluster types.NamespacedName, seen observation, wanted []*appsv1.Deployment,
+	ctx context.Context, cluster types.NamespacedName, seen observe.Observation, wanted []*appsv1.Deployment,
 ) error {
 	var pending []fleet.Daemon
 	image := ""
@@ -110,16 +111,16 @@ func (c *clusterReconciler) nextRestart(cluster types.NamespacedName, r reconcil
 	last := c.applied.decisions[first]
 	c.applied.mu.Unlock()
 	age := time.Since(last.at)
-	if last.question == question && (age < retryInterval || age < decisionTTL && last.step.Kind == reconcile.Restart) {
+	if last.question == question && (age < observe.RetryInterval || age < decisionTTL && last.step.Kind == reconcile.Restart) {
 		return last.step
 	}
-	_ = c.jobs.do(c.lifetime, "restart of "+first, fmt.Sprint(question, last.at), func(ctx context.Context) error {
+	_ = c.jobs.Do("restart of "+first, fmt.Sprint(question, last.at), func(ctx context.Context) error {
 		now := decision{question: question, step: c.decide(ctx, cluster, r), at: time.Now()}
 		c.applied.mu.Lock()
 		defer c.applied.mu.Unlock()
 		c.applied.decisions = withEntry(c.applied.decisions, first, now)
 		return nil // a failure is the reason of a Wait
-	}, func() { c.observer.notify(c.lifetime, cluster) })
+	}, func() { c.observer.Notify(c.jobs.Lifetime, cluster) })
 	if last.step.Kind == reconcile.Wait && age < decisionTTL {
 		return last.step
 	}
@@ -127,10 +128,10 @@ func (c *clusterReconciler) nextRestart(cluster types.NamespacedName, r reconcil
 }
 
 func (c *clusterReconciler) decide(ctx context.Context, cluster types.NamespacedName, r reconcile.Rollout) (step reconcile.Step) {
-	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+	ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)
 	defer cancel()
 	var err error
-	if r.Ceph, err = c.observer.dial(ctx, cluster); err == nil {
+	if r.Ceph, err = c.observer.Dial(ctx, cluster); err == nil {
 		step, err = r.Next(ctx)
 	}
 	if err != nil {

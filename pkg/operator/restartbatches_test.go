@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -55,16 +56,16 @@ func (*stoppable) Pools(context.Context) ([]ceph.PoolInfo, error) { return nil, 
 // consult reconciles twice with a cluster that responds: the first call queries Ceph, and the second uses the response.
 func consult(t *testing.T, c *clusterReconciler, cluster ceph.Dialer, reconcile func()) {
 	t.Helper()
-	lifetime, dialer := c.lifetime, c.observer.dialer
-	c.lifetime, c.observer.dialer, c.observer.changes = t.Context(), cluster, make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 100)
+	lifetime, dialer := c.jobs.Lifetime, c.observer.Dialer
+	c.jobs.Lifetime, c.observer.Dialer, c.observer.Changes = t.Context(), cluster, make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 100)
 	reconcile()
-	c.jobs.running.Wait()
-	c.lifetime, c.observer.dialer = lifetime, dialer
+	c.jobs.Wait()
+	c.jobs.Lifetime, c.observer.Dialer = lifetime, dialer
 	reconcile()
 }
 
 // allowMonitorRestarts gives the reconciler Ceph's consent for each monitor.
-func allowMonitorRestarts(t *testing.T, c *clusterReconciler, seen observation, image string) {
+func allowMonitorRestarts(t *testing.T, c *clusterReconciler, seen observe.Observation, image string) {
 	t.Helper()
 	c.applied.restartedAt = time.Time{}
 	r, err := c.rolloutOf(t.Context(), name, seen, image)
@@ -108,7 +109,7 @@ func TestTheOSDsOfAHostBeginAnewTogetherWhereCephLetsThem(t *testing.T) {
 				r.clusterReconciler.applied.restartedAt = time.Time{}
 				for range 2 { // the first call queries Ceph, the second uses the response
 					r.look(t, "two")
-					r.clusterReconciler.jobs.running.Wait()
+					r.clusterReconciler.jobs.Wait()
 				}
 				if got := r.have(t, "two"); got != want {
 					t.Fatalf("after look %d these have the new image: %q, want %q; %s", i+1, got, want, r.says(t))
@@ -130,7 +131,7 @@ func TestAManagerThatDoesNotRespondIsAskedAgainBeforeOSDsRestart(t *testing.T) {
 	reconcileTwice := func() {
 		for range 2 { // the first call queries Ceph, the second uses the response
 			r.look(t, "two")
-			r.jobs.running.Wait()
+			r.jobs.Wait()
 		}
 	}
 	reconcileTwice()
@@ -139,7 +140,7 @@ func TestAManagerThatDoesNotRespondIsAskedAgainBeforeOSDsRestart(t *testing.T) {
 	}
 	s.err = nil
 	for first, last := range r.applied.decisions {
-		last.at = last.at.Add(-retryInterval)
+		last.at = last.at.Add(-observe.RetryInterval)
 		r.applied.decisions[first] = last
 	}
 	reconcileTwice()
@@ -159,12 +160,12 @@ func TestAnOSDThatCephNeedsWaitsForMovingDataAndThenReportsThePause(t *testing.T
 		{"active+remapped+backfilling", "", "data is moving, and stopping osd.0 would make data unavailable"},
 		{"active+clean", "0", "volumes pause while ceph-osd-0 restarts"},
 	} {
-		r.seen = r.seen.withPGs(step.pgs)
+		r.seen = withPGs(r.seen, step.pgs)
 		s.status, r.applied.decisions = r.seen.Status, nil
-		clear(r.jobs.all)
+		r.jobs.Forget("restart of ceph-osd-0")
 		for range 2 { // the first call queries Ceph, the second uses the response
 			r.look(t, "two")
-			r.jobs.running.Wait()
+			r.jobs.Wait()
 		}
 		if got, message := r.have(t, "two"), r.says(t); got != step.have || !strings.Contains(message, step.says) {
 			t.Errorf("with PGs that are %s, %q have the new image: %s", step.pgs, got, message)
@@ -175,7 +176,7 @@ func TestAnOSDThatCephNeedsWaitsForMovingDataAndThenReportsThePause(t *testing.T
 func TestAnOSDWithABrokenImageDoesNotWaitForTheTurnOfItsHost(t *testing.T) {
 	r := newRoll(t, &stoppable{})
 	r.look(t, "one")
-	r.seen = r.seen.withDown(3).withPGs("active+undersized")
+	r.seen = withPGs(withDown(r.seen, 3), "active+undersized")
 	r.look(t, "two")
 	if got := r.have(t, "two"); got != "3" {
 		t.Errorf("these have the new image: %q", got)
@@ -190,18 +191,18 @@ func TestAnOSDWithABrokenImageDoesNotWaitForTheTurnOfItsHost(t *testing.T) {
 type roll struct {
 	*clusterReconciler
 
-	seen    observation
+	seen    observe.Observation
 	objects pods.Cluster
 }
 
 func newRoll(t *testing.T, s *stoppable) *roll {
 	t.Helper()
-	r := &roll{clusterReconciler: bed(t), seen: observed("a").withOSDs("n1", "n2", "n1", "n2")}
-	r.observer.dialer = s
+	r := &roll{clusterReconciler: bed(t), seen: withOSDs(observed("a"), "n1", "n2", "n1", "n2")}
+	r.observer.Dialer = s
 	go func() { // drains the change notifications
 		for {
 			select {
-			case <-r.observer.changes:
+			case <-r.observer.Changes:
 			case <-t.Context().Done():
 				return
 			}
@@ -214,7 +215,7 @@ func newRoll(t *testing.T, s *stoppable) *roll {
 // look applies all OSDs as a reconcile does.
 func (r *roll) look(t *testing.T, image string) {
 	t.Helper()
-	r.observer.clusters[name] = &watchedCluster{last: r.seen}
+	r.observer.Assume(name, r.seen)
 	r.objects.Image = image
 	nodes := r.seen.Nodes
 	var osds []*appsv1.Deployment

@@ -14,6 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
@@ -42,7 +44,7 @@ const refusedPrefix = "refused: "
 // wantsRestore reports whether a cluster's monitors must be restored. If a restore was requested but is not carried out, it also returns
 // the reason.
 func (c *clusterReconciler) wantsRestore(
-	ctx context.Context, cluster *v1alpha1.CephCluster, known cephd.Cluster, seen observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, known cephd.Cluster, seen observe.Observation,
 ) (wanted bool, reported string, err error) {
 	desired, wished := cluster.Annotations[v1alpha1.Restore]
 	switch {
@@ -56,12 +58,12 @@ func (c *clusterReconciler) wantsRestore(
 		return false, fmt.Sprintf("the annotation %s is %q, but must be %s", v1alpha1.Restore, desired, v1alpha1.RestoreMonitors), nil
 	case isRestored(cluster, known):
 		return false, "", c.clearRestoreRequest(ctx, cluster, known)
-	case !seen.attempted():
+	case !seen.Attempted():
 		return false, "the operator is checking whether the monitors have a quorum", nil
 	}
 	quorum := seen.Status.Quorum
 	// The operator itself may be disconnected, so also check the monitors' pods, which are ready while they are in the quorum.
-	if !seen.hasQuorum() {
+	if !seen.HasQuorum() {
 		if quorum, err = c.readyMonitors(ctx, cluster); err != nil {
 			return false, "", err
 		}
@@ -134,18 +136,18 @@ func (c *clusterReconciler) reconcileRescue(cluster *v1alpha1.CephCluster, objec
 			return node
 		},
 	}
-	err := c.jobs.do(c.lifetime, "rescue of "+name.Name, fmt.Sprint(cluster.UID, cluster.Generation, cluster.Annotations),
+	err := c.jobs.Do("rescue of "+name.Name, fmt.Sprint(cluster.UID, cluster.Generation, cluster.Annotations),
 		func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, rescueTimeout)
 			defer cancel()
 			return r.run(ctx)
-		}, func() { c.observer.notify(c.lifetime, name) })
+		}, func() { c.observer.Notify(c.jobs.Lifetime, name) })
 	status.Task, status.Mons, status.OSDs = "the monitors are being restored", "", withUnknownUp(status.OSDs)
 	waits := status.Task
 	if err != nil {
 		waits = err.Error()
 	}
-	setReady(&status.Conditions, cluster.Generation, readiness{v1alpha1.ReasonMonitorsRestoring, waits})
+	progress.SetReady(&status.Conditions, cluster.Generation, progress.Readiness{Reason: v1alpha1.ReasonMonitorsRestoring, Message: waits})
 }
 
 // removeRescuePods deletes the pods of a finished rescue, which also deletes their Secret.

@@ -22,6 +22,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -37,7 +39,7 @@ const restartGap = 15 * time.Second
 // the cluster was recreated or its monitors were rebuilt.
 func (c *clusterReconciler) mustPostpone(ctx context.Context, d *appsv1.Deployment) (bool, error) {
 	cluster := types.NamespacedName{Namespace: d.Namespace, Name: d.Labels[pods.LabelCluster]}
-	seen, _ := c.observer.last(cluster)
+	seen, _ := c.observer.Last(cluster)
 	now, err := c.restartedBy(ctx, seen, d)
 	if err != nil {
 		return false, err
@@ -106,7 +108,7 @@ func (a *applyCache) whyWaiting(name string) string {
 
 // restartedBy returns the existing Deployment if applying d would restart a working daemon, and otherwise nil. It adds the key generation
 // and the template hash to d.
-func (c *clusterReconciler) restartedBy(ctx context.Context, seen observation, d *appsv1.Deployment) (*appsv1.Deployment, error) {
+func (c *clusterReconciler) restartedBy(ctx context.Context, seen observe.Observation, d *appsv1.Deployment) (*appsv1.Deployment, error) {
 	var now appsv1.Deployment
 	if err := c.Get(ctx, client.ObjectKeyFromObject(d), &now); client.IgnoreNotFound(err) != nil {
 		return nil, fmt.Errorf("read %s: %w", d.Name, err)
@@ -137,11 +139,11 @@ func templateHash(pod *corev1.PodTemplateSpec) (string, error) {
 }
 
 // isDown reports whether Ceph already considers a daemon down.
-func isDown(s observation, d *appsv1.Deployment) bool {
+func isDown(s observe.Observation, d *appsv1.Deployment) bool {
 	switch r := refOf(d); {
-	case !s.attempted():
+	case !s.Attempted():
 		return false
-	case r.Kind == daemon.Mon && s.hasQuorum():
+	case r.Kind == daemon.Mon && s.HasQuorum():
 		return !slices.Contains(s.Status.Quorum, r.ID)
 	case r.Kind == daemon.OSD:
 		return slices.ContainsFunc(s.DownOSDs(), func(down int) bool { return strconv.Itoa(down) == r.ID })
@@ -153,7 +155,7 @@ func isDown(s observation, d *appsv1.Deployment) bool {
 // claimRestart returns why a daemon may not restart now, or "" if it may. For a while, that blocks the restart of all daemons outside the
 // same batch.
 func (c *clusterReconciler) claimRestart(
-	ctx context.Context, cluster types.NamespacedName, seen observation, now, next *appsv1.Deployment,
+	ctx context.Context, cluster types.NamespacedName, seen observe.Observation, now, next *appsv1.Deployment,
 ) (string, error) {
 	if reason := c.applied.whyHeld(imageOf(next)); reason != "" && now.Labels[pods.LabelKind] != "" {
 		return reason, nil
@@ -188,10 +190,10 @@ func (a *applyCache) claim(step reconcile.Step) string {
 
 // rolloutOf returns a rollout of an image, without pending daemons.
 func (c *clusterReconciler) rolloutOf(
-	ctx context.Context, cluster types.NamespacedName, seen observation, image string,
+	ctx context.Context, cluster types.NamespacedName, seen observe.Observation, image string,
 ) (r reconcile.Rollout, err error) {
 	r = reconcile.Rollout{
-		Image: image, Required: daemon.ReleaseNumber(seen.OSDMap.RequireOSDRelease), Target: newestIn(seen.Versions), RanksFromSpec: true,
+		Image: image, Required: daemon.ReleaseNumber(seen.OSDMap.RequireOSDRelease), Target: observe.NewestIn(seen.Versions), RanksFromSpec: true,
 		AllowPause: true, AwaitsMoves: true, // a cluster of one node must upgrade too
 	}
 	r.All, r.State, err = c.daemons(ctx, cluster, seen)
@@ -203,13 +205,13 @@ const restartTooRecent = "another daemon has just restarted"
 
 // daemons returns a cluster's daemons and the state that restart decisions depend on.
 func (c *clusterReconciler) daemons(
-	ctx context.Context, cluster types.NamespacedName, seen observation,
+	ctx context.Context, cluster types.NamespacedName, seen observe.Observation,
 ) ([]fleet.Daemon, fleet.State, error) {
 	var list appsv1.DeploymentList
 	if err := c.List(ctx, &list, client.InNamespace(cluster.Namespace), client.MatchingLabels{pods.LabelCluster: cluster.Name}); err != nil {
 		return nil, fleet.State{}, fmt.Errorf("list the daemons: %w", err)
 	}
-	nodes, err := c.nodes(ctx)
+	nodes, err := observe.Nodes(ctx, c.Client)
 	if err != nil {
 		return nil, fleet.State{}, err
 	}
@@ -227,7 +229,7 @@ func (c *clusterReconciler) daemons(
 	return all, state, nil
 }
 
-func daemonOf(seen observation, d *appsv1.Deployment) fleet.Daemon {
+func daemonOf(seen observe.Observation, d *appsv1.Deployment) fleet.Daemon {
 	node := pods.NodeOf(d)
 	if id, err := strconv.Atoi(refOf(d).ID); err == nil && node == "" && refOf(d).Kind == daemon.OSD { // a portable OSD
 		node = cmp.Or(seen.Nodes[id], d.Name)
@@ -267,7 +269,7 @@ func (a *applyCache) progress(all []fleet.Daemon) string {
 	next := slices.MinFunc(waiting, func(x, y fleet.Daemon) int {
 		return cmp.Or(fleet.Order(x.Kind, y.Kind), a.batch.sortRank(x.Name)-a.batch.sortRank(y.Name), cmp.Compare(x.Name, y.Name))
 	})
-	return joinTasks(fmt.Sprintf("%d of %d daemons have been updated: %s is waiting, because %s",
+	return progress.JoinTasks(fmt.Sprintf("%d of %d daemons have been updated: %s is waiting, because %s",
 		len(all)-len(waiting), len(all), next.Name, a.waitReasons[next.Name]), a.describePause(all))
 }
 

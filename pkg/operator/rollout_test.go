@@ -18,8 +18,8 @@ import (
 // TestDaemonsGetANewImageOneByOne changes the image of three healthy OSDs.
 func TestDaemonsGetANewImageOneByOne(t *testing.T) {
 	c := bed(t)
-	well := observed("a").withOSDs("", "", "")
-	c.observer.clusters[name] = &watchedCluster{last: well}
+	well := withOSDs(observed("a"), "", "", "")
+	c.observer.Assume(name, well)
 	cluster := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: "f", HostDir: "/d"}
 	roll := func(image string) (changed int) {
 		t.Helper()
@@ -48,12 +48,12 @@ func TestDaemonsGetANewImageOneByOne(t *testing.T) {
 	if n := roll("typo"); n != 1 {
 		t.Errorf("%d have an image that does not exist, although the first does not start", n)
 	}
-	broken := well.withDown(0, 1, 2) // includes the OSD that does not start
-	c.observer.clusters[name] = &watchedCluster{last: broken}
+	broken := withDown(well, 0, 1, 2) // includes the OSD that does not start
+	c.observer.Assume(name, broken)
 	if roll("two") != 3 {
 		t.Error("the one that does not start is not mended")
 	}
-	c.observer.clusters[name] = &watchedCluster{last: well.withPGs("active+undersized")}
+	c.observer.Assume(name, withPGs(well, "active+undersized"))
 	c.applied.restartedAt = time.Time{}
 	if n := roll("three"); n != 0 {
 		t.Errorf("%d OSDs end while copies are missing", n)
@@ -91,7 +91,7 @@ func startDeployments(t *testing.T, c client.Client, image string) (changed int)
 // TestManagersBeginAnewAfterARebuildFromOSDs disconnects both managers, so that no other rule would allow their restart.
 func TestManagersBeginAnewAfterARebuildFromOSDs(t *testing.T) {
 	c := bed(t)
-	c.observer.clusters[name] = &watchedCluster{last: observed("d").withOSDs("", "", "").withPGs("unknown")}
+	c.observer.Assume(name, withPGs(withOSDs(observed("d"), "", "", ""), "unknown"))
 	cluster := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: "f"}
 	for _, rebuilt := range []string{"", "r1"} {
 		cluster.Rebuilt = rebuilt

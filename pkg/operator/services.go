@@ -21,6 +21,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-storage/holdfast/deploy"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
@@ -35,7 +36,7 @@ const (
 // needed. No mount is interrupted: kernel mounts do not depend on the pods, and all other mounts are served by the holdfast-csi-attach
 // pods, which are only replaced when they are deleted.
 func (c *clusterReconciler) takeOverCSI(ctx context.Context) error {
-	_ = poll.Until(ctx, retryInterval, func() (bool, error) { // only fails when ctx is done
+	_ = poll.Until(ctx, observe.RetryInterval, func() (bool, error) { // only fails when ctx is done
 		err := c.runCSI(ctx, false)
 		if err != nil && ctx.Err() == nil {
 			c.Log.Error("the operator cannot take over management of the existing CSI services", obs.KeyError, err)

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/claimshare"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -41,14 +42,14 @@ func setUpShares(manager ctrl.Manager, api client.Client, c *clusterReconciler) 
 
 // clusterForShares does not wait for OSDs as connect does, because a server must move while its node's OSDs are down.
 func clusterForShares(ctx context.Context, c *clusterReconciler) (found claimshare.Cluster, err error) {
-	cluster, err := c.clusterOf(ctx, c.Namespace)
+	cluster, err := observe.ClusterOf(ctx, c.Client, c.Namespace)
 	if errors.Is(err, fault.Precondition) {
 		return found, claimshare.ErrNoCluster
 	} else if err != nil {
 		return found, err
 	}
 	name := client.ObjectKeyFromObject(cluster)
-	known, err := c.readMonitorList(ctx, name)
+	known, err := observe.MonitorList(ctx, c.Client, name)
 	if err != nil || known.FSID == "" {
 		return found, cmp.Or(err, claimshare.ErrNoCluster)
 	}
@@ -70,8 +71,8 @@ func clusterForShares(ctx context.Context, c *clusterReconciler) (found claimsha
 		IsIPv6:  slices.ContainsFunc(known.Monitors, func(m cephd.Monitor) bool { return strings.Contains(m.Address, ":") }),
 		Connect: func(ctx context.Context) (ceph.Cluster, error) { return c.Dialer.Dial(ctx, to, as) },
 		HasVolume: func(ctx context.Context, v *corev1.CSIPersistentVolumeSource) (bool, error) {
-			ids, err := c.clusterIDs(ctx, id.fsid)
-			_, isOurs := ids.handleOf(v.Driver, v.VolumeHandle)
+			ids, err := observe.ReadClusterIDs(ctx, c.Client, c.Namespace, id.fsid)
+			_, isOurs := ids.HandleOf(v.Driver, v.VolumeHandle)
 			return isOurs, err
 		},
 		EnsureCertificate: func(ctx context.Context, objects pods.Cluster, server certs.Identity) error {

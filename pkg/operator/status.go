@@ -15,6 +15,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -23,57 +25,55 @@ import (
 // setDaemonStatus writes an observation's counts, and the resulting readiness, to a cluster's status. The skipped parameter lists the nodes
 // without an agent, and approval is the message that requests approval of disks.
 func setDaemonStatus(
-	status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephCluster, monitors int, seen observation, skipped []v1alpha1.DiskLeft,
+	status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephCluster, monitors int, seen observe.Observation, skipped []v1alpha1.DiskLeft,
 	approval string,
 ) {
-	if !seen.attempted() && status.Mons != "" { // the operator has restarted, which does not affect the cluster
+	if !seen.Attempted() && status.Mons != "" { // the operator has restarted, which does not affect the cluster
 		return
 	}
 	quorum := len(seen.Status.Quorum)
 	status.Mons = fmt.Sprintf("%d/%d", quorum, monitors)
 	status.OSDs = withUnknownUp(status.OSDs)
 	if !seen.At.IsZero() { // otherwise keep the previous figures
-		status.OSDs, status.Ceph = fmt.Sprintf("%d/%d", seen.workingOSDs(), seen.totalOSDs()), seen.Versions
+		status.OSDs, status.Ceph = fmt.Sprintf("%d/%d", seen.WorkingOSDs(), seen.TotalOSDs()), seen.Versions
 		status.DisksLeft, status.Usable, status.Used = slices.Concat(markAwaitingApproval(cluster, seen.Agents), skipped), "", ""
 		if seen.Usable > 0 {
 			status.Usable, status.Used = seen.Usable.String(), seen.Used.String()
 		}
 	}
-	var r readiness
+	var r progress.Readiness
 	switch {
-	case !seen.attempted():
-		r = readiness{v1alpha1.ReasonMonitorsStarting, "the monitors are starting"}
+	case !seen.Attempted():
+		r = progress.Readiness{Reason: v1alpha1.ReasonMonitorsStarting, Message: "the monitors are starting"}
 	case seen.Err != nil:
-		r = readiness{v1alpha1.ReasonMonitorsUnreachable, seen.Err.Error()}
+		r = progress.Readiness{Reason: v1alpha1.ReasonMonitorsUnreachable, Message: seen.Err.Error()}
 		if status.Usable != "" { // the cluster has worked before
-			r.message += fmt.Sprintf(". If the stores of most monitors are permanently lost, run this to see what can be restored: kubectl -n %s "+
+			r.Message += fmt.Sprintf(". If the stores of most monitors are permanently lost, run this to see what can be restored: kubectl -n %s "+
 				"annotate --overwrite cephclusters.holdfast.io %s %s=%s",
 				shell.Quote(cluster.Namespace), shell.Quote(cluster.Name), v1alpha1.Restore, v1alpha1.RestoreMonitors)
 		}
 	case quorum < monitors:
-		r = readiness{v1alpha1.ReasonMonitorsOutOfQuorum, fmt.Sprintf("%d of %d monitors are in the quorum", quorum, monitors)}
+		r = progress.Readiness{Reason: v1alpha1.ReasonMonitorsOutOfQuorum, Message: fmt.Sprintf("%d of %d monitors are in the quorum", quorum, monitors)}
 	case monitors < cluster.Spec.Mon.Count:
-		r = readiness{
-			v1alpha1.ReasonMonitorsMissing, fmt.Sprintf("%d monitors are requested, but there are %d", cluster.Spec.Mon.Count, monitors),
-		}
-	case seen.workingOSDs() < seen.totalOSDs():
+		r = progress.Readiness{Reason: v1alpha1.ReasonMonitorsMissing, Message: fmt.Sprintf("%d monitors are requested, but there are %d", cluster.Spec.Mon.Count, monitors)}
+	case seen.WorkingOSDs() < seen.TotalOSDs():
 		r = describeOSDs(seen)
 	case !seen.Status.MgrMap.Available:
-		r = readiness{v1alpha1.ReasonManagerDown, "no manager is active"}
-	case seen.totalOSDs() == 0:
+		r = progress.Readiness{Reason: v1alpha1.ReasonManagerDown, Message: "no manager is active"}
+	case seen.TotalOSDs() == 0:
 		r = whyNoOSDs(cluster, status.DisksLeft, approval)
 	}
-	setReady(&status.Conditions, cluster.Generation, r)
+	progress.SetReady(&status.Conditions, cluster.Generation, r)
 }
 
 // awaitTestWrite keeps a cluster from becoming Ready before a test write has completed. A test that started while OSDs were down would
 // otherwise take that back a moment later.
-func awaitTestWrite(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephCluster, seen observation) {
+func awaitTestWrite(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephCluster, seen observe.Observation) {
 	isReady := func(s *v1alpha1.CephClusterStatus) bool {
 		return meta.IsStatusConditionTrue(s.Conditions, v1alpha1.Ready)
 	}
 	if isReady(status) && !isReady(&cluster.Status) && seen.IsProbed() && seen.Probe != health.ProbeWritten {
-		setReady(&status.Conditions, cluster.Generation, readiness{v1alpha1.ReasonWaits, "a test write has not completed yet"})
+		progress.SetReady(&status.Conditions, cluster.Generation, progress.Readiness{Reason: v1alpha1.ReasonWaits, Message: "a test write has not completed yet"})
 	}
 }
 
@@ -85,28 +85,26 @@ func withUnknownUp(osds string) string {
 	return osds
 }
 
-func whyNoOSDs(cluster *v1alpha1.CephCluster, left []v1alpha1.DiskLeft, approval string) readiness {
+func whyNoOSDs(cluster *v1alpha1.CephCluster, left []v1alpha1.DiskLeft, approval string) progress.Readiness {
 	const none = "there are no OSDs"
 	storage := cluster.Spec.Storage
 	switch {
 	case approval != "":
-		return readiness{v1alpha1.ReasonDisksAwaitApproval, none + ": " + approval}
+		return progress.Readiness{Reason: v1alpha1.ReasonDisksAwaitApproval, Message: none + ": " + approval}
 	case slices.ContainsFunc(storage.DeviceSets, func(s v1alpha1.DeviceSet) bool { return s.Count > 0 }):
-		return readiness{v1alpha1.ReasonOSDsPending, none + " yet"}
+		return progress.Readiness{Reason: v1alpha1.ReasonOSDsPending, Message: none + " yet"}
 	case storage.Match+storage.DeviceFilter+storage.DevicePathFilter == "" && !storage.UseAllDevices &&
 		len(storage.Devices)+len(storage.Nodes) == 0:
-		return readiness{
-			v1alpha1.ReasonNoDisksSelected, none + ": spec.storage selects no disks: select some with spec.storage.match, such as size=100GB..",
-		}
+		return progress.Readiness{Reason: v1alpha1.ReasonNoDisksSelected, Message: none + ": spec.storage selects no disks: select some with spec.storage.match, such as size=100GB.."}
 	case len(left) == 0:
-		return readiness{v1alpha1.ReasonOSDsPending, none + " yet"}
+		return progress.Readiness{Reason: v1alpha1.ReasonOSDsPending, Message: none + " yet"}
 	}
 	text := fmt.Sprintf("%s: %s on %s: %s", none, left[0].Disk, left[0].Node, left[0].Why)
 	if len(left) > 1 {
 		text += fmt.Sprintf("; and %d more disks: see `kubectl -n %s describe cephclusters.holdfast.io %s`",
 			len(left)-1, shell.Quote(cluster.Namespace), shell.Quote(cluster.Name))
 	}
-	return readiness{v1alpha1.ReasonNoUsableDisks, text}
+	return progress.Readiness{Reason: v1alpha1.ReasonNoUsableDisks, Message: text}
 }
 
 // lastOwnChecks returns the checks of volumes, certificates, backups and notifications that the last reconcile found.
@@ -117,12 +115,12 @@ func (c *clusterReconciler) lastOwnChecks(cluster string) []localapi.Check {
 }
 
 // healthReport evaluates an observation and the operator's own checks, for the status, notifications and the web page.
-func (c *clusterReconciler) healthReport(ctx context.Context, cluster *v1alpha1.CephCluster, seen observation) cephcluster.Report {
-	nodes, _ := c.listMembers(ctx, nil) // without them, the advice is only less specific
+func (c *clusterReconciler) healthReport(ctx context.Context, cluster *v1alpha1.CephCluster, seen observe.Observation) cephcluster.Report {
+	nodes, _ := observe.Members(ctx, c.Client, nil) // without them, the advice is only less specific
 	return evaluateHealth(cluster, seen, nodes, c.lastOwnChecks(cluster.Name)...)
 }
 
-func evaluateHealth(cluster *v1alpha1.CephCluster, seen observation, nodes []fleet.Member, own ...localapi.Check) cephcluster.Report {
+func evaluateHealth(cluster *v1alpha1.CephCluster, seen observe.Observation, nodes []fleet.Member, own ...localapi.Check) cephcluster.Report {
 	return cephcluster.Evidence{
 		Snapshot: seen.Snapshot, Err: errors.Unwrap(seen.Err), Probe: seen.Probe, Effects: own,
 		Action: func(code codes.Code) string { return nextStep(cluster, seen, nodes, code) },
@@ -155,7 +153,7 @@ func setHealthStatus(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephC
 			healthy.Status = metav1.ConditionUnknown
 		}
 		if report.Health != health.Warn && meta.IsStatusConditionTrue(status.Conditions, v1alpha1.Ready) {
-			setReady(&status.Conditions, cluster.Generation, readiness{healthy.Reason, describeProblem(raised[0])})
+			progress.SetReady(&status.Conditions, cluster.Generation, progress.Readiness{Reason: healthy.Reason, Message: describeProblem(raised[0])})
 		}
 	}
 	healthy.ObservedGeneration = cluster.Generation

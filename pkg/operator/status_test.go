@@ -23,16 +23,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-func working() observation {
-	return observed("a", "b", "c").withOSDs("n1", "n2", "n3").withPGs("active+clean")
+func working() observe.Observation {
+	return withPGs(withOSDs(observed("a", "b", "c"), "n1", "n2", "n3"), "active+clean")
 }
 
 // withOldKeys adds the warnings of a new cluster on Ceph 20.
-func (o observation) withOldKeys() observation {
-	return o.withCheck("AUTH_INSECURE_CLIENT_KEY_TYPE", health.Warn, "keys").withCheck("AUTH_INSECURE_KEYS_ALLOWED", health.Warn, "keys")
+func withOldKeys(o observe.Observation) observe.Observation {
+	return withCheck(withCheck(o, "AUTH_INSECURE_CLIENT_KEY_TYPE", health.Warn, "keys"), "AUTH_INSECURE_KEYS_ALLOWED", health.Warn, "keys")
 }
 
 func conditionText(conditions []metav1.Condition, kind string) string {
@@ -45,54 +47,51 @@ func conditionText(conditions []metav1.Condition, kind string) string {
 func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 	stalled, old, noManager := working(), working(), working()
 	stalled.Probe, old.At, noManager.Status.MgrMap.Available = health.ProbeFailed, time.Now().Add(-time.Minute), false
-	noPools := observed("a", "b", "c").withOSDs("n1")
+	noPools := withOSDs(observed("a", "b", "c"), "n1")
 	noPools.Probe = health.ProbeMissing
-	deadNode := working().withDown(2).withPGs("active+undersized").withCheck("MON_DOWN", health.Warn, "1")
+	deadNode := withCheck(withPGs(withDown(working(), 2), "active+undersized"), "MON_DOWN", health.Warn, "1")
 	const works = "True Works: nothing"
 	for name, test := range map[string]struct {
-		seen                               observation
+		seen                               observe.Observation
 		health, data, ready, healthy, next string // prefixes
 	}{
 		"healthy":           {working(), "HEALTH_OK", "safe", works, "True HealthOK: none", ""},
 		"no pools yet":      {noPools, "HEALTH_OK", "no data is stored yet", works, "True HealthOK: none", ""},
-		"expected warnings": {working().withOldKeys(), "HEALTH_OK", "safe", works, "True HealthOK: none", ""},
+		"expected warnings": {withOldKeys(working()), "HEALTH_OK", "safe", works, "True HealthOK: none", ""},
 		"a real warning among expected ones": {
-			working().withOldKeys().withCheck("MON_CLOCK_SKEW", health.Warn, "skew"),
+			withCheck(withOldKeys(working()), "MON_CLOCK_SKEW", health.Warn, "skew"),
 			"HEALTH_WARN", "safe", works, "False CephOther: MON_CLOCK_SKEW", "holdfast explain",
 		},
 		"damaged data": {
-			working().withPGs("active+clean+inconsistent").withCheck("MON_DISK_LOW", health.Warn, "low").withCheck("PG_DAMAGED", health.Err, "1 pg"),
+			withCheck(withCheck(withPGs(working(), "active+clean+inconsistent"), "MON_DISK_LOW", health.Warn, "low"), "PG_DAMAGED", health.Err, "1 pg"),
 			"HEALTH_ERR", "damaged", "False DataDamaged: HF-DATA-DAMAGED: 1 pg", "False DataDamaged: HF-DATA-DAMAGED,HF-HOST-NEARFULL",
 			"holdfast explain HF-DATA-DAMAGED",
 		},
 		"an OSD is down": {
-			working().withDown(1).withPGs("active+undersized").withCheck("OSD_DOWN", health.Warn, "1").withCheck("OSD_HOST_DOWN", health.Warn, "1"),
+			withCheck(withCheck(withPGs(withDown(working(), 1), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "OSD_HOST_DOWN", health.Warn, "1"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN",
 			"check node n2 and the disk of osd.1; to see the OSD's log, run `kubectl -n holdfast-system logs deploy/ceph-osd-1`",
 		},
 		"a zone is down, and a monitor's disk is low": {
-			working().withDown(1).withPGs("active+undersized").withCheck("MON_DISK_LOW", health.Warn, "low").
-				withCheck("OSD_ZONE_DOWN", health.Warn, "1"),
+			withCheck(withCheck(withPGs(withDown(working(), 1), "active+undersized"), "MON_DISK_LOW", health.Warn, "low"), "OSD_ZONE_DOWN", health.Warn, "1"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN",
 			"check node n2 and the disk of osd.1; to see the OSD's log, run `kubectl -n holdfast-system logs deploy/ceph-osd-1`",
 		},
 		"a node is dead, and an MDS waits for its OSD": {
-			working().withDown(2).withPGs("active+undersized").withCheck("OSD_DOWN", health.Warn, "1").
-				withCheck("MDS_SLOW_METADATA_IO", health.Warn, "1"),
+			withCheck(withCheck(withPGs(withDown(working(), 2), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "MDS_SLOW_METADATA_IO", health.Warn, "1"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN,HF-OPS-SLOW", "node n3 is not ready",
 		},
 		"a node is dead, and older warnings remain": {
-			working().withDown(2).withPGs("active+undersized").withCheck("OSD_DOWN", health.Warn, "1").
-				withCheck("BLUEFS_SPILLOVER", health.Warn, "1").withCheck("MON_CLOCK_SKEW", health.Warn, "skew"),
+			withCheck(withCheck(withCheck(withPGs(withDown(working(), 2), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "BLUEFS_SPILLOVER", health.Warn, "1"), "MON_CLOCK_SKEW", health.Warn, "skew"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN,", "node n3 is not ready",
 		},
 		"a node is dead": {deadNode, "HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False MonDown", "node n3 is not ready"},
 		"all OSDs hang":  {stalled, "HEALTH_ERR", "unknown", "False WritesStalled", "False WritesStalled", "check for hung OSDs"},
-		"stale PGs":      {working().withPGs("stale+active+clean"), "HEALTH_WARN", "unknown", works, "False DataUnknown", ""},
+		"stale PGs":      {withPGs(working(), "stale+active+clean"), "HEALTH_WARN", "unknown", works, "False DataUnknown", ""},
 		"no manager":     {noManager, "HEALTH_WARN", "unknown", "False ManagerDown", "False DataUnknown", ""},
 		"an old result":  {old, "HEALTH_UNKNOWN", "unknown", "False MonUnreachable", "Unknown MonUnreachable", "find the pods"},
 		"no quorum": {
-			observation{Err: errors.New("no monitor answers")},
+			observe.Observation{Err: errors.New("no monitor answers")},
 			"HEALTH_UNKNOWN", "unknown", "False MonitorsUnreachable", "Unknown MonUnreachable", "find the pods",
 		},
 	} {
@@ -112,7 +111,7 @@ func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 
 // runningBed returns an operator with a cluster of three monitors. The show function reconciles the cluster after an observation, and
 // returns its status and the new Events.
-func runningBed(t *testing.T) (c *clusterReconciler, show func(observation) (v1alpha1.CephClusterStatus, []string)) {
+func runningBed(t *testing.T) (c *clusterReconciler, show func(observe.Observation) (v1alpha1.CephClusterStatus, []string)) {
 	t.Helper()
 	c = bed(t, node("n1"), node("n2"), node("n3"), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name.Namespace}})
 	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
@@ -130,11 +129,11 @@ func runningBed(t *testing.T) (c *clusterReconciler, show func(observation) (v1a
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.lifetime = stopped() // no background job starts
+	c.jobs.Lifetime = stopped() // no background job starts
 	startOSDPods(t, c, id.fsid)
-	return c, func(seen observation) (v1alpha1.CephClusterStatus, []string) {
+	return c, func(seen observe.Observation) (v1alpha1.CephClusterStatus, []string) {
 		t.Helper()
-		c.observer.clusters[name] = &watchedCluster{last: seen, stop: func() {}}
+		c.observer.Assume(name, seen)
 		if _, err := c.Reconcile(t.Context(), ctrl.Request{NamespacedName: name}); err != nil {
 			t.Fatal(err)
 		}
@@ -172,19 +171,19 @@ func takeEvents(t *testing.T, c *clusterReconciler) (texts []string) {
 
 func TestChangesOfTheHealthEmitEvents(t *testing.T) {
 	_, show := runningBed(t)
-	down := func(message string) observation {
-		return working().withDown(0).withCheck("OSD_DOWN", health.Warn, message)
+	down := func(message string) observe.Observation {
+		return withCheck(withDown(working(), 0), "OSD_DOWN", health.Warn, message)
 	}
 	for _, step := range []struct {
 		name string
-		seen observation
+		seen observe.Observation
 		want []string
 	}{
-		{"ready", working().withOldKeys(), []string{"CephCluster Normal Works"}},
+		{"ready", withOldKeys(working()), []string{"CephCluster Normal Works"}},
 		{"no change", working(), nil},
 		{"an OSD stops", down("1 osds down"), []string{"CephCluster Warning OSDDown", "CephCluster Warning OSDsDown"}},
 		{"another message", down("still down"), nil},
-		{"no quorum", observation{Err: errors.New("timeout")},
+		{"no quorum", observe.Observation{Err: errors.New("timeout")},
 			[]string{"CephCluster Warning MonUnreachable", "CephCluster Warning MonitorsUnreachable"}},
 		{"all is back", working(), []string{"CephCluster Normal ProblemCleared", "CephCluster Normal Works"}},
 	} {
@@ -202,7 +201,7 @@ func TestARestartOfTheOperatorChangesNoStatus(t *testing.T) {
 	if before.Mons != "3/3" || !meta.IsStatusConditionTrue(before.Conditions, v1alpha1.Ready) {
 		t.Fatalf("the cluster is not ready: %+v", before)
 	}
-	after, events := show(observation{})
+	after, events := show(observe.Observation{})
 	if diff := cmp.Diff(before, after); diff != "" || len(events) > 0 {
 		t.Errorf("Events %q, and the status changed:\n%s", events, diff)
 	}
@@ -211,15 +210,15 @@ func TestARestartOfTheOperatorChangesNoStatus(t *testing.T) {
 	if err := c.Create(t.Context(), pool); err != nil {
 		t.Fatal(err)
 	}
-	setReady(pool.Conditions(), pool.Generation, readiness{})
+	progress.SetReady(pool.Conditions(), pool.Generation, progress.Readiness{})
 	if err := c.Status().Update(t.Context(), pool); err != nil {
 		t.Fatal(err)
 	}
 	for _, step := range []struct {
-		seen observation
+		seen observe.Observation
 		want string
-	}{{observation{}, "True Works"}, {observation{Err: errors.New("timeout")}, "False ClusterNotReady"}} {
-		c.observer.clusters[name].last = step.seen
+	}{{observe.Observation{}, "True Works"}, {observe.Observation{Err: errors.New("timeout")}, "False ClusterNotReady"}} {
+		c.observer.Assume(name, step.seen)
 		if err := blockPools(c).ensureAndReport(t.Context(), pool); !errors.Is(err, fault.Precondition) {
 			t.Fatalf("the pool is not retried: %v", err)
 		}
@@ -238,7 +237,7 @@ func TestARestartOfTheOperatorChangesNoStatus(t *testing.T) {
 func TestAnOldVerdictDoesNotOutliveAFailedReconcile(t *testing.T) {
 	c, show := runningBed(t)
 	show(working())
-	c.observer.forget(name) // the operator restarts, and the cluster's keys are gone
+	c.observer.Forget(name) // the operator restarts, and the cluster's keys are gone
 	keys := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "ceph-identity"}}
 	noError(t, c.Patch(t.Context(), keys, client.RawPatch(types.MergePatchType, []byte(`{"metadata": {"finalizers": null}}`))))
 	noError(t, c.Delete(t.Context(), keys))

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -27,7 +28,7 @@ import (
 // reconcileStorage runs an agent on each node, which creates OSDs on the selected disks. It runs each OSD's pod on the node that the agent
 // has reported, or with its claim.
 func (c *clusterReconciler) reconcileStorage(
-	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, described cephd.Cluster, seen observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, described cephd.Cluster, seen observe.Observation,
 ) error {
 	claims, err := cephclaims.List(ctx, c.Client, objects)
 	if err != nil {
@@ -42,16 +43,16 @@ func (c *clusterReconciler) reconcileStorage(
 		failed = cmp.Or(failed, c.apply(ctx, d))
 	}
 	failed = cmp.Or(failed, c.removeOSDDeployments(ctx, objects, seen))
-	if !seen.hasQuorum() {
+	if !seen.HasQuorum() {
 		return failed
 	}
 	return cmp.Or(failed, c.reconcileAgents(ctx, cluster, objects, id, described, seen))
 }
 
 func osdDeployments(
-	objects pods.Cluster, sets []v1alpha1.DeviceSet, claims cephclaims.Claims, seen observation,
+	objects pods.Cluster, sets []v1alpha1.DeviceSet, claims cephclaims.Claims, seen observe.Observation,
 ) (all []*appsv1.Deployment) {
-	nodes := seen.diskNodes()
+	nodes := seen.DiskNodes()
 	claims.Match(seen.OSDMap.OSDs, seen.Claims)
 	for _, o := range claims.OSDs {
 		if id, exists := o.ID(); exists { // the node of an earlier OSD with this ID may still be recorded
@@ -69,7 +70,7 @@ func osdDeployments(
 
 // reconcileAgents runs the nodes' agents, and removes those of deleted nodes.
 func (c *clusterReconciler) reconcileAgents(
-	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, described cephd.Cluster, seen observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, described cephd.Cluster, seen observe.Observation,
 ) error {
 	agents, orphans, err := c.agentNodes(ctx, cluster, seen)
 	for _, orphan := range orphans {
@@ -137,16 +138,16 @@ func agentSelection(cluster *v1alpha1.CephCluster, n fleet.Node, classes bool) (
 // agentNodes returns the nodes that have or need an agent, and the agents of deleted nodes. A node keeps its agent when it no longer
 // matches the placement, because the agent starts the node's OSDs and stacks.
 func (c *clusterReconciler) agentNodes(
-	ctx context.Context, cluster *v1alpha1.CephCluster, seen observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, seen observe.Observation,
 ) (nodes []fleet.Node, orphans []client.Object, err error) {
 	var have appsv1.DaemonSetList
 	if err := c.List(ctx, &have, client.InNamespace(cluster.Namespace), client.MatchingLabels{pods.LabelCluster: cluster.Name}); err != nil {
 		return nil, nil, fmt.Errorf("list the agents: %w", err)
 	}
-	if nodes, err = c.nodesFor(ctx, cluster.Spec, daemon.OSD); err != nil {
+	if nodes, err = observe.NodesFor(ctx, c.Client, cluster.Spec, daemon.OSD); err != nil {
 		return nil, nil, err
 	}
-	needed := slices.Collect(maps.Values(seen.diskNodes()))
+	needed := slices.Collect(maps.Values(seen.DiskNodes()))
 	for i := range have.Items {
 		node := pods.NodeOfPod(&have.Items[i].Spec.Template)
 		needed = append(needed, node)
@@ -160,8 +161,8 @@ func (c *clusterReconciler) agentNodes(
 }
 
 // removeOSDDeployments deletes the Deployments of OSDs that the cluster no longer has.
-func (c *clusterReconciler) removeOSDDeployments(ctx context.Context, objects pods.Cluster, seen observation) error {
-	if seen.At.IsZero() && seen.totalOSDs() == 0 {
+func (c *clusterReconciler) removeOSDDeployments(ctx context.Context, objects pods.Cluster, seen observe.Observation) error {
+	if seen.At.IsZero() && seen.TotalOSDs() == 0 {
 		return nil
 	}
 	var list appsv1.DeploymentList
@@ -171,7 +172,7 @@ func (c *clusterReconciler) removeOSDDeployments(ctx context.Context, objects po
 	}
 	for i := range list.Items {
 		d := &list.Items[i]
-		if seen.totalOSDs() == 0 && d.Spec.Template.Labels[pods.LabelOSDUUID] == "" { // a pod would keep its claim from being deleted
+		if seen.TotalOSDs() == 0 && d.Spec.Template.Labels[pods.LabelOSDUUID] == "" { // a pod would keep its claim from being deleted
 			continue
 		}
 		if slices.ContainsFunc(seen.OSDMap.OSDs, func(o cephadmin.OSD) bool { return daemon.OSDRef(o.ID).Name() == d.Labels[pods.LabelDaemon] }) {
@@ -187,14 +188,14 @@ func (c *clusterReconciler) removeOSDDeployments(ctx context.Context, objects po
 // skippedNodes lists the nodes that get no new OSDs, as entries for status.disksLeft. A node that the placement excludes is listed only if
 // it has OSDs or spec.storage.nodes names it: a large cluster may exclude hundreds of nodes.
 func (c *clusterReconciler) skippedNodes(
-	ctx context.Context, spec v1alpha1.CephClusterSpec, seen observation,
+	ctx context.Context, spec v1alpha1.CephClusterSpec, seen observe.Observation,
 ) (list []v1alpha1.DiskLeft, err error) {
-	nodes, err := c.nodesFor(ctx, spec, daemon.OSD)
+	nodes, err := observe.NodesFor(ctx, c.Client, spec, daemon.OSD)
 	someMatch := slices.ContainsFunc(nodes, func(n fleet.Node) bool { return !n.Excluded })
 	var names []string
 	for _, n := range nodes {
 		names = append(names, n.Name)
-		if n.Excluded && someMatch && len(spec.Storage.Nodes) == 0 && !slices.Contains(slices.Collect(maps.Values(seen.diskNodes())), n.Name) {
+		if n.Excluded && someMatch && len(spec.Storage.Nodes) == 0 && !slices.Contains(slices.Collect(maps.Values(seen.DiskNodes())), n.Name) {
 			continue
 		}
 		if n.Not != "" && diskSelectionOf(spec.Storage, n.Name, nil).any() {
@@ -206,7 +207,7 @@ func (c *clusterReconciler) skippedNodes(
 
 // countAgentNodes counts the nodes that have an agent for their disks.
 func (c *clusterReconciler) countAgentNodes(ctx context.Context, spec v1alpha1.CephClusterSpec) (n int, err error) {
-	nodes, err := c.nodesFor(ctx, spec, daemon.OSD)
+	nodes, err := observe.NodesFor(ctx, c.Client, spec, daemon.OSD)
 	for _, node := range nodes {
 		if node.Not == "" && diskSelectionOf(spec.Storage, node.Name, nil).any() {
 			n++

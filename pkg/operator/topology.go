@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/crushlabels"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
@@ -23,9 +24,9 @@ import (
 // topologyState is the state of copying node labels to the CRUSH map.
 type topologyState struct {
 	mu       sync.Mutex // serializes changes of the CRUSH hierarchy
-	warnings latestWarnings
-	moves    latestWarnings // the request for approval
-	estimate moveEstimate   // only the growth job uses it
+	warnings observe.Warnings
+	moves    observe.Warnings // the request for approval
+	estimate moveEstimate     // only the growth job uses it
 }
 
 // moveEstimate is the result of a dry run of the moves that wait for approval.
@@ -36,13 +37,13 @@ type moveEstimate struct {
 }
 
 // locations returns the locations of the nodes that have OSDs and topology labels, and the recorded locations of portable OSDs.
-func (c *clusterReconciler) locations(ctx context.Context, seen observation) (cephcluster.Locations, error) {
+func (c *clusterReconciler) locations(ctx context.Context, seen observe.Observation) (cephcluster.Locations, error) {
 	var list corev1.NodeList
 	if err := c.List(ctx, &list); err != nil {
 		return nil, fmt.Errorf("list the nodes: %w", err)
 	}
 	hasOSD, wanted := map[string]bool{}, cephcluster.Locations{}
-	for id, host := range seen.crushHosts() {
+	for id, host := range seen.CrushHosts() {
 		hasOSD[host] = true
 		if len(seen.Claims[id].Topology) > 0 {
 			wanted[host] = crushlabels.Location(seen.Claims[id].Topology)
@@ -71,7 +72,7 @@ func (c *clusterReconciler) placeHosts(ctx context.Context, s *cephConnection) (
 	}
 	inUse := slices.ContainsFunc(pools, func(p ceph.PoolInfo) bool { return p.Name == daemon.PoolRecords || p.Stored > maxUnapprovedCopy })
 	left, err := cephcluster.EnsureTopology(ctx, s, wanted, !inUse)
-	left.Conflicts = append(left.Conflicts, missingLabels(wanted, slices.Collect(maps.Values(s.observed.crushHosts())))...)
+	left.Conflicts = append(left.Conflicts, missingLabels(wanted, slices.Collect(maps.Values(s.observed.CrushHosts())))...)
 	return left, err
 }
 
@@ -103,14 +104,14 @@ const topologyWarning = "topology labels: "
 
 // report publishes the problems of the topology. It withdraws the request for approval if the moves have changed.
 func (t *topologyState) report(left cephcluster.Topology, held []string) error {
-	t.warnings.set(topologyWarning, slices.Concat(held, left.Conflicts))
+	t.warnings.Set(topologyWarning, slices.Concat(held, left.Conflicts))
 	token, err := tokenOf(left.Moves)
 	switch {
 	case len(left.Moves) == 0:
 		t.estimate = moveEstimate{}
-		t.moves.set(topologyWarning, nil)
+		t.moves.Set(topologyWarning, nil)
 	case token != t.estimate.token:
-		t.moves.set(topologyWarning, []string{describeMoves(left.Moves)})
+		t.moves.Set(topologyWarning, []string{describeMoves(left.Moves)})
 	}
 	return err
 }
@@ -147,10 +148,10 @@ func (c *clusterReconciler) moveHosts(
 		text += fmt.Sprintf(" (%s). To approve: %s", describeCost(e.plan), approvalCommand(cluster, token))
 	default:
 		*e = moveEstimate{} // reset, so that the next dry run finds the reason if planning fails
-		c.topology.moves.set(topologyWarning, []string{text})
+		c.topology.moves.Set(topologyWarning, []string{text})
 		return c.startPlacement(ctx, api, request, "changed topology labels")
 	}
-	c.topology.moves.set(topologyWarning, []string{text})
+	c.topology.moves.Set(topologyWarning, []string{text})
 	return nil
 }
 

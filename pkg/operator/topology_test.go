@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 )
 
 func TestLabelsOfNodesWithOSDsBecomeLocations(t *testing.T) {
@@ -12,7 +15,7 @@ func TestLabelsOfNodesWithOSDsBecomeLocations(t *testing.T) {
 	full.Labels = map[string]string{"topology.kubernetes.io/zone": "a", "topology.rook.io/rack": "r1", "topology.rook.io/host": "other"}
 	zoned.Labels = map[string]string{"topology.kubernetes.io/zone": "b"}
 	diskless.Labels = zoned.Labels
-	wanted, err := bed(t, full, zoned, diskless).locations(t.Context(), observation{Nodes: map[int]string{0: "n1", 1: "n2", 2: "n2"}})
+	wanted, err := bed(t, full, zoned, diskless).locations(t.Context(), observe.Observation{Nodes: map[int]string{0: "n1", 1: "n2", 2: "n2"}})
 	if got := fmt.Sprint(wanted); err != nil || got != "map[n1:[rack r1 zone a] n2:[zone b]]" {
 		t.Errorf("%s, %v", got, err)
 	}
@@ -24,8 +27,8 @@ func TestLabelsOfNodesWithOSDsBecomeLocations(t *testing.T) {
 
 func TestAFailedSearchForPodProblemsIsAWarningUntilOneSucceeds(t *testing.T) {
 	failed := errors.New("forbidden")
-	warnings := withCheckFailure(withCheckFailure([]string{"other"}, "pods", failed), "pods", failed)
-	if len(warnings) != 2 || !strings.Contains(warnings[1], "cannot check") || len(withCheckFailure(warnings, "pods", nil)) != 1 {
+	warnings := progress.WithCheckFailure(progress.WithCheckFailure([]string{"other"}, "pods", failed), "pods", failed)
+	if len(warnings) != 2 || !strings.Contains(warnings[1], "cannot check") || len(progress.WithCheckFailure(warnings, "pods", nil)) != 1 {
 		t.Errorf("%q", warnings)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -64,7 +65,7 @@ func (c *clusterReconciler) ensureUI(ctx context.Context, cluster *v1alpha1.Ceph
 	if err != nil {
 		return nil, err
 	}
-	known, err := c.readMonitorList(ctx, name)
+	known, err := observe.MonitorList(ctx, c.Client, name)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +76,7 @@ func (c *clusterReconciler) ensureUI(ctx context.Context, cluster *v1alpha1.Ceph
 	if err != nil {
 		return nil, err
 	}
-	warnings = append(warnings, c.ui.warnings.get()...)
+	warnings = append(warnings, c.ui.warnings.Get()...)
 	service, backend := objects.UIBackendService(), corev1.Service{}
 	if err := c.apply(ctx, service); err != nil {
 		return warnings, err

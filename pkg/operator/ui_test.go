@@ -28,8 +28,8 @@ import (
 func uiBed(t *testing.T) (c *clusterReconciler, cluster *v1alpha1.CephCluster, id identity, reconcile func() string) {
 	t.Helper()
 	c = bed(t)
-	c.ui.listen, c.Dialer = "127.0.0.1:0", c.observer.dialer
-	t.Cleanup(c.jobs.running.Wait)
+	c.ui.listen = "127.0.0.1:0"
+	t.Cleanup(c.jobs.Wait)
 	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)

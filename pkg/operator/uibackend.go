@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uibackend"
@@ -68,8 +69,8 @@ func (c *clusterReconciler) uiBackendConfig(current func() *uiCluster) uibackend
 // readCluster evaluates the observation that the CephCluster's status comes from. It does not wait for a reconcile to write that status.
 func (s *uiSources) readCluster(ctx context.Context) (c uibackend.Cluster, err error) {
 	cluster := s.current().object
-	seen, _ := s.observer.last(client.ObjectKeyFromObject(cluster))
-	if !seen.attempted() {
+	seen, _ := s.observer.Last(client.ObjectKeyFromObject(cluster))
+	if !seen.Attempted() {
 		return c, fault.New(fault.Unavailable, "the operator has not reached the monitors yet")
 	}
 	report := s.healthReport(ctx, cluster, seen)
@@ -158,7 +159,7 @@ func (s *uiSources) readNodes(ctx context.Context) ([]overview.Node, error) {
 		return nil, err
 	}
 	claims, err := cephclaims.List(ctx, s.Client, s.current().objects)
-	seen, _ := s.observer.last(client.ObjectKeyFromObject(cluster))
+	seen, _ := s.observer.Last(client.ObjectKeyFromObject(cluster))
 	return withClaims(s.mergeReports(names, response.GetReports(), time.Now()), claims, seen), err
 }
 
@@ -216,7 +217,7 @@ func (s *uiSources) locate(ctx context.Context, a overview.Action) (overview.Res
 	if len(a.Disks) != 1 {
 		return overview.Result{}, fault.New(fault.Invalid, "select one disk")
 	}
-	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+	ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)
 	defer cancel()
 	api, err := s.dial(ctx, a.User)
 	if err != nil {

@@ -5,13 +5,14 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/smart"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // withClaims adds the claims of OSDs to the disks of the nodes on which they run. Such a node need not have an agent.
-func withClaims(nodes []overview.Node, claims cephclaims.Claims, seen observation) []overview.Node {
+func withClaims(nodes []overview.Node, claims cephclaims.Claims, seen observe.Observation) []overview.Node {
 	claims.Match(seen.OSDMap.OSDs, seen.Claims)
 	for _, o := range claims.OSDs {
 		id, exists := o.ID()

@@ -10,12 +10,13 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 )
 
 func TestThePageShowsAClaimOnTheNodeOfItsOSD(t *testing.T) {
 	var claims cephclaims.Claims
-	seen := observation{Nodes: map[int]string{0: "b", 1: "a"}}
+	seen := observe.Observation{Nodes: map[int]string{0: "b", 1: "a"}}
 	for id, name := range []string{"beside-a-disk", "without-an-agent", "unscheduled"} {
 		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: name}}
 		claims.OSDs = append(claims.OSDs, &cephclaims.OSD{UUID: name, Set: "main", Data: claim})

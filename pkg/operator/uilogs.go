@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/support"
 )
 
@@ -49,7 +50,7 @@ func (l podLogs) Names(ctx context.Context) (names []string, _ error) {
 }
 
 func (l podLogs) Tail(ctx context.Context, name string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+	ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)
 	defer cancel()
 	api, err := coreclient.NewForConfig(l.API)
 	if err != nil {

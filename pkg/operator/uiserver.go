@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uibackend"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
@@ -33,7 +34,7 @@ type uiCluster struct {
 // enabled, and only in the leading operator.
 type uiServer struct {
 	listen   string // "" means pods.UIBackendPort on all addresses
-	warnings latestWarnings
+	warnings observe.Warnings
 
 	mu      sync.Mutex
 	running *uiListener
@@ -63,7 +64,7 @@ func (s *uiServer) serve(c *clusterReconciler, cluster *uiCluster) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(c.lifetime)
+	ctx, cancel := context.WithCancel(c.jobs.Lifetime)
 	port, err := (&net.ListenConfig{}).Listen(ctx, "tcp", cmp.Or(s.listen, ":"+strconv.Itoa(pods.UIBackendPort)))
 	if err != nil {
 		cancel()
@@ -75,7 +76,7 @@ func (s *uiServer) serve(c *clusterReconciler, cluster *uiCluster) error {
 	}
 	l.cluster.Store(cluster)
 	s.running = l
-	c.jobs.running.Go(func() {
+	c.jobs.Go(func() {
 		backend := uibackend.New(ctx, c.uiBackendConfig(l.cluster.Load))
 		err := unixhttp.Serve(ctx, l, overview.Handler(backend))
 		backend.Close()
@@ -102,7 +103,7 @@ func (s *uiServer) closeListener() {
 	s.running.cancel()
 	_ = s.running.Close() // the HTTP server may have closed it already
 	s.running = nil
-	s.warnings.set("", nil)
+	s.warnings.Set("", nil)
 }
 
 // certificate issues a certificate that exists only in memory.

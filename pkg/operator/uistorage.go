@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/optional"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -29,7 +30,7 @@ const bucketsTimeout = 6 * time.Second
 // permissions of an older deploy/operator.yaml shows only the parts that it may read, and warns in the cluster's status.
 func (s *uiSources) readStorage(ctx context.Context) (all overview.Storage, err error) {
 	cluster := s.current()
-	ids, err := s.clusterIDs(ctx, cluster.id.fsid)
+	ids, err := observe.ReadClusterIDs(ctx, s.Client, s.Namespace, cluster.id.fsid)
 	if err != nil {
 		return all, err
 	}
@@ -48,7 +49,7 @@ func (s *uiSources) readStorage(ctx context.Context) (all overview.Storage, err 
 			return all, err
 		}
 	}
-	s.ui.warnings.set("spec.dashboard.enabled: ", missing)
+	s.ui.warnings.Set("spec.dashboard.enabled: ", missing)
 	if all.Shares, err = s.shares.ForPage(ctx); err != nil {
 		all.SharesError = err.Error()
 	}
@@ -58,7 +59,7 @@ func (s *uiSources) readStorage(ctx context.Context) (all overview.Storage, err 
 	return all, nil
 }
 
-func (s *uiSources) listVolumes(ctx context.Context, ids clusterIDs) (list []overview.Volume, err error) {
+func (s *uiSources) listVolumes(ctx context.Context, ids observe.ClusterIDs) (list []overview.Volume, err error) {
 	var volumes corev1.PersistentVolumeList
 	var attachments storagev1.VolumeAttachmentList
 	if err := cmp.Or(s.List(ctx, &volumes), s.List(ctx, &attachments)); err != nil {
@@ -74,7 +75,7 @@ func (s *uiSources) listVolumes(ctx context.Context, ids clusterIDs) (list []ove
 		if v.Spec.CSI == nil {
 			continue
 		}
-		if _, ok := ids.handleOf(v.Spec.CSI.Driver, v.Spec.CSI.VolumeHandle); !ok {
+		if _, ok := ids.HandleOf(v.Spec.CSI.Driver, v.Spec.CSI.VolumeHandle); !ok {
 			continue
 		}
 		shown := overview.Volume{
@@ -93,7 +94,7 @@ func (s *uiSources) listVolumes(ctx context.Context, ids clusterIDs) (list []ove
 }
 
 // listSnapshots reads VolumeSnapshotContents, so that the operator needs no access to the users' namespaces.
-func (s *uiSources) listSnapshots(ctx context.Context, ids clusterIDs, volumes []overview.Volume) ([]overview.Snapshot, error) {
+func (s *uiSources) listSnapshots(ctx context.Context, ids observe.ClusterIDs, volumes []overview.Volume) ([]overview.Snapshot, error) {
 	var contents unstructured.UnstructuredList
 	contents.SetGroupVersionKind(schema.GroupVersionKind{Group: "snapshot.storage.k8s.io", Version: "v1", Kind: "VolumeSnapshotContentList"})
 	if err := s.List(ctx, &contents); err != nil && !optional.IsMissing(err) {
@@ -110,7 +111,7 @@ func (s *uiSources) listSnapshots(ctx context.Context, ids clusterIDs, volumes [
 			return value
 		}
 		source := text("spec", "source", "volumeHandle") // "" for an imported snapshot
-		_, isOfCluster := ids.handleOf(text("spec", "driver"), cmp.Or(source, text("status", "snapshotHandle")))
+		_, isOfCluster := ids.HandleOf(text("spec", "driver"), cmp.Or(source, text("status", "snapshotHandle")))
 		if ready, _, _ := unstructured.NestedBool(content.Object, "status", "readyToUse"); !ready || !isOfCluster {
 			continue
 		}
@@ -125,14 +126,14 @@ func (s *uiSources) listSnapshots(ctx context.Context, ids clusterIDs, volumes [
 }
 
 // listClasses lists the StorageClasses, starting with those for RBD, because the page's example claim uses the first class.
-func (s *uiSources) listClasses(ctx context.Context, ids clusterIDs) (names []string, err error) {
+func (s *uiSources) listClasses(ctx context.Context, ids observe.ClusterIDs) (names []string, err error) {
 	var classes storagev1.StorageClassList
 	if err := s.List(ctx, &classes); err != nil {
 		return nil, fmt.Errorf("list the StorageClasses: %w", err)
 	}
 	for _, driver := range []storage.Driver{storage.RBD, storage.CephFS} {
 		for _, class := range classes.Items {
-			if class.Provisioner == string(driver) && ids.serves(&class) {
+			if class.Provisioner == string(driver) && ids.Serves(&class) {
 				names = append(names, class.Name)
 			}
 		}

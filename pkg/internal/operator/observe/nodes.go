@@ -1,4 +1,4 @@
-package operator
+package observe
 
 import (
 	"cmp"
@@ -13,46 +13,19 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	scheduling "k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// nodes returns all nodes, regardless of any placement.
-func (c *clusterReconciler) nodes(ctx context.Context) ([]fleet.Node, error) {
-	return c.nodesFor(ctx, v1alpha1.CephClusterSpec{}, daemon.OSD)
-}
-
-// nodesFor returns all nodes, each with the reason why it cannot get a new daemon of this kind. The operator chooses the nodes of monitors
-// and OSDs, so it evaluates taints and node affinity in place of the scheduler.
-func (c *clusterReconciler) nodesFor(ctx context.Context, spec v1alpha1.CephClusterSpec, kind daemon.Kind) ([]fleet.Node, error) {
-	var list corev1.NodeList
-	if err := c.List(ctx, &list); err != nil {
-		return nil, fmt.Errorf("list the nodes: %w", err)
-	}
-	placement := pods.SettingsOf(spec)[string(kind)].Placement
-	nodes := make([]fleet.Node, 0, len(list.Items))
-	public, err := cephd.ParseRanges(spec.Network.Ranges().Public)
-	if err != nil {
-		return nil, fmt.Errorf("spec.network.addressRanges.public: %w", err)
-	}
-	for i := range list.Items {
-		node := nodeOf(&list.Items[i], placement)
-		if kind == daemon.Mon && len(public) > 0 {
-			node = withMonitorAddress(node, &list.Items[i], public)
-		}
-		nodes = append(nodes, node)
-	}
-	slices.SortFunc(nodes, func(a, b fleet.Node) int { return strings.Compare(a.Name, b.Name) }) // the cache returns them unsorted
-	return nodes, nil
-}
-
-// nodeChanged reports whether a node update matters to clusters. Kubelets update their nodes constantly.
-func nodeChanged(e event.UpdateEvent) bool {
+// NodeChanged reports whether a node update matters to clusters. Kubelets update their nodes constantly.
+func NodeChanged(e event.UpdateEvent) bool {
 	before, is := e.ObjectOld.(*corev1.Node)
 	now, too := e.ObjectNew.(*corev1.Node)
 	return !is || !too || nodeOf(before, v1alpha1.Placement{}) != nodeOf(now, v1alpha1.Placement{}) ||
@@ -75,7 +48,7 @@ func nodeOf(n *corev1.Node, placement v1alpha1.Placement) fleet.Node {
 	matches, score, err := matchAffinity(n, placement.NodeAffinity)
 	node.Preference = score
 	node.Reserved = !matches || slices.ContainsFunc(n.Spec.Taints, func(taint corev1.Taint) bool {
-		return blocks(taint, placement.Tolerations) && !isLifecycleTaint(taint)
+		return blocks(taint, placement.Tolerations) && !IsLifecycleTaint(taint)
 	})
 	switch {
 	case err != nil: // do not set Excluded: a typo must not move a monitor
@@ -116,7 +89,7 @@ func whyUnschedulable(n *corev1.Node, tolerations []corev1.Toleration) string {
 		if !blocks(taint, tolerations) {
 			continue
 		}
-		if isLifecycleTaint(taint) {
+		if IsLifecycleTaint(taint) {
 			return "has the taint " + taint.Key
 		}
 		return "has the taint " + taint.Key + ", which spec.placement does not tolerate"
@@ -130,10 +103,10 @@ func whyUnschedulable(n *corev1.Node, tolerations []corev1.Toleration) string {
 }
 
 func blocks(taint corev1.Taint, tolerations []corev1.Toleration) bool {
-	return taint.Effect != corev1.TaintEffectPreferNoSchedule && !tolerates(tolerations, taint)
+	return taint.Effect != corev1.TaintEffectPreferNoSchedule && !Tolerates(tolerations, taint)
 }
 
-func tolerates(tolerations []corev1.Toleration, taint corev1.Taint) bool {
+func Tolerates(tolerations []corev1.Toleration, taint corev1.Taint) bool {
 	return scheduling.TolerationsTolerateTaint(logr.Discard(), tolerations, &taint, true)
 }
 
@@ -142,9 +115,89 @@ func isDrainTaint(taint corev1.Taint) bool {
 	return slices.Contains([]string{"karpenter.sh/disrupted", "karpenter.sh/disruption", "ToBeDeletedByClusterAutoscaler"}, taint.Key)
 }
 
-// isLifecycleTaint reports whether a taint is one that Kubernetes or an autoscaler sets when a node is unhealthy or about to be drained.
-func isLifecycleTaint(taint corev1.Taint) bool {
+// IsLifecycleTaint reports whether a taint is one that Kubernetes or an autoscaler sets when a node is unhealthy or about to be drained.
+func IsLifecycleTaint(taint corev1.Taint) bool {
 	return slices.ContainsFunc([]string{
 		"node.kubernetes.io/", "node.cloudprovider.kubernetes.io/", "ToBeDeletedByClusterAutoscaler", "karpenter.sh/",
 	}, func(prefix string) bool { return strings.HasPrefix(taint.Key, prefix) })
+}
+
+// addressesOf returns the addresses that a monitor could have on a node. Kubernetes knows only the node's primary addresses.
+func addressesOf(n *corev1.Node) []string {
+	list := []string{n.Annotations[v1alpha1.MonitorIP]}
+	for _, a := range n.Status.Addresses {
+		list = append(list, a.Address)
+	}
+	return list
+}
+
+// withMonitorAddress sets a node's address in the public network, or records why the node cannot run a new monitor.
+func withMonitorAddress(node fleet.Node, n *corev1.Node, public cephd.Ranges) fleet.Node {
+	if node.Address = public.Pick(addressesOf(n)...); node.Address == "" {
+		node.Not = cmp.Or(node.Not, fmt.Sprintf("has no known address in %s (set it with `kubectl annotate node %s %s=ADDRESS`)",
+			public, shell.Quote(n.Name), v1alpha1.MonitorIP))
+	}
+	return node
+}
+
+// OperatorTaintValue is the value of out-of-service taints that the operator has set. Kubernetes only checks the key.
+const OperatorTaintValue = "holdfast"
+
+// NodesFor returns all nodes, each with the reason why it cannot get a new daemon of this kind. The operator chooses the nodes of monitors
+// and OSDs, so it evaluates taints and node affinity in place of the scheduler.
+func NodesFor(ctx context.Context, api client.Reader, spec v1alpha1.CephClusterSpec, kind daemon.Kind) ([]fleet.Node, error) {
+	var list corev1.NodeList
+	if err := api.List(ctx, &list); err != nil {
+		return nil, fmt.Errorf("list the nodes: %w", err)
+	}
+	placement := pods.SettingsOf(spec)[string(kind)].Placement
+	nodes := make([]fleet.Node, 0, len(list.Items))
+	public, err := cephd.ParseRanges(spec.Network.Ranges().Public)
+	if err != nil {
+		return nil, fmt.Errorf("spec.network.addressRanges.public: %w", err)
+	}
+	for i := range list.Items {
+		node := nodeOf(&list.Items[i], placement)
+		if kind == daemon.Mon && len(public) > 0 {
+			node = withMonitorAddress(node, &list.Items[i], public)
+		}
+		nodes = append(nodes, node)
+	}
+	slices.SortFunc(nodes, func(a, b fleet.Node) int { return strings.Compare(a.Name, b.Name) }) // the cache returns them unsorted
+	return nodes, nil
+}
+
+// Nodes returns all nodes, regardless of any placement.
+func Nodes(ctx context.Context, api client.Reader) ([]fleet.Node, error) {
+	return NodesFor(ctx, api, v1alpha1.CephClusterSpec{}, daemon.OSD)
+}
+
+// Members lists the nodes. If a callback is given, it is called to add details to each node.
+func Members(ctx context.Context, api client.Reader, look func(*corev1.Node, *fleet.Member) error) ([]fleet.Member, error) {
+	var list corev1.NodeList
+	if err := api.List(ctx, &list); err != nil {
+		return nil, fmt.Errorf("list the nodes: %w", err)
+	}
+	all := make([]fleet.Member, 0, len(list.Items))
+	for i := range list.Items {
+		n := &list.Items[i]
+		m := fleet.Member{Name: n.Name, Since: n.CreationTimestamp.Time}
+		for _, condition := range n.Status.Conditions {
+			if condition.Type == corev1.NodeReady {
+				m.Ready, m.Since = condition.Status == corev1.ConditionTrue, condition.LastTransitionTime.Time
+			}
+		}
+		for _, taint := range n.Spec.Taints {
+			if taint.Key == corev1.TaintNodeOutOfService {
+				m.Taken, m.Ours = true, taint.Value == OperatorTaintValue
+			}
+		}
+		if look != nil {
+			if err := look(n, &m); err != nil {
+				return nil, err
+			}
+		}
+		all = append(all, m)
+	}
+	return all, nil
 }

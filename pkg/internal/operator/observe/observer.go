@@ -1,7 +1,8 @@
-package operator
+package observe
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -19,17 +20,17 @@ import (
 
 const (
 	observeInterval = 5 * time.Second
-	cephTimeout     = 30 * time.Second // the timeout for one observation, or for a few commands
+	CephTimeout     = 30 * time.Second // the timeout for one observation, or for a few commands
 	// firstProbeTimeout is how long an observation waits for a test write if there is no recent one.
 	firstProbeTimeout = 5 * time.Second
 )
 
-// observer observes each Ceph cluster in a goroutine of its own, so that a cluster that does not respond delays no other cluster and no
+// Observer observes each Ceph cluster in a goroutine of its own, so that a cluster that does not respond delays no other cluster and no
 // reconcile.
-type observer struct {
-	dialer  ceph.Dialer
-	log     *slog.Logger
-	changes chan event.TypedGenericEvent[*v1alpha1.CephCluster]
+type Observer struct {
+	Dialer  ceph.Dialer
+	Log     *slog.Logger
+	Changes chan event.TypedGenericEvent[*v1alpha1.CephCluster]
 
 	mu       sync.Mutex
 	running  sync.WaitGroup
@@ -41,12 +42,12 @@ type watchedCluster struct {
 	to            ceph.Endpoint
 	as            ceph.Credentials
 	upkeep        reconcile.Upkeep
-	last          observation
+	last          Observation
 	osdsChangedAt time.Time // when the number of OSDs last changed
 }
 
-// watch returns the last observation of a cluster. The first call starts observing it, until ctx is done.
-func (o *observer) watch(ctx context.Context, name types.NamespacedName, to ceph.Endpoint, as ceph.Credentials) observation {
+// Watch returns the last observation of a cluster. The first call starts observing it, until ctx is done.
+func (o *Observer) Watch(ctx context.Context, name types.NamespacedName, to ceph.Endpoint, as ceph.Credentials) Observation {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if w := o.clusters[name]; w != nil {
@@ -54,24 +55,42 @@ func (o *observer) watch(ctx context.Context, name types.NamespacedName, to ceph
 		return w.last
 	}
 	ctx, stop := context.WithCancel(ctx)
-	w := &watchedCluster{stop: stop, to: to, as: as}
-	w.upkeep.Log, w.upkeep.Omitted = o.log, omittedDuties
-	o.clusters[name] = w
+	w := o.add(name)
+	w.stop, w.to, w.as = stop, to, as
 	o.running.Go(func() { o.run(ctx, name, as, &w.upkeep) })
-	return observation{}
+	return Observation{}
 }
 
-func (o *observer) run(ctx context.Context, name types.NamespacedName, as ceph.Credentials, upkeep *reconcile.Upkeep) {
-	src := observationSource{log: o.log, upkeep: upkeep}
+// add creates a cluster's entry. The caller holds mu.
+func (o *Observer) add(name types.NamespacedName) *watchedCluster {
+	if o.clusters == nil {
+		o.clusters = map[types.NamespacedName]*watchedCluster{}
+	}
+	o.clusters[name] = &watchedCluster{stop: func() {}, upkeep: reconcile.Upkeep{Log: o.Log, Omitted: omittedDuties}}
+	return o.clusters[name]
+}
+
+// Assume makes a given observation the last one, for tests. The cluster then counts as watched, and its OSDs as unchanged for a long time.
+func (o *Observer) Assume(name types.NamespacedName, seen Observation) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.add(name).last = seen
+}
+
+// Wait returns when no cluster is observed any longer.
+func (o *Observer) Wait() { o.running.Wait() }
+
+func (o *Observer) run(ctx context.Context, name types.NamespacedName, as ceph.Credentials, upkeep *reconcile.Upkeep) {
+	src := observationSource{log: o.Log, upkeep: upkeep}
 	defer src.probes.Wait()
 	for ctx.Err() == nil {
-		results := make(chan observation, 1)
-		go func() { results <- src.next(ctx, o.dialer, o.endpoint(name), as) }()
+		results := make(chan Observation, 1)
+		go func() { results <- src.next(ctx, o.Dialer, o.endpoint(name), as) }()
 		select {
 		case seen := <-results:
 			o.record(ctx, name, seen)
 		case <-time.After(cephcluster.StaleAfter - observeInterval + time.Second): // the status must not show the old verdict meanwhile
-			o.notify(ctx, name)
+			o.Notify(ctx, name)
 			o.record(ctx, name, <-results)
 		}
 		select {
@@ -91,16 +110,16 @@ type observationSource struct {
 	probed    chan struct{} // closed when the last probe has finished; nil before the first
 }
 
-func (s *observationSource) next(ctx context.Context, dialer ceph.Dialer, to ceph.Endpoint, as ceph.Credentials) observation {
-	limited, cancel := context.WithTimeout(ctx, cephTimeout)
+func (s *observationSource) next(ctx context.Context, dialer ceph.Dialer, to ceph.Endpoint, as ceph.Credentials) Observation {
+	limited, cancel := context.WithTimeout(ctx, CephTimeout)
 	defer cancel()
 	c, err := dialer.Dial(limited, to, as)
 	if err != nil {
-		return observation{Err: fmt.Errorf("no monitor responds: %w", err)}
+		return Observation{Err: fmt.Errorf("no monitor responds: %w", err)}
 	}
-	seen, err := observe(limited, c, &s.snapshots)
+	seen, err := Take(limited, c, &s.snapshots)
 	if err != nil {
-		return observation{Err: fmt.Errorf("the monitors do not respond: %w", err)}
+		return Observation{Err: fmt.Errorf("the monitors do not respond: %w", err)}
 	}
 	if err := s.upkeep.RunUrgent(limited, reconcile.Round{Ceph: c, Seen: seen.Snapshot}); err != nil {
 		s.log.Warn("a recurring repair has failed; will retry", "error", err)
@@ -134,7 +153,7 @@ func (s *observationSource) testWrites(ctx context.Context, c ceph.Cluster, snap
 }
 
 // endpoint returns the current monitors of a cluster.
-func (o *observer) endpoint(name types.NamespacedName) ceph.Endpoint {
+func (o *Observer) endpoint(name types.NamespacedName) ceph.Endpoint {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if w := o.clusters[name]; w != nil {
@@ -143,19 +162,19 @@ func (o *observer) endpoint(name types.NamespacedName) ceph.Endpoint {
 	return ceph.Endpoint{}
 }
 
-// dial returns the administrator's connection to a cluster that is being observed.
-func (o *observer) dial(ctx context.Context, name types.NamespacedName) (ceph.Cluster, error) {
+// Dial returns the administrator's connection to a cluster that is being observed.
+func (o *Observer) Dial(ctx context.Context, name types.NamespacedName) (ceph.Cluster, error) {
 	o.mu.Lock()
 	w := o.clusters[name]
 	o.mu.Unlock()
 	if w == nil {
-		return nil, errNotObserved
+		return nil, ErrNotObserved
 	}
-	return o.dialer.Dial(ctx, o.endpoint(name), w.as)
+	return o.Dialer.Dial(ctx, o.endpoint(name), w.as)
 }
 
-// upkeepOf returns the state of a cluster's recurring repairs, or nil if the cluster is not being observed.
-func (o *observer) upkeepOf(name types.NamespacedName) *reconcile.Upkeep {
+// UpkeepOf returns the state of a cluster's recurring repairs, or nil if the cluster is not being observed.
+func (o *Observer) UpkeepOf(name types.NamespacedName) *reconcile.Upkeep {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if w := o.clusters[name]; w != nil {
@@ -164,27 +183,27 @@ func (o *observer) upkeepOf(name types.NamespacedName) *reconcile.Upkeep {
 	return nil
 }
 
-// last returns the last observation of a cluster, and how long the number of OSDs has been unchanged.
-func (o *observer) last(name types.NamespacedName) (observation, time.Duration) {
+// Last returns the last observation of a cluster, and how long the number of OSDs has been unchanged.
+func (o *Observer) Last(name types.NamespacedName) (Observation, time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if w := o.clusters[name]; w != nil {
 		return w.last, time.Since(w.osdsChangedAt)
 	}
-	return observation{}, 0
+	return Observation{}, 0
 }
 
-// pending reports whether the first observation of a cluster is in progress.
-func (o *observer) pending(name types.NamespacedName) bool {
+// Pending reports whether the first observation of a cluster is in progress.
+func (o *Observer) Pending(name types.NamespacedName) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	w := o.clusters[name]
-	return w != nil && !w.last.attempted()
+	return w != nil && !w.last.Attempted()
 }
 
 // record stores an observation, and triggers a reconcile if it differs from the last one. It ignores an observation that the operator's
 // shutdown interrupted.
-func (o *observer) record(ctx context.Context, name types.NamespacedName, seen observation) {
+func (o *Observer) record(ctx context.Context, name types.NamespacedName, seen Observation) {
 	o.mu.Lock()
 	w := o.clusters[name]
 	if w == nil || ctx.Err() != nil {
@@ -194,29 +213,29 @@ func (o *observer) record(ctx context.Context, name types.NamespacedName, seen o
 	if seen.Err == nil && seen.Usable == 0 { // the maps could not be read this time
 		seen.Usable, seen.Used = w.last.Usable, w.last.Used
 	}
-	if w.last.totalOSDs() != seen.totalOSDs() || w.last.UpOSDs() != seen.UpOSDs() {
+	if w.last.TotalOSDs() != seen.TotalOSDs() || w.last.UpOSDs() != seen.UpOSDs() {
 		w.osdsChangedAt = time.Now()
 	}
 	changed := seen.differs(w.last)
 	w.last = seen
 	o.mu.Unlock()
 	if changed {
-		o.notify(ctx, name)
+		o.Notify(ctx, name)
 	}
 }
 
-// notify triggers a reconcile of a cluster.
-func (o *observer) notify(ctx context.Context, name types.NamespacedName) {
+// Notify triggers a reconcile of a cluster.
+func (o *Observer) Notify(ctx context.Context, name types.NamespacedName) {
 	object := &v1alpha1.CephCluster{}
 	object.Namespace, object.Name = name.Namespace, name.Name
 	select {
-	case o.changes <- event.TypedGenericEvent[*v1alpha1.CephCluster]{Object: object}:
+	case o.Changes <- event.TypedGenericEvent[*v1alpha1.CephCluster]{Object: object}:
 	case <-ctx.Done():
 	}
 }
 
-// forget stops observing a cluster.
-func (o *observer) forget(name types.NamespacedName) {
+// Forget stops observing a cluster.
+func (o *Observer) Forget(name types.NamespacedName) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if w := o.clusters[name]; w != nil {
@@ -224,3 +243,11 @@ func (o *observer) forget(name types.NamespacedName) {
 		delete(o.clusters, name)
 	}
 }
+
+// omittedDuties has the recurring repairs that the cluster's controller leaves out.
+var omittedDuties = map[reconcile.Duty]string{
+	reconcile.RecreateFilesystem: "each CephFilesystem recreates its own file system, with the pools of its spec",
+}
+
+// ErrNotObserved is returned for every cluster briefly after the operator starts, until the first observation has finished.
+var ErrNotObserved = errors.New("the operator has not queried the monitors yet")

@@ -1,4 +1,4 @@
-package operator
+package observe
 
 import (
 	"cmp"
@@ -21,15 +21,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// observation is the result of the last attempt to observe a cluster. The zero value means that no attempt has finished yet.
-type observation struct {
+// Observation is the result of the last attempt to observe a cluster. The zero value means that no attempt has finished yet.
+type Observation struct {
 	cephcluster.Snapshot
 
 	Err      error // if set, explains why all other fields are empty
 	Probe    health.Probe
 	Nodes    map[int]string            // each OSD's node, as the agents or Claims report it
 	Claims   map[int]cephclaims.Record // the OSDs that are on PersistentVolumeClaims
-	Agents   agentReports
+	Agents   AgentReports
 	Versions string // the Ceph versions that the daemons run
 	// Usable and Used are the cluster's capacity and its stored data, both before replication. Zero means unknown.
 	Usable, Used storage.Bytes
@@ -37,31 +37,31 @@ type observation struct {
 	Unready []string
 }
 
-// agentReports holds the reports that the agents stored in the monitors about disks that are not OSDs.
-type agentReports struct {
+// AgentReports holds the reports that the agents stored in the monitors about disks that are not OSDs.
+type AgentReports struct {
 	Nodes      int      // the number of nodes that have reported
 	Preparing  []string // the node of each disk that is becoming an OSD
 	Left       []v1alpha1.DiskLeft
-	Unselected []blankDisk // blank disks that the agents do not take without an approval
+	Unselected []BlankDisk // blank disks that the agents do not take without an approval
 }
 
-// attempted reports whether an attempt to observe the cluster has finished.
-func (o observation) attempted() bool { return o.Err != nil || !o.At.IsZero() }
+// Attempted reports whether an attempt to observe the cluster has finished.
+func (o Observation) Attempted() bool { return o.Err != nil || !o.At.IsZero() }
 
-func (o observation) hasQuorum() bool { return len(o.Status.Quorum) > 0 }
+func (o Observation) HasQuorum() bool { return len(o.Status.Quorum) > 0 }
 
-func (o observation) totalOSDs() int { return len(o.OSDMap.OSDs) }
+func (o Observation) TotalOSDs() int { return len(o.OSDMap.OSDs) }
 
-// workingOSDs counts the OSDs that are up, and whose pods are ready.
-func (o observation) workingOSDs() int { return o.UpOSDs() - len(o.Unready) }
+// WorkingOSDs counts the OSDs that are up, and whose pods are ready.
+func (o Observation) WorkingOSDs() int { return o.UpOSDs() - len(o.Unready) }
 
-// startedOSDs counts the OSDs that have ever been up.
-func (o observation) startedOSDs() int {
+// StartedOSDs counts the OSDs that have ever been up.
+func (o Observation) StartedOSDs() int {
 	return len(slices.DeleteFunc(slices.Clone(o.OSDMap.OSDs), cephadmin.OSD.NeverStarted))
 }
 
-// crushHosts returns a new map with each OSD's CRUSH host, which is its node unless the OSD is portable.
-func (o observation) crushHosts() map[int]string {
+// CrushHosts returns a new map with each OSD's CRUSH host, which is its node unless the OSD is portable.
+func (o Observation) CrushHosts() map[int]string {
 	hosts := map[int]string{}
 	maps.Copy(hosts, o.Nodes)
 	for id, claim := range o.Claims {
@@ -72,15 +72,15 @@ func (o observation) crushHosts() map[int]string {
 	return hosts
 }
 
-// diskNodes returns a new map with the nodes of the OSDs that agents manage.
-func (o observation) diskNodes() map[int]string {
+// DiskNodes returns a new map with the nodes of the OSDs that agents manage.
+func (o Observation) DiskNodes() map[int]string {
 	nodes := maps.Clone(o.Nodes)
 	maps.DeleteFunc(nodes, func(id int, _ string) bool { return o.Claims[id].UUID != "" })
 	return nodes
 }
 
-// isUnused reports whether an OSD is down, and no data depends on it: it is out, or has never started.
-func (o observation) isUnused(osdID string) bool {
+// IsUnused reports whether an OSD is down, and no data depends on it: it is out, or has never started.
+func (o Observation) IsUnused(osdID string) bool {
 	return slices.ContainsFunc(o.OSDMap.OSDs, func(one cephadmin.OSD) bool {
 		return strconv.Itoa(one.ID) == osdID && one.Up == 0 && !one.Missing()
 	})
@@ -88,10 +88,10 @@ func (o observation) isUnused(osdID string) bool {
 
 // differs reports whether the two observations differ in a way that could change the status or a decision. Counters that affect neither are
 // ignored.
-func (o observation) differs(other observation) bool {
-	relevant := func(o observation) []any {
+func (o Observation) differs(other Observation) bool {
+	relevant := func(o Observation) []any {
 		return []any{
-			fmt.Sprint(o.Err), o.Status.Quorum, o.State(), o.totalOSDs(), o.DownOSDs(), o.Nodes, o.Claims, o.Agents, o.Versions,
+			fmt.Sprint(o.Err), o.Status.Quorum, o.State(), o.TotalOSDs(), o.DownOSDs(), o.Nodes, o.Claims, o.Agents, o.Versions,
 			o.Usable.String(), o.Used.String(), cephcluster.Evidence{Snapshot: o.Snapshot, Probe: o.Probe}.Report(),
 		}
 	}
@@ -101,18 +101,18 @@ func (o observation) differs(other observation) bool {
 // agentsPrefix is the common start of the agents' keys in the monitors' store: osd.HostsPrefix and osd.LeftPrefix.
 const agentsPrefix = "holdfast/"
 
-// observe takes a snapshot of a cluster, and adds the agents' reports, the versions and the capacity.
-func observe(ctx context.Context, c ceph.Cluster, snapshots *cephcluster.Observer) (o observation, err error) {
+// Take takes a snapshot of a cluster, and adds the agents' reports, the versions and the capacity.
+func Take(ctx context.Context, c ceph.Cluster, snapshots *cephcluster.Observer) (o Observation, err error) {
 	if o.Snapshot, err = snapshots.Observe(ctx, c); err != nil {
-		return observation{}, err
+		return Observation{}, err
 	}
 	stored, err := cephadmin.ConfigKeyDump(ctx, c, agentsPrefix)
 	if err != nil {
-		return observation{}, err
+		return Observation{}, err
 	}
 	running, err := cephcluster.RunningVersions(ctx, c)
 	if err != nil {
-		return observation{}, err
+		return Observation{}, err
 	}
 	o.Nodes, o.Agents, o.Versions = map[int]string{}, parseAgentReports(stored), running.String()
 	o.Claims = cephclaims.ParseRecords(stored, o.OSDMap.OSDs)
@@ -129,7 +129,7 @@ func observe(ctx context.Context, c ceph.Cluster, snapshots *cephcluster.Observe
 		}
 	}
 	if o.Copies.Footprint != nil {
-		o.Usable, o.Used = capacity(o.Copies.Footprint, slices.Clone(o.Pools), o.Usage, o.crushHosts())
+		o.Usable, o.Used = capacity(o.Copies.Footprint, slices.Clone(o.Pools), o.Usage, o.CrushHosts())
 	}
 	return o, nil
 }
@@ -137,7 +137,7 @@ func observe(ctx context.Context, c ceph.Cluster, snapshots *cephcluster.Observe
 // maxDisksLeft limits the number of entries in a cluster's status.disksLeft.
 const maxDisksLeft = 100
 
-func parseAgentReports(stored map[string]string) (r agentReports) {
+func parseAgentReports(stored map[string]string) (r AgentReports) {
 	var mounted []v1alpha1.DiskLeft
 	for _, key := range slices.Sorted(maps.Keys(stored)) {
 		node, ok := strings.CutPrefix(key, osd.LeftPrefix)
@@ -152,7 +152,7 @@ func parseAgentReports(stored map[string]string) (r agentReports) {
 				continue
 			}
 			if d.Unselected {
-				r.Unselected = append(r.Unselected, blankDisk{node: node, id: d.ID, name: d.Disk, matches: d.NeedsApproval})
+				r.Unselected = append(r.Unselected, BlankDisk{Node: node, ID: d.ID, Name: d.Disk, Matches: d.NeedsApproval})
 			}
 			into := &r.Left
 			// Sort mounted disks last, because the first disk is shown as the reason why there are no OSDs.
@@ -166,3 +166,14 @@ func parseAgentReports(stored map[string]string) (r agentReports) {
 	r.Left = r.Left[:min(len(r.Left), maxDisksLeft)]
 	return r
 }
+
+// BlankDisk is a blank disk that an agent does not take without an approval.
+type BlankDisk struct {
+	Node    string
+	ID      storage.DiskID
+	Name    string // the disk's kernel name
+	Matches bool   // see disk.Wanted.NeedsApproval
+}
+
+// Key returns the disk's entry in status.disksApproved.
+func (d BlankDisk) Key() string { return d.Node + "/" + string(d.ID) }

@@ -1,4 +1,4 @@
-package operator
+package observe
 
 import (
 	"context"
@@ -10,11 +10,11 @@ import (
 )
 
 func TestOnlyAFailedJobIsRetriedAtOnce(t *testing.T) {
-	var j jobs
+	j := Jobs{Lifetime: t.Context()}
 	runs, result := 0, errors.New("waiting")
 	want := func(n int) {
 		t.Helper()
-		_ = j.do(t.Context(), "key", "1", func(context.Context) error { runs++; return result }, func() {})
+		_ = j.Do("key", "1", func(context.Context) error { runs++; return result }, func() {})
 		j.running.Wait()
 		if runs != n {
 			t.Fatalf("%d runs, want %d", runs, n)
@@ -23,27 +23,27 @@ func TestOnlyAFailedJobIsRetriedAtOnce(t *testing.T) {
 	want(1)
 	want(1)
 	result = nil
-	j.retryNow("key")
+	j.RetryNow("key")
 	want(2)
-	j.retryNow("key")
+	j.RetryNow("key")
 	want(2)
 }
 
 func TestAFailedJobIsRetriedWhenItIsDue(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const runTime = time.Second
-		var j jobs
+		j := Jobs{Lifetime: t.Context()}
 		starts := make(chan time.Time, 10)
 		for len(starts) < 2 {
-			_ = j.do(t.Context(), "key", "1", func(context.Context) error {
+			_ = j.Do("key", "1", func(context.Context) error {
 				starts <- time.Now()
 				time.Sleep(runTime)
 				return errors.New("waiting")
 			}, func() {})
-			time.Sleep(j.nextCheck("key"))
+			time.Sleep(j.NextCheck("key"))
 		}
 		j.running.Wait()
-		if first, second := <-starts, <-starts; second.Sub(first) != runTime+retryInterval {
+		if first, second := <-starts, <-starts; second.Sub(first) != runTime+RetryInterval {
 			t.Errorf("the retry started %s after the first attempt", second.Sub(first))
 		}
 	})

@@ -1,0 +1,45 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+// ClusterOf returns the cluster of a namespace: the oldest, if there are several.
+func ClusterOf(ctx context.Context, api client.Reader, namespace string) (*v1alpha1.CephCluster, error) {
+	var list v1alpha1.CephClusterList
+	if err := api.List(ctx, &list, client.InNamespace(namespace)); err != nil {
+		return nil, fmt.Errorf("find the CephCluster: %w", err)
+	}
+	if len(list.Items) == 0 {
+		return nil, fault.New(fault.Precondition, "a CephCluster is required, but the namespace %s has none", namespace)
+	}
+	oldest := slices.MinFunc(list.Items, func(a, b v1alpha1.CephCluster) int {
+		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
+	})
+	return &oldest, nil
+}
+
+// MonitorList reads a cluster's monitor list. It returns the zero value if the monitors are not placed yet.
+func MonitorList(ctx context.Context, api client.Reader, cluster client.ObjectKey) (cephd.Cluster, error) {
+	var known corev1.ConfigMap
+	err := api.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: pods.MapName(cluster.Name)}, &known)
+	switch {
+	case apierrors.IsNotFound(err):
+		return cephd.Cluster{}, nil
+	case err != nil:
+		return cephd.Cluster{}, fmt.Errorf("read the monitor list: %w", err)
+	}
+	return pods.ParseMap(&known)
+}
