@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupjob"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 
@@ -28,7 +29,8 @@ func setUpBackups(manager ctrl.Manager, api client.Client, c Config) (*claimback
 	backups := &claimbackup.Controller{
 		Client: api, Image: c.Image, CephNamespace: c.Namespace, Log: c.Log, Now: time.Now,
 		Emit: func(ctx context.Context, regarding corev1.ObjectReference, eventType, reason, text string) {
-			event := newEvent(regarding.Namespace, regarding, "Reconcile", change{eventType, reason, text}, time.Now())
+			event := workloads.NewEvent(regarding.Namespace, regarding, "Reconcile", workloads.Event{Type: eventType, Reason: reason, Text: text},
+				time.Now())
 			if err := api.Create(ctx, event); err != nil {
 				c.Log.Error("cannot create an Event", "kind", regarding.Kind, "name", regarding.Name, "reason", reason, obs.KeyError, err)
 			}

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/claims"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -109,7 +110,7 @@ func (c *clusterReconciler) ensureBucketClaim(ctx context.Context, s *cephConnec
 	if deletesBucket(claim) && bucket.Objects > 0 {
 		holds = fmt.Sprintf("the bucket %s with %d objects (%s)", bucket.Name, bucket.Objects, bucket.Bytes)
 	}
-	if err := c.setDeletionGuard(ctx, claim.DeepCopy(), holds); err != nil {
+	if err := workloads.SetDeletionGuard(ctx, c.Client, claim.DeepCopy(), holds); err != nil {
 		return err
 	}
 	access, err := accessOf(store, bucket.Name, owner.Keys[0], s.id.ca.Cert)
@@ -269,7 +270,7 @@ const region = "us-east-1"
 // wrote in the claim's status.
 func (c *clusterReconciler) writeClaimAccess(ctx context.Context, claim *claims.ObjectBucketClaim, access [2]map[string]string) error {
 	meta := metav1.ObjectMeta{
-		Namespace: claim.Namespace, Name: claim.Name, Labels: map[string]string{labelManager: managerName},
+		Namespace: claim.Namespace, Name: claim.Name, Labels: map[string]string{workloads.LabelManager: workloads.ManagerName},
 		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(claim, claims.Version.WithKind("ObjectBucketClaim"))},
 	}
 	secret := &corev1.Secret{ObjectMeta: meta, Type: corev1.SecretTypeOpaque, StringData: access[0]}
@@ -277,7 +278,7 @@ func (c *clusterReconciler) writeClaimAccess(ctx context.Context, claim *claims.
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %v %s", claim.UID, access[1], access[0]["AWS_ACCESS_KEY_ID"]))
 	written := hex.EncodeToString(sum[:8])
 	for _, object := range []client.Object{config, secret} {
-		err := c.Create(ctx, object, fieldOwner)
+		err := c.Create(ctx, object, workloads.FieldOwner)
 		switch {
 		// The object already exists, or the namespace has reached its quota.
 		case claim.Status.Written == written && (apierrors.IsAlreadyExists(err) || apierrors.IsForbidden(err)):
@@ -290,7 +291,7 @@ func (c *clusterReconciler) writeClaimAccess(ctx context.Context, claim *claims.
 			}
 			if client.IgnoreNotFound(err) == nil {
 				object.SetResourceVersion("")
-				err = c.Create(ctx, object, fieldOwner)
+				err = c.Create(ctx, object, workloads.FieldOwner)
 			}
 			if err != nil {
 				return fmt.Errorf("update the ObjectBucketClaim's Secret and ConfigMap: %w", err)
@@ -322,7 +323,7 @@ func (c *clusterReconciler) finalizeBucketClaim(ctx context.Context, s *cephConn
 		return err
 	}
 	if deletesBucket(claim) {
-		agreed := deletionApproved(claim)
+		agreed := workloads.DeletionApproved(claim)
 		err := api.DeleteBucket(ctx, claim.Status.BucketName, agreed)
 		if err != nil && !errors.Is(err, fault.NotFound) && (agreed || !errors.Is(err, fault.Precondition)) {
 			return err

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -167,7 +168,7 @@ func (d *drainReconciler) reportDrains(ctx context.Context, hosts []*host, next 
 		if !d.drains.isNew(n.Name, drainEvent{reason, text, now}) {
 			continue
 		}
-		if err := d.Create(ctx, eventOn(n.Name, kind, reason, "Drain", text, now), fieldOwner); err != nil {
+		if err := d.Create(ctx, workloads.EventOn(n.Name, kind, reason, "Drain", text, now), workloads.FieldOwner); err != nil {
 			return fmt.Errorf("report the drain status of node %s: %w", n.Name, err)
 		}
 	}

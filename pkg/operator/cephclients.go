@@ -50,7 +50,7 @@ func (c *clusterReconciler) ensureCephClient(ctx context.Context, s *cephConnect
 		data[key] = []byte(value)
 	}
 	user.Status.SecretName = name.Name
-	return c.apply(ctx, s.secretFor(user, "CephClient", name.Name, data))
+	return c.workloads.ApplyObject(ctx, s.secretFor(user, "CephClient", name.Name, data))
 }
 
 // secretFor returns a Secret with a user's key, owned by the user's resource.

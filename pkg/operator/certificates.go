@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -13,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 )
@@ -21,8 +23,16 @@ import (
 // automatically.
 const renewBefore = certs.Life / 3
 
+// issuer keeps the certificates that the cluster's CA issues in Secrets.
+type issuer struct {
+	workloads *workloads.Controller
+
+	mu      sync.Mutex
+	checked map[string]time.Time // when each Secret was last verified
+}
+
 // ensureCertificates issues the certificates of the coordinators, the CSI services and their clients.
-func (c *clusterReconciler) ensureCertificates(ctx context.Context, objects pods.Cluster, id identity, monitors []cephd.Monitor) error {
+func (c *issuer) ensureCertificates(ctx context.Context, objects pods.Cluster, id identity, monitors []cephd.Monitor) error {
 	key, err := daemon.ParseKeyring(id.keyring, daemon.Coordinator)
 	if err != nil {
 		return fmt.Errorf("read the key of %s: %w", daemon.Coordinator, err)
@@ -43,20 +53,20 @@ func (c *clusterReconciler) ensureCertificates(ctx context.Context, objects pods
 }
 
 // ensureCertificate creates or renews the Secret that contains a certificate and additional files.
-func (c *clusterReconciler) ensureCertificate(
+func (c *issuer) ensureCertificate(
 	ctx context.Context, objects pods.Cluster, id identity, caller certs.Identity, more map[string][]byte,
 ) error {
 	secret := objects.Certificate(caller)
 	looked := string(objects.Owner.UID) + secret.Name + string(more[coordinatorapi.EndpointsFile])
-	if c.applied.isCertFresh(looked) {
+	if c.isCertFresh(looked) {
 		return nil
 	}
 	var now corev1.Secret
-	if err := c.Get(ctx, client.ObjectKeyFromObject(secret), &now); client.IgnoreNotFound(err) != nil {
+	if err := c.workloads.Get(ctx, client.ObjectKeyFromObject(secret), &now); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read the certificate of %s: %w", caller, err)
 	}
 	if now.Name != "" && now.Labels[pods.LabelCluster] == "" { // the user provided this Secret
-		c.applied.recordCertCheck(looked)
+		c.recordCertCheck(looked)
 		return nil
 	}
 	if time.Until(certs.Lasts(now.Data, caller, id.ca.Cert)) > renewBefore {
@@ -64,10 +74,10 @@ func (c *clusterReconciler) ensureCertificate(
 		maps.Copy(secret.Data, more)
 		// Compare the owners too: a Secret that is still owned by a deleted cluster of the same name is about to be garbage-collected.
 		if equality.Semantic.DeepEqual(secret.Data, now.Data) && equality.Semantic.DeepEqual(secret.OwnerReferences, now.OwnerReferences) {
-			c.applied.recordCertCheck(looked)
+			c.recordCertCheck(looked)
 			return nil
 		}
-		return c.apply(ctx, secret) // keep the existing certificate
+		return c.workloads.ApplyObject(ctx, secret) // keep the existing certificate
 	}
 	pair, err := id.ca.Issue(caller, time.Now())
 	if err != nil {
@@ -75,5 +85,23 @@ func (c *clusterReconciler) ensureCertificate(
 	}
 	secret.Data = certs.Files(id.ca.Cert, pair)
 	maps.Copy(secret.Data, more)
-	return c.apply(ctx, secret)
+	return c.workloads.ApplyObject(ctx, secret)
+}
+
+// certCheckInterval is how often the certificates' Secrets are read. There is one per node.
+const certCheckInterval = 10 * time.Minute
+
+func (c *issuer) isCertFresh(secret string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.Since(c.checked[secret]) < certCheckInterval
+}
+
+func (c *issuer) recordCertCheck(secret string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.checked == nil {
+		c.checked = map[string]time.Time{}
+	}
+	c.checked[secret] = time.Now()
 }

@@ -29,7 +29,7 @@ func TestAClusterThatIsMadeAnewGetsItsCertificatesAgain(t *testing.T) {
 		cluster.UID = types.UID(uid)
 		objects := c.objects(&cluster, id.fsid)
 		for range 2 { // the second call finds nothing to change
-			if err := c.ensureCertificate(t.Context(), objects, id, identity, nil); err != nil {
+			if err := c.certificates.ensureCertificate(t.Context(), objects, id, identity, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -71,8 +71,8 @@ func TestTheCSIServicesHaveACertificateOfTheClusterUnlessSomebodyMadeOne(t *test
 			if id, err = ensureIdentity(t.Context(), c.Client, name, c.Ceph, ""); err != nil {
 				t.Fatal(err)
 			}
-			c.applied = applyCache{}
-			if err := c.ensureCertificates(t.Context(), c.objects(&cluster, id.fsid), id, nil); err != nil {
+			c.certificates = &issuer{workloads: c.workloads}
+			if err := c.certificates.ensureCertificates(t.Context(), c.objects(&cluster, id.fsid), id, nil); err != nil {
 				t.Fatal(err)
 			}
 			if err := c.Delete(t.Context(), &corev1.Secret{

@@ -30,6 +30,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/claimshare"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -41,16 +42,16 @@ const maxConcurrentClusters = 4
 type clusterReconciler struct {
 	Config
 	client.Client
-	observer *observe.Observer
-	jobs     observe.Jobs
-	waiting  proposals
-	applied  applyCache
+	observer     *observe.Observer
+	jobs         observe.Jobs
+	waiting      proposals
+	workloads    *workloads.Controller
+	certificates *issuer
 	// capsMu serializes updates of the CSI users' capabilities, which depend on all file systems and pools.
 	capsMu         sync.Mutex
 	clusterMapMu   sync.Mutex // serializes changes to the cluster map
 	revokeMu       sync.Mutex // limits the tool's memory use when many users are deleted at once
-	requests       requestLedger
-	problems       podProblems
+	problems       *workloads.PodProblems
 	pullSecrets    []corev1.LocalObjectReference // copied from the operator's pod to every pod that it creates
 	drains         drainHistory
 	absences       reconcile.Absences
@@ -75,6 +76,9 @@ type clusterReconciler struct {
 func newClusterReconciler(lifetime context.Context, config Config, api client.Client) *clusterReconciler {
 	c := &clusterReconciler{Config: config, Client: api, jobs: observe.Jobs{Lifetime: lifetime}}
 	c.observer = &observe.Observer{Log: c.Log, Dialer: c.Dialer, Changes: make(chan event.TypedGenericEvent[*v1alpha1.CephCluster])}
+	c.workloads = &workloads.Controller{Client: api, Log: c.Log, Observer: c.observer, Jobs: &c.jobs, Keys: &c.keys}
+	c.problems = &workloads.PodProblems{Reader: api, Namespace: c.Namespace, Log: c.Log}
+	c.certificates = &issuer{workloads: c.workloads}
 	return c
 }
 
@@ -152,12 +156,12 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 		awaitTestWrite(status, &cluster, seen)
 	}
 	uiFailed := c.reconcileUI(ctx, &cluster, status)
-	problems, unsettled, err := c.findPodProblems(ctx)
+	problems, unsettled, err := c.problems.Find(ctx)
 	if err != nil {
 		c.Log.Error("cannot check the pods", "error", err)
 	}
 	status.Warnings = progress.WithCheckFailure(status.Warnings, "whether all pods run", err)
-	showPodProblems(&status.Conditions, problems)
+	workloads.ShowPodProblems(&status.Conditions, problems)
 	status.ObservedGeneration = progress.Set(&status.Conditions, cluster.Status.Conditions, func() string {
 		return cmp.Or(c.unappliedOfCluster(ctx, &cluster), unappliedKeys(cephxOf(&cluster), status.CephX))
 	})
@@ -182,11 +186,11 @@ func (c *clusterReconciler) writeStatus(ctx context.Context, cluster *v1alpha1.C
 	}
 	before := cluster.DeepCopy()
 	cluster.Status = *status
-	if err := c.Status().Patch(ctx, cluster, client.MergeFrom(before), fieldOwner); client.IgnoreNotFound(err) != nil {
+	if err := c.Status().Patch(ctx, cluster, client.MergeFrom(before), workloads.FieldOwner); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("update the cluster's status: %w", err)
 	}
-	c.emit(ctx, "CephCluster", cluster,
-		append(healthChanges(&before.Status, status), readinessChanges(before.Status.Conditions, status.Conditions)...))
+	c.workloads.Emit(ctx, "CephCluster", cluster,
+		append(healthChanges(&before.Status, status), workloads.ReadinessChanges(before.Status.Conditions, status.Conditions)...))
 	return nil
 }
 
@@ -249,7 +253,8 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	}
 	monitors := described.Monitors
 	if monitors == nil {
-		progress.SetReady(&status.Conditions, cluster.Generation, progress.Readiness{Reason: v1alpha1.ReasonMonitorsStarting, Message: "the monitors are waiting for their IP addresses"})
+		progress.SetReady(&status.Conditions, cluster.Generation,
+			progress.Readiness{Reason: v1alpha1.ReasonMonitorsStarting, Message: "the monitors are waiting for their IP addresses"})
 		return status, nil
 	}
 	keys, keyWarnings, unrenewed := keyRenewal{c, name, id}.reconcile(ctx, cluster, status, objects.Image, last)
@@ -288,7 +293,8 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	status.Warnings = progress.WithCheckFailure(status.Warnings, "the copies of the OSDs' LUKS keys", c.saveOSDKeys(name, id, seen))
 	sets, unapplied := deviceSets{c, cluster.DeepCopy(), objects, id, monitors}.reconcile(ctx, status, seen)
 	// In the task text, repairs come before other changes.
-	status.Task = progress.JoinTasks(refused, nodes, cmp.Or(approval, approvalRequest(cluster, status.Plans)), sets, under, image.holdReason, keys,
+	status.Task = progress.JoinTasks(refused, nodes, cmp.Or(approval, approvalRequest(cluster, status.Plans)), sets, under, image.holdReason,
+		keys,
 		id.deletionWarning())
 	return status, cmp.Or(started, storage, unapplied, unguarded, unrenewed, progress.WithReason(v1alpha1.ReasonConfigNotApplied, wrong),
 		progress.WithReason(v1alpha1.ReasonImageRefused, image.refusalErr),
@@ -340,7 +346,7 @@ func (c *clusterReconciler) objects(cluster *v1alpha1.CephCluster, fsid string) 
 func (c *clusterReconciler) applyMonitorsAndManagers(
 	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, described cephd.Cluster,
 ) error {
-	if err := c.ensureCertificates(ctx, objects, id, described.Monitors); err != nil {
+	if err := c.certificates.ensureCertificates(ctx, objects, id, described.Monitors); err != nil {
 		return err
 	}
 	objects.Rebuilt = described.Rebuilt
@@ -362,12 +368,12 @@ func (c *clusterReconciler) applyMonitorsAndManagers(
 		list = append(list, objects.Keyring(r, keyring), objects.Manager(r.ID))
 	}
 	for _, object := range list {
-		if err := c.apply(ctx, object); err != nil {
+		if err := c.workloads.ApplyObject(ctx, object); err != nil {
 			return err
 		}
 	}
 	for _, r := range managers(maxManagers)[cluster.Spec.Mgr.Count:] {
-		if err := deleteOwn(ctx, c.Client, objects.Manager(r.ID)); err != nil {
+		if err := workloads.DeleteOwn(ctx, c.Client, objects.Manager(r.ID)); err != nil {
 			return fmt.Errorf("stop %s: %w", r.Name(), err)
 		}
 	}

@@ -56,8 +56,13 @@ func bed(t *testing.T, objects ...client.Object) *clusterReconciler {
 	return newClusterReconciler(t.Context(), Config{
 		Namespace: name.Namespace, Image: "holdfast", Ceph: daemon.Version{Major: 20}, Log: slog.New(slog.DiscardHandler),
 		Dialer: cephtest.NewFake().Dialer(),
-	}, api)
+	}, &replaceableClient{api})
 }
+
+// replaceableClient lets a test change the client of all parts of an operator.
+type replaceableClient struct{ client.Client }
+
+func clientOf(c *clusterReconciler) *replaceableClient { return c.Client.(*replaceableClient) }
 
 // theCluster is the CephCluster of a bed.
 func theCluster(t *testing.T, c *clusterReconciler) *v1alpha1.CephCluster {

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 )
 
 // options holds the values of Ceph's options, keyed by section and name.
@@ -52,14 +53,16 @@ func optionsOf(spec v1alpha1.CephClusterSpec) (options, error) {
 		}
 		wanted[who] = maps.Clone(list)
 	}
-	wanted["mon"] = withEntry(wanted["mon"], optionOutAfter, strconv.Itoa(int(after.Seconds())))
+	wanted["mon"] = workloads.WithEntry(wanted["mon"], optionOutAfter, strconv.Itoa(int(after.Seconds())))
 	return wanted, nil
 }
 
 // reconcileConfig applies a cluster's options in the background, and returns the error of the last attempt for the current
 // spec. It suppresses that error while no manager is active, because the monitors only know the options of manager modules once a manager
 // has reported them.
-func (c *clusterReconciler) reconcileConfig(cluster *v1alpha1.CephCluster, to ceph.Endpoint, as ceph.Credentials, seen observe.Observation) error {
+func (c *clusterReconciler) reconcileConfig(
+	cluster *v1alpha1.CephCluster, to ceph.Endpoint, as ceph.Credentials, seen observe.Observation,
+) error {
 	if !seen.HasQuorum() {
 		return nil
 	}
@@ -104,7 +107,7 @@ func setOptions(ctx context.Context, cluster ceph.Cluster, wanted options) (refu
 			if field := reservedOptions[name]; field != "" {
 				refused = append(refused, fmt.Sprintf("option %s in section %s is managed by %s and cannot be set here", name, who, field))
 			} else {
-				allowed[who] = withEntry(allowed[who], name, value)
+				allowed[who] = workloads.WithEntry(allowed[who], name, value)
 			}
 		}
 	}

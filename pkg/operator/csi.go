@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -21,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -66,7 +66,7 @@ func (c *clusterReconciler) addToClusterMap(
 		if err != nil {
 			return nil, err
 		}
-		config.Annotations = withEntry(config.Annotations, annotationIDs+cluster.Name, strings.Join(append(kept, fsid), " "))
+		config.Annotations = workloads.WithEntry(config.Annotations, annotationIDs+cluster.Name, strings.Join(append(kept, fsid), " "))
 		rest, err := kubejoin.Replace([]byte(config.Data[kubejoin.MapFile]), gone, kept)
 		if err != nil {
 			return nil, err
@@ -95,13 +95,13 @@ func (c *clusterReconciler) editClusterMap(ctx context.Context, namespace string
 	if err != nil {
 		return fmt.Errorf("ConfigMap %s: %w", kubejoin.ConfigMap, err)
 	}
-	config.Data = withEntry(config.Data, kubejoin.MapFile, string(data))
+	config.Data = workloads.WithEntry(config.Data, kubejoin.MapFile, string(data))
 	switch {
 	case missing:
 		config.Namespace, config.Name = namespace, kubejoin.ConfigMap
-		err = c.Create(ctx, &config, fieldOwner)
+		err = c.Create(ctx, &config, workloads.FieldOwner)
 	case !equality.Semantic.DeepEqual(before, &config):
-		err = c.Patch(ctx, &config, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), fieldOwner)
+		err = c.Patch(ctx, &config, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), workloads.FieldOwner)
 	}
 	if err != nil {
 		return fmt.Errorf("add the cluster to the CSI drivers' cluster map: %w", err)
@@ -134,22 +134,14 @@ func (c *clusterReconciler) earlierFSIDs(
 	return gone, kept, nil
 }
 
-func withEntry[V any](data map[string]V, key string, value V) map[string]V {
-	all := maps.Clone(data)
-	if all == nil {
-		all = map[string]V{}
-	}
-	all[key] = value
-	return all
-}
-
 // applySecret gives the CSI services a cluster's keys. If the Secret has the keys of another cluster that volumes still use, it keeps those
 // too.
 func (c *clusterReconciler) applySecret(ctx context.Context, cluster *v1alpha1.CephCluster, fsid string, object kubejoin.Object) error {
 	secret := &corev1.Secret{
 		TypeMeta: metav1.TypeMeta{APIVersion: object.APIVersion, Kind: object.Kind},
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: cluster.Namespace, Name: object.Metadata.Name, Labels: withEntry(object.Metadata.Labels, pods.LabelCluster, cluster.Name),
+			Namespace: cluster.Namespace, Name: object.Metadata.Name,
+			Labels: workloads.WithEntry(object.Metadata.Labels, pods.LabelCluster, cluster.Name),
 		},
 		Data: map[string][]byte{},
 	}
@@ -162,14 +154,14 @@ func (c *clusterReconciler) applySecret(ctx context.Context, cluster *v1alpha1.C
 		return fmt.Errorf("read the Secret %s: %w", secret.Name, err)
 	}
 	if now.Labels[pods.LabelCluster] != cluster.Name && hasOtherKeys(&now, object) {
-		return c.addToSecret(ctx, client.ObjectKeyFromObject(secret), kubejoin.Beside(fsid, object.StringData))
+		return workloads.AddToSecret(ctx, c.Client, client.ObjectKeyFromObject(secret), kubejoin.Beside(fsid, object.StringData))
 	}
 	if err := c.keepReplacedPassphrase(ctx, cluster, &now, secret.Data[kms.Passphrase]); err != nil {
 		return err
 	}
 	for key, value := range secret.Data {
 		if !bytes.Equal(now.Data[key], value) {
-			return c.apply(ctx, secret)
+			return c.workloads.ApplyObject(ctx, secret)
 		}
 	}
 	return nil
@@ -187,12 +179,13 @@ func (c *clusterReconciler) keepReplacedPassphrase(
 	text := fmt.Sprintf("the operator has restored %s in the Secret %s. For another passphrase, name your own Secrets in a StorageClass",
 		kms.Passphrase, now.Name)
 	if len(old) == 0 || bytes.Equal(old, own) {
-		if err := c.addToSecret(ctx, client.ObjectKeyFromObject(now), map[string]string{kms.OldPassphrase: string(other)}); err != nil {
+		if err := workloads.AddToSecret(ctx, c.Client, client.ObjectKeyFromObject(now),
+			map[string]string{kms.OldPassphrase: string(other)}); err != nil {
 			return err
 		}
 		text += ". The replaced value is now " + kms.OldPassphrase + ", which no export of the keys contains"
 	}
-	c.emit(ctx, "CephCluster", cluster, []change{{corev1.EventTypeWarning, "PassphraseRestored", text}})
+	c.workloads.Emit(ctx, "CephCluster", cluster, []workloads.Event{{Type: corev1.EventTypeWarning, Reason: "PassphraseRestored", Text: text}})
 	return nil
 }
 
@@ -204,28 +197,6 @@ func hasOtherKeys(now *corev1.Secret, object kubejoin.Object) bool {
 		}
 	}
 	return false
-}
-
-// addToSecret sets entries of an existing Secret, and keeps the others.
-func (c *clusterReconciler) addToSecret(ctx context.Context, name client.ObjectKey, data map[string]string) error {
-	var secret corev1.Secret
-	if err := c.Get(ctx, name, &secret); err != nil {
-		return fmt.Errorf("read the Secret %s: %w", name.Name, err)
-	}
-	before := secret.DeepCopy()
-	if secret.Data == nil {
-		secret.Data = map[string][]byte{}
-	}
-	for key, value := range data {
-		secret.Data[key] = []byte(value)
-	}
-	if equality.Semantic.DeepEqual(before.Data, secret.Data) {
-		return nil
-	}
-	if err := c.Patch(ctx, &secret, client.MergeFrom(before), fieldOwner); err != nil {
-		return fmt.Errorf("update the Secret %s: %w", name.Name, err)
-	}
-	return nil
 }
 
 // ensureCSIUsers gives the CSI users access to every file system and every pool for images.

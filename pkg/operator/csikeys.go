@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/csiuser"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 )
@@ -183,7 +184,7 @@ func (k keyRenewal) renewCSISecret(ctx context.Context, name string, users kubej
 		return fmt.Errorf("read the Secret %s: %w", name, err)
 	}
 	if renewed := k.id.renewedEntries(secret.Data, users); len(renewed) > 0 {
-		return k.addToSecret(ctx, key, renewed)
+		return workloads.AddToSecret(ctx, k.Client, key, renewed)
 	}
 	return nil
 }

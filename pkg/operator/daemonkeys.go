@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -52,7 +53,7 @@ func (p daemonKeyProgress) isComplete() bool { return len(p.entities) > 0 && len
 
 // keyOwner returns the daemon of a Deployment, and whether it has a key of its own.
 func keyOwner(d *appsv1.Deployment) (daemon.Ref, bool) {
-	r := refOf(d)
+	r := workloads.RefOf(d)
 	return r, daemon.CapsOf(r) != nil
 }
 
@@ -84,9 +85,9 @@ func (k keyRenewal) daemonProgress(
 			continue
 		}
 		p.entities = append(p.entities, r.Entity())
-		p.upgrade = p.upgrade || imageOf(d) != cmp.Or(cluster.Spec.CephVersion.Image, image)
+		p.upgrade = p.upgrade || workloads.ImageOf(d) != cmp.Or(cluster.Spec.CephVersion.Image, image)
 		isDead := r.Kind == daemon.OSD && seen.IsUnused(r.ID)
-		if keyGenerationOf(d.Spec.Template.Annotations) < wanted || isRollingOut(d) && !isDead {
+		if keyGenerationOf(d.Spec.Template.Annotations) < wanted || workloads.IsRollingOut(d) && !isDead {
 			p.waiting = append(p.waiting, d.Name)
 		}
 	}
@@ -119,7 +120,9 @@ func (k keyRenewal) admit(p daemonKeyProgress, seen observe.Observation) (task s
 
 // advanceDaemonKeys checks whether the monitors are ready for a renewal. Once all daemons run with new keys, it renews the keys of those
 // that no longer exist, such as a second manager or the metadata servers of a deleted file system, and records the end.
-func (k keyRenewal) advanceDaemonKeys(ctx context.Context, c cephcluster.ClientCluster, p daemonKeyProgress, seen observe.Observation) error {
+func (k keyRenewal) advanceDaemonKeys(
+	ctx context.Context, c cephcluster.ClientCluster, p daemonKeyProgress, seen observe.Observation,
+) error {
 	if p.generation == 0 {
 		return nil
 	}
@@ -150,8 +153,8 @@ func (s *keyState) request() daemonKeyRequest {
 	return s.admitted
 }
 
-// markPod gives a daemon's pod the generation of its existing Deployment, or that of a pending renewal. It is idempotent.
-func (s *keyState) markPod(d, existing *appsv1.Deployment) {
+// MarkPod gives a daemon's pod the generation of its existing Deployment, or that of a pending renewal. It is idempotent.
+func (s *keyState) MarkPod(d, existing *appsv1.Deployment) {
 	r, hasKey := keyOwner(d)
 	pod := &d.Spec.Template
 	generation := max(keyGenerationOf(existing.Spec.Template.Annotations), keyGenerationOf(pod.Annotations), s.request().generation)
@@ -160,7 +163,7 @@ func (s *keyState) markPod(d, existing *appsv1.Deployment) {
 	if !hasKey || max(generation, started) == 0 || !isSameCluster {
 		return
 	}
-	pod.Annotations = withEntry(pod.Annotations, annotationKeyGeneration, strconv.FormatInt(generation, 10))
+	pod.Annotations = workloads.WithEntry(pod.Annotations, annotationKeyGeneration, strconv.FormatInt(generation, 10))
 	if started > generation {
 		pod.Annotations[annotationKeyChange] = existing.Annotations[annotationKeyChange]
 	}
@@ -194,14 +197,14 @@ func keyFetcher(r daemon.Ref, osd corev1.Container) corev1.Container {
 	}
 }
 
-// renewBeforeRestart replaces the key of a daemon if its Deployment is about to get a higher generation. tryApply must fail if the API
+// RenewBeforeRestart replaces the key of a daemon if its Deployment is about to get a higher generation. tryApply must fail if the API
 // server would refuse the Deployment, because the daemon would then keep running with a key that no longer works.
-func (s *keyState) renewBeforeRestart(ctx context.Context, api client.Client, d *appsv1.Deployment, tryApply func() error) error {
+func (s *keyState) RenewBeforeRestart(ctx context.Context, api client.Client, d *appsv1.Deployment, tryApply func() error) error {
 	wanted := keyGenerationOf(d.Spec.Template.Annotations)
 	if wanted == 0 {
 		return nil
 	}
-	existing, err := getUncached(ctx, api, d) // the cache may lack the last renewal
+	existing, err := workloads.GetUncached(ctx, api, d) // the cache may lack the last renewal
 	if err != nil {
 		return fmt.Errorf("read %s: %w", d.Name, err)
 	}
@@ -217,7 +220,7 @@ func (s *keyState) renewBeforeRestart(ctx context.Context, api client.Client, d 
 		return err
 	}
 	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"%d"}}}`, annotationKeyChange, wanted)
-	if err := api.Patch(ctx, existing, client.RawPatch(types.MergePatchType, patch), fieldOwner); err != nil {
+	if err := api.Patch(ctx, existing, client.RawPatch(types.MergePatchType, patch), workloads.FieldOwner); err != nil {
 		return fmt.Errorf("record the renewal of the key of %s: %w", d.Name, err)
 	}
 	err = request.renewal.replaceKey(ctx, d, request.keyType)
@@ -256,5 +259,5 @@ func (k keyRenewal) replaceKey(ctx context.Context, d *appsv1.Deployment, keyTyp
 		}
 	}
 	keyring := daemon.EncodeKeyring(daemon.Entity{Name: r.Entity(), Key: key})
-	return k.addToSecret(ctx, secret, map[string]string{"keyring": string(keyring)})
+	return workloads.AddToSecret(ctx, k.Client, secret, map[string]string{"keyring": string(keyring)})
 }

@@ -8,6 +8,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 )
 
 // annotationDefaultMatch is set on the identity of a cluster that was created with the chart's default selector, for as long as the spec
@@ -27,7 +28,7 @@ func (id identity) trustDefaultMatch(ctx context.Context, api client.Client, spe
 		if isNew && byDefault != "" {
 			metav1.SetMetaDataAnnotation(&id.secret.ObjectMeta, annotationDefaultMatch, byDefault)
 		}
-		if err := api.Patch(ctx, id.secret, client.MergeFrom(before), fieldOwner); err != nil {
+		if err := api.Patch(ctx, id.secret, client.MergeFrom(before), workloads.FieldOwner); err != nil {
 			return fmt.Errorf("record the cluster's default selection of disks: %w", err)
 		}
 	}

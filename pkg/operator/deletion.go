@@ -8,21 +8,13 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
-
-// annotationDelete is the annotation with which a user approves deleting an object's data together with the object.
-const annotationDelete = "holdfast.io/delete"
-
-// deletionApproved reports whether the user has approved. The policy holdfast-holds in deploy/operator.yaml checks the same value.
-func deletionApproved(object client.Object) bool {
-	return object.GetAnnotations()[annotationDelete] == "yes"
-}
 
 // releaseRetained handles the Secret and the ConfigMap that outlive a deleted cluster. It removes their finalizers once a user has added
 // the approval annotation and deleted them; deleting the namespace is not enough. The operator has no permission to watch Secrets, so it
@@ -37,25 +29,15 @@ func (c *clusterReconciler) releaseRetained(ctx context.Context, cluster client.
 		case apierrors.IsNotFound(err):
 		case err != nil:
 			return ctrl.Result{}, fmt.Errorf("read %s: %w", kept.name, err)
-		case kept.object.GetDeletionTimestamp().IsZero() || !deletionApproved(kept.object):
+		case kept.object.GetDeletionTimestamp().IsZero() || !workloads.DeletionApproved(kept.object):
 			again.RequeueAfter = observe.RetryInterval
 		default:
-			if err := c.removeFinalizer(ctx, kept.object, pods.FinalizerHolds); err != nil {
+			if err := workloads.RemoveFinalizer(ctx, c.Client, kept.object, pods.FinalizerHolds); err != nil {
 				return ctrl.Result{}, err
 			}
 		}
 	}
 	return again, nil
-}
-
-// removeFinalizer removes a finalizer from a deleted object.
-func (c *clusterReconciler) removeFinalizer(ctx context.Context, object client.Object, finalizer string) error {
-	before, _ := object.DeepCopyObject().(client.Object)
-	controllerutil.RemoveFinalizer(object, finalizer)
-	if err := c.Patch(ctx, object, client.MergeFrom(before), fieldOwner); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("remove the finalizer of %s: %w", object.GetName(), err)
-	}
-	return nil
 }
 
 // isDeleted reports whether an updated object is marked for deletion.
@@ -65,10 +47,10 @@ func isDeleted(change event.UpdateEvent) bool {
 
 // deletionWarning returns a warning if a running cluster's Secret will be deleted with the cluster, and otherwise "".
 func (id identity) deletionWarning() string {
-	if id.secret.DeletionTimestamp.IsZero() || !deletionApproved(id.secret) {
+	if id.secret.DeletionTimestamp.IsZero() || !workloads.DeletionApproved(id.secret) {
 		return ""
 	}
 	return fmt.Sprintf("the Secret %s is marked for deletion and will be deleted together with this CephCluster. "+
 		"Without its keys the data is inaccessible. To keep the Secret, run: kubectl -n %s annotate secret %[1]s %[3]s-",
-		shell.Quote(id.secret.Name), shell.Quote(id.secret.Namespace), shell.Quote(annotationDelete))
+		shell.Quote(id.secret.Name), shell.Quote(id.secret.Namespace), shell.Quote(workloads.AnnotationDelete))
 }

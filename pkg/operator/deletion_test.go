@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 )
 
 func TestTheKeysGoOnlyAfterTheirClusterAndIfAPersonAgrees(t *testing.T) {
@@ -33,7 +34,7 @@ func TestTheKeysGoOnlyAfterTheirClusterAndIfAPersonAgrees(t *testing.T) {
 				t.Fatal(err)
 			}
 			if test.consent != "" {
-				id.secret.Annotations = map[string]string{annotationDelete: test.consent}
+				id.secret.Annotations = map[string]string{workloads.AnnotationDelete: test.consent}
 				err = c.Update(t.Context(), id.secret)
 			}
 			if test.deleted {

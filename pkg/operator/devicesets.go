@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
@@ -61,7 +62,7 @@ func (s *deviceSetState) store(cluster *v1alpha1.CephCluster, result cephclaims.
 // claimOwner returns the cluster as package cephclaims needs it.
 func (c *clusterReconciler) claimOwner(objects pods.Cluster) cephclaims.Owner {
 	return cephclaims.Owner{
-		API: client.WithFieldOwner(c.Client, string(fieldOwner)), Objects: objects,
+		API: client.WithFieldOwner(c.Client, string(workloads.FieldOwner)), Objects: objects,
 		IsOwnClass: func(ctx context.Context, class *storagev1.StorageClass) (bool, error) {
 			ids, err := observe.ReadClusterIDs(ctx, c.Client, c.Namespace, objects.FSID)
 			return ids.Serves(class), err
@@ -179,7 +180,7 @@ func (p claimPlanner) Estimate(ctx context.Context, changes []*coordinatorv1.OSD
 		if e, err = estimatePlan(ctx, p.api, changes); err != nil {
 			return e.plan, err
 		}
-		state.estimates = withEntry(state.estimates, key, e)
+		state.estimates = workloads.WithEntry(state.estimates, key, e)
 	}
 	return e.plan, e.refusal
 }

@@ -32,7 +32,9 @@ func requestedUse(cluster *v1alpha1.CephCluster, d observe.BlankDisk) diskUse {
 
 // approveDisks records the approved blank disks in status, and returns a message about those that wait for approval. One token approves
 // all of them, each for one use.
-func approveDisks(cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterStatus, unselected []observe.BlankDisk) (waits string, err error) {
+func approveDisks(
+	cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterStatus, unselected []observe.BlankDisk,
+) (waits string, err error) {
 	spec := cluster.Spec.Storage
 	status.DisksApproved = slices.DeleteFunc(slices.Clone(cluster.Status.DisksApproved), func(one string) bool {
 		node, id, _ := strings.Cut(one, "/")

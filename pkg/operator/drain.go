@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/evictions"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -73,7 +74,7 @@ func (c *clusterReconciler) reconcileDrains(
 		return "", err
 	}
 	version := fmt.Sprint(cluster.Generation, nodes, seen.Nodes, seen.DownOSDs(), seen.Status.Quorum, described.Monitors, seen.Copies.Domains,
-		canSpareOne(seen, len(described.Monitors)), c.applied.isRestarting())
+		canSpareOne(seen, len(described.Monitors)), c.workloads.Restarts.IsRestarting())
 	name := client.ObjectKeyFromObject(cluster)
 	err = c.jobs.Do("drains of "+name.Name, version, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)
@@ -118,7 +119,7 @@ func (c *clusterReconciler) blockEvictions(ctx context.Context, objects pods.Clu
 }
 
 func (c *clusterReconciler) budgetClient() client.Client {
-	return client.WithFieldOwner(c.Client, string(fieldOwner))
+	return client.WithFieldOwner(c.Client, string(workloads.FieldOwner))
 }
 
 // canSpareOne reports whether all daemons work, and whether the data and the quorum would stay available without any one of them.
@@ -157,11 +158,12 @@ func (d *drainReconciler) reconcile(ctx context.Context, now time.Time) error {
 		all = append(all, h.Host)
 	}
 	ended := d.drains.lastClosed(d.objects.Name)
-	if restarted := d.applied.lastRestart(); restarted.After(ended) { // a daemon on another host may still be restarting
+	if restarted := d.workloads.Restarts.LastRestart(); restarted.After(ended) { // a daemon on another host may still be restarting
 		ended = restarted
 	}
 	next := fleet.NextDrains(all, ended, now)
-	allowsOne := canSpareOne(d.observed, len(d.cephdCluster.Monitors)) && now.Sub(ended) > restartGap && !d.applied.isRestarting()
+	allowsOne := canSpareOne(d.observed, len(d.cephdCluster.Monitors)) && now.Sub(ended) > workloads.RestartGap &&
+		!d.workloads.Restarts.IsRestarting()
 	var wanted []evictions.Host
 	for _, h := range hosts {
 		opens := slices.Contains(next.Open, h.Name)
@@ -224,7 +226,7 @@ func (d *drainReconciler) applyBudget(
 	if now := known[b.Name]; now != nil && equality.Semantic.DeepEqual(now.Spec, b.Spec) && maps.Equal(now.Annotations, b.Annotations) {
 		return nil
 	}
-	if err := d.apply(ctx, b); err != nil {
+	if err := d.workloads.ApplyObject(ctx, b); err != nil {
 		return err
 	}
 	known[b.Name] = b

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -202,10 +203,10 @@ func (k *monitorReconciler) ensureAddress(ctx context.Context, m *cephd.Monitor,
 			shell.Quote(m.ID))
 	}
 	if apierrors.IsNotFound(err) {
-		if err := checkOwnership(ctx, k.Client, service); err != nil {
+		if err := workloads.CheckOwnership(ctx, k.Client, service); err != nil {
 			return err
 		}
-		if err = k.Create(ctx, service, fieldOwner); err == nil {
+		if err = k.Create(ctx, service, workloads.FieldOwner); err == nil {
 			now = *service
 		}
 	}
@@ -241,10 +242,11 @@ func (k *monitorReconciler) updateMonitorList(ctx context.Context, change func(*
 	}
 	before := now.DeepCopy()
 	for key, value := range wanted.Data {
-		now.Data = withEntry(now.Data, key, value)
+		now.Data = workloads.WithEntry(now.Data, key, value)
 	}
 	if !maps.Equal(before.Data, now.Data) {
-		if err := k.Patch(ctx, &now, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), fieldOwner); err != nil {
+		if err := k.Patch(ctx, &now, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}),
+			workloads.FieldOwner); err != nil {
 			return described, fmt.Errorf("write the monitors' addresses: %w", err)
 		}
 	}

@@ -85,7 +85,7 @@ func TestALostMonitorIsReplacedWhereverTheOperatorEnds(t *testing.T) {
 			one := cephd.Monitor{ID: m, Address: fmt.Sprint("127.79.0.", i+1), Node: fmt.Sprint("n", i+1)}
 			first = append(first, one)
 			for _, o := range []client.Object{objects.MonitorService(one), objects.Monitor(one)} {
-				if err := c.apply(t.Context(), o); err != nil {
+				if err := c.workloads.ApplyObject(t.Context(), o); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -97,8 +97,8 @@ func TestALostMonitorIsReplacedWhereverTheOperatorEnds(t *testing.T) {
 		if err := c.Create(t.Context(), where); err != nil {
 			t.Fatal(err)
 		}
-		fake, _ := c.Client.(client.WithWatch)
-		c.Client = cutOff(fake, write)
+		fake, _ := clientOf(c).Client.(client.WithWatch)
+		clientOf(c).Client = cutOff(fake, write)
 		ceph := &monitorMap{works: map[string]bool{"a": true, "b": true, "c": false}, write: write}
 		k := &monitorReconciler{
 			clusterReconciler: c, Cluster: ceph, cluster: &v1alpha1.CephCluster{}, objects: objects, id: id,

@@ -16,6 +16,7 @@ import (
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -71,7 +72,7 @@ func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnect
 		if err != nil {
 			return err
 		}
-		if err := c.setDeletionGuard(ctx, fs.DeepCopy(), holds); err != nil {
+		if err := workloads.SetDeletionGuard(ctx, c.Client, fs.DeepCopy(), holds); err != nil {
 			return err
 		}
 	}
@@ -80,7 +81,7 @@ func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnect
 		return limited
 	}
 	if active < wanted {
-		reason := c.explainDaemons(ctx, "mds."+fs.Name+"-")
+		reason := c.problems.Explain(ctx, "mds."+fs.Name+"-")
 		if step.ranks.Active < wanted {
 			reason = ": the remaining metadata servers become active once all metadata servers have restarted with the same image"
 		}
@@ -108,7 +109,8 @@ func (c *clusterReconciler) startMetadataServers(ctx context.Context, s *cephCon
 		if err != nil {
 			return err
 		}
-		if err := c.apply(ctx, objects.Keyring(r, daemon.EncodeKeyring(daemon.Entity{Name: server.Name, Key: server.Key}))); err != nil {
+		if err := c.workloads.ApplyObject(ctx, objects.Keyring(r,
+			daemon.EncodeKeyring(daemon.Entity{Name: server.Name, Key: server.Key}))); err != nil {
 			return err
 		}
 		if err := c.applyMDS(ctx, objects.MetadataServer(r.ID), step); err != nil {

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 )
 
 // recorder writes down how each reconcile changes the objects and the status. HOLDFAST_UPDATE_GOLDEN=1 rewrites the golden files.
@@ -138,7 +139,7 @@ func TestReconcilesWriteTheRecordedObjects(t *testing.T) {
 	noError(t, c.Delete(t.Context(), theCluster(t, c)))
 	r.reconcile("the CephCluster is deleted")
 	noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(keys), keys))
-	keys.Annotations[annotationDelete] = "yes"
+	keys.Annotations[workloads.AnnotationDelete] = "yes"
 	noError(t, errors.Join(c.Update(t.Context(), keys), c.Delete(t.Context(), keys)))
 	r.reconcile("its keys are deleted")
 	r.compare("deletion")

@@ -38,11 +38,11 @@ func (c *clusterReconciler) reconcileGrowth(
 	ctx context.Context, cluster *v1alpha1.CephCluster, monitors []cephd.Monitor, seen observe.Observation,
 ) (string, error) {
 	name := client.ObjectKeyFromObject(cluster)
-	all, _, err := c.daemons(ctx, name, seen)
+	all, _, err := c.workloads.Daemons(ctx, name, seen)
 	if err != nil {
 		return "", err
 	}
-	changes := c.applied.progress(all)
+	changes := c.workloads.Restarts.Progress(all)
 	if seen.UpOSDs() == 0 {
 		return changes, nil
 	}

@@ -11,26 +11,8 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
-	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 )
-
-// setDeletionGuard sets the annotation that makes the API server refuse to delete an object (deploy/guard.yaml). The annotation's value is
-// the given description of the object's contents. An empty description removes the guard.
-func (c *clusterReconciler) setDeletionGuard(ctx context.Context, object client.Object, holds string) error {
-	if object.GetAnnotations()[pods.AnnotationHolds] == holds {
-		return nil
-	}
-	before, _ := object.DeepCopyObject().(client.Object)
-	annotations := withEntry(object.GetAnnotations(), pods.AnnotationHolds, holds)
-	if holds == "" {
-		delete(annotations, pods.AnnotationHolds)
-	}
-	object.SetAnnotations(annotations)
-	if err := c.Patch(ctx, object, client.MergeFrom(before), fieldOwner); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("update the annotation that prevents deletion on %s: %w", object.GetName(), err)
-	}
-	return nil
-}
 
 // guardCluster protects the namespace from deletion, because the namespace contains the cluster's keys. It also protects the CephCluster as
 // long as the cluster has volumes.
@@ -39,14 +21,14 @@ func (c *clusterReconciler) guardCluster(ctx context.Context, cluster *v1alpha1.
 	if err := c.Get(ctx, client.ObjectKey{Name: cluster.Namespace}, &namespace); err != nil {
 		return fmt.Errorf("read the namespace: %w", err)
 	}
-	if err := c.setDeletionGuard(ctx, &namespace, "the keys of the Ceph cluster "+cluster.Name); err != nil {
+	if err := workloads.SetDeletionGuard(ctx, c.Client, &namespace, "the keys of the Ceph cluster "+cluster.Name); err != nil {
 		return err
 	}
 	holds, err := observe.DescribeVolumes(ctx, c.Client, c.Namespace, fsid, func(volumeid.Handle) bool { return true })
 	if err != nil {
 		return err
 	}
-	return c.setDeletionGuard(ctx, cluster.DeepCopy(), holds)
+	return workloads.SetDeletionGuard(ctx, c.Client, cluster.DeepCopy(), holds)
 }
 
 // slimVolume reduces a PersistentVolume to its handle, size, encryption and claim before it is cached.

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/csiuser"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -54,7 +55,7 @@ func (id identity) markFormed(ctx context.Context, api client.Client) error {
 	metav1.SetMetaDataAnnotation(&id.secret.ObjectMeta, annotationFormed, "true")
 	metav1.SetMetaDataAnnotation(&id.secret.ObjectMeta, pods.AnnotationHolds,
 		"the keys of the Ceph cluster "+id.fsid+", without which its data is inaccessible")
-	if err := api.Patch(ctx, id.secret, client.MergeFrom(before), fieldOwner); err != nil {
+	if err := api.Patch(ctx, id.secret, client.MergeFrom(before), workloads.FieldOwner); err != nil {
 		return fmt.Errorf("record that the cluster's monitors were created: %w", err)
 	}
 	return nil
@@ -85,7 +86,7 @@ func ensureIdentity(
 		if makeErr != nil {
 			return identity{}, makeErr
 		}
-		if err = api.Create(ctx, created, fieldOwner); err == nil {
+		if err = api.Create(ctx, created, workloads.FieldOwner); err == nil {
 			secret = *created
 		}
 	}

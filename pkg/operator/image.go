@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 
-	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
@@ -15,8 +13,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
-	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
 // imageChoice is the image that a cluster's daemons should run.
@@ -40,7 +38,7 @@ func (c *clusterReconciler) chooseImage(
 		return imageChoice{Images: cephd.Images{Name: objects.Image}}, nil
 	}
 	seen, _ := c.observer.Last(name)
-	all, _, err := c.daemons(ctx, name, seen)
+	all, _, err := c.workloads.Daemons(ctx, name, seen)
 	if err != nil {
 		return imageChoice{}, err
 	}
@@ -70,7 +68,7 @@ func (c *clusterReconciler) chooseImage(
 			before = d.Image
 		}
 	}
-	c.applied.setMonitorsImage(before)
+	c.workloads.Images.SetMonitorsImage(before)
 	return choice, err
 }
 
@@ -127,51 +125,27 @@ func inheritedImage(all []fleet.Daemon, wanted string) string {
 	return image
 }
 
-// setMonitorsImage records the old image that some monitor still uses during an upgrade to another release. At all other times, the image
-// is "".
-func (a *applyCache) setMonitorsImage(image string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.monitorsImage = image
-}
-
-// followMonitors keeps agents, new daemons and daemons that are down on the old release until all monitors run the new release. Nothing
-// else would hold them back, because the restart rules only apply to working daemons.
-func (c *clusterReconciler) followMonitors(ctx context.Context, object client.Object) error {
-	c.applied.mu.Lock()
-	image := c.applied.monitorsImage
-	c.applied.mu.Unlock()
-	kind := object.GetLabels()[pods.LabelKind]
-	if image == "" || kind == "" || kind == string(fleet.Mon) || kind == pods.RescueKind {
-		return nil
+// holdRebuiltImage blocks restarts if the daemons use the same image name as the operator, and that name now refers to a different Ceph
+// release. The caller passes the oldest release that any daemon runs.
+func (c *clusterReconciler) holdRebuiltImage(choice *imageChoice, oldest int) {
+	image, own := "", choice.Name == c.Image && !c.imageByFlag
+	if own && oldest == c.Ceph.Major && choice.Newest == oldest {
+		choice.Release = oldest
 	}
-	switch wanted := object.(type) {
-	case *appsv1.Deployment:
-		seen, _ := c.observer.Last(client.ObjectKey{Namespace: wanted.Namespace, Name: wanted.Labels[pods.LabelCluster]})
-		if working, err := c.restartedBy(ctx, seen, wanted); err != nil || working != nil {
-			return err
+	was := cmp.Or(choice.Release, choice.Newest)
+	if c.Ceph.Major < choice.Newest {
+		was = choice.Newest
+	}
+	if own && was > 0 && c.Ceph.Major != was {
+		image = choice.Name
+		next := fmt.Sprintf("with Ceph %d", max(was, choice.Newest))
+		if c.Ceph.Major > max(was, choice.Newest) && c.Ceph.WhyNotAfter(oldest, choice.Newest) == "" {
+			next += fmt.Sprintf(" to stay on that release, or with Ceph %d to upgrade, which cannot be undone", c.Ceph.Major)
 		}
-		var now appsv1.Deployment
-		return c.keepImage(ctx, wanted, &wanted.Spec.Template, &now, &now.Spec.Template, image)
-	case *appsv1.DaemonSet:
-		var now appsv1.DaemonSet
-		return c.keepImage(ctx, wanted, &wanted.Spec.Template, &now, &now.Spec.Template, image)
+		choice.holdReason = progress.JoinTasks(choice.holdReason,
+			fmt.Sprintf("the image %s now contains Ceph %s instead of Ceph %d. The operator does not restart running daemons, but a pod that "+
+				"restarts for another reason may pull that version. Set spec.cephVersion.image to an image with a version-specific tag, %s", image,
+				c.Ceph, was, next))
 	}
-	return nil
-}
-
-// keepImage sets the image in the desired object's pod template to the image that the existing object uses, or to fallback if the object
-// does not exist. The caller passes two objects, each followed by a pointer to its pod template: first the desired object, then an object
-// into which the existing one is read.
-func (c *clusterReconciler) keepImage(
-	ctx context.Context, wanted client.Object, pod *corev1.PodTemplateSpec, now client.Object, had *corev1.PodTemplateSpec, fallback string,
-) error {
-	if err := c.Get(ctx, client.ObjectKeyFromObject(wanted), now); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("read %s: %w", wanted.GetName(), err)
-	}
-	pod.Spec.Containers[0].Image = fallback
-	if len(had.Spec.Containers) > 0 {
-		pod.Spec.Containers[0].Image = had.Spec.Containers[0].Image
-	}
-	return nil
+	c.workloads.Images.Hold(image)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/tests/executable"
 )
@@ -34,8 +35,8 @@ func reportVersion(t *testing.T, c *clusterReconciler) {
 	noError(t, c.Get(t.Context(), client.ObjectKey{Namespace: name.Namespace, Name: "ceph-version"}, &probe))
 	pod := &corev1.Pod{ObjectMeta: probe.Spec.Template.ObjectMeta, Spec: probe.Spec.Template.Spec}
 	pod.Namespace, pod.GenerateName = name.Namespace, "probe"
-	ended := &corev1.ContainerStateTerminated{Message: "ceph version " + imageOf(&probe) + " (x)"}
-	pod.Spec.Containers[0].Image = "mirror.example/" + imageOf(&probe) // as an admission webhook may do
+	ended := &corev1.ContainerStateTerminated{Message: "ceph version " + workloads.ImageOf(&probe) + " (x)"}
+	pod.Spec.Containers[0].Image = "mirror.example/" + workloads.ImageOf(&probe) // as an admission webhook may do
 	pod.Status.InitContainerStatuses = []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: ended}}}
 	noError(t, c.Create(t.Context(), pod))
 }
@@ -54,7 +55,7 @@ func runningCluster(t *testing.T, version string) (*clusterReconciler, *v1alpha1
 	where, err := objects.Map(cephd.Cluster{FSID: id.fsid, Monitors: []cephd.Monitor{monitor}})
 	noError(t, err)
 	noError(t, c.Create(t.Context(), where))
-	noError(t, c.apply(t.Context(), objects.Monitor(monitor)))
+	noError(t, c.workloads.ApplyObject(t.Context(), objects.Monitor(monitor)))
 	return c, cluster
 }
 
@@ -134,10 +135,10 @@ func TestMonitorsGetANewReleaseFirstAndThenThereIsNoWayBack(t *testing.T) {
 		osd, manager, agent := objects.OSD(0, "n1"), objects.Manager("a"), objects.Agent("n1", pods.Selection{}, nil)
 		noError(t, client.IgnoreNotFound(c.Delete(t.Context(), objects.Manager("a"))))
 		for _, object := range []client.Object{osd, manager, agent} {
-			noError(t, c.apply(t.Context(), object))
+			noError(t, c.workloads.ApplyObject(t.Context(), object))
 			noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(object), object))
 		}
-		return imageOf(osd) + " " + imageOf(manager) + " " + agent.Spec.Template.Spec.Containers[0].Image
+		return workloads.ImageOf(osd) + " " + workloads.ImageOf(manager) + " " + agent.Spec.Template.Spec.Containers[0].Image
 	}
 	objects, _ := choose(t, c, cluster)
 	others(objects)
@@ -150,7 +151,7 @@ func TestMonitorsGetANewReleaseFirstAndThenThereIsNoWayBack(t *testing.T) {
 		}
 	}
 	allowMonitorRestarts(t, c, seen, objects.Image)
-	noError(t, c.apply(t.Context(), objects.Monitor(cephd.Monitor{ID: "a", Address: "10.0.0.1", Node: "n1"})))
+	noError(t, c.workloads.ApplyObject(t.Context(), objects.Monitor(cephd.Monitor{ID: "a", Address: "10.0.0.1", Node: "n1"})))
 	c.observer.Assume(name, withVersions(seen, "18.2.7 (2), 20.2.4 (1)"))
 	cluster.Spec.CephVersion.Image = "18.2.7"
 	objects, message := choose(t, c, cluster)
@@ -214,10 +215,10 @@ func TestAnImageThatNeverRanCanBeReverted(t *testing.T) {
 		cluster.Spec.CephVersion.Image = image
 		objects, message := choose(t, c, cluster)
 		monitor := objects.Monitor(cephd.Monitor{ID: "a", Address: "10.0.0.1", Node: "n1"})
-		noError(t, c.apply(t.Context(), monitor))
+		noError(t, c.workloads.ApplyObject(t.Context(), monitor))
 		noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(monitor), monitor))
-		if imageOf(monitor) != image || message != "" {
-			t.Errorf("the monitor has %s, want %s: %q", imageOf(monitor), image, message)
+		if workloads.ImageOf(monitor) != image || message != "" {
+			t.Errorf("the monitor has %s, want %s: %q", workloads.ImageOf(monitor), image, message)
 		}
 	}
 }
@@ -239,7 +240,7 @@ func TestAnotherReleaseUnderTheSameNameRestartsNothing(t *testing.T) {
 		c, cluster := runningCluster(t, rebuilt)
 		c.versions.Store(upgrade, daemon.Version{Major: 20, Minor: 2, Patch: 4})
 		objects, _ := choose(t, c, cluster)
-		noError(t, c.apply(t.Context(), objects.Agent("n1", pods.Selection{}, nil)))
+		noError(t, c.workloads.ApplyObject(t.Context(), objects.Agent("n1", pods.Selection{}, nil)))
 		c.observer.Assume(name, withVersions(observed("a"), test.runs))
 		c.Ceph, cluster.Spec.CephVersion.Image = daemon.Version{Major: test.operator}, test.spec
 		objects, message := choose(t, c, cluster)
@@ -247,7 +248,7 @@ func TestAnotherReleaseUnderTheSameNameRestartsNothing(t *testing.T) {
 		monitor, agent := objects.Monitor(cephd.Monitor{ID: "a", Address: "10.0.0.1", Node: "n1"}), objects.Agent("n1", pods.Selection{}, nil)
 		for object, pod := range map[client.Object]*corev1.PodSpec{monitor: &monitor.Spec.Template.Spec, agent: &agent.Spec.Template.Spec} {
 			pod.Hostname = "changed"
-			noError(t, c.apply(t.Context(), object))
+			noError(t, c.workloads.ApplyObject(t.Context(), object))
 			pod.Hostname = ""
 			noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(object), object))
 			if (pod.Hostname == "changed") != (test.says == "") || (message == "") != (test.says == "") || !strings.Contains(message, test.says) {

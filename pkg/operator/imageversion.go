@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -34,17 +35,17 @@ func (c *clusterReconciler) cephVersion(ctx context.Context, objects pods.Cluste
 		c.versions.Store(objects.Image, version)
 		return version, c.removeProbe(ctx, objects)
 	}
-	hash, err := templateHash(&probe.Spec.Template)
+	hash, err := workloads.TemplateHash(&probe.Spec.Template)
 	if err != nil {
 		return daemon.Version{}, err
 	}
-	probe.Annotations = withEntry(probe.Annotations, annotationTemplate, hash)
+	probe.Annotations = workloads.WithEntry(probe.Annotations, workloads.AnnotationTemplate, hash)
 	var running appsv1.Deployment
 	err = c.Get(ctx, client.ObjectKeyFromObject(probe), &running)
 	switch {
 	case apierrors.IsNotFound(err):
-		err = client.IgnoreAlreadyExists(c.Create(ctx, probe, fieldOwner))
-	case err == nil && running.Annotations[annotationTemplate] != hash: // the image, tolerations or pull secrets changed
+		err = client.IgnoreAlreadyExists(c.Create(ctx, probe, workloads.FieldOwner))
+	case err == nil && running.Annotations[workloads.AnnotationTemplate] != hash: // the image, tolerations or pull secrets changed
 		err = c.removeProbe(ctx, objects) // the deletion triggers the next reconcile
 	}
 	if err != nil {

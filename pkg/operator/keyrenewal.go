@@ -61,7 +61,7 @@ func (k keyRenewal) startAt(ctx context.Context, spec v1alpha1.CephXSpec, isNew 
 		return k.id, nil
 	}
 	k.id.renewed.daemonGeneration = wanted
-	return k.id, k.apply(ctx, k.id.renewedKeysSecret())
+	return k.id, k.workloads.ApplyObject(ctx, k.id.renewedKeysSecret())
 }
 
 // reconcile starts the work that needs Ceph in the background, and sets status.cephx. It returns the status's task and warnings.
@@ -134,7 +134,7 @@ func (k keyRenewal) copyKeys(ctx context.Context, c cephadmin.Conn, finished int
 		return id, nil
 	}
 	id.renewed.daemonGeneration = max(id.renewed.daemonGeneration, finished)
-	return id, k.apply(ctx, id.renewedKeysSecret())
+	return id, k.workloads.ApplyObject(ctx, id.renewedKeysSecret())
 }
 
 func (k keyRenewal) status() v1alpha1.CephXStatus {

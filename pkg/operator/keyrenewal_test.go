@@ -151,7 +151,7 @@ func (b *renewalBed) rounds(n int) (err error) {
 	for range n {
 		ctx, id := b.t.Context(), b.identity()
 		b.observer.Assume(name, b.seen)
-		b.applied.restartedAt = time.Time{}
+		b.workloads.Restarts.SetLastRestart(time.Time{})
 		b.jobs.Forget("keys of " + name.Name)
 		var warnings []string
 		b.task, warnings, err = keyRenewal{b.clusterReconciler, name, id}.reconcile(ctx, b.cluster, &b.cluster.Status, b.image, b.seen)
@@ -167,7 +167,7 @@ func (b *renewalBed) rounds(n int) (err error) {
 			objects.Keyring(manager, keyring), objects.Manager("a"), objects.OSD(0, "n1"), objects.OSD(1, "n1"),
 			objects.Keyring(server, fmt.Appendf(nil, "[mds.files-a]\nkey = %s\n", b.ceph.keys["mds.files-a"])), objects.MetadataServer("files-a"),
 		} {
-			err = errors.Join(err, b.apply(ctx, object))
+			err = errors.Join(err, b.workloads.ApplyObject(ctx, object))
 		}
 		b.jobs.Wait()
 		b.checkAndStartPods()
@@ -281,7 +281,7 @@ func TestAnInterruptedRenewalRestartsTheDaemonEvenIfItIsPaused(t *testing.T) {
 	objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: b.identity().fsid, HostDir: "/d"}
 	wanted, existing := objects.OSD(0, "n1"), objects.OSD(0, "n1")
 	existing.Annotations = map[string]string{annotationKeyChange: "2"}
-	b.keys.markPod(wanted, existing)
+	b.keys.MarkPod(wanted, existing)
 	if pod := wanted.Spec.Template; len(pod.Spec.InitContainers) != 1 || keyGenerationOf(pod.Annotations) != 0 {
 		t.Errorf("the pod has %d init containers and the annotations %v", len(pod.Spec.InitContainers), pod.Annotations)
 	}

@@ -4,18 +4,15 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 )
 
 // saveOSDKeys runs osdKeys.sync in the background, at once for a new OSD. It returns the error of the last attempt.
@@ -64,12 +61,12 @@ type deployedDaemons struct {
 // Rollout counts a daemon as pending if it has another image, or waits for a restart with new settings.
 func (d deployedDaemons) Rollout(ctx context.Context) (reconcile.Rollout, error) {
 	seen, _ := d.c.observer.Last(d.name)
-	r, err := d.c.rolloutOf(ctx, d.name, seen, d.image)
+	r, err := d.c.workloads.RolloutOf(ctx, d.name, seen, d.image)
 	r.All = slices.DeleteFunc(r.All, func(one fleet.Daemon) bool {
 		return one.Kind == fleet.OSD && seen.IsUnused(one.ID)
 	})
 	r.Ceph, r.Pending = d.ceph, slices.DeleteFunc(slices.Clone(r.All), func(one fleet.Daemon) bool {
-		return one.Image == d.image && d.c.applied.whyWaiting(one.Name) == ""
+		return one.Image == d.image && d.c.workloads.Restarts.WhyWaiting(one.Name) == ""
 	})
 	// chooseImage refuses an older image by the observed versions, so they must allow the newer key type before Ceph uses it.
 	if step, _ := r.Peek(); err == nil && step.Kind != reconcile.Admit && seen.Versions != "" &&
@@ -81,27 +78,12 @@ func (d deployedDaemons) Rollout(ctx context.Context) (reconcile.Rollout, error)
 
 // RestartMonitor counts as a restart for the other daemons, and for drains.
 func (d deployedDaemons) RestartMonitor(ctx context.Context, monitor fleet.Daemon) error {
-	reason := d.c.applied.whyHeld(monitor.Image)
+	reason := d.c.workloads.Images.WhyHeld(monitor.Image)
 	if reason == "" {
-		reason = d.c.applied.claim(reconcile.Step{})
+		reason = d.c.workloads.Restarts.Claim(reconcile.Step{})
 	}
 	if reason != "" {
 		return fmt.Errorf("%w, because %s", reconcile.ErrNotNow, reason)
 	}
-	return restartPods(ctx, d.c.Client, d.name.Namespace, monitor.Name)
-}
-
-// restartPods restarts the pods of a Deployment, like `kubectl rollout restart`.
-func restartPods(ctx context.Context, c client.Client, namespace, name string) error {
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
-	d.SetGroupVersionKind(appsv1.SchemeGroupVersion.WithKind("Deployment"))
-	if err := checkOwnership(ctx, c, d); err != nil {
-		return err
-	}
-	patch := fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{"kubectl.kubernetes.io/restartedAt":%q}}}}}`,
-		time.Now().Format(time.RFC3339Nano))
-	if err := c.Patch(ctx, d, client.RawPatch(types.MergePatchType, patch), fieldOwner); err != nil {
-		return fmt.Errorf("restart %s: %w", name, err)
-	}
-	return nil
+	return workloads.RestartPods(ctx, d.c.Client, d.name.Namespace, monitor.Name)
 }

@@ -130,7 +130,7 @@ func TestOnlyADeadOSDThatIsOutDoesNotDelayTheFinalization(t *testing.T) {
 	for in, want := range []string{"", "an OSD is down"} {
 		c, seen := bed(t), withVersions(withDown(withOSDs(observed("a"), "n1", "n1"), 1), "20.2.4")
 		seen.OSDMap.OSDs[1].In = in
-		noError(t, c.apply(t.Context(), c.objects(theCluster(t, c), "f").OSD(1, "n1")))
+		noError(t, c.workloads.ApplyObject(t.Context(), c.objects(theCluster(t, c), "f").OSD(1, "n1")))
 		sent := maintenanceWith(t, c, seen, map[string]string{
 			"versions": `{"osd": {"ceph version 20.2.4 (b)": 1}, "overall": {"ceph version 20.2.4 (b)": 1}}`,
 			"osd dump": `{"require_osd_release": "reef"}`,

@@ -14,6 +14,7 @@ import (
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -42,10 +43,10 @@ func (c *clusterReconciler) planMetadataServers(
 	upgrade := reconcile.ServerUpgrade{Wanted: step.ranks}
 	for i := range list.Items {
 		d := &list.Items[i]
-		outdated, kind := imageOf(d) != objects.Image, fleet.Kind(d.Labels[pods.LabelKind])
+		outdated, kind := workloads.ImageOf(d) != objects.Image, fleet.Kind(d.Labels[pods.LabelKind])
 		switch own := metav1.IsControlledBy(d, fs); {
 		case own && outdated:
-			upgrade.Outdated, step.oldImage = true, imageOf(d)
+			upgrade.Outdated, step.oldImage = true, workloads.ImageOf(d)
 		case own:
 			// The old pod may run until the new one exists.
 			upgrade.Restarting = upgrade.Restarting || d.Status.ObservedGeneration < d.Generation || d.Status.UpdatedReplicas == 0
@@ -64,15 +65,15 @@ func (c *clusterReconciler) planMetadataServers(
 // applyMDS applies the Deployment of a metadata server, unless that would give it a new image too early.
 func (c *clusterReconciler) applyMDS(ctx context.Context, d *appsv1.Deployment, step mdsStep) error {
 	if step.oldImage == "" {
-		return c.apply(ctx, d)
+		return c.workloads.ApplyObject(ctx, d)
 	}
 	var now appsv1.Deployment
-	if err := c.keepImage(ctx, d, &d.Spec.Template, &now, &now.Spec.Template, step.oldImage); err != nil {
+	if err := c.workloads.KeepImage(ctx, d, &d.Spec.Template, &now, &now.Spec.Template, step.oldImage); err != nil {
 		return err
 	}
-	if err := c.apply(ctx, d); err != nil {
+	if err := c.workloads.ApplyObject(ctx, d); err != nil {
 		return err
 	}
-	c.applied.recordWait(d.Name, "its file system must first be reduced to one active metadata server")
+	c.workloads.Restarts.RecordWait(d.Name, "its file system must first be reduced to one active metadata server")
 	return nil
 }

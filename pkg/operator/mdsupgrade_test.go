@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
@@ -111,10 +112,10 @@ func (b *realBed) runMetadataServers(t *testing.T, images map[string]string, wan
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { _ = cmd.Wait() })
-		case had != imageOf(&d) && (now.MDSMap.Max != 1 || len(now.MDSMap.Info) != 1):
-			t.Errorf("%s gets the image %s while the file system is %+v", server, imageOf(&d), now.MDSMap)
+		case had != workloads.ImageOf(&d) && (now.MDSMap.Max != 1 || len(now.MDSMap.Info) != 1):
+			t.Errorf("%s gets the image %s while the file system is %+v", server, workloads.ImageOf(&d), now.MDSMap)
 		}
-		images[server], all = imageOf(&d), all && imageOf(&d) == wanted
+		images[server], all = workloads.ImageOf(&d), all && workloads.ImageOf(&d) == wanted
 		d.Status.ObservedGeneration, d.Status.UpdatedReplicas = d.Generation, 1
 		if err := b.Status().Update(t.Context(), &d); err != nil {
 			t.Fatal(err)

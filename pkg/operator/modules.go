@@ -13,7 +13,9 @@ import (
 )
 
 // reconcileModules applies spec.mgr.modules in the background. Its failures are warnings, because the cluster works without these modules.
-func (c *clusterReconciler) reconcileModules(cluster *v1alpha1.CephCluster, to ceph.Endpoint, as ceph.Credentials, seen observe.Observation) {
+func (c *clusterReconciler) reconcileModules(
+	cluster *v1alpha1.CephCluster, to ceph.Endpoint, as ceph.Credentials, seen observe.Observation,
+) {
 	const field = "spec.mgr.modules: "
 	if cluster.Spec.Mgr.Modules == nil {
 		c.moduleWarnings.Set(field, nil)

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -78,7 +79,7 @@ func (c *clusterReconciler) ensureMonitorList(
 	if err != nil {
 		return known, fmt.Errorf("write the monitors' addresses: %w", err)
 	}
-	if err := c.Create(ctx, object, fieldOwner); err != nil { // create the list only once: the monitors' stores are built from it
+	if err := c.Create(ctx, object, workloads.FieldOwner); err != nil { // create the list only once: the monitors' stores are built from it
 		return known, fmt.Errorf("write the monitors' addresses: %w", err)
 	}
 	return described, id.markFormed(ctx, c.Client)
@@ -136,5 +137,5 @@ func (c *clusterReconciler) ensureMonitorService(ctx context.Context, service *c
 	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("replace the Service %s: %w", service.Name, err)
 	}
-	return c.apply(ctx, service)
+	return c.workloads.ApplyObject(ctx, service)
 }

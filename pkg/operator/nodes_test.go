@@ -90,7 +90,8 @@ func TestANodeWithOSDsKeepsItsAgentAndADeletedNodeLosesIt(t *testing.T) {
 
 func TestAnInvalidAffinityMovesNoMonitorAndSelectsNoDisk(t *testing.T) {
 	c := bed(t, storageNode("n1"))
-	nodes, err := observe.NodesFor(t.Context(), c.Client, clusterWith(t, c, strings.Replace(onStorageNodes, "operator: In", "operator: Is", 1)).Spec,
+	nodes, err := observe.NodesFor(t.Context(), c.Client,
+		clusterWith(t, c, strings.Replace(onStorageNodes, "operator: In", "operator: Is", 1)).Spec,
 		daemon.Mon)
 	if err != nil || nodes[0].Excluded || !nodes[0].Reserved || !strings.Contains(nodes[0].Not, `"Is"`) {
 		t.Errorf("%+v, %v", nodes, err)
@@ -101,11 +102,11 @@ func TestAnInvalidAffinityMovesNoMonitorAndSelectsNoDisk(t *testing.T) {
 func fitted(t *testing.T, c *clusterReconciler, id int) *appsv1.Deployment {
 	t.Helper()
 	d := pods.Cluster{Namespace: name.Namespace, Name: name.Name}.OSD(id, "n1")
-	if err := c.fitToNode(t.Context(), d); err != nil {
+	if err := c.workloads.FitToNode(t.Context(), d); err != nil {
 		t.Fatal(err)
 	}
 	again := d.DeepCopy()
-	if err := c.fitToNode(t.Context(), again); err != nil || !equality.Semantic.DeepEqual(again, d) {
+	if err := c.workloads.FitToNode(t.Context(), again); err != nil || !equality.Semantic.DeepEqual(again, d) {
 		t.Errorf("a second call changes the Deployment: %v", err)
 	}
 	return d
@@ -176,7 +177,8 @@ func TestRunningDaemonsGetDefaultRequestsOnlyWhileTheyFit(t *testing.T) {
 			}
 		}
 	}
-	if warning := c.requests.warning(); !strings.Contains(warning, "ceph-osd-1, because node n1 has too little allocatable memory left") {
+	if warning := c.workloads.Requests.Warning(); !strings.Contains(warning,
+		"ceph-osd-1, because node n1 has too little allocatable memory left") {
 		t.Errorf("the status says %q", warning)
 	}
 }
@@ -196,19 +198,19 @@ func TestOneAgentTriesAChangeBeforeTheOthers(t *testing.T) {
 		{"the first one's node is down", "n1 n2", true, false, appsv1.DaemonSetStatus{}},
 	} {
 		nodes := []fleet.Node{{Name: "n1", Ready: k.ready}, {Name: "n2", Ready: true}, {Name: "n3", Ready: true}}
-		fresh, _ := bed(t).newAgentRollout(t.Context(), objects, nodes, false)
+		fresh, _ := bed(t).workloads.NewAgentRollout(t.Context(), objects, nodes, false)
 		var existing []client.Object
 		for _, n := range nodes {
 			agent := objects.Agent(n.Name, pods.Selection{}, nil)
 			agent.Status = works
 			if n.Name == "n1" && k.changed {
 				agent.Status = k.status
-				fresh.admit(agent)
+				fresh.Admit(agent)
 			}
 			existing = append(existing, agent)
 		}
-		rollout, err := bed(t, existing...).newAgentRollout(t.Context(), objects, nodes, false)
-		admitted := slices.DeleteFunc(nodes, func(n fleet.Node) bool { return !rollout.admit(objects.Agent(n.Name, pods.Selection{}, nil)) })
+		rollout, err := bed(t, existing...).workloads.NewAgentRollout(t.Context(), objects, nodes, false)
+		admitted := slices.DeleteFunc(nodes, func(n fleet.Node) bool { return !rollout.Admit(objects.Agent(n.Name, pods.Selection{}, nil)) })
 		if err != nil || namesOf(admitted) != k.want {
 			t.Errorf("%s: applied on %q, %v; want %q", k.name, namesOf(admitted), err, k.want)
 		}

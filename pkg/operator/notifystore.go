@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -106,15 +107,15 @@ func (s notifyStore) Save(ctx context.Context, data []byte) error {
 		},
 		Data: map[string]string{notifyStateKey: string(data)},
 	}
-	if err := checkOwnership(ctx, s.api, state); err != nil {
+	if err := workloads.CheckOwnership(ctx, s.api, state); err != nil {
 		return err
 	}
 	patch, err := json.Marshal(map[string]any{"data": state.Data})
 	if err == nil {
-		err = s.api.Patch(ctx, state.DeepCopy(), client.RawPatch(types.MergePatchType, patch), fieldOwner)
+		err = s.api.Patch(ctx, state.DeepCopy(), client.RawPatch(types.MergePatchType, patch), workloads.FieldOwner)
 	}
 	if apierrors.IsNotFound(err) {
-		err = s.api.Create(ctx, state, fieldOwner)
+		err = s.api.Create(ctx, state, workloads.FieldOwner)
 	}
 	if err != nil {
 		return fmt.Errorf("write the ConfigMap %s: %w", state.Name, err)

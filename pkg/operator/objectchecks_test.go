@@ -38,8 +38,8 @@ func TestAFailedReadOfKubernetesObjectsClearsNoHealthCheck(t *testing.T) {
 	store := &v1alpha1.CephObjectStore{ObjectMeta: metaOf("objects")}
 	store.Spec.Gateway.SSLCertificateRef = "s3-tls"
 	c := bed(t, store)
-	cluster, api := theCluster(t, c), &failingReads{Client: c.Client, err: apierrors.NewServiceUnavailable("etcd has no leader")}
-	c.Client, c.backups, c.shares = api, &claimbackup.Controller{Client: api}, &claimshare.Controller{API: api}
+	cluster, api := theCluster(t, c), &failingReads{Client: clientOf(c).Client, err: apierrors.NewServiceUnavailable("etcd has no leader")}
+	clientOf(c).Client, c.backups, c.shares = api, &claimbackup.Controller{Client: api}, &claimshare.Controller{API: api}
 	want := []codes.Code{codes.CertificateExpires, codes.BackupFailed, codes.SnapshotFailed, codes.ShareDown}
 	for _, code := range append([]codes.Code{codes.MDSDown}, want...) {
 		cluster.Status.Checks = append(cluster.Status.Checks, v1alpha1.StatusCheck{Code: string(code)})

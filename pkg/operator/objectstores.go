@@ -23,6 +23,7 @@ import (
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
@@ -63,7 +64,7 @@ func (c *clusterReconciler) ensureObjectStore(ctx context.Context, s *cephConnec
 	if err != nil {
 		return err
 	}
-	if err := c.setDeletionGuard(ctx, store.DeepCopy(), describeBuckets(buckets)); err != nil {
+	if err := workloads.SetDeletionGuard(ctx, c.Client, store.DeepCopy(), describeBuckets(buckets)); err != nil {
 		return err
 	}
 	used := storage.Bytes(0)
@@ -177,13 +178,13 @@ func (c *clusterReconciler) startGateways(
 		g.Keyring = nil // the generation restarts the gateways, and the new key's hash would restart them a second time
 	}
 	for _, object := range []client.Object{secret, objects.GatewayService(g), objects.Gateways(g)} {
-		if err := c.apply(ctx, object); err != nil {
+		if err := c.workloads.ApplyObject(ctx, object); err != nil {
 			return 0, err
 		}
 	}
 	store.Status.Gateways = fmt.Sprintf("%d/%d", now.Status.AvailableReplicas, spec.Instances)
 	if now.Status.AvailableReplicas == 0 {
-		if reason := c.explainDaemons(ctx, r.Name()); reason != "" {
+		if reason := c.problems.Explain(ctx, r.Name()); reason != "" {
 			return 0, progress.WithReason(v1alpha1.ReasonDaemonsStarting, fault.New(fault.Precondition, "no gateway is running yet%s", reason))
 		}
 		return 0, progress.WithReason(v1alpha1.ReasonDaemonsStarting, fault.New(fault.Precondition,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -73,7 +74,7 @@ func (c *clusterReconciler) ensureObjectStoreUser(ctx context.Context, s *cephCo
 	if err != nil {
 		return err
 	}
-	if err := c.setDeletionGuard(ctx, user.DeepCopy(), describeBuckets(buckets)); err != nil {
+	if err := workloads.SetDeletionGuard(ctx, c.Client, user.DeepCopy(), describeBuckets(buckets)); err != nil {
 		return err
 	}
 	key := created.Keys[0]
@@ -81,7 +82,7 @@ func (c *clusterReconciler) ensureObjectStoreUser(ctx context.Context, s *cephCo
 		key = want.Keys[0]
 	}
 	user.Status.SecretName = "ceph-object-user-" + store.Name + "-" + user.Name
-	return c.apply(ctx, s.secretFor(user, "CephObjectStoreUser", user.Status.SecretName, map[string][]byte{
+	return c.workloads.ApplyObject(ctx, s.secretFor(user, "CephObjectStoreUser", user.Status.SecretName, map[string][]byte{
 		"AccessKey": []byte(key.ID), "SecretKey": []byte(key.Secret.Reveal()), "Endpoint": []byte(store.Status.Endpoint),
 	}))
 }

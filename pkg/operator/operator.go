@@ -33,12 +33,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
-
-// fieldOwner is the operator's field manager for server-side apply.
-const fieldOwner = client.FieldOwner("holdfast-operator")
 
 // Config is the operator's configuration.
 type Config struct {
@@ -134,7 +132,7 @@ func setUpTenantKinds(manager ctrl.Manager, c *clusterReconciler) error {
 	if err != nil {
 		return fmt.Errorf("reach Kubernetes: %w", err)
 	}
-	api = client.WithFieldOwner(api, string(fieldOwner))
+	api = client.WithFieldOwner(api, string(workloads.FieldOwner))
 	if c.backups, err = setUpBackups(manager, api, c.Config); err != nil {
 		return err
 	}

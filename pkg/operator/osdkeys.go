@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
@@ -97,7 +98,7 @@ func (k osdKeys) sync(ctx context.Context, c cephadmin.Conn, identity *corev1.Se
 // store gives the Secret the identity as its owner, if there is one yet, so that it outlives the CephCluster.
 func (k osdKeys) store(ctx context.Context, before, secret, identity *corev1.Secret) error {
 	isNew := secret.ResourceVersion == ""
-	if !isNew && !isOwn(secret) {
+	if !isNew && !workloads.IsOwn(secret) {
 		return apierrors.NewAlreadyExists(corev1.Resource("secrets"), secret.Name)
 	}
 	metav1.SetMetaDataLabel(&secret.ObjectMeta, pods.LabelCluster, k.cluster.Name)
@@ -109,9 +110,9 @@ func (k osdKeys) store(ctx context.Context, before, secret, identity *corev1.Sec
 	case isNew && len(secret.Data) == 0, !isNew && equality.Semantic.DeepEqual(before, secret):
 		return nil
 	case isNew:
-		return k.api.Create(ctx, secret, fieldOwner)
+		return k.api.Create(ctx, secret, workloads.FieldOwner)
 	}
-	return k.api.Patch(ctx, secret, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), fieldOwner)
+	return k.api.Patch(ctx, secret, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), workloads.FieldOwner)
 }
 
 // unlock opens a node's locked OSDs during a rescue, and returns the node's new report. It sends only that node's keys.

@@ -19,7 +19,9 @@ import (
 
 // findUnreadyOSDs names the OSDs that Ceph lists as up although their pods are not ready. If all OSDs have stopped together, none has
 // reported the others, and the monitors keep the old OSD map for 15 minutes.
-func findUnreadyOSDs(ctx context.Context, api client.Reader, cluster *v1alpha1.CephCluster, seen observe.Observation) (names []string, err error) {
+func findUnreadyOSDs(
+	ctx context.Context, api client.Reader, cluster *v1alpha1.CephCluster, seen observe.Observation,
+) (names []string, err error) {
 	var list appsv1.DeploymentList
 	if err := api.List(ctx, &list, client.InNamespace(cluster.Namespace),
 		client.MatchingLabels{pods.LabelCluster: cluster.Name, pods.LabelKind: string(daemon.OSD)}); err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -229,11 +230,11 @@ func (c *clusterReconciler) setOutOfService(ctx context.Context, name string, ou
 		})
 		reason, kind = "OutOfService", corev1.EventTypeWarning
 	}
-	if err := c.Patch(ctx, &n, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), fieldOwner); err != nil {
+	if err := c.Patch(ctx, &n, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), workloads.FieldOwner); err != nil {
 		return fmt.Errorf("change the taint %s of node %s: %w", corev1.TaintNodeOutOfService, name, err)
 	}
 	c.Log.Info("changed a node's out-of-service taint", "node", name, "out", out)
-	if err := c.Create(ctx, eventOn(name, kind, reason, "Taint", cause, now), fieldOwner); err != nil {
+	if err := c.Create(ctx, workloads.EventOn(name, kind, reason, "Taint", cause, now), workloads.FieldOwner); err != nil {
 		return fmt.Errorf("report the taint of node %s: %w", name, err)
 	}
 	return nil

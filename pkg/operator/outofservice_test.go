@@ -70,7 +70,8 @@ func TestADeadNodeLosesItsVolumesOnlyIfAllCanBeFenced(t *testing.T) {
 			silent("n1", time.Hour, listed(other, "a"))), keeps: "a is managed by the driver " + other},
 		{name: "a volume of Kubernetes' own kinds", objects: append(volume("a", rbd),
 			silent("n1", time.Hour, "kubernetes.io/iscsi/x")), keeps: "kubernetes.io/iscsi/x, which is not managed by Holdfast"},
-		{name: "its OSD works", objects: append(volume("a", rbd), silent("n1", time.Hour)), seen: withDown(withOSDs(observed(), "", "", "", "n1", "n2"), 4), keeps: "its osd.3 is still running"},
+		{name: "its OSD works", objects: append(volume("a", rbd), silent("n1", time.Hour)),
+			seen: withDown(withOSDs(observed(), "", "", "", "n1", "n2"), 4), keeps: "its osd.3 is still running"},
 		{name: "its monitor works", objects: append(volume("a", rbd), silent("n1", time.Hour)), seen: observed("a",
 			"b"), keeps: "its mon.a is still running"},
 	} {

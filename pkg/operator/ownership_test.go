@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -47,11 +48,11 @@ func TestObjectsOfOtherProgramsAreNeitherChangedNorDeleted(t *testing.T) {
 	manager := &appsv1.Deployment{ObjectMeta: ofRook("ceph-mgr-b")}
 	c := bed(t, manager, &corev1.Secret{ObjectMeta: metaOf("ceph-mgr-b")}, &policyv1.PodDisruptionBudget{ObjectMeta: ofRook("ceph-osd")})
 	for _, wanted := range []client.Object{objects.Manager("b"), objects.Keyring(managers(2)[1], nil), budget} {
-		if err := c.apply(t.Context(), wanted); !errors.Is(err, fault.Precondition) {
+		if err := c.workloads.ApplyObject(t.Context(), wanted); !errors.Is(err, fault.Precondition) {
 			t.Errorf("%T: %v", wanted, err)
 		}
 	}
-	noError(t, deleteOwn(t.Context(), c.Client, objects.Manager("b")))
+	noError(t, workloads.DeleteOwn(t.Context(), c.Client, objects.Manager("b")))
 	noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(manager), manager))
 }
 
@@ -79,7 +80,7 @@ func TestEarlierObjectsOfTheOperatorCountAsItsOwn(t *testing.T) {
 		"of a released operator":    {ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "holdfast-operator"}}},
 		"owned by another resource": {OwnerReferences: []metav1.OwnerReference{{APIVersion: v1alpha1.Version.String()}}},
 	} {
-		if !isOwn(&corev1.Secret{ObjectMeta: m}) {
+		if !workloads.IsOwn(&corev1.Secret{ObjectMeta: m}) {
 			t.Errorf("%s: the object is refused", what)
 		}
 	}

@@ -138,7 +138,8 @@ func (p pendingOSDs) checks(cluster *v1alpha1.CephCluster, seen observe.Observat
 
 // describeOSDs returns the readiness of a cluster whose OSDs are not all up.
 func describeOSDs(seen observe.Observation) progress.Readiness {
-	r := progress.Readiness{Reason: v1alpha1.ReasonOSDsDown, Message: fmt.Sprintf("%d of %d OSDs are up", seen.WorkingOSDs(), seen.TotalOSDs())}
+	r := progress.Readiness{Reason: v1alpha1.ReasonOSDsDown,
+		Message: fmt.Sprintf("%d of %d OSDs are up", seen.WorkingOSDs(), seen.TotalOSDs())}
 	if n := seen.TotalOSDs() - seen.StartedOSDs(); n > 0 {
 		r.Message += fmt.Sprintf(", and %d never started", n)
 	}

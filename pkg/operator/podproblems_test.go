@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -61,11 +62,11 @@ func TestTheStatusGivesKubernetesReasonForAPod(t *testing.T) {
 		"": {pod(corev1.PodRunning, corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}, killed), warning("BackOff", "earlier")},
 	} {
 		c := bed(t, objects...)
-		list, _, err := c.findPodProblems(t.Context())
-		if got := strings.TrimPrefix(describePodProblems(list), podProblemsIntro); err != nil || got != want {
+		list, _, err := c.problems.Find(t.Context())
+		if got := strings.TrimPrefix(workloads.DescribePodProblems(list), workloads.PodProblemsIntro); err != nil || got != want {
 			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
-		if own, other := c.explainDaemons(t.Context(), "mds.files-"), c.explainDaemons(t.Context(), "rgw."); !strings.HasSuffix(own, want) ||
+		if own, other := c.problems.Explain(t.Context(), "mds.files-"), c.problems.Explain(t.Context(), "rgw."); !strings.HasSuffix(own, want) ||
 			other != "" {
 			t.Errorf("the file system says %q, and an object store %q", own, other)
 		}
@@ -73,19 +74,19 @@ func TestTheStatusGivesKubernetesReasonForAPod(t *testing.T) {
 }
 
 func TestPodProblemsReplaceEarlierOnesInTheReadyCondition(t *testing.T) {
-	first := []podProblem{{object: "pod a", reason: "first"}}
-	second := []podProblem{{object: "pod b", reason: "second"}, {object: "pod c"}}
+	first := []workloads.PodProblem{{Object: "pod a", Reason: "first"}}
+	second := []workloads.PodProblem{{Object: "pod b", Reason: "second"}, {Object: "pod c"}}
 	for _, start := range []progress.Readiness{{}, {v1alpha1.ReasonOSDsDown, "1 of 2 OSDs are up"}} {
 		var conditions []metav1.Condition
 		progress.SetReady(&conditions, 1, start)
 		before := conditions[0]
-		showPodProblems(&conditions, first)
-		showPodProblems(&conditions, second)
+		workloads.ShowPodProblems(&conditions, first)
+		workloads.ShowPodProblems(&conditions, second)
 		want := progress.JoinTasks(start.Message, "Kubernetes reports for pod b: second (and 1 more problem, such as pod c)")
 		if now := conditions[0]; now.Message != want || now.Status != before.Status || now.Reason == v1alpha1.ReasonWorks {
 			t.Errorf("with problems: %+v", now)
 		}
-		showPodProblems(&conditions, nil)
+		workloads.ShowPodProblems(&conditions, nil)
 		if conditions[0] != before {
 			t.Errorf("afterwards: %+v, want %+v", conditions[0], before)
 		}

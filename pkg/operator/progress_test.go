@@ -120,7 +120,7 @@ func testDegradedCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
 
 	c.pullSecrets = []corev1.LocalObjectReference{{Name: "new"}} // a new operator wants to restart the daemons, and must wait
 	step(nodeDown, toolsOutage, "2 of 3 monitors")
-	if c.applied.whyWaiting("ceph-osd-0") == "" {
+	if c.workloads.Restarts.WhyWaiting("ceph-osd-0") == "" {
 		t.Error("no restart is waiting")
 	}
 	c.pullSecrets = nil
@@ -242,7 +242,7 @@ func testProgressOf[T cephResource](t *testing.T, reconciler func(*clusterReconc
 		object.SetNamespace(name.Namespace)
 		object.SetName("x")
 		object.SetUID("x")
-		c.Client = fake.NewClientBuilder().WithScheme(c.Scheme()).WithStatusSubresource(object).WithObjects(object).Build()
+		clientOf(c).Client = fake.NewClientBuilder().WithScheme(c.Scheme()).WithStatusSubresource(object).WithObjects(object).Build()
 		step := func(generation int64, result error, want, message string) {
 			t.Helper()
 			if generation != object.GetGeneration() {

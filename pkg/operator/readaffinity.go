@@ -30,7 +30,9 @@ func readAffinityWarnings(spec v1alpha1.CephClusterSpec, seen observe.Observatio
 
 // readLocations returns the CRUSH locations of the nodes that should read from the nearest copy. They go into the CSI cluster map, so the
 // node services need no permission to read their Node. The result is nil while Ceph's version is unknown, which leaves the map unchanged.
-func (c *clusterReconciler) readLocations(ctx context.Context, spec v1alpha1.CephClusterSpec, seen observe.Observation) (map[string]string, error) {
+func (c *clusterReconciler) readLocations(
+	ctx context.Context, spec v1alpha1.CephClusterSpec, seen observe.Observation,
+) (map[string]string, error) {
 	var locations map[string]string
 	switch {
 	case !wantsReadAffinity(spec) || readAffinityWarnings(spec, seen) != nil:

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
@@ -72,7 +73,7 @@ func (r *rescuer) buildStore(ctx context.Context, found foundStores, order []str
 		if err != nil {
 			return err
 		}
-		if err := r.Create(ctx, created, fieldOwner); err != nil {
+		if err := r.Create(ctx, created, workloads.FieldOwner); err != nil {
 			return fmt.Errorf("create the Secret with the cluster's fsid and keys: %w", err)
 		}
 	}

@@ -31,7 +31,7 @@ func (l labelChecker) Apply(ctx context.Context, object runtime.ApplyConfigurati
 
 func TestTheStatusNamesARejectedPodSettingBetweenAttempts(t *testing.T) {
 	c, step := appliedBed(t)
-	c.Client = labelChecker{c.Client}
+	clientOf(c).Client = labelChecker{clientOf(c).Client}
 	editSpec(t, c, func(s *v1alpha1.CephClusterSpec) {
 		s.Labels = map[string]v1alpha1.PodLabels{"mon": {"team": invalidLabel}}
 	})
@@ -40,7 +40,8 @@ func TestTheStatusNamesARejectedPodSettingBetweenAttempts(t *testing.T) {
 	if _, err := c.Reconcile(t.Context(), ctrl.Request{NamespacedName: name}); !apierrors.IsInvalid(err) {
 		t.Fatalf("the first attempt returned %v", err)
 	}
-	c.applied.restartedAt = c.applied.restartedAt.Add(observe.ResyncInterval) // a slow machine must not reach the next attempt
+	// a slow machine must not reach the next attempt
+	c.workloads.Restarts.SetLastRestart(c.workloads.Restarts.LastRestart().Add(observe.ResyncInterval))
 	step(working(), toolsWait, invalidLabel)
 	if task := theCluster(t, c).Status.Task; !strings.Contains(task, invalidLabel) {
 		t.Errorf("the task is %q", task)

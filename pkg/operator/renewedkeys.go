@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/csiuser"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -51,7 +52,7 @@ func (id identity) loadRenewedKeys(ctx context.Context, api client.Client) (r re
 	r.daemonGeneration, _ = strconv.ParseInt(string(secret.Data[entryDaemonGeneration]), 10, 64) // a damaged number repeats the renewal
 	for entity, key := range secret.Data {
 		if isRenewable(entity) && daemon.CheckKey(string(key)) == nil {
-			r.keys = withEntry(r.keys, entity, string(key))
+			r.keys = workloads.WithEntry(r.keys, entity, string(key))
 		}
 	}
 	return r, nil

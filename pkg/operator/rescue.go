@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
 )
@@ -168,7 +169,7 @@ func (r *rescuer) identity(ctx context.Context, found foundStores) (exists bool,
 		if string(kept["fsid"]) != r.objects.FSID {
 			continue
 		}
-		if err := r.Create(ctx, identitySecret(name, r.objects.Name, kept), fieldOwner); err != nil {
+		if err := r.Create(ctx, identitySecret(name, r.objects.Name, kept), workloads.FieldOwner); err != nil {
 			return false, fmt.Errorf("restore the Secret with the cluster's fsid and keys: %w", err)
 		}
 		r.Log.Warn("restored the cluster's keys; the passphrase of encrypted volumes can only be restored from a saved copy of the Secret",
@@ -206,7 +207,7 @@ func (r *rescuer) replaceKeys(ctx context.Context, found foundStores, from fleet
 	if err != nil {
 		return from, fmt.Errorf("create new keys for the cluster: %w", err)
 	}
-	if err := r.Create(ctx, created, fieldOwner); err != nil {
+	if err := r.Create(ctx, created, workloads.FieldOwner); err != nil {
 		return from, fmt.Errorf("restore the Secret with the cluster's fsid and keys: %w", err)
 	}
 	r.Log.Warn("no node had the cluster's keys, so new ones were created; the passphrase of encrypted volumes can only be restored from a "+
@@ -266,7 +267,7 @@ func (r *rescuer) publishMonitor(ctx context.Context, from fleet.Store, found fo
 	if err != nil {
 		return fmt.Errorf("write the monitors' addresses: %w", err)
 	}
-	if err := r.Create(ctx, object, fieldOwner); err != nil {
+	if err := r.Create(ctx, object, workloads.FieldOwner); err != nil {
 		return fmt.Errorf("write the monitors' addresses: %w", err)
 	}
 	return nil

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -142,7 +143,7 @@ func TestMonitorsAreRestoredWhereverTheOperatorEnds(t *testing.T) {
 			m := cephd.Monitor{ID: id, Address: fmt.Sprint("127.79.0.", i+1), Node: fmt.Sprint("n", i+1)}
 			described.Monitors = append(described.Monitors, m)
 			for _, o := range []client.Object{r.objects.MonitorService(m), r.objects.Monitor(m)} {
-				if err := r.apply(t.Context(), o); err != nil {
+				if err := r.workloads.ApplyObject(t.Context(), o); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -333,7 +334,7 @@ func TestMonitorsAreMadeOfWhatOSDsKnow(t *testing.T) {
 		r.objects.MetadataServer(server.ID), r.objects.Keyring(server,
 			daemon.EncodeKeyring(daemon.Entity{Name: server.Name(), Key: storage.NewSecret("AQCuCCprOz+1CxAAPSwxbTtWURjR1xNlufWV4A==")})),
 	} {
-		if err := r.apply(t.Context(), o); err != nil {
+		if err := r.workloads.ApplyObject(t.Context(), o); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -397,7 +398,7 @@ func TestMonitorsAreNotRestoredWhileThereIsAQuorum(t *testing.T) {
 	wants(observe.Observation{Err: errors.New("nobody answers")}, false, "there is a quorum (a, b)") // a refused request stays refused
 	r.cluster.Annotations[v1alpha1.Restore] = v1alpha1.RestoreMonitors
 	d := r.objects.Monitor(known.Monitors[0])
-	if err := r.apply(t.Context(), d); err != nil {
+	if err := r.workloads.ApplyObject(t.Context(), d); err != nil {
 		t.Fatal(err)
 	}
 	var now appsv1.Deployment
@@ -470,8 +471,8 @@ func TestAnAdoptionNeedsAnImageThatCanOpenTheStores(t *testing.T) {
 		_, err = r.startRescuePods(t.Context(), nodes)
 		noError(t, err)
 		looks := r.objects.Rescue("n1", nil)
-		if err := r.Get(t.Context(), client.ObjectKeyFromObject(looks), looks); err != nil || imageOf(looks) != "corrected" {
-			t.Errorf("the image is %s: %v", imageOf(looks), err)
+		if err := r.Get(t.Context(), client.ObjectKeyFromObject(looks), looks); err != nil || workloads.ImageOf(looks) != "corrected" {
+			t.Errorf("the image is %s: %v", workloads.ImageOf(looks), err)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -72,7 +73,7 @@ func (r *rescuer) identifyClaims(ctx context.Context, found foundStores) (busy e
 		if o == nil || label.UUID == "" || cmp.Or(label.FSID, label.DBOf) != r.objects.FSID {
 			continue
 		}
-		if err := deleteOwn(ctx, r.Client, r.podFor(site)); err != nil {
+		if err := workloads.DeleteOwn(ctx, r.Client, r.podFor(site)); err != nil {
 			return fmt.Errorf("stop the search of %s: %w", site, err)
 		}
 		if err := cephclaims.Identify(ctx, r.claimOwner(r.objects).API, o.Data, label); err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -107,7 +108,7 @@ func (r *rescuer) startRescuePods(ctx context.Context, nodes []string) (*certs.S
 		return nil, err
 	}
 	for _, node := range nodes {
-		if err := r.apply(ctx, r.podFor(node)); err != nil {
+		if err := r.workloads.ApplyObject(ctx, r.podFor(node)); err != nil {
 			return nil, err
 		}
 	}
@@ -129,7 +130,7 @@ func (r *rescuer) startRescuePods(ctx context.Context, nodes []string) (*certs.S
 		if makeErr != nil {
 			return nil, makeErr
 		}
-		if err = r.Create(ctx, created, fieldOwner); err == nil {
+		if err = r.Create(ctx, created, workloads.FieldOwner); err == nil {
 			secret = *created
 		}
 	}
@@ -195,7 +196,7 @@ func (r foundStores) checkRelease() error {
 func (r *foundStores) add(node string, report rescue.Report) {
 	r.osds, r.unlocked = r.osds+report.OSDs, append(r.unlocked, report.Unlocked...)
 	if report.Label != nil {
-		r.labels = withEntry(r.labels, node, *report.Label)
+		r.labels = workloads.WithEntry(r.labels, node, *report.Label)
 	}
 	for _, disk := range report.Closed {
 		r.lockedDisks = append(r.lockedDisks, disk+" on "+node)
@@ -271,7 +272,7 @@ func (r *rescuer) queryNodes(ctx context.Context, nodes []string, as *certs.Stor
 				ID: s.ID, Node: node, Version: s.Version, Members: s.Members, Rebuilt: s.Rebuilt, Wrong: s.Wrong,
 			})
 		}
-		found.nodes[node], found.at[node], found.podNodes = from, at, withEntry(found.podNodes, node, pod.Spec.NodeName)
+		found.nodes[node], found.at[node], found.podNodes = from, at, workloads.WithEntry(found.podNodes, node, pod.Spec.NodeName)
 		found.add(node, report)
 	}
 	slices.Sort(found.unresponsive)

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -167,7 +168,7 @@ func (i *resourceReconciler[T]) ensureAndReport(ctx context.Context, object T) e
 		if !i.hasDaemons {
 			return ""
 		}
-		return i.unappliedDaemons(ctx, object)
+		return i.workloads.UnappliedDaemons(ctx, object)
 	}))
 	if err == nil && progress.IsApplying(*object.Conditions()) {
 		err = progress.Busy("the daemons are being updated") // returning an error causes an early retry
@@ -175,11 +176,11 @@ func (i *resourceReconciler[T]) ensureAndReport(ctx context.Context, object T) e
 	if equality.Semantic.DeepEqual(before, object) {
 		return err
 	}
-	if told := i.Status().Patch(ctx, object, client.MergeFrom(before), fieldOwner); client.IgnoreNotFound(told) != nil {
+	if told := i.Status().Patch(ctx, object, client.MergeFrom(before), workloads.FieldOwner); client.IgnoreNotFound(told) != nil {
 		return fmt.Errorf("update the status of %s %s: %w", i.kind, object.GetName(), told)
 	}
 	if object.GetNamespace() == i.Namespace { // emit does not know the API group of bucket claims
-		i.emit(ctx, i.kind, object, readinessChanges(conditions, *object.Conditions()))
+		i.workloads.Emit(ctx, i.kind, object, workloads.ReadinessChanges(conditions, *object.Conditions()))
 	}
 	return err
 }
@@ -197,7 +198,7 @@ func (i *resourceReconciler[T]) addFinalizer(ctx context.Context, object T) erro
 	if !controllerutil.AddFinalizer(object, cleanupFinalizer) {
 		return nil
 	}
-	if err := i.Patch(ctx, object, client.MergeFrom(before), fieldOwner); err != nil {
+	if err := i.Patch(ctx, object, client.MergeFrom(before), workloads.FieldOwner); err != nil {
 		return fmt.Errorf("add the finalizer to %s %s: %w", i.kind, object.GetName(), err)
 	}
 	return nil
@@ -219,12 +220,14 @@ func (i *resourceReconciler[T]) finalize(ctx context.Context, object T) error {
 		since, _ := i.cleanupStarted.LoadOrStore(object.GetUID(), time.Now())
 		if start, ok := since.(time.Time); ok && time.Since(start) < finalizeTimeout {
 			before, _ := object.DeepCopyObject().(client.Object)
-			progress.SetReady(object.Conditions(), object.GetGeneration(), progress.Readiness{Reason: v1alpha1.ReasonDeleting, Message: "the resource will be deleted when its cleanup is finished: " + err.Error()})
-			return errors.Join(err, client.IgnoreNotFound(i.Status().Patch(ctx, object, client.MergeFrom(before), fieldOwner)))
+			progress.SetReady(object.Conditions(), object.GetGeneration(),
+				progress.Readiness{Reason: v1alpha1.ReasonDeleting, Message: "the resource will be deleted when its cleanup is finished: " +
+					err.Error()})
+			return errors.Join(err, client.IgnoreNotFound(i.Status().Patch(ctx, object, client.MergeFrom(before), workloads.FieldOwner)))
 		}
 	}
 	i.cleanupStarted.Delete(object.GetUID())
-	return i.removeFinalizer(ctx, object, cleanupFinalizer)
+	return workloads.RemoveFinalizer(ctx, i.Client, object, cleanupFinalizer)
 }
 
 // connect connects to the Ceph cluster of a namespace, once it is ready for pools.

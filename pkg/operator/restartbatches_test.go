@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -57,7 +58,8 @@ func (*stoppable) Pools(context.Context) ([]ceph.PoolInfo, error) { return nil, 
 func consult(t *testing.T, c *clusterReconciler, cluster ceph.Dialer, reconcile func()) {
 	t.Helper()
 	lifetime, dialer := c.jobs.Lifetime, c.observer.Dialer
-	c.jobs.Lifetime, c.observer.Dialer, c.observer.Changes = t.Context(), cluster, make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 100)
+	c.jobs.Lifetime, c.observer.Dialer, c.observer.Changes = t.Context(), cluster,
+		make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 100)
 	reconcile()
 	c.jobs.Wait()
 	c.jobs.Lifetime, c.observer.Dialer = lifetime, dialer
@@ -67,13 +69,13 @@ func consult(t *testing.T, c *clusterReconciler, cluster ceph.Dialer, reconcile 
 // allowMonitorRestarts gives the reconciler Ceph's consent for each monitor.
 func allowMonitorRestarts(t *testing.T, c *clusterReconciler, seen observe.Observation, image string) {
 	t.Helper()
-	c.applied.restartedAt = time.Time{}
-	r, err := c.rolloutOf(t.Context(), name, seen, image)
+	c.workloads.Restarts.SetLastRestart(time.Time{})
+	r, err := c.workloads.RolloutOf(t.Context(), name, seen, image)
 	noError(t, err)
 	for _, d := range r.All {
 		r.Pending = []fleet.Daemon{d}
 		if d.Kind == fleet.Mon {
-			consult(t, c, &stoppable{}, func() { c.nextRestart(name, r) })
+			consult(t, c, &stoppable{}, func() { c.workloads.NextRestart(name, r) })
 		}
 	}
 }
@@ -106,7 +108,7 @@ func TestTheOSDsOfAHostBeginAnewTogetherWhereCephLetsThem(t *testing.T) {
 			r := newRoll(t, s)
 			r.look(t, "one")
 			for i, want := range k.steps {
-				r.clusterReconciler.applied.restartedAt = time.Time{}
+				r.clusterReconciler.workloads.Restarts.SetLastRestart(time.Time{})
 				for range 2 { // the first call queries Ceph, the second uses the response
 					r.look(t, "two")
 					r.clusterReconciler.jobs.Wait()
@@ -139,10 +141,7 @@ func TestAManagerThatDoesNotRespondIsAskedAgainBeforeOSDsRestart(t *testing.T) {
 		t.Fatalf("without a response, %q have the new image; want none, and the error in the status: %s", got, message)
 	}
 	s.err = nil
-	for first, last := range r.applied.decisions {
-		last.at = last.at.Add(-observe.RetryInterval)
-		r.applied.decisions[first] = last
-	}
+	r.workloads.Restarts.AgeDecisions(observe.RetryInterval)
 	reconcileTwice()
 	if got := r.have(t, "two"); got != "0 2" {
 		t.Errorf("after the manager responded, %q have the new image, want both OSDs of the first host; %s", got, r.says(t))
@@ -161,7 +160,8 @@ func TestAnOSDThatCephNeedsWaitsForMovingDataAndThenReportsThePause(t *testing.T
 		{"active+clean", "0", "volumes pause while ceph-osd-0 restarts"},
 	} {
 		r.seen = withPGs(r.seen, step.pgs)
-		s.status, r.applied.decisions = r.seen.Status, nil
+		s.status = r.seen.Status
+		r.workloads.Restarts.AgeDecisions(time.Hour)
 		r.jobs.Forget("restart of ceph-osd-0")
 		for range 2 { // the first call queries Ceph, the second uses the response
 			r.look(t, "two")
@@ -222,11 +222,11 @@ func (r *roll) look(t *testing.T, image string) {
 	for _, osd := range slices.Sorted(maps.Keys(nodes)) {
 		osds = append(osds, r.objects.OSD(osd, nodes[osd]))
 	}
-	if err := r.chooseRestartBatch(t.Context(), name, r.seen, osds); err != nil {
+	if err := r.workloads.ChooseRestartBatch(t.Context(), name, r.seen, osds); err != nil {
 		t.Fatal(err)
 	}
 	for _, osd := range osds {
-		if err := r.apply(t.Context(), osd); err != nil {
+		if err := r.workloads.ApplyObject(t.Context(), osd); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -262,7 +262,7 @@ func (r *roll) have(t *testing.T, image string) string {
 	t.Helper()
 	var ids []string
 	r.each(t, func(d *appsv1.Deployment) {
-		if imageOf(d) == image {
+		if workloads.ImageOf(d) == image {
 			ids = append(ids, strings.TrimPrefix(d.Name, "ceph-osd-"))
 		}
 	})
@@ -272,9 +272,9 @@ func (r *roll) have(t *testing.T, image string) string {
 
 func (r *roll) says(t *testing.T) string {
 	t.Helper()
-	all, _, err := r.daemons(t.Context(), name, r.seen)
+	all, _, err := r.workloads.Daemons(t.Context(), name, r.seen)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return r.applied.progress(all)
+	return r.workloads.Restarts.Progress(all)
 }

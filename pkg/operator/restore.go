@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
@@ -80,7 +81,7 @@ func (c *clusterReconciler) wantsRestore(
 func (c *clusterReconciler) refuseRestore(ctx context.Context, cluster *v1alpha1.CephCluster, reason string) error {
 	before := cluster.DeepCopy()
 	cluster.Annotations[v1alpha1.Restore] = refusedPrefix + reason
-	if err := c.Patch(ctx, cluster, client.MergeFrom(before), fieldOwner); err != nil {
+	if err := c.Patch(ctx, cluster, client.MergeFrom(before), workloads.FieldOwner); err != nil {
 		return fmt.Errorf("record that the monitor restore was refused: %w", err)
 	}
 	return nil
@@ -119,7 +120,7 @@ func (c *clusterReconciler) clearRestoreRequest(ctx context.Context, cluster *v1
 	if len(left) > 0 {
 		cluster.Annotations[v1alpha1.Approve] = strings.Join(left, ",")
 	}
-	if err := c.Patch(ctx, cluster, client.MergeFrom(before), fieldOwner); err != nil {
+	if err := c.Patch(ctx, cluster, client.MergeFrom(before), workloads.FieldOwner); err != nil {
 		return fmt.Errorf("record that the monitors were restored: %w", err)
 	}
 	return nil

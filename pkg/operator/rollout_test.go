@@ -26,7 +26,7 @@ func TestDaemonsGetANewImageOneByOne(t *testing.T) {
 		cluster.Image = image
 		consult(t, c, &stoppable{}, func() {
 			for id := range 3 {
-				noError(t, c.apply(t.Context(), cluster.OSD(id, "n1")))
+				noError(t, c.workloads.ApplyObject(t.Context(), cluster.OSD(id, "n1")))
 			}
 		})
 		return startDeployments(t, c, image)
@@ -35,16 +35,16 @@ func TestDaemonsGetANewImageOneByOne(t *testing.T) {
 		t.Fatalf("%d new OSDs of 3", n)
 	}
 	for want := range 3 {
-		c.applied.restartedAt = time.Time{}
+		c.workloads.Restarts.SetLastRestart(time.Time{})
 		if n := roll("two"); n != want+1 {
 			t.Errorf("%d have the new image, want %d", n, want+1)
 		}
 	}
-	c.applied.restartedAt = time.Time{}
+	c.workloads.Restarts.SetLastRestart(time.Time{})
 	if n := roll("typo"); n != 1 {
 		t.Errorf("%d have an image that does not exist", n)
 	}
-	c.applied.restartedAt = time.Time{}
+	c.workloads.Restarts.SetLastRestart(time.Time{})
 	if n := roll("typo"); n != 1 {
 		t.Errorf("%d have an image that does not exist, although the first does not start", n)
 	}
@@ -54,7 +54,7 @@ func TestDaemonsGetANewImageOneByOne(t *testing.T) {
 		t.Error("the one that does not start is not mended")
 	}
 	c.observer.Assume(name, withPGs(well, "active+undersized"))
-	c.applied.restartedAt = time.Time{}
+	c.workloads.Restarts.SetLastRestart(time.Time{})
 	if n := roll("three"); n != 0 {
 		t.Errorf("%d OSDs end while copies are missing", n)
 	}
@@ -96,7 +96,7 @@ func TestManagersBeginAnewAfterARebuildFromOSDs(t *testing.T) {
 	for _, rebuilt := range []string{"", "r1"} {
 		cluster.Rebuilt = rebuilt
 		for _, id := range []string{"a", "b"} {
-			if err := c.apply(t.Context(), cluster.Manager(id)); err != nil {
+			if err := c.workloads.ApplyObject(t.Context(), cluster.Manager(id)); err != nil {
 				t.Fatal(err)
 			}
 			var now appsv1.Deployment

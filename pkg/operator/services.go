@@ -22,14 +22,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/deploy"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
-)
-
-// labelManager marks the objects that the operator has created or taken over.
-const (
-	labelManager = "app.kubernetes.io/managed-by"
-	managerName  = "holdfast-operator"
 )
 
 // takeOverCSI takes over the CSI services that `kubectl apply -k deploy/` installed. They already use a Ceph cluster, so no CephCluster is
@@ -81,7 +76,7 @@ func (c *clusterReconciler) runService(ctx context.Context, object *unstructured
 	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read %s: %w", object.GetName(), err)
 	}
-	if err == nil && now.GetLabels()[labelManager] != managerName {
+	if err == nil && now.GetLabels()[workloads.LabelManager] != workloads.ManagerName {
 		changed, err := manualChange(now, object)
 		if err != nil {
 			return err
@@ -95,12 +90,12 @@ func (c *clusterReconciler) runService(ctx context.Context, object *unstructured
 		}
 		c.Log.Info("taking over a CSI service", "service", object.GetName())
 	}
-	return c.apply(ctx, object)
+	return c.workloads.ApplyObject(ctx, object)
 }
 
 // manualChange describes a manual addition to a CSI service that the operator's manifest would remove; "" if there is none.
 func manualChange(now, ours *unstructured.Unstructured) (string, error) {
-	if manager := now.GetLabels()[labelManager]; manager != "" {
+	if manager := now.GetLabels()[workloads.LabelManager]; manager != "" {
 		return "it belongs to " + manager, nil
 	}
 	var is, will appsv1.Deployment // a DaemonSet has its pod template in the same field
@@ -157,7 +152,7 @@ func serviceOf(text []byte, image, namespace string, snapshots bool) (*unstructu
 		}
 		return fields["name"] == "snapshotter" && !snapshots
 	})
-	object.SetLabels(withEntry(object.GetLabels(), labelManager, managerName))
+	object.SetLabels(workloads.WithEntry(object.GetLabels(), workloads.LabelManager, workloads.ManagerName))
 	return object, unstructured.SetNestedSlice(object.Object, containers, "spec", "template", "spec", "containers")
 }
 

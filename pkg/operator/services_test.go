@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-storage/holdfast/deploy"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 )
 
 // installed returns a CSI service as `kubectl apply -k deploy/` of an earlier version created it.
@@ -45,7 +46,7 @@ func TestTheOperatorTakesOverCSIServicesThatNobodyChanged(t *testing.T) {
 		{"with another directory of kubelet", func(d *appsv1.DaemonSet) {
 			d.Spec.Template.Spec.Volumes[0].HostPath.Path = "/var/snap/kubelet"
 		}, false},
-		{"of a chart", func(d *appsv1.DaemonSet) { d.Labels[labelManager] = "Helm" }, false},
+		{"of a chart", func(d *appsv1.DaemonSet) { d.Labels[workloads.LabelManager] = "Helm" }, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			before := installed(t, "csi/node.yaml", &appsv1.DaemonSet{})
@@ -63,7 +64,8 @@ func TestTheOperatorTakesOverCSIServicesThatNobodyChanged(t *testing.T) {
 			}
 			container := now.Spec.Template.Spec.Containers[0]
 			todays := slices.ContainsFunc(container.Args, func(a string) bool { return strings.HasSuffix(a, ":9287") })
-			if todays != test.over || (container.Image == c.Image) != test.over || (now.Labels[labelManager] == managerName) != test.over {
+			if todays != test.over || (container.Image == c.Image) != test.over ||
+				(now.Labels[workloads.LabelManager] == workloads.ManagerName) != test.over {
 				t.Errorf("it runs %s with %v, labelled %v", container.Image, container.Args, now.Labels)
 			}
 			// The other services were not requested.

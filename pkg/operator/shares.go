@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/claimshare"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -28,13 +29,14 @@ import (
 // setUpShares adds the controller of Shares.
 func setUpShares(manager ctrl.Manager, api client.Client, c *clusterReconciler) (*claimshare.Controller, error) {
 	shares := &claimshare.Controller{
-		API: api, Namespace: c.Namespace, Log: c.Log, Apply: c.apply,
+		API: api, Namespace: c.Namespace, Log: c.Log, Apply: c.workloads.ApplyObject,
 		FindCluster: func(ctx context.Context) (claimshare.Cluster, error) { return clusterForShares(ctx, c) },
 		Emit: func(ctx context.Context, before, after *v1alpha1.Share) {
-			c.emit(ctx, "Share", after, readinessChanges(before.Status.Conditions, after.Status.Conditions))
+			c.workloads.Emit(ctx, "Share", after, workloads.ReadinessChanges(before.Status.Conditions, after.Status.Conditions))
 		},
 		Warn: func(ctx context.Context, claim *corev1.PersistentVolumeClaim, reason, message string) {
-			c.emitAbout(ctx, "v1", "PersistentVolumeClaim", claim, []change{{corev1.EventTypeWarning, reason, message}})
+			c.workloads.EmitAbout(ctx, "v1", "PersistentVolumeClaim", claim,
+				[]workloads.Event{{Type: corev1.EventTypeWarning, Reason: reason, Text: message}})
 		},
 	}
 	return shares, manager.Add(runnables.RunnableFunc(func(ctx context.Context) error { return shares.Run(ctx, manager) }))
@@ -76,7 +78,7 @@ func clusterForShares(ctx context.Context, c *clusterReconciler) (found claimsha
 			return isOurs, err
 		},
 		EnsureCertificate: func(ctx context.Context, objects pods.Cluster, server certs.Identity) error {
-			return c.ensureCertificate(ctx, objects, id, server, nil)
+			return c.certificates.ensureCertificate(ctx, objects, id, server, nil)
 		},
 		Transport: func(address string, server certs.Identity) http.RoundTripper {
 			return peer.Transport(address, operator.Client(certs.HTTP, server.Role, server.Name))

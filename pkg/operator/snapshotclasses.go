@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/deploy"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/optional"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 )
 
 // ensureSnapshotClasses creates the VolumeSnapshotClass of deploy/ for each driver that has none, once the snapshot definitions exist. If
@@ -41,11 +42,11 @@ func ensureSnapshotClasses(ctx context.Context, api client.Client, cluster *v1al
 		}
 		const releaseName, releaseNamespace = "meta.helm.sh/release-name", "meta.helm.sh/release-namespace"
 		if release := cluster.Annotations[releaseName]; release != "" {
-			class.SetLabels(map[string]string{labelManager: "Helm"})
+			class.SetLabels(map[string]string{workloads.LabelManager: "Helm"})
 			class.SetAnnotations(map[string]string{releaseName: release, releaseNamespace: cluster.Annotations[releaseNamespace]})
 		}
 		// An installation with the permissions of an earlier version keeps working without the classes.
-		if err := api.Create(ctx, &class, fieldOwner); client.IgnoreAlreadyExists(err) != nil && !optional.IsNotInstalled(err) {
+		if err := api.Create(ctx, &class, workloads.FieldOwner); client.IgnoreAlreadyExists(err) != nil && !optional.IsNotInstalled(err) {
 			return fmt.Errorf("create the VolumeSnapshotClass %s: %w", class.GetName(), err)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -20,7 +21,7 @@ func TestOnlyADriverWithoutASnapshotClassGetsOne(t *testing.T) {
 	}
 	list := &unstructured.UnstructuredList{Object: map[string]any{"apiVersion": version, "kind": "VolumeSnapshotClassList"}}
 	noError(t, c.List(t.Context(), list))
-	if len(list.Items) != 2 || list.Items[0].GetName() != "holdfast-cephfs" || list.Items[0].GetLabels()[labelManager] != "Helm" {
+	if len(list.Items) != 2 || list.Items[0].GetName() != "holdfast-cephfs" || list.Items[0].GetLabels()[workloads.LabelManager] != "Helm" {
 		t.Errorf("%+v", list.Items)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -17,6 +18,7 @@ import (
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -53,9 +55,11 @@ func setDaemonStatus(
 				shell.Quote(cluster.Namespace), shell.Quote(cluster.Name), v1alpha1.Restore, v1alpha1.RestoreMonitors)
 		}
 	case quorum < monitors:
-		r = progress.Readiness{Reason: v1alpha1.ReasonMonitorsOutOfQuorum, Message: fmt.Sprintf("%d of %d monitors are in the quorum", quorum, monitors)}
+		r = progress.Readiness{Reason: v1alpha1.ReasonMonitorsOutOfQuorum,
+			Message: fmt.Sprintf("%d of %d monitors are in the quorum", quorum, monitors)}
 	case monitors < cluster.Spec.Mon.Count:
-		r = progress.Readiness{Reason: v1alpha1.ReasonMonitorsMissing, Message: fmt.Sprintf("%d monitors are requested, but there are %d", cluster.Spec.Mon.Count, monitors)}
+		r = progress.Readiness{Reason: v1alpha1.ReasonMonitorsMissing,
+			Message: fmt.Sprintf("%d monitors are requested, but there are %d", cluster.Spec.Mon.Count, monitors)}
 	case seen.WorkingOSDs() < seen.TotalOSDs():
 		r = describeOSDs(seen)
 	case !seen.Status.MgrMap.Available:
@@ -73,7 +77,8 @@ func awaitTestWrite(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephCl
 		return meta.IsStatusConditionTrue(s.Conditions, v1alpha1.Ready)
 	}
 	if isReady(status) && !isReady(&cluster.Status) && seen.IsProbed() && seen.Probe != health.ProbeWritten {
-		progress.SetReady(&status.Conditions, cluster.Generation, progress.Readiness{Reason: v1alpha1.ReasonWaits, Message: "a test write has not completed yet"})
+		progress.SetReady(&status.Conditions, cluster.Generation,
+			progress.Readiness{Reason: v1alpha1.ReasonWaits, Message: "a test write has not completed yet"})
 	}
 }
 
@@ -95,7 +100,8 @@ func whyNoOSDs(cluster *v1alpha1.CephCluster, left []v1alpha1.DiskLeft, approval
 		return progress.Readiness{Reason: v1alpha1.ReasonOSDsPending, Message: none + " yet"}
 	case storage.Match+storage.DeviceFilter+storage.DevicePathFilter == "" && !storage.UseAllDevices &&
 		len(storage.Devices)+len(storage.Nodes) == 0:
-		return progress.Readiness{Reason: v1alpha1.ReasonNoDisksSelected, Message: none + ": spec.storage selects no disks: select some with spec.storage.match, such as size=100GB.."}
+		return progress.Readiness{Reason: v1alpha1.ReasonNoDisksSelected, Message: none +
+			": spec.storage selects no disks: select some with spec.storage.match, such as size=100GB.."}
 	case len(left) == 0:
 		return progress.Readiness{Reason: v1alpha1.ReasonOSDsPending, Message: none + " yet"}
 	}
@@ -120,7 +126,9 @@ func (c *clusterReconciler) healthReport(ctx context.Context, cluster *v1alpha1.
 	return evaluateHealth(cluster, seen, nodes, c.lastOwnChecks(cluster.Name)...)
 }
 
-func evaluateHealth(cluster *v1alpha1.CephCluster, seen observe.Observation, nodes []fleet.Member, own ...localapi.Check) cephcluster.Report {
+func evaluateHealth(
+	cluster *v1alpha1.CephCluster, seen observe.Observation, nodes []fleet.Member, own ...localapi.Check,
+) cephcluster.Report {
 	return cephcluster.Evidence{
 		Snapshot: seen.Snapshot, Err: errors.Unwrap(seen.Err), Probe: seen.Probe, Effects: own,
 		Action: func(code codes.Code) string { return nextStep(cluster, seen, nodes, code) },
@@ -153,7 +161,8 @@ func setHealthStatus(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephC
 			healthy.Status = metav1.ConditionUnknown
 		}
 		if report.Health != health.Warn && meta.IsStatusConditionTrue(status.Conditions, v1alpha1.Ready) {
-			progress.SetReady(&status.Conditions, cluster.Generation, progress.Readiness{Reason: healthy.Reason, Message: describeProblem(raised[0])})
+			progress.SetReady(&status.Conditions, cluster.Generation,
+				progress.Readiness{Reason: healthy.Reason, Message: describeProblem(raised[0])})
 		}
 	}
 	healthy.ObservedGeneration = cluster.Generation
@@ -209,4 +218,23 @@ func reasonOfCode(code string) (reason string) {
 		reason += word
 	}
 	return reason
+}
+
+// healthChanges reports each problem that appeared or cleared. While the health is unknown, no problem counts as cleared.
+func healthChanges(before, after *v1alpha1.CephClusterStatus) (changes []workloads.Event) {
+	was, is := problems(before.Checks), problems(after.Checks)
+	for _, p := range is {
+		if !hasProblem(was, p) {
+			changes = append(changes, workloads.Event{Type: corev1.EventTypeWarning, Reason: reasonOfCode(p.Code), Text: describeProblem(p)})
+		}
+	}
+	if meta.IsStatusConditionPresentAndEqual(after.Conditions, v1alpha1.Healthy, metav1.ConditionUnknown) {
+		return changes
+	}
+	for _, p := range was {
+		if !hasProblem(is, p) {
+			changes = append(changes, workloads.Event{Type: corev1.EventTypeNormal, Reason: "ProblemCleared", Text: problemName(p) + " has cleared"})
+		}
+	}
+	return changes
 }

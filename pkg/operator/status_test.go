@@ -63,26 +63,31 @@ func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 			"HEALTH_WARN", "safe", works, "False CephOther: MON_CLOCK_SKEW", "holdfast explain",
 		},
 		"damaged data": {
-			withCheck(withCheck(withPGs(working(), "active+clean+inconsistent"), "MON_DISK_LOW", health.Warn, "low"), "PG_DAMAGED", health.Err, "1 pg"),
+			withCheck(withCheck(withPGs(working(), "active+clean+inconsistent"), "MON_DISK_LOW", health.Warn, "low"), "PG_DAMAGED", health.Err,
+				"1 pg"),
 			"HEALTH_ERR", "damaged", "False DataDamaged: HF-DATA-DAMAGED: 1 pg", "False DataDamaged: HF-DATA-DAMAGED,HF-HOST-NEARFULL",
 			"holdfast explain HF-DATA-DAMAGED",
 		},
 		"an OSD is down": {
-			withCheck(withCheck(withPGs(withDown(working(), 1), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "OSD_HOST_DOWN", health.Warn, "1"),
+			withCheck(withCheck(withPGs(withDown(working(), 1), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "OSD_HOST_DOWN", health.Warn,
+				"1"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN",
 			"check node n2 and the disk of osd.1; to see the OSD's log, run `kubectl -n holdfast-system logs deploy/ceph-osd-1`",
 		},
 		"a zone is down, and a monitor's disk is low": {
-			withCheck(withCheck(withPGs(withDown(working(), 1), "active+undersized"), "MON_DISK_LOW", health.Warn, "low"), "OSD_ZONE_DOWN", health.Warn, "1"),
+			withCheck(withCheck(withPGs(withDown(working(), 1), "active+undersized"), "MON_DISK_LOW", health.Warn, "low"), "OSD_ZONE_DOWN",
+				health.Warn, "1"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN",
 			"check node n2 and the disk of osd.1; to see the OSD's log, run `kubectl -n holdfast-system logs deploy/ceph-osd-1`",
 		},
 		"a node is dead, and an MDS waits for its OSD": {
-			withCheck(withCheck(withPGs(withDown(working(), 2), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "MDS_SLOW_METADATA_IO", health.Warn, "1"),
+			withCheck(withCheck(withPGs(withDown(working(), 2), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "MDS_SLOW_METADATA_IO",
+				health.Warn, "1"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN,HF-OPS-SLOW", "node n3 is not ready",
 		},
 		"a node is dead, and older warnings remain": {
-			withCheck(withCheck(withCheck(withPGs(withDown(working(), 2), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "BLUEFS_SPILLOVER", health.Warn, "1"), "MON_CLOCK_SKEW", health.Warn, "skew"),
+			withCheck(withCheck(withCheck(withPGs(withDown(working(), 2), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "BLUEFS_SPILLOVER",
+				health.Warn, "1"), "MON_CLOCK_SKEW", health.Warn, "skew"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN,", "node n3 is not ready",
 		},
 		"a node is dead": {deadNode, "HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False MonDown", "node n3 is not ready"},
@@ -146,7 +151,7 @@ func startOSDPods(t *testing.T, c *clusterReconciler, fsid string) {
 	t.Helper()
 	for id, node := range working().Nodes {
 		d := c.objects(theCluster(t, c), fsid).OSD(id, node)
-		noError(t, c.apply(t.Context(), d))
+		noError(t, c.workloads.ApplyObject(t.Context(), d))
 		noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(d), d))
 		d.Status.AvailableReplicas = 1
 		noError(t, c.Status().Update(t.Context(), d))

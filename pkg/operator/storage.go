@@ -35,12 +35,12 @@ func (c *clusterReconciler) reconcileStorage(
 		return err
 	}
 	osds := osdDeployments(objects, cluster.Spec.Storage.DeviceSets, claims, seen)
-	if err := c.chooseRestartBatch(ctx, client.ObjectKeyFromObject(cluster), seen, osds); err != nil {
+	if err := c.workloads.ChooseRestartBatch(ctx, client.ObjectKeyFromObject(cluster), seen, osds); err != nil {
 		return err
 	}
 	var failed error // the first error; the other nodes still get their daemons
 	for _, d := range osds {
-		failed = cmp.Or(failed, c.apply(ctx, d))
+		failed = cmp.Or(failed, c.workloads.ApplyObject(ctx, d))
 	}
 	failed = cmp.Or(failed, c.removeOSDDeployments(ctx, objects, seen))
 	if !seen.HasQuorum() {
@@ -85,7 +85,8 @@ func (c *clusterReconciler) reconcileAgents(
 	if err != nil {
 		return fmt.Errorf("read the agents' key: %w", err)
 	}
-	if err := c.apply(ctx, objects.AgentKeyring(daemon.EncodeKeyring(daemon.Entity{Name: daemon.Agent, Key: key}))); err != nil {
+	if err := c.workloads.ApplyObject(ctx, objects.AgentKeyring(daemon.EncodeKeyring(daemon.Entity{Name: daemon.Agent,
+		Key: key}))); err != nil {
 		return err
 	}
 	if err := c.replaceEarlierAgents(ctx, objects); err != nil {
@@ -100,19 +101,19 @@ func (c *clusterReconciler) reconcileAgents(
 	var valid []fleet.Node
 	for _, n := range agents {
 		disks, invalid := agentSelection(cluster, n, classes)
-		err := c.ensureCertificate(ctx, objects, id, certs.Identity{Role: certs.Agent, Name: n.Name}, more)
+		err := c.certificates.ensureCertificate(ctx, objects, id, certs.Identity{Role: certs.Agent, Name: n.Name}, more)
 		failed = cmp.Or(failed, invalid, err)
 		if invalid == nil && err == nil {
 			selections[n.Name], valid = disks, append(valid, n)
 		}
 	}
-	rollout, err := c.newAgentRollout(ctx, objects, valid, classes)
+	rollout, err := c.workloads.NewAgentRollout(ctx, objects, valid, classes)
 	if err != nil {
 		return cmp.Or(failed, err)
 	}
 	for _, n := range valid {
-		if agent := objects.Agent(n.Name, selections[n.Name], c.devicesOf(n.Name)); rollout.admit(agent) {
-			failed = cmp.Or(failed, c.apply(ctx, agent))
+		if agent := objects.Agent(n.Name, selections[n.Name], c.devicesOf(n.Name)); rollout.Admit(agent) {
+			failed = cmp.Or(failed, c.workloads.ApplyObject(ctx, agent))
 		}
 	}
 	return failed

@@ -20,7 +20,7 @@ func (c *clusterReconciler) reconcileToolbox(
 ) error {
 	toolbox, enabled := objects.Toolbox(), cluster.Spec.Toolbox.Enabled
 	if enabled {
-		if err := c.apply(ctx, toolbox); err != nil {
+		if err := c.workloads.ApplyObject(ctx, toolbox); err != nil {
 			return err
 		}
 	}
@@ -42,5 +42,5 @@ func (c *clusterReconciler) reconcileToolbox(
 		return fmt.Errorf("read the administrator's key: %w", err)
 	}
 	keyring := daemon.EncodeKeyring(daemon.Entity{Name: daemon.Admin, Key: key})
-	return c.apply(ctx, objects.ToolboxSecret(&now, described.Endpoints(), keyring))
+	return c.workloads.ApplyObject(ctx, objects.ToolboxSecret(&now, described.Endpoints(), keyring))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -78,7 +79,7 @@ func (c *clusterReconciler) ensureUI(ctx context.Context, cluster *v1alpha1.Ceph
 	}
 	warnings = append(warnings, c.ui.warnings.Get()...)
 	service, backend := objects.UIBackendService(), corev1.Service{}
-	if err := c.apply(ctx, service); err != nil {
+	if err := c.workloads.ApplyObject(ctx, service); err != nil {
 		return warnings, err
 	}
 	if err := c.Get(ctx, client.ObjectKeyFromObject(service), &backend); err != nil || !metav1.IsControlledBy(&backend, cluster) {
@@ -88,7 +89,7 @@ func (c *clusterReconciler) ensureUI(ctx context.Context, cluster *v1alpha1.Ceph
 	// The operator may not delete Secrets. The Service owns them, so that they are deleted with it.
 	secrets := objects
 	secrets.Owner = metav1.OwnerReference{APIVersion: "v1", Kind: "Service", Name: backend.Name, UID: backend.UID}
-	if err := c.ensureCertificate(ctx, secrets, id, certs.Identity{Role: certs.UI, Name: pods.UIClient}, nil); err != nil {
+	if err := c.certificates.ensureCertificate(ctx, secrets, id, certs.Identity{Role: certs.UI, Name: pods.UIClient}, nil); err != nil {
 		return warnings, err
 	}
 	if err := c.ensureSessionKey(ctx, secrets); err != nil {
@@ -102,13 +103,13 @@ func (c *clusterReconciler) ensureUI(ctx context.Context, cluster *v1alpha1.Ceph
 	}
 	deployment := objects.UIDeployment(settings.UI)
 	deployment.Annotations = annotations
-	if err := c.apply(ctx, deployment); err != nil {
+	if err := c.workloads.ApplyObject(ctx, deployment); err != nil {
 		return warnings, err
 	}
-	if err := c.apply(ctx, objects.UIService(settings.UI)); err != nil || settings.publicURL == "" {
+	if err := c.workloads.ApplyObject(ctx, objects.UIService(settings.UI)); err != nil || settings.publicURL == "" {
 		return warnings, err
 	}
-	return warnings, c.apply(ctx, secrets.UIAuthority(id.ca.Cert))
+	return warnings, c.workloads.ApplyObject(ctx, secrets.UIAuthority(id.ca.Cert))
 }
 
 // readUISecret returns a Secret's data. It returns no data for a Secret that is missing, or that is about to be deleted
@@ -130,7 +131,7 @@ func (c *clusterReconciler) ensureSessionKey(ctx context.Context, secrets pods.C
 	if err != nil || len(data[overview.KeyFile]) > 0 {
 		return err
 	}
-	if err := c.apply(ctx, secrets.UISecret(name, map[string][]byte{overview.KeyFile: overview.NewSessionKey()})); err != nil {
+	if err := c.workloads.ApplyObject(ctx, secrets.UISecret(name, map[string][]byte{overview.KeyFile: overview.NewSessionKey()})); err != nil {
 		return err
 	}
 	return client.IgnoreNotFound(c.restartUI(ctx, secrets)) // a running pod still has the key of a Secret that the user has deleted
@@ -139,12 +140,12 @@ func (c *clusterReconciler) ensureSessionKey(ctx context.Context, secrets pods.C
 // endSessions replaces the session key.
 func (c *clusterReconciler) endSessions(ctx context.Context, objects pods.Cluster) error {
 	secret := objects.UISecret(overview.SessionSecretName(objects.Name), nil)
-	if err := checkOwnership(ctx, c.Client, secret); err != nil {
+	if err := workloads.CheckOwnership(ctx, c.Client, secret); err != nil {
 		return err
 	}
 	before := secret.DeepCopy()
 	secret.Data = map[string][]byte{overview.KeyFile: overview.NewSessionKey()}
-	if err := c.Patch(ctx, secret, client.MergeFrom(before), fieldOwner); err != nil {
+	if err := c.Patch(ctx, secret, client.MergeFrom(before), workloads.FieldOwner); err != nil {
 		return fmt.Errorf("replace the session key in the Secret %s: %w", before.Name, err)
 	}
 	return c.restartUI(ctx, objects)
@@ -153,5 +154,5 @@ func (c *clusterReconciler) endSessions(ctx context.Context, objects pods.Cluste
 // restartUI restarts the page's pod. Without a restart, kubelet would take a minute or more
 // to give the running pod a new key.
 func (c *clusterReconciler) restartUI(ctx context.Context, objects pods.Cluster) error {
-	return restartPods(ctx, c.Client, objects.Namespace, overview.DeploymentName(objects.Name))
+	return workloads.RestartPods(ctx, c.Client, objects.Namespace, overview.DeploymentName(objects.Name))
 }

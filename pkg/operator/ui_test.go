@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/certs/certstest"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
@@ -69,8 +70,9 @@ func TestThePageFollowsItsSettings(t *testing.T) {
 	if warnings := reconcile(); warnings != "" || !mounts("theirs") || !bytes.Equal(key(), first) {
 		t.Errorf("with the Secret: %s", warnings)
 	}
-	if d := getObject(t, c, "ceph-ui", &appsv1.Deployment{}); d.Annotations[overview.AnnotationFingerprint] != "" || imageOf(d) != c.Image {
-		t.Errorf("annotations %v, image %s", d.Annotations, imageOf(d))
+	if d := getObject(t, c, "ceph-ui", &appsv1.Deployment{}); d.Annotations[overview.AnnotationFingerprint] != "" ||
+		workloads.ImageOf(d) != c.Image {
+		t.Errorf("annotations %v, image %s", d.Annotations, workloads.ImageOf(d))
 	}
 	if err := c.endSessions(t.Context(), c.objects(cluster, "")); err != nil || bytes.Equal(key(), first) || len(key()) == 0 {
 		t.Errorf("the key was not replaced: %v", err)

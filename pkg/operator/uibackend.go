@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uibackend"
@@ -61,7 +62,7 @@ func (c *clusterReconciler) uiBackendConfig(current func() *uiCluster) uibackend
 			return []byte(history.Data[uiHistoryKey]), client.IgnoreNotFound(err)
 		},
 		Save: func(ctx context.Context, data []byte) error {
-			return c.apply(ctx, objects.UIHistory(map[string]string{uiHistoryKey: string(data)}))
+			return c.workloads.ApplyObject(ctx, objects.UIHistory(map[string]string{uiHistoryKey: string(data)}))
 		},
 	}
 }
@@ -89,7 +90,7 @@ func (s *uiSources) readCluster(ctx context.Context) (c uibackend.Cluster, err e
 	}
 	for i := range list.Items {
 		if d := &list.Items[i]; d.Labels[pods.LabelDaemon] != "" {
-			running := d.Status.AvailableReplicas > 0 && !isDown(seen, d)
+			running := d.Status.AvailableReplicas > 0 && !workloads.IsDown(seen, d)
 			c.Daemons = append(c.Daemons, overview.Daemon{Name: d.Labels[pods.LabelDaemon], Running: running})
 		}
 	}

@@ -148,7 +148,7 @@ func (c *clusterReconciler) ensureUICertificate(
 			return "", "", err
 		}
 		data = certs.Files(id.ca.Cert, pair)
-		if err := c.apply(ctx, secrets.UISecret(name, data)); err != nil {
+		if err := c.workloads.ApplyObject(ctx, secrets.UISecret(name, data)); err != nil {
 			return "", "", err
 		}
 	}

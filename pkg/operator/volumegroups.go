@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -56,7 +57,7 @@ func (c *clusterReconciler) ensureVolumeGroup(ctx context.Context, s *cephConnec
 		return err
 	}
 	for name, data := range kubejoin.CredentialsOf(id, users) {
-		if err := c.addToSecret(ctx, client.ObjectKey{Namespace: g.Namespace, Name: name}, data); err != nil {
+		if err := workloads.AddToSecret(ctx, c.Client, client.ObjectKey{Namespace: g.Namespace, Name: name}, data); err != nil {
 			return err
 		}
 	}
@@ -67,7 +68,7 @@ func (c *clusterReconciler) ensureVolumeGroup(ctx context.Context, s *cephConnec
 			return fmt.Errorf("read the Secret %s: %w", name.Name, err)
 		}
 		if hasOtherKeys(&now, object) {
-			if err := c.addToSecret(ctx, name, kubejoin.Beside(id, object.StringData)); err != nil {
+			if err := workloads.AddToSecret(ctx, c.Client, name, kubejoin.Beside(id, object.StringData)); err != nil {
 				return err
 			}
 		}

@@ -31,7 +31,7 @@ func (c *clusterReconciler) warnings(
 	if upkeep := c.observer.UpkeepOf(client.ObjectKeyFromObject(cluster)); upkeep != nil && seen.UpOSDs() > 0 && upkeep.WhyUnfinished() != "" {
 		list = append(list, "spec.cephVersion.image: the upgrade is not finalized, because "+upkeep.WhyUnfinished())
 	}
-	if text := c.requests.warning(); text != "" {
+	if text := c.workloads.Requests.Warning(); text != "" {
 		list = append(list, text)
 	}
 	var nodes corev1.NodeList

@@ -1,12 +1,12 @@
-package operator
+package workloads
 
 import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"sync"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -15,57 +15,37 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
+
+// Controller writes a cluster's objects, and lets a daemon restart only when Ceph can spare it.
+type Controller struct {
+	client.Client
+	Log      *slog.Logger
+	Observer *observe.Observer
+	Jobs     *observe.Jobs
+	Keys     DaemonKeys
+
+	Restarts restartLog
+	Images   imageHolds
+	Requests requestLedger
+	applied  applyCache
+}
+
+// DaemonKeys renews the keys of daemons as they restart.
+type DaemonKeys interface {
+	// MarkPod adds the generation of its key to a daemon's pod.
+	MarkPod(d, existing *appsv1.Deployment)
+	// RenewBeforeRestart is called just before a changed Deployment is applied.
+	RenewBeforeRestart(ctx context.Context, api client.Client, d *appsv1.Deployment, tryApply func() error) error
+}
 
 // applyCache records the last applied state of each object, so that the request can be skipped if neither the desired nor the live object
 // has changed.
 type applyCache struct {
 	mu   sync.Mutex
 	last map[string]appliedRecord
-	// restartedAt holds the time at which a daemon was last restarted for a change to its pod.
-	restartedAt time.Time
-	// waitReasons has the reason for each postponed Deployment change.
-	waitReasons map[string]string
-	// rejections has the API server's reason for each Deployment whose last change was invalid.
-	rejections map[string]rejection
-	// monitorsImage is the old image while monitors are being upgraded to another release.
-	monitorsImage string
-	// heldImage holds the name of the daemons' image if that name now refers to a different Ceph release than before. Otherwise it is empty.
-	heldImage string
-	// batch is the batch of OSDs that may restart.
-	batch restartBatch
-	// decisions has the last step that needed Ceph, by the name of its first daemon.
-	decisions map[string]decision
-	// pause is the last restart during which volumes wait.
-	pause reconcile.Step
-	// certificates has the time at which each certificate's Secret was last verified.
-	certificates map[string]time.Time
-}
-
-func (a *applyCache) lastRestart() time.Time {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.restartedAt
-}
-
-// certCheckInterval is how often the certificates' Secrets are read. There is one per node.
-const certCheckInterval = 10 * time.Minute
-
-func (a *applyCache) isCertFresh(secret string) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return time.Since(a.certificates[secret]) < certCheckInterval
-}
-
-func (a *applyCache) recordCertCheck(secret string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.certificates == nil {
-		a.certificates = map[string]time.Time{}
-	}
-	a.certificates[secret] = time.Now()
 }
 
 type appliedRecord struct {
@@ -73,13 +53,13 @@ type appliedRecord struct {
 	is     string // the object's version after the apply
 }
 
-// apply applies an object server-side. Fields that others have set are kept.
-func (c *clusterReconciler) apply(ctx context.Context, object client.Object) error {
+// ApplyObject applies an object server-side. Fields that others have set are kept.
+func (c *Controller) ApplyObject(ctx context.Context, object client.Object) error {
 	what := object.GetObjectKind().GroupVersionKind().Kind + " " + object.GetName()
 	if err := c.checkOwnershipOnce(ctx, what, object); err != nil {
 		return err
 	}
-	if err := c.fitToNode(ctx, object); err != nil {
+	if err := c.FitToNode(ctx, object); err != nil {
 		return err
 	}
 	if err := c.followMonitors(ctx, object); err != nil {
@@ -113,7 +93,7 @@ func (c *clusterReconciler) apply(ctx context.Context, object client.Object) err
 			_, err := c.send(ctx, what, d, client.DryRunAll)
 			return err
 		}
-		if err := c.keys.renewBeforeRestart(ctx, c.Client, d, tryApply); err != nil {
+		if err := c.Keys.RenewBeforeRestart(ctx, c.Client, d, tryApply); err != nil {
 			return err
 		}
 	}
@@ -133,21 +113,21 @@ func (c *clusterReconciler) apply(ctx context.Context, object client.Object) err
 
 // checkOwnershipOnce skips the request to the API server if the cache has the object with the operator's label, or if the operator has
 // already written an object of a kind that it does not watch.
-func (c *clusterReconciler) checkOwnershipOnce(ctx context.Context, what string, object client.Object) error {
+func (c *Controller) checkOwnershipOnce(ctx context.Context, what string, object client.Object) error {
 	c.applied.mu.Lock()
 	_, isKnown := c.applied.last[what]
 	c.applied.mu.Unlock()
 	if cached := emptyIfWatched(object); cached != nil {
-		isKnown = c.Get(ctx, client.ObjectKeyFromObject(object), cached) == nil && isOwn(cached)
+		isKnown = c.Get(ctx, client.ObjectKeyFromObject(object), cached) == nil && IsOwn(cached)
 	}
 	if isKnown {
 		return nil
 	}
-	return checkOwnership(ctx, c.Client, object)
+	return CheckOwnership(ctx, c.Client, object)
 }
 
 // send makes the request of apply, and returns the resulting object.
-func (c *clusterReconciler) send(
+func (c *Controller) send(
 	ctx context.Context, what string, object client.Object, options ...client.ApplyOption,
 ) (client.Object, error) {
 	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
@@ -156,9 +136,9 @@ func (c *clusterReconciler) send(
 	}
 	delete(fields, "status")
 	created := &unstructured.Unstructured{Object: fields}
-	err = c.Apply(ctx, client.ApplyConfigurationFromUnstructured(created), append(options, fieldOwner, client.ForceOwnership)...)
+	err = c.Apply(ctx, client.ApplyConfigurationFromUnstructured(created), append(options, FieldOwner, client.ForceOwnership)...)
 	if d, ok := object.(*appsv1.Deployment); ok {
-		c.applied.recordRejection(d, err)
+		c.Restarts.recordRejection(d, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("apply %s: %w", what, err)
@@ -181,7 +161,7 @@ func emptyIfWatched(object client.Object) client.Object {
 
 // currentVersion returns the cached version of an object. It is "" if the object does not exist, or if the operator does not watch its
 // kind.
-func (c *clusterReconciler) currentVersion(ctx context.Context, object client.Object) (string, error) {
+func (c *Controller) currentVersion(ctx context.Context, object client.Object) (string, error) {
 	now := emptyIfWatched(object)
 	if now == nil {
 		return "", nil

@@ -1,4 +1,4 @@
-package operator
+package workloads
 
 import (
 	"context"
@@ -43,8 +43,8 @@ func workloadOf(object client.Object) (w workload, is bool) {
 	return w, false
 }
 
-// fitToNode completes a daemon's pod with the parts that depend on the state of its node. It is idempotent.
-func (c *clusterReconciler) fitToNode(ctx context.Context, object client.Object) error {
+// FitToNode completes a daemon's pod with the parts that depend on the state of its node. It is idempotent.
+func (c *Controller) FitToNode(ctx context.Context, object client.Object) error {
 	wanted, is := workloadOf(object)
 	if !is || object.GetLabels()[pods.LabelKind] == "" {
 		return nil
@@ -60,7 +60,7 @@ func (c *clusterReconciler) fitToNode(ctx context.Context, object client.Object)
 	now, _ := workloadOf(existing)
 	if err != nil || existing.GetAnnotations()[annotationRequests] != "" || c.requestsFit(ctx, wanted) {
 		pods.AddDefaultRequests(&wanted.pod.Spec)
-		object.SetAnnotations(withEntry(object.GetAnnotations(), annotationRequests, "true"))
+		object.SetAnnotations(WithEntry(object.GetAnnotations(), annotationRequests, "true"))
 	}
 	return c.tolerateOwnNode(ctx, wanted, now)
 }
@@ -68,7 +68,7 @@ func (c *clusterReconciler) fitToNode(ctx context.Context, object client.Object)
 // tolerateOwnNode adds tolerations so that a monitor or an OSD can be scheduled on the node that holds its store, even after the node has
 // received a NoSchedule taint. A running daemon is not restarted just to add them. Drains and NoExecute taints still keep the daemon off
 // the node.
-func (c *clusterReconciler) tolerateOwnNode(ctx context.Context, wanted, now workload) error {
+func (c *Controller) tolerateOwnNode(ctx context.Context, wanted, now workload) error {
 	keys := strings.Fields(now.GetAnnotations()[annotationTolerated] + " " + wanted.GetAnnotations()[annotationTolerated])
 	if name := pods.NodeOfPod(wanted.pod); name != "" && !now.available {
 		var node corev1.Node
@@ -76,7 +76,8 @@ func (c *clusterReconciler) tolerateOwnNode(ctx context.Context, wanted, now wor
 			return fmt.Errorf("read node %s: %w", name, err)
 		}
 		for _, taint := range node.Spec.Taints {
-			if taint.Effect == corev1.TaintEffectNoSchedule && !observe.IsLifecycleTaint(taint) && !observe.Tolerates(wanted.pod.Spec.Tolerations, taint) {
+			if taint.Effect == corev1.TaintEffectNoSchedule && !observe.IsLifecycleTaint(taint) &&
+				!observe.Tolerates(wanted.pod.Spec.Tolerations, taint) {
 				keys = append(keys, taint.Key)
 			}
 		}
@@ -92,7 +93,7 @@ func (c *clusterReconciler) tolerateOwnNode(ctx context.Context, wanted, now wor
 			wanted.pod.Spec.Tolerations = append(wanted.pod.Spec.Tolerations, toleration)
 		}
 	}
-	wanted.SetAnnotations(withEntry(wanted.GetAnnotations(), annotationTolerated, strings.Join(keys, " ")))
+	wanted.SetAnnotations(WithEntry(wanted.GetAnnotations(), annotationTolerated, strings.Join(keys, " ")))
 	return nil
 }
 
@@ -120,8 +121,8 @@ type refusedRequests struct {
 
 // requestsFit reports whether a daemon's node has room for the default resource requests, which the daemon does not have yet. It returns
 // false if that cannot be determined.
-func (c *clusterReconciler) requestsFit(ctx context.Context, w workload) bool {
-	l := &c.requests
+func (c *Controller) requestsFit(ctx context.Context, w workload) bool {
+	l := &c.Requests
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	reason, err := c.whyRequestsDoNotFit(ctx, w)
@@ -130,22 +131,22 @@ func (c *clusterReconciler) requestsFit(ctx context.Context, w workload) bool {
 	}
 	delete(l.refused, w.GetName())
 	if reason != "" {
-		l.refused = withEntry(l.refused, w.GetName(), refusedRequests{time.Now(), reason})
+		l.refused = WithEntry(l.refused, w.GetName(), refusedRequests{time.Now(), reason})
 	}
 	return reason == ""
 }
 
-func (c *clusterReconciler) whyRequestsDoNotFit(ctx context.Context, w workload) (string, error) {
+func (c *Controller) whyRequestsDoNotFit(ctx context.Context, w workload) (string, error) {
 	node, err := c.currentNode(ctx, w)
 	if err != nil || node == "" {
 		return "", err
 	}
-	f := c.requests.nodes[node]
+	f := c.Requests.nodes[node]
 	if f == nil || time.Since(f.at) > freeResourcesTTL {
 		if f, err = c.readFreeResources(ctx, node); err != nil {
 			return "", err
 		}
-		c.requests.nodes = withEntry(c.requests.nodes, node, f)
+		c.Requests.nodes = WithEntry(c.Requests.nodes, node, f)
 	}
 	if slices.Contains(f.granted, w.GetName()) {
 		return "", nil
@@ -165,7 +166,7 @@ func (c *clusterReconciler) whyRequestsDoNotFit(ctx context.Context, w workload)
 }
 
 // currentNode returns the node that a workload is bound to or runs on, or "".
-func (c *clusterReconciler) currentNode(ctx context.Context, w workload) (string, error) {
+func (c *Controller) currentNode(ctx context.Context, w workload) (string, error) {
 	if node := pods.NodeOfPod(w.pod); node != "" {
 		return node, nil
 	}
@@ -182,7 +183,7 @@ func (c *clusterReconciler) currentNode(ctx context.Context, w workload) (string
 	return "", nil
 }
 
-func (c *clusterReconciler) readFreeResources(ctx context.Context, name string) (*freeResources, error) {
+func (c *Controller) readFreeResources(ctx context.Context, name string) (*freeResources, error) {
 	var node corev1.Node
 	if err := c.Get(ctx, client.ObjectKey{Name: name}, &node); err != nil {
 		return nil, fmt.Errorf("read node %s: %w", name, err)
@@ -214,9 +215,9 @@ func changeResources(total corev1.ResourceList, pod *corev1.Pod, sign int) {
 	}
 }
 
-// warning names the daemons that run without the default requests, or returns "". It drops the records of daemons that the operator no
+// Warning names the daemons that run without the default requests, or returns "". It drops the records of daemons that the operator no
 // longer applies.
-func (l *requestLedger) warning() string {
+func (l *requestLedger) Warning() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.refused, func(_ string, r refusedRequests) bool { return time.Since(r.at) > 5*observe.ResyncInterval })

@@ -1,4 +1,4 @@
-package operator
+package workloads
 
 import (
 	"context"
@@ -17,10 +17,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// isOwn reports whether an operator of any version has created an object. The label survives the deletion of a CephCluster, and a restore
+// IsOwn reports whether an operator of any version has created an object. The label survives the deletion of a CephCluster, and a restore
 // from a saved copy.
-func isOwn(object client.Object) bool {
-	isOperator := func(f metav1.ManagedFieldsEntry) bool { return f.Manager == string(fieldOwner) }
+func IsOwn(object client.Object) bool {
+	isOperator := func(f metav1.ManagedFieldsEntry) bool { return f.Manager == string(FieldOwner) }
 	isHoldfast := func(o metav1.OwnerReference) bool { return strings.HasPrefix(o.APIVersion, v1alpha1.Version.Group+"/") }
 	return object.GetLabels()[pods.LabelCluster] != "" || slices.ContainsFunc(object.GetManagedFields(), isOperator) ||
 		slices.ContainsFunc(object.GetOwnerReferences(), isHoldfast)
@@ -34,9 +34,9 @@ func isShared(object client.Object) bool {
 	return isService || isSecret && strings.HasPrefix(object.GetName(), "holdfast-csi-")
 }
 
-// checkOwnership refuses to write an object whose name is taken by another program. Rook names its objects as Holdfast names those of a
+// CheckOwnership refuses to write an object whose name is taken by another program. Rook names its objects as Holdfast names those of a
 // CephCluster called rook-ceph.
-func checkOwnership(ctx context.Context, api client.Client, wanted client.Object) error {
+func CheckOwnership(ctx context.Context, api client.Client, wanted client.Object) error {
 	if isShared(wanted) {
 		return nil
 	}
@@ -45,7 +45,7 @@ func checkOwnership(ctx context.Context, api client.Client, wanted client.Object
 	if err != nil {
 		return fmt.Errorf("check who owns the %s %s: %w", kind, wanted.GetName(), err)
 	}
-	if existing == nil || isOwn(existing) {
+	if existing == nil || IsOwn(existing) {
 		return nil
 	}
 	owner := "was not created by Holdfast"
@@ -66,27 +66,36 @@ func findExisting(ctx context.Context, api client.Client, like client.Object) (c
 		}
 		return nil, err
 	}
-	existing, err := getUncached(ctx, api, like)
+	existing, err := GetUncached(ctx, api, like)
 	if err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
 	return existing, nil
 }
 
-// getUncached reads the object of the same kind and name from the API server: the client caches no unstructured objects.
-func getUncached(ctx context.Context, api client.Client, like client.Object) (*unstructured.Unstructured, error) {
+// GetUncached reads the object of the same kind and name from the API server: the client caches no unstructured objects.
+func GetUncached(ctx context.Context, api client.Client, like client.Object) (*unstructured.Unstructured, error) {
 	existing := &unstructured.Unstructured{}
 	existing.SetGroupVersionKind(like.GetObjectKind().GroupVersionKind())
 	return existing, api.Get(ctx, client.ObjectKeyFromObject(like), existing)
 }
 
-// deleteOwn deletes the object of this kind and name if the operator has created it. It overwrites its argument.
-func deleteOwn(ctx context.Context, api client.Client, object client.Object) error {
+// DeleteOwn deletes the object of this kind and name if the operator has created it. It overwrites its argument.
+func DeleteOwn(ctx context.Context, api client.Client, object client.Object) error {
 	object.SetLabels(nil)
 	object.SetOwnerReferences(nil)
 	err := api.Get(ctx, client.ObjectKeyFromObject(object), object)
-	if err == nil && isOwn(object) {
+	if err == nil && IsOwn(object) {
 		err = api.Delete(ctx, object)
 	}
 	return client.IgnoreNotFound(err)
 }
+
+// FieldOwner is the operator's field manager for server-side apply.
+const FieldOwner = client.FieldOwner("holdfast-operator")
+
+// LabelManager marks the objects that the operator has created or taken over.
+const (
+	LabelManager = "app.kubernetes.io/managed-by"
+	ManagerName  = "holdfast-operator"
+)

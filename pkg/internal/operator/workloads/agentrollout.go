@@ -1,4 +1,4 @@
-package operator
+package workloads
 
 import (
 	"context"
@@ -19,16 +19,16 @@ type agentRollout struct {
 	waiting map[string]bool // working agents that keep their old pod, by name
 }
 
-// newAgentRollout decides which of the nodes' agents must wait. The first use of device classes counts as a change to all agents, because
+// NewAgentRollout decides which of the nodes' agents must wait. The first use of device classes counts as a change to all agents, because
 // an older image does not know the flag for them.
-func (c *clusterReconciler) newAgentRollout(
+func (c *Controller) NewAgentRollout(
 	ctx context.Context, objects pods.Cluster, nodes []fleet.Node, classes bool,
 ) (r agentRollout, err error) {
 	var shared pods.Selection
 	if classes {
 		shared.Classes = []string{""}
 	}
-	if r.hash, err = templateHash(&objects.Agent("", shared, nil).Spec.Template); err != nil {
+	if r.hash, err = TemplateHash(&objects.Agent("", shared, nil).Spec.Template); err != nil {
 		return r, err
 	}
 	var list appsv1.DaemonSetList
@@ -43,7 +43,7 @@ func (c *clusterReconciler) newAgentRollout(
 			continue
 		}
 		switch s := d.Status; {
-		case d.Annotations[annotationTemplate] != r.hash:
+		case d.Annotations[AnnotationTemplate] != r.hash:
 			if s.NumberAvailable > 0 {
 				outdated = append(outdated, d.Name)
 			}
@@ -55,13 +55,13 @@ func (c *clusterReconciler) newAgentRollout(
 	}
 	slices.Sort(outdated)
 	for i, name := range outdated {
-		r.waiting = withEntry(r.waiting, name, trying || i > 0)
+		r.waiting = WithEntry(r.waiting, name, trying || i > 0)
 	}
 	return r, nil
 }
 
-// admit reports whether an agent's DaemonSet may be applied now, and marks it as part of this rollout.
-func (r agentRollout) admit(agent *appsv1.DaemonSet) bool {
-	agent.Annotations = withEntry(agent.Annotations, annotationTemplate, r.hash)
+// Admit reports whether an agent's DaemonSet may be applied now, and marks it as part of this rollout.
+func (r agentRollout) Admit(agent *appsv1.DaemonSet) bool {
+	agent.Annotations = WithEntry(agent.Annotations, AnnotationTemplate, r.hash)
 	return !r.waiting[agent.Name]
 }

@@ -1,4 +1,4 @@
-package operator
+package workloads
 
 import (
 	"context"
@@ -31,10 +31,10 @@ func (t restartBatch) sortRank(name string) int {
 }
 
 // whyNotInBatch returns why an OSD may not restart now, or "" if it may. If decided is false, there is no batch.
-func (a *applyCache) whyNotInBatch(name string) (reason string, decided bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	switch t := a.batch; {
+func (l *restartLog) whyNotInBatch(name string) (reason string, decided bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch t := l.batch; {
 	case len(t.osds) == 0:
 		return "", false
 	case t.sortRank(name) > 0:
@@ -44,19 +44,19 @@ func (a *applyCache) whyNotInBatch(name string) (reason string, decided bool) {
 	case !slices.ContainsFunc(t.step.Daemons, func(d fleet.Daemon) bool { return d.Name == name }):
 		return "the OSDs of " + t.place + " restart one by one", true
 	default:
-		a.restartedAt, a.pause = time.Now(), t.step
+		l.restartedAt, l.pause = time.Now(), t.step
 		return "", true
 	}
 }
 
-// chooseRestartBatch decides once for all OSDs with changed pods, because the restart of the first would block the rest of its batch.
-func (c *clusterReconciler) chooseRestartBatch(
+// ChooseRestartBatch decides once for all OSDs with changed pods, because the restart of the first would block the rest of its batch.
+func (c *Controller) ChooseRestartBatch(
 	ctx context.Context, cluster types.NamespacedName, seen observe.Observation, wanted []*appsv1.Deployment,
 ) error {
 	var pending []fleet.Daemon
 	image := ""
 	for _, d := range wanted {
-		if err := c.fitToNode(ctx, d); err != nil { // as in apply; otherwise the OSD would seem to need a restart
+		if err := c.FitToNode(ctx, d); err != nil { // as in apply; otherwise the OSD would seem to need a restart
 			return err
 		}
 		now, err := c.restartedBy(ctx, seen, d)
@@ -64,12 +64,12 @@ func (c *clusterReconciler) chooseRestartBatch(
 			return err
 		}
 		if now != nil {
-			pending, image = append(pending, daemonOf(seen, now)), imageOf(d)
+			pending, image = append(pending, daemonOf(seen, now)), ImageOf(d)
 		}
 	}
 	var next restartBatch
 	if len(pending) > 0 {
-		r, err := c.rolloutOf(ctx, cluster, seen, image)
+		r, err := c.RolloutOf(ctx, cluster, seen, image)
 		if err != nil {
 			return err
 		}
@@ -77,11 +77,11 @@ func (c *clusterReconciler) chooseRestartBatch(
 		for _, d := range fleet.NextOSDs(pending, r.All) {
 			next.place, next.osds = d.Place(), append(next.osds, d.Name)
 		}
-		next.step = c.nextRestart(cluster, r)
+		next.step = c.NextRestart(cluster, r)
 	}
-	c.applied.mu.Lock()
-	defer c.applied.mu.Unlock()
-	c.applied.batch = next
+	c.Restarts.mu.Lock()
+	defer c.Restarts.mu.Unlock()
+	c.Restarts.batch = next
 	return nil
 }
 
@@ -95,43 +95,43 @@ type decision struct {
 // decisionTTL is how long a decision stays valid.
 const decisionTTL = 20 * time.Second
 
-// nextRestart returns the next step for the pending daemons, which are of one kind. A reconcile must not wait for Ceph, so a step that
+// NextRestart returns the next step for the pending daemons, which are of one kind. A reconcile must not wait for Ceph, so a step that
 // needs Ceph is chosen in the background, and a later reconcile finds it.
-func (c *clusterReconciler) nextRestart(cluster types.NamespacedName, r reconcile.Rollout) reconcile.Step {
+func (c *Controller) NextRestart(cluster types.NamespacedName, r reconcile.Rollout) reconcile.Step {
 	step, isFinal := r.Peek()
-	restarted := c.applied.lastRestart()
+	restarted := c.Restarts.LastRestart()
 	switch {
-	case step.Kind == reconcile.Restart && time.Since(restarted) < restartGap:
+	case step.Kind == reconcile.Restart && time.Since(restarted) < RestartGap:
 		return reconcile.Step{Kind: reconcile.Wait, Reason: restartTooRecent}
 	case isFinal || step.Kind == reconcile.Admit: // the upkeep admits OSDs
 		return step
 	}
 	first, question := step.Daemons[0].Name, fmt.Sprint(step.Daemons, r.Image, restarted.UnixNano())
-	c.applied.mu.Lock()
-	last := c.applied.decisions[first]
-	c.applied.mu.Unlock()
+	c.Restarts.mu.Lock()
+	last := c.Restarts.decisions[first]
+	c.Restarts.mu.Unlock()
 	age := time.Since(last.at)
 	if last.question == question && (age < observe.RetryInterval || age < decisionTTL && last.step.Kind == reconcile.Restart) {
 		return last.step
 	}
-	_ = c.jobs.Do("restart of "+first, fmt.Sprint(question, last.at), func(ctx context.Context) error {
+	_ = c.Jobs.Do("restart of "+first, fmt.Sprint(question, last.at), func(ctx context.Context) error {
 		now := decision{question: question, step: c.decide(ctx, cluster, r), at: time.Now()}
-		c.applied.mu.Lock()
-		defer c.applied.mu.Unlock()
-		c.applied.decisions = withEntry(c.applied.decisions, first, now)
+		c.Restarts.mu.Lock()
+		defer c.Restarts.mu.Unlock()
+		c.Restarts.decisions = WithEntry(c.Restarts.decisions, first, now)
 		return nil // a failure is the reason of a Wait
-	}, func() { c.observer.Notify(c.jobs.Lifetime, cluster) })
+	}, func() { c.Observer.Notify(c.Jobs.Lifetime, cluster) })
 	if last.step.Kind == reconcile.Wait && age < decisionTTL {
 		return last.step
 	}
 	return reconcile.Step{Kind: reconcile.Wait, Reason: "Ceph is checking whether it can safely be stopped"}
 }
 
-func (c *clusterReconciler) decide(ctx context.Context, cluster types.NamespacedName, r reconcile.Rollout) (step reconcile.Step) {
+func (c *Controller) decide(ctx context.Context, cluster types.NamespacedName, r reconcile.Rollout) (step reconcile.Step) {
 	ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)
 	defer cancel()
 	var err error
-	if r.Ceph, err = c.observer.Dial(ctx, cluster); err == nil {
+	if r.Ceph, err = c.Observer.Dial(ctx, cluster); err == nil {
 		step, err = r.Next(ctx)
 	}
 	if err != nil {

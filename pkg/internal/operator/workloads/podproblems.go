@@ -1,9 +1,10 @@
-package operator
+package workloads
 
 import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -13,8 +14,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
@@ -24,18 +23,22 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// podProblem is Kubernetes' reason why a pod is not created, scheduled, pulled or started.
-type podProblem struct {
-	object string // "pod NAME", or the workload whose pod is missing
+// PodProblem is Kubernetes' reason why a pod is not created, scheduled, pulled or started.
+type PodProblem struct {
+	Object string // "pod NAME", or the workload whose pod is missing
 	daemon string // the label pods.LabelDaemon; "" for the CSI services
-	reason string
+	Reason string
 }
 
-// podProblems caches the last search. Pods and Events are not watched, so each search costs requests to the API server.
-type podProblems struct {
+// PodProblems caches the last search. Pods and Events are not watched, so each search costs requests to the API server.
+type PodProblems struct {
+	client.Reader
+	Namespace string
+	Log       *slog.Logger
+
 	mu   sync.Mutex
 	at   time.Time
-	list []podProblem
+	list []PodProblem
 	// affected has the names of the workloads that lack a pod, and of the objects that have a problem. changedAt is when this set of
 	// names last changed.
 	affected  []string
@@ -51,18 +54,17 @@ const (
 // partOfHoldfast selects all of Holdfast's workloads and pods.
 var partOfHoldfast = client.MatchingLabels{"app.kubernetes.io/part-of": "holdfast"}
 
-// findPodProblems returns the problems of Holdfast's pods, and reports whether a problem may appear or disappear soon. If the search fails,
+// Find returns the problems of Holdfast's pods, and reports whether a problem may appear or disappear soon. If the search fails,
 // it returns the last known problems along with the error.
-func (c *clusterReconciler) findPodProblems(ctx context.Context) (list []podProblem, unsettled bool, err error) {
-	p := &c.problems
+func (p *PodProblems) Find(ctx context.Context) (list []PodProblem, unsettled bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	affected, err := c.incompleteWorkloads(ctx)
+	affected, err := p.incompleteWorkloads(ctx)
 	if err != nil {
 		return p.list, true, err
 	}
 	for _, problem := range p.list {
-		affected = append(affected, problem.object)
+		affected = append(affected, problem.Object)
 	}
 	slices.Sort(affected)
 	if !slices.Equal(affected, p.affected) {
@@ -72,7 +74,7 @@ func (c *clusterReconciler) findPodProblems(ctx context.Context) (list []podProb
 	if age := time.Since(p.at); age < podSearchInterval || !unsettled && age < observe.ResyncInterval {
 		return p.list, unsettled, nil
 	}
-	if list, err = c.searchPodProblems(ctx); err != nil {
+	if list, err = p.searchPodProblems(ctx); err != nil {
 		return p.list, true, err
 	}
 	unsettled = unsettled || len(list) != len(p.list)
@@ -81,10 +83,10 @@ func (c *clusterReconciler) findPodProblems(ctx context.Context) (list []podProb
 }
 
 // incompleteWorkloads lists the cached workloads that lack an available pod.
-func (c *clusterReconciler) incompleteWorkloads(ctx context.Context) (names []string, err error) {
+func (p *PodProblems) incompleteWorkloads(ctx context.Context) (names []string, err error) {
 	var deployments appsv1.DeploymentList
 	var daemonSets appsv1.DaemonSetList
-	if err := cmp.Or(c.List(ctx, &deployments, partOfHoldfast), c.List(ctx, &daemonSets, partOfHoldfast)); err != nil {
+	if err := cmp.Or(p.List(ctx, &deployments, partOfHoldfast), p.List(ctx, &daemonSets, partOfHoldfast)); err != nil {
 		return nil, fmt.Errorf("list the daemons: %w", err)
 	}
 	for _, d := range deployments.Items {
@@ -100,28 +102,19 @@ func (c *clusterReconciler) incompleteWorkloads(ctx context.Context) (names []st
 	return names, nil
 }
 
-// listUncached lists Holdfast's workloads of one kind from the API server, because the cache lacks the CSI services.
-func (c *clusterReconciler) listUncached(ctx context.Context, kind string, into client.ObjectList) error {
-	var list unstructured.UnstructuredList
-	list.SetGroupVersionKind(appsv1.SchemeGroupVersion.WithKind(kind + "List"))
-	if err := c.List(ctx, &list, client.InNamespace(c.Namespace), partOfHoldfast); err != nil {
-		return err
-	}
-	return runtime.DefaultUnstructuredConverter.FromUnstructured(list.UnstructuredContent(), into)
-}
-
-func (c *clusterReconciler) searchPodProblems(ctx context.Context) (list []podProblem, err error) {
+func (p *PodProblems) searchPodProblems(ctx context.Context) (list []PodProblem, err error) {
 	var deployments appsv1.DeploymentList
 	var daemonSets appsv1.DaemonSetList
 	var running corev1.PodList
-	if err := cmp.Or(c.listUncached(ctx, "Deployment", &deployments), c.listUncached(ctx, "DaemonSet", &daemonSets),
-		c.List(ctx, &running, client.InNamespace(c.Namespace), partOfHoldfast)); err != nil {
+	if err := cmp.Or(listUncached(ctx, p.Reader, p.Namespace, "Deployment", &deployments),
+		listUncached(ctx, p.Reader, p.Namespace, "DaemonSet", &daemonSets),
+		p.List(ctx, &running, client.InNamespace(p.Namespace), partOfHoldfast)); err != nil {
 		return nil, fmt.Errorf("list the workloads and their pods: %w", err)
 	}
-	warnings := sync.OnceValue(func() []corev1.Event { return c.warningEvents(ctx) })
+	warnings := sync.OnceValue(func() []corev1.Event { return p.warningEvents(ctx) })
 	add := func(kind string, object client.Object, reason string) {
 		if reason != "" && object.GetDeletionTimestamp().IsZero() {
-			list = append(list, podProblem{kind + " " + object.GetName(), object.GetLabels()[pods.LabelDaemon], reason})
+			list = append(list, PodProblem{kind + " " + object.GetName(), object.GetLabels()[pods.LabelDaemon], reason})
 		}
 	}
 	for i := range deployments.Items {
@@ -136,7 +129,7 @@ func (c *clusterReconciler) searchPodProblems(ctx context.Context) (list []podPr
 	for i := range running.Items {
 		add("pod", &running.Items[i], whyPodDoesNotRun(&running.Items[i], warnings))
 	}
-	slices.SortFunc(list, func(a, b podProblem) int { return strings.Compare(a.object, b.object) })
+	slices.SortFunc(list, func(a, b PodProblem) int { return strings.Compare(a.Object, b.Object) })
 	return list, nil
 }
 
@@ -178,10 +171,10 @@ func whyPodDoesNotRun(pod *corev1.Pod, warnings func() []corev1.Event) string {
 }
 
 // warningEvents returns the warnings in the operator's namespace, or none if they cannot be read.
-func (c *clusterReconciler) warningEvents(ctx context.Context) []corev1.Event {
+func (p *PodProblems) warningEvents(ctx context.Context) []corev1.Event {
 	var list corev1.EventList
-	if err := c.List(ctx, &list, client.InNamespace(c.Namespace), client.MatchingFields{"type": corev1.EventTypeWarning}); err != nil {
-		c.Log.Warn("cannot list Events", "error", err)
+	if err := p.List(ctx, &list, client.InNamespace(p.Namespace), client.MatchingFields{"type": corev1.EventTypeWarning}); err != nil {
+		p.Log.Warn("cannot list Events", "error", err)
 	}
 	return list.Items
 }
@@ -200,42 +193,42 @@ func lastWarning(events []corev1.Event, object client.Object) (text string) {
 	return text
 }
 
-// podProblemsIntro starts the part of a message that describes pods.
-const podProblemsIntro = "Kubernetes reports for "
+// PodProblemsIntro starts the part of a message that describes pods.
+const PodProblemsIntro = "Kubernetes reports for "
 
-// describePodProblems describes the first problem and counts the others. It returns "" if there is none.
-func describePodProblems(list []podProblem) string {
+// DescribePodProblems describes the first problem and counts the others. It returns "" if there is none.
+func DescribePodProblems(list []PodProblem) string {
 	if len(list) == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("%s%s: %.400s", podProblemsIntro, list[0].object, list[0].reason)
+	text := fmt.Sprintf("%s%s: %.400s", PodProblemsIntro, list[0].Object, list[0].Reason)
 	if len(list) > 1 {
-		text += " (and " + plural.Count(len(list)-1, "more problem") + ", such as " + list[1].object + ")"
+		text += " (and " + plural.Count(len(list)-1, "more problem") + ", such as " + list[1].Object + ")"
 	}
 	return text
 }
 
-// explainDaemons describes the problems of the pods whose daemon name starts with prefix. The result is meant to be appended to a message.
-func (c *clusterReconciler) explainDaemons(ctx context.Context, prefix string) string {
-	list, _, _ := c.findPodProblems(ctx) // the cluster's reconcile logs an error
-	list = slices.DeleteFunc(slices.Clone(list), func(p podProblem) bool { return !strings.HasPrefix(p.daemon, prefix) })
+// Explain describes the problems of the pods whose daemon name starts with prefix. The result is meant to be appended to a message.
+func (p *PodProblems) Explain(ctx context.Context, prefix string) string {
+	list, _, _ := p.Find(ctx) // the cluster's reconcile logs an error
+	list = slices.DeleteFunc(slices.Clone(list), func(p PodProblem) bool { return !strings.HasPrefix(p.daemon, prefix) })
 	if len(list) == 0 {
 		return ""
 	}
-	return "; " + describePodProblems(list)
+	return "; " + DescribePodProblems(list)
 }
 
-// showPodProblems writes the problems to the Ready condition, replacing any problems shown earlier. A cluster that works without the
+// ShowPodProblems writes the problems to the Ready condition, replacing any problems shown earlier. A cluster that works without the
 // affected pods stays Ready.
-func showPodProblems(conditions *[]metav1.Condition, list []podProblem) {
+func ShowPodProblems(conditions *[]metav1.Condition, list []PodProblem) {
 	ready := meta.FindStatusCondition(*conditions, v1alpha1.Ready)
 	if ready == nil {
 		return
 	}
-	text := describePodProblems(list)
+	text := DescribePodProblems(list)
 	switch {
 	case ready.Status != metav1.ConditionTrue:
-		own, _, _ := strings.Cut(ready.Message, "; "+podProblemsIntro)
+		own, _, _ := strings.Cut(ready.Message, "; "+PodProblemsIntro)
 		ready.Message = progress.JoinTasks(own, text)
 	case text != "":
 		ready.Reason, ready.Message = v1alpha1.ReasonPodsNotRunning, text
