@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -24,11 +25,11 @@ func TestInvalidSettingsOfOneNodeDoNotBlockTheOtherAgents(t *testing.T) {
 	c := bed(t, existing...)
 	cluster := clusterWith(t, c,
 		"storage: {match: size=1GB.., nodes: [{name: n1, config: {metadataDevice: S1, databaseSizeMB: 1G}}, {name: n2}]}")
-	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
+	id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = c.reconcileAgents(t.Context(), cluster, c.objects(cluster, id.fsid), id, cephd.Cluster{}, observed("a"))
+	err = c.reconcileAgents(t.Context(), cluster, c.objects(cluster, id.FSID), id, cephd.Cluster{}, observed("a"))
 	if !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "databaseSizeMB of node n1") {
 		t.Errorf("the invalid setting is not reported: %v", err)
 	}

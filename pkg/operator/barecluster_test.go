@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -31,10 +32,10 @@ type bareCluster struct {
 }
 
 // start runs a monitor, a manager and three OSDs, and returns the administrator's connection.
-func (b bareCluster) start(id identity) ceph.Cluster {
+func (b bareCluster) start(id identity.Identity) ceph.Cluster {
 	t := b.t
-	b.run(b.prepare(daemon.Ref{Kind: daemon.Mon, ID: "a"}, id.keyring))
-	to, as, err := id.admin(b.where.Endpoints())
+	b.run(b.prepare(daemon.Ref{Kind: daemon.Mon, ID: "a"}, id.Keyring))
+	to, as, err := id.Admin(b.where.Endpoints())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +46,7 @@ func (b bareCluster) start(id identity) ceph.Cluster {
 		c, err = dialer.Dial(t.Context(), to, as)
 		return err
 	})
-	b.run(b.prepare(managers(1)[0], id.keyring))
+	b.run(b.prepare(identity.Managers(1)[0], id.Keyring))
 	for osd := range 3 {
 		b.startOSD(c, osd)
 	}

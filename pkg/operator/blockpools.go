@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/pools"
 )
@@ -42,7 +43,7 @@ func (c *clusterReconciler) ensureBlockPool(ctx context.Context, s *cephConnecti
 		}
 	}
 	pool.Status.Pool, err = s.reconcilePool(ctx, poolSpec{
-		name: pool.Name, spec: &pool.Spec, profile: placement.RBD, share: 1, approved: approvedBy(pool.Annotations), last: pool.Status.Pool,
+		name: pool.Name, spec: &pool.Spec, profile: placement.RBD, share: 1, approved: approval.Tokens(pool.Annotations), last: pool.Status.Pool,
 		generation: pool.Generation,
 	})
 	if pool.Status.Pool == nil {

@@ -113,7 +113,7 @@ func (c *clusterReconciler) ensureBucketClaim(ctx context.Context, s *cephConnec
 	if err := workloads.SetDeletionGuard(ctx, c.Client, claim.DeepCopy(), holds); err != nil {
 		return err
 	}
-	access, err := accessOf(store, bucket.Name, owner.Keys[0], s.id.ca.Cert)
+	access, err := accessOf(store, bucket.Name, owner.Keys[0], s.id.CA.Cert)
 	if err != nil {
 		return err
 	}

@@ -10,12 +10,13 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
 func TestAClusterThatIsMadeAnewGetsItsCertificatesAgain(t *testing.T) {
 	c := bed(t)
-	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
+	id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,9 +28,9 @@ func TestAClusterThatIsMadeAnewGetsItsCertificatesAgain(t *testing.T) {
 	owned := func(uid string) *corev1.Secret {
 		t.Helper()
 		cluster.UID = types.UID(uid)
-		objects := c.objects(&cluster, id.fsid)
+		objects := c.objects(&cluster, id.FSID)
 		for range 2 { // the second call finds nothing to change
-			if err := c.certificates.ensureCertificate(t.Context(), objects, id, identity, nil); err != nil {
+			if err := c.certificates.Ensure(t.Context(), objects, id, identity, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -65,14 +66,14 @@ func TestTheCSIServicesHaveACertificateOfTheClusterUnlessSomebodyMadeOne(t *test
 		if err := c.Get(t.Context(), name, &cluster); err != nil {
 			t.Fatal(err)
 		}
-		var id identity
+		var id identity.Identity
 		for range 2 { // the second time with another CA, as when the cluster's keys were deleted
 			var err error
-			if id, err = ensureIdentity(t.Context(), c.Client, name, c.Ceph, ""); err != nil {
+			if id, err = identity.Ensure(t.Context(), c.Client, name, c.Ceph, ""); err != nil {
 				t.Fatal(err)
 			}
-			c.certificates = &issuer{workloads: c.workloads}
-			if err := c.certificates.ensureCertificates(t.Context(), c.objects(&cluster, id.fsid), id, nil); err != nil {
+			c.certificates = &identity.Issuer{Workloads: c.workloads}
+			if err := c.certificates.EnsureAll(t.Context(), c.objects(&cluster, id.FSID), id, nil); err != nil {
 				t.Fatal(err)
 			}
 			if err := c.Delete(t.Context(), &corev1.Secret{
@@ -85,7 +86,7 @@ func TestTheCSIServicesHaveACertificateOfTheClusterUnlessSomebodyMadeOne(t *test
 		if err := c.Get(t.Context(), client.ObjectKeyFromObject(theirs), &secret); err != nil {
 			t.Fatal(err)
 		}
-		if lasts := certs.Lasts(secret.Data, caller, id.ca.Cert); lasts.IsZero() != (before != nil) ||
+		if lasts := certs.Lasts(secret.Data, caller, id.CA.Cert); lasts.IsZero() != (before != nil) ||
 			before != nil && string(secret.Data["tls.crt"]) != "x" {
 			t.Errorf("with a Secret before %t the certificate lasts until %v", before != nil, lasts)
 		}

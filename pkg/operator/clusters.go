@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/claimshare"
@@ -46,7 +47,7 @@ type clusterReconciler struct {
 	jobs         observe.Jobs
 	waiting      proposals
 	workloads    *workloads.Controller
-	certificates *issuer
+	certificates *identity.Issuer
 	// capsMu serializes updates of the CSI users' capabilities, which depend on all file systems and pools.
 	capsMu         sync.Mutex
 	clusterMapMu   sync.Mutex // serializes changes to the cluster map
@@ -78,7 +79,7 @@ func newClusterReconciler(lifetime context.Context, config Config, api client.Cl
 	c.observer = &observe.Observer{Log: c.Log, Dialer: c.Dialer, Changes: make(chan event.TypedGenericEvent[*v1alpha1.CephCluster])}
 	c.workloads = &workloads.Controller{Client: api, Log: c.Log, Observer: c.observer, Jobs: &c.jobs, Keys: &c.keys}
 	c.problems = &workloads.PodProblems{Reader: api, Namespace: c.Namespace, Log: c.Log}
-	c.certificates = &issuer{workloads: c.workloads}
+	c.certificates = &identity.Issuer{Workloads: c.workloads}
 	return c
 }
 
@@ -218,11 +219,11 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	if err != nil {
 		return status, err
 	}
-	status.FSID = id.fsid
-	objects := c.objects(cluster, id.fsid)
+	status.FSID = id.FSID
+	objects := c.objects(cluster, id.FSID)
 	objects.Image = image.Name
 	if known.FSID != "" { // observe the quorum before deciding on a restore
-		to, as, err := id.admin(known.Endpoints())
+		to, as, err := id.Admin(known.Endpoints())
 		if err != nil {
 			return status, err
 		}
@@ -240,11 +241,11 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	if err := c.removeRescuePods(ctx, name); err != nil {
 		return status, err
 	}
-	isNew := !id.formed() && known.FSID == ""
+	isNew := !id.Formed() && known.FSID == ""
 	if id, err = (keyRenewal{c, name, id}).startAt(ctx, cephxOf(cluster), isNew); err != nil {
 		return status, err
 	}
-	if err := id.trustDefaultMatch(ctx, c.Client, &cluster.Spec.Storage, isNew); err != nil {
+	if err := id.TrustDefaultMatch(ctx, c.Client, &cluster.Spec.Storage, isNew); err != nil {
 		return status, err
 	}
 	described, err := c.ensureMonitorList(ctx, cluster, objects, id, known)
@@ -259,7 +260,7 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	}
 	keys, keyWarnings, unrenewed := keyRenewal{c, name, id}.reconcile(ctx, cluster, status, objects.Image, last)
 	started := c.applyMonitorsAndManagers(ctx, cluster, objects, id, described) // an error here must not block the repairs below
-	to, as, err := id.admin(described.Endpoints())
+	to, as, err := id.Admin(described.Endpoints())
 	if err != nil {
 		return status, err
 	}
@@ -284,7 +285,7 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	wrong := c.reconcileConfig(cluster, to, as, seen)                         // an error here must not block the OSDs
 	storage := c.reconcileStorage(ctx, cluster, objects, id, described, seen) // one node's error must not block the rest
 	c.reconcileModules(cluster, to, as, seen)
-	unguarded := c.guardCluster(ctx, cluster, id.fsid) // a damaged cluster map must not block the repairs
+	unguarded := c.guardCluster(ctx, cluster, id.FSID) // a damaged cluster map must not block the repairs
 	under, err := c.reconcileGrowth(ctx, cluster, monitors, seen)
 	if err != nil {
 		return status, err
@@ -295,7 +296,7 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	// In the task text, repairs come before other changes.
 	status.Task = progress.JoinTasks(refused, nodes, cmp.Or(approval, approvalRequest(cluster, status.Plans)), sets, under, image.holdReason,
 		keys,
-		id.deletionWarning())
+		id.DeletionWarning())
 	return status, cmp.Or(started, storage, unapplied, unguarded, unrenewed, progress.WithReason(v1alpha1.ReasonConfigNotApplied, wrong),
 		progress.WithReason(v1alpha1.ReasonImageRefused, image.refusalErr),
 		c.maintain(name, objects.Image, seen), c.reconcileCSI(ctx, cluster, id, described, seen),
@@ -306,14 +307,14 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 // image supports.
 func (c *clusterReconciler) identifyWithImage(
 	ctx context.Context, cluster *v1alpha1.CephCluster, known cephd.Cluster,
-) (id identity, image imageChoice, err error) {
+) (id identity.Identity, image imageChoice, err error) {
 	version, fsid := c.Ceph, cmp.Or(known.FSID, cluster.Status.FSID)
 	if fsid == "" {
 		if version, err = c.cephVersion(ctx, c.objects(cluster, "")); err != nil {
 			return id, image, err
 		}
 	}
-	if id, err = ensureIdentity(ctx, c.Client, client.ObjectKeyFromObject(cluster), version, fsid); err != nil {
+	if id, err = identity.Ensure(ctx, c.Client, client.ObjectKeyFromObject(cluster), version, fsid); err != nil {
 		return id, image, progress.WithReason(v1alpha1.ReasonIdentityUnavailable, err)
 	}
 	image, err = c.chooseImage(ctx, cluster, id, known)
@@ -344,9 +345,9 @@ func (c *clusterReconciler) objects(cluster *v1alpha1.CephCluster, fsid string) 
 
 // applyMonitorsAndManagers applies all monitors and managers at once. Each daemon waits for its own dependencies.
 func (c *clusterReconciler) applyMonitorsAndManagers(
-	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, described cephd.Cluster,
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity.Identity, described cephd.Cluster,
 ) error {
-	if err := c.certificates.ensureCertificates(ctx, objects, id, described.Monitors); err != nil {
+	if err := c.certificates.EnsureAll(ctx, objects, id, described.Monitors); err != nil {
 		return err
 	}
 	objects.Rebuilt = described.Rebuilt
@@ -360,8 +361,8 @@ func (c *clusterReconciler) applyMonitorsAndManagers(
 		}
 		list = append(list, objects.Monitor(m))
 	}
-	for _, r := range managers(cluster.Spec.Mgr.Count) {
-		keyring, err := id.keyringOf(r)
+	for _, r := range identity.Managers(cluster.Spec.Mgr.Count) {
+		keyring, err := id.KeyringOf(r)
 		if err != nil {
 			return fmt.Errorf("read the key of %s: %w", r.Name(), err)
 		}
@@ -372,7 +373,7 @@ func (c *clusterReconciler) applyMonitorsAndManagers(
 			return err
 		}
 	}
-	for _, r := range managers(maxManagers)[cluster.Spec.Mgr.Count:] {
+	for _, r := range identity.Managers(identity.MaxManagers)[cluster.Spec.Mgr.Count:] {
 		if err := workloads.DeleteOwn(ctx, c.Client, objects.Manager(r.ID)); err != nil {
 			return fmt.Errorf("stop %s: %w", r.Name(), err)
 		}

@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -108,11 +109,11 @@ func TestAClusterSaysThatNodesAreMissing(t *testing.T) {
 
 func TestMonitorsAreNotMadeAnewWhereTheirPlacesWereLost(t *testing.T) {
 	c := bed(t, node("n1"), node("n2"), node("n3"))
-	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
+	id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := id.markFormed(t.Context(), c.Client); err != nil {
+	if err := id.MarkFormed(t.Context(), c.Client); err != nil {
 		t.Fatal(err)
 	}
 	if message := c.waits(t); !strings.Contains(message,
@@ -180,14 +181,14 @@ func TestASelectionThatIsTakenBackReachesTheAgentsAndRemovesNoOSD(t *testing.T) 
 	if err := c.Get(t.Context(), name, &cluster); err != nil {
 		t.Fatal(err)
 	}
-	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
+	id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, match := range []string{"size=1GB..", ""} {
 		cluster.Spec.Storage.Match = match
 		cluster.Spec.Storage.Config = &v1alpha1.StorageConfig{EncryptedDevice: strconv.FormatBool(match != "")}
-		if err := c.reconcileStorage(t.Context(), &cluster, c.objects(&cluster, id.fsid), id, cephd.Cluster{},
+		if err := c.reconcileStorage(t.Context(), &cluster, c.objects(&cluster, id.FSID), id, cephd.Cluster{},
 			withOSDs(observed("a"), "n1")); err != nil {
 			t.Fatal(err)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -16,7 +17,7 @@ import (
 // reconcileCoordinators changes the raft membership so that the voters are the coordinators in the monitors' pods. While a change is in
 // progress, it returns an error that describes the change.
 func (k *monitorReconciler) reconcileCoordinators(ctx context.Context, described cephd.Cluster, all []fleet.Monitor) error {
-	api, err := dialCoordinators(k.id, described.Monitors)
+	api, err := identity.DialCoordinators(k.id, described.Monitors)
 	if err != nil {
 		return err
 	}
@@ -32,7 +33,7 @@ func (k *monitorReconciler) removeCoordinator(ctx context.Context, id string) er
 	if err != nil {
 		return err
 	}
-	api, err := dialCoordinators(k.id, described.Monitors)
+	api, err := identity.DialCoordinators(k.id, described.Monitors)
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
@@ -28,28 +29,28 @@ import (
 // reconcileCSI gives the CSI services the cluster's addresses and keys, and runs the services. Like the volumes, the services and their
 // configuration outlive the CephCluster.
 func (c *clusterReconciler) reconcileCSI(
-	ctx context.Context, cluster *v1alpha1.CephCluster, id identity, described cephd.Cluster, seen observe.Observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, id identity.Identity, described cephd.Cluster, seen observe.Observation,
 ) error {
 	locations, err := c.readLocations(ctx, cluster.Spec, seen)
 	if err != nil {
 		return err
 	}
-	if err := c.addToClusterMap(ctx, cluster, id.fsid, described.Endpoints(), locations); err != nil {
+	if err := c.addToClusterMap(ctx, cluster, id.FSID, described.Endpoints(), locations); err != nil {
 		return err
 	}
-	users, err := id.csi()
+	users, err := id.CSI()
 	if err != nil {
 		return err
 	}
-	for _, object := range kubejoin.Secrets(id.fsid, users) {
+	for _, object := range kubejoin.Secrets(id.FSID, users) {
 		if err := (keyRenewal{c, client.ObjectKeyFromObject(cluster), id}).renewCSISecret(ctx, object.Metadata.Name, users); err != nil {
 			return err
 		}
-		if err := c.applySecret(ctx, cluster, id.fsid, object); err != nil {
+		if err := c.applySecret(ctx, cluster, id.FSID, object); err != nil {
 			return err
 		}
 	}
-	generation, _ := id.csiGenerations()
+	generation, _ := id.CSIGenerations()
 	c.keys.published.Store(generation)
 	cluster = cluster.DeepCopy() // the job outlives this reconcile
 	return c.jobs.Do("csi services", c.Image, func(ctx context.Context) error {
@@ -203,7 +204,7 @@ func hasOtherKeys(now *corev1.Secret, object kubejoin.Object) bool {
 func (c *clusterReconciler) ensureCSIUsers(ctx context.Context, s *cephConnection) error {
 	c.capsMu.Lock()
 	defer c.capsMu.Unlock()
-	current, prior := s.id.csiGenerations()
+	current, prior := s.id.CSIGenerations()
 	_, err := cephcluster.EnsureCSIUsers(ctx, s, cephcluster.CSIUsers{AllFilesystems: true, Create: true, Generation: current})
 	for _, generation := range prior { // copies of the Secrets may still be in use elsewhere
 		_, failed := cephcluster.EnsureCSIUsers(ctx, s, cephcluster.CSIUsers{AllFilesystems: true, Generation: generation})

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 )
@@ -76,7 +77,7 @@ func TestVolumesOfAnotherCephClusterKeepTheirKeys(t *testing.T) {
 	if err := c.Get(t.Context(), name, &cluster); err != nil {
 		t.Fatal(err)
 	}
-	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
+	id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +88,7 @@ func TestVolumesOfAnotherCephClusterKeepTheirKeys(t *testing.T) {
 		}
 	}
 	for _, test := range []struct{ secret, key, has string }{
-		{"holdfast-csi-rbd-node", "userKey", "theirs"}, {"holdfast-csi-rbd-node", id.fsid + ".userID", "hf-csi-node"},
+		{"holdfast-csi-rbd-node", "userKey", "theirs"}, {"holdfast-csi-rbd-node", id.FSID + ".userID", "hf-csi-node"},
 		{"holdfast-csi-cephfs-node", "userID", "hf-csi-node"},
 	} {
 		var secret corev1.Secret

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -45,7 +44,7 @@ func (k keyRenewal) renewCSIKeys(ctx context.Context, c cephcluster.ClientCluste
 	if k.id, err = k.copyKeys(ctx, c, 0); err != nil || spec.KeyRotationPolicy != v1alpha1.KeyGenerationPolicy {
 		return err
 	}
-	current, prior := k.id.csiGenerations()
+	current, prior := k.id.CSIGenerations()
 	if spec.KeyGeneration > current {
 		if err := k.addCSIUsers(ctx, c, current, spec); err != nil {
 			return err
@@ -120,13 +119,13 @@ func (k keyRenewal) removeCSIUsers(
 // attached before the next generation was created cannot have a newer key. One that was attached just after that may still have got the
 // old key, so a node that is not ready counts too.
 func (k keyRenewal) whyMountsMayRemain(ctx context.Context, generation int64) (string, error) {
-	next, prior := k.id.csiGenerations()
+	next, prior := k.id.CSIGenerations()
 	for _, other := range prior {
-		if other > generation && k.id.renewed.keys[csiuser.Name(daemon.Node, other)] != "" {
+		if other > generation && k.id.Renewed.Keys[csiuser.Name(daemon.Node, other)] != "" {
 			next = other
 		}
 	}
-	replaced, err := daemon.KeyCreated(k.id.renewed.keys[csiuser.Name(daemon.Node, next)])
+	replaced, err := daemon.KeyCreated(k.id.Renewed.Keys[csiuser.Name(daemon.Node, next)])
 	if err != nil {
 		return "", err
 	}
@@ -154,28 +153,9 @@ func (k keyRenewal) whyMountsMayRemain(ctx context.Context, generation int64) (s
 	return "", err
 }
 
-// renewedEntries returns new values for the entries of a CSI Secret that have one of the cluster's earlier keys. That includes the entries
-// of subvolume groups, whose volumes outlive their resource.
-func (id identity) renewedEntries(data map[string][]byte, users kubejoin.Users) map[string]string {
-	renewed := map[string]string{}
-	for entry, user := range data {
-		prefix, isUser := strings.CutSuffix(entry, "userID")
-		name := "client." + string(user)
-		role, _, isCSI := csiuser.Parse(name)
-		if key, err := id.key(name); !isUser || !isCSI || err != nil || key.Reveal() != string(data[prefix+"userKey"]) ||
-			name == users.Entities[role].Name {
-			continue
-		}
-		for field, value := range kubejoin.Credentials(users.Entities[role]) {
-			renewed[prefix+field] = value
-		}
-	}
-	return renewed
-}
-
 // renewCSISecret updates the entries of a Secret that have one of the cluster's earlier keys.
 func (k keyRenewal) renewCSISecret(ctx context.Context, name string, users kubejoin.Users) error {
-	if current, _ := k.id.csiGenerations(); current == 0 {
+	if current, _ := k.id.CSIGenerations(); current == 0 {
 		return nil
 	}
 	var secret corev1.Secret
@@ -183,7 +163,7 @@ func (k keyRenewal) renewCSISecret(ctx context.Context, name string, users kubej
 	if err := k.Get(ctx, key, &secret); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read the Secret %s: %w", name, err)
 	}
-	if renewed := k.id.renewedEntries(secret.Data, users); len(renewed) > 0 {
+	if renewed := k.id.RenewedEntries(secret.Data, users); len(renewed) > 0 {
 		return workloads.AddToSecret(ctx, k.Client, key, renewed)
 	}
 	return nil

@@ -66,7 +66,7 @@ func (k keyRenewal) daemonProgress(
 	ctx context.Context, cluster *v1alpha1.CephCluster, image string, seen observe.Observation,
 ) (p daemonKeyProgress, err error) {
 	wanted := wantedGeneration(cephxOf(cluster).Daemon.KeyRenewal)
-	if wanted <= k.id.renewed.daemonGeneration {
+	if wanted <= k.id.Renewed.DaemonGeneration {
 		return p, nil
 	}
 	var list appsv1.DeploymentList
@@ -107,7 +107,7 @@ func (k keyRenewal) admit(p daemonKeyProgress, seen observe.Observation) (task s
 		return ""
 	case !seen.HasQuorum():
 		return "the daemons get new keys when the monitors have a quorum"
-	case p.upgrade || checked.generation != p.generation || checked.renewal.id.fsid != k.id.fsid:
+	case p.upgrade || checked.generation != p.generation || checked.renewal.id.FSID != k.id.FSID:
 		return "the daemons get new keys when no upgrade is in progress"
 	}
 	k.keys.admitted = checked

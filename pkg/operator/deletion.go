@@ -12,7 +12,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -43,14 +42,4 @@ func (c *clusterReconciler) releaseRetained(ctx context.Context, cluster client.
 // isDeleted reports whether an updated object is marked for deletion.
 func isDeleted(change event.UpdateEvent) bool {
 	return !change.ObjectNew.GetDeletionTimestamp().IsZero()
-}
-
-// deletionWarning returns a warning if a running cluster's Secret will be deleted with the cluster, and otherwise "".
-func (id identity) deletionWarning() string {
-	if id.secret.DeletionTimestamp.IsZero() || !workloads.DeletionApproved(id.secret) {
-		return ""
-	}
-	return fmt.Sprintf("the Secret %s is marked for deletion and will be deleted together with this CephCluster. "+
-		"Without its keys the data is inaccessible. To keep the Secret, run: kubectl -n %s annotate secret %[1]s %[3]s-",
-		shell.Quote(id.secret.Name), shell.Quote(id.secret.Namespace), shell.Quote(workloads.AnnotationDelete))
 }

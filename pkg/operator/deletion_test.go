@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 )
 
@@ -29,16 +30,16 @@ func TestTheKeysGoOnlyAfterTheirClusterAndIfAPersonAgrees(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			c := bed(t)
-			id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
+			id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
 			if err != nil {
 				t.Fatal(err)
 			}
 			if test.consent != "" {
-				id.secret.Annotations = map[string]string{workloads.AnnotationDelete: test.consent}
-				err = c.Update(t.Context(), id.secret)
+				id.Secret.Annotations = map[string]string{workloads.AnnotationDelete: test.consent}
+				err = c.Update(t.Context(), id.Secret)
 			}
 			if test.deleted {
-				err = errors.Join(err, c.Delete(t.Context(), id.secret))
+				err = errors.Join(err, c.Delete(t.Context(), id.Secret))
 			}
 			if cluster := theCluster(t, c); test.lingers {
 				cluster.Finalizers = []string{"foregroundDeletion"}
@@ -54,13 +55,13 @@ func TestTheKeysGoOnlyAfterTheirClusterAndIfAPersonAgrees(t *testing.T) {
 			if err != nil || again.IsZero() != (test.goes || test.lingers) {
 				t.Errorf("looks again: %+v, %v", again, err)
 			}
-			now := identity{secret: &corev1.Secret{}}
-			if err := c.Get(t.Context(), client.ObjectKeyFromObject(id.secret), now.secret); apierrors.IsNotFound(err) != test.goes {
+			now := identity.Identity{Secret: &corev1.Secret{}}
+			if err := c.Get(t.Context(), client.ObjectKeyFromObject(id.Secret), now.Secret); apierrors.IsNotFound(err) != test.goes {
 				t.Errorf("the Secret: %v", err)
 			}
-			if test.lives && !strings.Contains(now.deletionWarning(),
-				"To keep the Secret, run: kubectl -n holdfast-system annotate secret "+id.secret.Name+" holdfast.io/delete-") {
-				t.Errorf("what holds the Secret: %q", now.deletionWarning())
+			if test.lives && !strings.Contains(now.DeletionWarning(),
+				"To keep the Secret, run: kubectl -n holdfast-system annotate secret "+id.Secret.Name+" holdfast.io/delete-") {
+				t.Errorf("what holds the Secret: %q", now.DeletionWarning())
 			}
 		})
 	}

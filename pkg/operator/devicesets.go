@@ -20,6 +20,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -76,7 +78,7 @@ type deviceSets struct {
 
 	cluster  *v1alpha1.CephCluster
 	objects  pods.Cluster
-	id       identity
+	id       identity.Identity
 	monitors []cephd.Monitor
 }
 
@@ -91,7 +93,7 @@ func (d deviceSets) reconcile(ctx context.Context, status *v1alpha1.CephClusterS
 	if len(spec.DeviceSets)+len(claims.OSDs)+len(claims.Foreign)+len(seen.Claims) == 0 {
 		d.deviceSets.store(d.cluster, cephclaims.Result{})
 	} else if seen.HasQuorum() {
-		version := fmt.Sprint(specVersion(d.cluster), approvedBy(d.cluster.Annotations), seen.OSDMap.Epoch)
+		version := fmt.Sprint(specVersion(d.cluster), approval.Tokens(d.cluster.Annotations), seen.OSDMap.Epoch)
 		failed = d.jobs.Do("device sets of "+name.Name, version, d.run, func() { d.observer.Notify(d.jobs.Lifetime, name) })
 	}
 	result := d.deviceSets.resultFor(d.cluster)
@@ -134,14 +136,14 @@ func (d deviceSets) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	api, err := dialCoordinators(d.id, d.monitors)
+	api, err := identity.DialCoordinators(d.id, d.monitors)
 	if err != nil {
 		return err
 	}
 	defer api.Close()
 	result, err := (&cephclaims.Controller{
 		Owner: d.claimOwner(d.objects), Ceph: reached, Planner: claimPlanner{d.clusterReconciler, api}, Sets: d.cluster.Spec.Storage.DeviceSets,
-		Approved: approvedBy(d.cluster.Annotations), Log: d.Log, Token: tokenOf,
+		Approved: approval.Tokens(d.cluster.Annotations), Log: d.Log, Token: approval.TokenOf,
 		ReadSets: func(ctx context.Context) ([]v1alpha1.DeviceSet, error) {
 			return readDeviceSets(ctx, d.Client, d.cluster)
 		},

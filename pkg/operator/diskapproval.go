@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 )
 
@@ -59,11 +60,11 @@ func approveDisks(
 	}
 	slices.Sort(requests)
 	slices.Sort(osds)
-	token, err := tokenOf(requests)
+	token, err := approval.TokenOf(requests)
 	if err != nil {
 		return "", err
 	}
-	if slices.Contains(approvedBy(cluster.Annotations), token) {
+	if slices.Contains(approval.Tokens(cluster.Annotations), token) {
 		status.DisksApproved, status.MetadataDevicesApproved = append(status.DisksApproved, osds...), dbs
 		return "", nil
 	}
@@ -72,7 +73,7 @@ func approveDisks(
 		count = fmt.Sprintf("%d blank disks are waiting", len(requests))
 	}
 	return fmt.Sprintf("%s for your approval, because creating an OSD overwrites the disk (see status.disksLeft): %s",
-		count, approvalCommand(cluster, token)), nil
+		count, approval.Command(cluster, token)), nil
 }
 
 // markAwaitingApproval updates the reported reason of each disk that the pending approval covers, so that the user sees which disks the

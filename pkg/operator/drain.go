@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/evictions"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
@@ -44,7 +45,8 @@ type drainReconciler struct {
 // reconcileNodes handles drains, replaces the monitors of lost nodes, and releases the volumes of dead nodes. It returns a description of
 // the work in progress.
 func (c *clusterReconciler) reconcileNodes(
-	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, described cephd.Cluster, id identity, seen observe.Observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, described cephd.Cluster, id identity.Identity,
+	seen observe.Observation,
 ) (string, error) {
 	drains, err := c.reconcileDrains(ctx, cluster, objects, described, id, seen)
 	if err != nil {
@@ -60,7 +62,8 @@ func (c *clusterReconciler) reconcileNodes(
 
 // reconcileDrains maintains the PodDisruptionBudgets that control `kubectl drain`. It returns the reason why drains are waiting, or "".
 func (c *clusterReconciler) reconcileDrains(
-	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, described cephd.Cluster, id identity, seen observe.Observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, described cephd.Cluster, id identity.Identity,
+	seen observe.Observation,
 ) (string, error) {
 	nodes, err := observe.Nodes(ctx, c.Client)
 	if err != nil || !seen.Attempted() {
@@ -69,7 +72,7 @@ func (c *clusterReconciler) reconcileDrains(
 	if !seen.HasQuorum() {
 		return c.blockEvictions(ctx, objects, nodes)
 	}
-	to, as, err := id.admin(described.Endpoints())
+	to, as, err := id.Admin(described.Endpoints())
 	if err != nil {
 		return "", err
 	}

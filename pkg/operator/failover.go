@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
@@ -37,7 +38,7 @@ type monitorReconciler struct {
 
 	cluster *v1alpha1.CephCluster
 	objects pods.Cluster
-	id      identity
+	id      identity.Identity
 	nodes   []fleet.Node
 	// removeVoter removes a monitor's coordinator from the raft cluster.
 	removeVoter func(ctx context.Context, id string) error
@@ -45,7 +46,8 @@ type monitorReconciler struct {
 
 // reconcileMonitors replaces lost monitors and adjusts their number. It describes the work in progress, or returns "".
 func (c *clusterReconciler) reconcileMonitors(
-	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, described cephd.Cluster, id identity, seen observe.Observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, described cephd.Cluster, id identity.Identity,
+	seen observe.Observation,
 ) (string, error) {
 	if !seen.HasQuorum() {
 		return "", nil
@@ -54,7 +56,7 @@ func (c *clusterReconciler) reconcileMonitors(
 	if err != nil {
 		return "", err
 	}
-	to, as, err := id.admin(described.Endpoints())
+	to, as, err := id.Admin(described.Endpoints())
 	if err != nil {
 		return "", err
 	}
@@ -232,7 +234,7 @@ func (k *monitorReconciler) updateMonitorList(ctx context.Context, change func(*
 	if err != nil {
 		return described, err
 	}
-	if described.FSID != k.id.fsid {
+	if described.FSID != k.id.FSID {
 		return described, fault.New(fault.Precondition, "the ConfigMap %s belongs to the cluster %s", now.Name, described.FSID)
 	}
 	change(&described)

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -75,11 +76,11 @@ func TestALostMonitorIsReplacedWhereverTheOperatorEnds(t *testing.T) {
 			return nil
 		}
 		c := bed(t, node("n1"), node("n2"), node("n4"))
-		id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
+		id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
 		if err != nil {
 			t.Fatal(err)
 		}
-		objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: id.fsid, HostDir: "/d"}
+		objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: id.FSID, HostDir: "/d"}
 		var first []cephd.Monitor
 		for i, m := range []string{"a", "b", "c"} {
 			one := cephd.Monitor{ID: m, Address: fmt.Sprint("127.79.0.", i+1), Node: fmt.Sprint("n", i+1)}
@@ -90,7 +91,7 @@ func TestALostMonitorIsReplacedWhereverTheOperatorEnds(t *testing.T) {
 				}
 			}
 		}
-		where, err := objects.Map(cephd.Cluster{FSID: id.fsid, Monitors: first, HostDir: "/d"})
+		where, err := objects.Map(cephd.Cluster{FSID: id.FSID, Monitors: first, HostDir: "/d"})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 )
@@ -108,7 +109,7 @@ func (r *recorder) compare(file string) {
 
 func TestReconcilesWriteTheRecordedObjects(t *testing.T) {
 	const fsid = "11111111-1111-4111-8111-111111111111"
-	keys, err := newIdentity(client.ObjectKey{Namespace: name.Namespace, Name: "ceph-identity"}, name.Name, daemon.Version{Major: 18}, fsid)
+	keys, err := identity.New(client.ObjectKey{Namespace: name.Namespace, Name: "ceph-identity"}, name.Name, daemon.Version{Major: 18}, fsid)
 	noError(t, err)
 	c := bed(t, keys, node("n1"), node("n2"), node("n3"), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name.Namespace}})
 	c.jobs.Lifetime, c.Ceph = stopped(), daemon.Version{Major: 18, Minor: 2, Patch: 7}

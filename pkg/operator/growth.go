@@ -16,15 +16,15 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
-	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rebalance"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
@@ -51,7 +51,7 @@ func (c *clusterReconciler) reconcileGrowth(
 		return "", err
 	}
 	cluster = cluster.DeepCopy() // the job outlives this reconcile
-	err = c.jobs.Do("growth of "+name.Name, fmt.Sprint(seen.Nodes, approvedBy(cluster.Annotations), locations),
+	err = c.jobs.Do("growth of "+name.Name, fmt.Sprint(seen.Nodes, approval.Tokens(cluster.Annotations), locations),
 		func(ctx context.Context) error {
 			s, err := c.connect(ctx, name.Namespace)
 			if err != nil {
@@ -93,7 +93,7 @@ func (c *clusterReconciler) placeNewOSDs(
 	if err := cephcluster.FitManagerPools(ctx, s, nodes); err != nil {
 		return err
 	}
-	api, err := dialCoordinators(s.id, monitors)
+	api, err := identity.DialCoordinators(s.id, monitors)
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ const phaseProposed = "proposed"
 // also approves a plan of startPlacement, if the operator was killed between the proposal and the approval.
 func approveSuccessors(ctx context.Context, api *coordinatorapi.Client, list []*coordinatorv1.Plan) error {
 	for _, p := range list {
-		if p.GetSubject() == rebalance.Subject && p.GetProposedBy() == operatorIdentity.String() {
+		if p.GetSubject() == rebalance.Subject && p.GetProposedBy() == identity.Operator.String() {
 			// A plan that cannot run now appears in status.plans.
 			if err := approvePlan(ctx, api, p); err != nil && !errors.Is(err, fault.Precondition) && !errors.Is(err, fault.Busy) {
 				return err
@@ -196,7 +196,7 @@ func approveSuccessors(ctx context.Context, api *coordinatorapi.Client, list []*
 	}
 	for _, p := range list {
 		after := func(earlier *coordinatorv1.Plan) bool {
-			return earlier.GetSupersededBy() == p.GetId() && earlier.GetApprovedBy() == operatorIdentity.String()
+			return earlier.GetSupersededBy() == p.GetId() && earlier.GetApprovedBy() == identity.Operator.String()
 		}
 		if p.GetPhase() == phaseProposed && slices.ContainsFunc(all, after) {
 			if err := approvePlan(ctx, api, p); err != nil {
@@ -229,21 +229,9 @@ func fetchPlans(ctx context.Context, api *coordinatorapi.Client, alsoFinished bo
 	}
 }
 
-// operatorIdentity is the operator's identity at the coordinators.
-var operatorIdentity = certs.Identity{Role: certs.Operator, Name: "kubernetes"}
-
-// dialCoordinators connects to a cluster's coordinators.
-func dialCoordinators(id identity, monitors []cephd.Monitor) (*coordinatorapi.Client, error) {
-	store, err := id.certificate(operatorIdentity)
-	if err != nil {
-		return nil, err
-	}
-	return coordinatorapi.New(store, pods.CoordinatorAddresses(monitors)), nil
-}
-
 // readPlacementProgress is placementProgress with a connection of its own.
-func readPlacementProgress(ctx context.Context, id identity, monitors []cephd.Monitor, namespace string) (string, error) {
-	api, err := dialCoordinators(id, monitors)
+func readPlacementProgress(ctx context.Context, id identity.Identity, monitors []cephd.Monitor, namespace string) (string, error) {
+	api, err := identity.DialCoordinators(id, monitors)
 	if err != nil {
 		return "", err
 	}
@@ -284,7 +272,7 @@ func describeCost(p v1alpha1.ProposedPlan) string {
 // planHint describes what the user must do for a plan to continue.
 func planHint(namespace string, p *coordinatorv1.Plan) string {
 	command := func(verb string) string {
-		return notifySite(types.NamespacedName{Namespace: namespace}).Command("plan", verb, p.GetId())
+		return approval.Site(types.NamespacedName{Namespace: namespace}).Command("plan", verb, p.GetId())
 	}
 	switch {
 	case p.GetPausedWhy() != "" && p.GetPausedBy() == fsm.Coordinator:

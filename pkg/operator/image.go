@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 )
 
@@ -31,10 +32,10 @@ type imageChoice struct {
 // chooseImage decides whether an existing cluster switches to another image after its spec or the operator's image has changed, and records
 // the decision. Ceph cannot be downgraded or skip more than one release, and only the user may start an upgrade to another release.
 func (c *clusterReconciler) chooseImage(
-	ctx context.Context, cluster *v1alpha1.CephCluster, id identity, known cephd.Cluster,
+	ctx context.Context, cluster *v1alpha1.CephCluster, id identity.Identity, known cephd.Cluster,
 ) (imageChoice, error) {
-	objects, name := c.objects(cluster, id.fsid), client.ObjectKeyFromObject(cluster)
-	if known.FSID != id.fsid {
+	objects, name := c.objects(cluster, id.FSID), client.ObjectKeyFromObject(cluster)
+	if known.FSID != id.FSID {
 		return imageChoice{Images: cephd.Images{Name: objects.Image}}, nil
 	}
 	seen, _ := c.observer.Last(name)
@@ -74,9 +75,9 @@ func (c *clusterReconciler) chooseImage(
 
 // considerImage accepts the image that the CephCluster calls for, or records in choice why it was rejected.
 func (c *clusterReconciler) considerImage(
-	ctx context.Context, cluster *v1alpha1.CephCluster, id identity, oldest int, choice *imageChoice,
+	ctx context.Context, cluster *v1alpha1.CephCluster, id identity.Identity, oldest int, choice *imageChoice,
 ) error {
-	objects, explicit := c.objects(cluster, id.fsid), cluster.Spec.CephVersion.Image != ""
+	objects, explicit := c.objects(cluster, id.FSID), cluster.Spec.CephVersion.Image != ""
 	version, err := c.cephVersion(ctx, objects)
 	if errors.Is(err, fault.Precondition) {
 		choice.holdReason = err.Error()
@@ -85,7 +86,7 @@ func (c *clusterReconciler) considerImage(
 	if err != nil {
 		return err
 	}
-	reason := cmp.Or(version.WhyNotAfter(oldest, choice.Newest), id.whyUnreadable(version, choice.keyType))
+	reason := cmp.Or(version.WhyNotAfter(oldest, choice.Newest), id.WhyUnreadable(version, choice.keyType))
 	switch {
 	case reason != "" && explicit:
 		choice.refusalErr = fault.New(fault.Precondition, "spec.cephVersion.image: %s. The daemons continue to use the image %s",
@@ -99,16 +100,6 @@ func (c *clusterReconciler) considerImage(
 		choice.Name, choice.Release = objects.Image, version.Major
 	}
 	return nil
-}
-
-// whyUnreadable returns why a Ceph version cannot use the cluster's keys, or "" if it can.
-func (id identity) whyUnreadable(version daemon.Version, inUse daemon.KeyType) string {
-	key, _ := daemon.ParseKeyring(id.keyring, daemon.Admin) // a damaged keyring is reported by identity.admin instead
-	kind, _ := daemon.TypeOfKey(key.Reveal())
-	if kind = max(kind, inUse); kind > version.KeyType() {
-		return fmt.Sprintf("Ceph %s does not support the cluster's keys of type %s: use an image with a newer version", version, kind)
-	}
-	return ""
 }
 
 // inheritedImage returns the image that the monitors run. It returns wanted if there are no monitors, or if any monitor has already

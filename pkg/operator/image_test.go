@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -49,10 +50,10 @@ func runningCluster(t *testing.T, version string) (*clusterReconciler, *v1alpha1
 	ceph, err := daemon.ParseVersion("ceph version " + version)
 	noError(t, err)
 	c.Image, c.Ceph, cluster.Status.Ceph = version, ceph, version
-	id, err := ensureIdentity(t.Context(), c.Client, name, ceph, "")
+	id, err := identity.Ensure(t.Context(), c.Client, name, ceph, "")
 	noError(t, err)
-	monitor, objects := cephd.Monitor{ID: "a", Address: "10.0.0.1", Node: "n1"}, c.objects(cluster, id.fsid)
-	where, err := objects.Map(cephd.Cluster{FSID: id.fsid, Monitors: []cephd.Monitor{monitor}})
+	monitor, objects := cephd.Monitor{ID: "a", Address: "10.0.0.1", Node: "n1"}, c.objects(cluster, id.FSID)
+	where, err := objects.Map(cephd.Cluster{FSID: id.FSID, Monitors: []cephd.Monitor{monitor}})
 	noError(t, err)
 	noError(t, c.Create(t.Context(), where))
 	noError(t, c.workloads.ApplyObject(t.Context(), objects.Monitor(monitor)))
@@ -66,7 +67,7 @@ func choose(t *testing.T, c *clusterReconciler, cluster *v1alpha1.CephCluster) (
 	noError(t, err)
 	id, choice, err := c.identifyWithImage(t.Context(), cluster, known)
 	noError(t, err)
-	objects := c.objects(cluster, id.fsid)
+	objects := c.objects(cluster, id.FSID)
 	objects.Image = choice.Name
 	if choice.refusalErr != nil {
 		return objects, choice.refusalErr.Error()

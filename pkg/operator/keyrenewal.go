@@ -15,6 +15,7 @@ import (
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/csiuser"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 )
 
@@ -23,7 +24,7 @@ type keyRenewal struct {
 	*clusterReconciler
 
 	cluster client.ObjectKey
-	id      identity
+	id      identity.Identity
 }
 
 // keyState is shared by the reconciles and the background job of the keyRenewal.
@@ -55,13 +56,13 @@ func wantedGeneration(r v1alpha1.KeyRenewal) int64 {
 }
 
 // startAt spares the daemons of a new cluster a restart, because their keys are new.
-func (k keyRenewal) startAt(ctx context.Context, spec v1alpha1.CephXSpec, isNew bool) (identity, error) {
+func (k keyRenewal) startAt(ctx context.Context, spec v1alpha1.CephXSpec, isNew bool) (identity.Identity, error) {
 	wanted := wantedGeneration(spec.Daemon.KeyRenewal)
-	if !isNew || wanted <= k.id.renewed.daemonGeneration {
+	if !isNew || wanted <= k.id.Renewed.DaemonGeneration {
 		return k.id, nil
 	}
-	k.id.renewed.daemonGeneration = wanted
-	return k.id, k.workloads.ApplyObject(ctx, k.id.renewedKeysSecret())
+	k.id.Renewed.DaemonGeneration = wanted
+	return k.id, k.workloads.ApplyObject(ctx, k.id.RenewedKeysSecret())
 }
 
 // reconcile starts the work that needs Ceph in the background, and sets status.cephx. It returns the status's task and warnings.
@@ -119,31 +120,31 @@ func (k keyRenewal) dial(ctx context.Context) (cephcluster.ClientCluster, error)
 }
 
 // copyKeys stores the monitors' keys in the Secret, and records a finished renewal of the daemons' keys unless finished is 0.
-func (k keyRenewal) copyKeys(ctx context.Context, c cephadmin.Conn, finished int64) (id identity, err error) {
+func (k keyRenewal) copyKeys(ctx context.Context, c cephadmin.Conn, finished int64) (id identity.Identity, err error) {
 	k.keys.changing.Lock()
 	defer k.keys.changing.Unlock()
-	if k.id.renewed, err = k.id.loadRenewedKeys(ctx, k.Client); err != nil {
+	if k.id.Renewed, err = k.id.LoadRenewedKeys(ctx, k.Client); err != nil {
 		return id, err
 	}
 	users, err := cephadmin.AuthList(ctx, c)
 	if err != nil {
 		return id, fmt.Errorf("read the keys: %w", err)
 	}
-	id, changed := k.id.withKeysOf(users)
-	if !changed && finished <= id.renewed.daemonGeneration {
+	id, changed := k.id.WithKeysOf(users)
+	if !changed && finished <= id.Renewed.DaemonGeneration {
 		return id, nil
 	}
-	id.renewed.daemonGeneration = max(id.renewed.daemonGeneration, finished)
-	return id, k.workloads.ApplyObject(ctx, id.renewedKeysSecret())
+	id.Renewed.DaemonGeneration = max(id.Renewed.DaemonGeneration, finished)
+	return id, k.workloads.ApplyObject(ctx, id.RenewedKeysSecret())
 }
 
 func (k keyRenewal) status() v1alpha1.CephXStatus {
-	current, prior := k.id.csiGenerations()
+	current, prior := k.id.CSIGenerations()
 	status := v1alpha1.CephXStatus{
-		Daemon: v1alpha1.DaemonKeysStatus{KeyGeneration: k.id.renewed.daemonGeneration},
+		Daemon: v1alpha1.DaemonKeysStatus{KeyGeneration: k.id.Renewed.DaemonGeneration},
 		CSI:    v1alpha1.CSIKeysStatus{KeyGeneration: current, PriorKeyCount: len(prior)},
 	}
-	key, _ := k.id.key(csiuser.Name(daemon.Node, current)) // identity.csi reports a damaged key
+	key, _ := k.id.Key(csiuser.Name(daemon.Node, current)) // identity.csi reports a damaged key
 	if t, err := daemon.TypeOfKey(key.Reveal()); err == nil {
 		status.CSI.KeyType = t.String()
 	}

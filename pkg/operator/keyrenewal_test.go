@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -123,7 +124,7 @@ func newRenewalBed(t *testing.T) *renewalBed {
 	t.Helper()
 	b := &renewalBed{clusterReconciler: bed(t, node("n1")), t: t, seen: withOSDs(observed("a"), "", ""), image: "one"}
 	b.Ceph, b.seen.Versions = daemon.Version{Major: 18}, "18.2.7"
-	b.first = keysIn(b.identity().keyring)
+	b.first = keysIn(b.identity().Keyring)
 	for _, entity := range []string{"osd.0", "osd.1", "mds.files-a", "mds.deleted-a", "mds.foreign", "client.mine", "client.rgw.mine"} {
 		b.first[entity] = b.first[daemon.Admin]
 	}
@@ -136,8 +137,8 @@ func newRenewalBed(t *testing.T) *renewalBed {
 	return b
 }
 
-func (b *renewalBed) identity() identity {
-	id, err := ensureIdentity(b.t.Context(), b.Client, name, b.Ceph, "")
+func (b *renewalBed) identity() identity.Identity {
+	id, err := identity.Ensure(b.t.Context(), b.Client, name, b.Ceph, "")
 	noError(b.t, err)
 	return id
 }
@@ -157,11 +158,11 @@ func (b *renewalBed) rounds(n int) (err error) {
 		b.task, warnings, err = keyRenewal{b.clusterReconciler, name, id}.reconcile(ctx, b.cluster, &b.cluster.Status, b.image, b.seen)
 		b.warnings = strings.Join(warnings, "\n")
 		b.jobs.Wait()
-		generation, _ := id.csiGenerations()
+		generation, _ := id.CSIGenerations()
 		b.keys.published.Store(generation)
-		objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: id.fsid, HostDir: "/d", Image: b.image}
-		manager, server := managers(1)[0], daemon.Ref{Kind: daemon.MDS, ID: "files-a"}
-		keyring, failed := id.keyringOf(manager)
+		objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: id.FSID, HostDir: "/d", Image: b.image}
+		manager, server := identity.Managers(1)[0], daemon.Ref{Kind: daemon.MDS, ID: "files-a"}
+		keyring, failed := id.KeyringOf(manager)
 		noError(b.t, failed)
 		for _, object := range []client.Object{
 			objects.Keyring(manager, keyring), objects.Manager("a"), objects.OSD(0, "n1"), objects.OSD(1, "n1"),
@@ -278,7 +279,7 @@ func TestANumberThatIsLoweredDuringARenewalSkipsNoDaemonLater(t *testing.T) {
 
 func TestAnInterruptedRenewalRestartsTheDaemonEvenIfItIsPaused(t *testing.T) {
 	b := newRenewalBed(t)
-	objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: b.identity().fsid, HostDir: "/d"}
+	objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: b.identity().FSID, HostDir: "/d"}
 	wanted, existing := objects.OSD(0, "n1"), objects.OSD(0, "n1")
 	existing.Annotations = map[string]string{annotationKeyChange: "2"}
 	b.keys.MarkPod(wanted, existing)
@@ -291,9 +292,9 @@ func TestOnlyTheClustersOwnEntriesOfASecretAreRenewed(t *testing.T) {
 	b := newRenewalBed(t)
 	b.spec.CSI.KeyRenewal = renewal(2)
 	noError(t, b.rounds(1))
-	users, err := b.identity().csi()
+	users, err := b.identity().CSI()
 	noError(t, err)
-	got := b.identity().renewedEntries(map[string][]byte{
+	got := b.identity().RenewedEntries(map[string][]byte{
 		"group.userID": []byte("hf-csi-node"), "group.userKey": []byte(b.first[daemon.Node]),
 		"other.userID": []byte("hf-csi-node"), "other.userKey": []byte(b.first[daemon.Admin]),
 	}, users)
@@ -328,7 +329,7 @@ func TestEarlierCSIKeysStayUntilNoMountCanNeedThem(t *testing.T) {
 	b.spec.CSI.KeyRenewal, b.ceph.connected = renewal(2), []string{daemon.Node}
 	noError(t, b.rounds(1))
 	later("generation 0 are still valid, because clients at 10.0.0.7", 1)
-	users, err := b.identity().csi()
+	users, err := b.identity().CSI()
 	noError(t, err)
 	if user := users.Entities[daemon.Node]; user.Name != daemon.Node+".2" || user.Key.Reveal() != b.ceph.keys[user.Name] {
 		t.Errorf("new mounts use %s", user.Name)
@@ -366,10 +367,10 @@ func TestRenewedKeysSurviveTheLossOfTheirSecretOrOfTheMonitors(t *testing.T) {
 	b.spec.Daemon.KeyRenewal, b.spec.CSI.KeyRenewal = renewal(1), renewal(1)
 	noError(t, b.rounds(12))
 	delete(b.ceph.keys, daemon.Node)
-	noError(t, b.Delete(t.Context(), b.identity().renewedKeysSecret()))
+	noError(t, b.Delete(t.Context(), b.identity().RenewedKeysSecret()))
 	_, err := keyRenewal{b.clusterReconciler, name, b.identity()}.copyKeys(t.Context(), b.ceph, 0)
 	noError(t, err)
-	keyring, err := b.identity().currentKeyring()
+	keyring, err := b.identity().CurrentKeyring()
 	noError(t, err)
 	rebuilt := keysIn(keyring)
 	for _, entity := range []string{
@@ -397,7 +398,7 @@ func TestKeySettingsWithoutEffectAreReported(t *testing.T) {
 		t.Errorf("a key type that Ceph 18 lacks: %v", err)
 	}
 	b.wantRenewed()
-	if err := b.Get(t.Context(), b.identity().renewedKeysName(), &corev1.Secret{}); err == nil {
+	if err := b.Get(t.Context(), b.identity().RenewedKeysName(), &corev1.Secret{}); err == nil {
 		t.Error("the Secret exists although no key was renewed")
 	}
 }

@@ -11,12 +11,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 )
 
 // saveOSDKeys runs osdKeys.sync in the background, at once for a new OSD. It returns the error of the last attempt.
-func (c *clusterReconciler) saveOSDKeys(name types.NamespacedName, id identity, seen observe.Observation) error {
+func (c *clusterReconciler) saveOSDKeys(name types.NamespacedName, id identity.Identity, seen observe.Observation) error {
 	if !seen.HasQuorum() {
 		return nil
 	}
@@ -27,7 +28,7 @@ func (c *clusterReconciler) saveOSDKeys(name types.NamespacedName, id identity, 
 		if err != nil {
 			return err
 		}
-		return osdKeys{c.Client, name}.sync(ctx, reached, id.secret)
+		return osdKeys{c.Client, name}.sync(ctx, reached, id.Secret)
 	}, func() {})
 }
 

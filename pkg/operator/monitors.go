@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -23,19 +24,19 @@ import (
 
 // ensureMonitorList gives every monitor a permanent node and address. It returns no monitors while addresses are missing.
 func (c *clusterReconciler) ensureMonitorList(
-	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, known cephd.Cluster,
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity.Identity, known cephd.Cluster,
 ) (cephd.Cluster, error) {
 	switch {
-	case known.FSID == "" && id.formed():
+	case known.FSID == "" && id.Formed():
 		return known, fault.New(fault.Precondition,
 			"the ConfigMap %s, which lists the monitors' nodes and addresses, is missing. Restore it, or set spec.adopt: %s so that the operator "+
 				"searches the nodes for the monitors' stores. The operator creates no new monitors, because they could not access the existing data",
-			pods.MapName(cluster.Name), id.fsid)
+			pods.MapName(cluster.Name), id.FSID)
 	case known.FSID == "":
-	case known.FSID != id.fsid:
+	case known.FSID != id.FSID:
 		return known, fault.New(fault.Precondition,
 			"the ConfigMap %s belongs to the cluster %s, but the Secret %s belongs to %s: restore both from the same cluster",
-			pods.MapName(cluster.Name), known.FSID, pods.IdentityName(cluster.Name), id.fsid)
+			pods.MapName(cluster.Name), known.FSID, pods.IdentityName(cluster.Name), id.FSID)
 	case known.HostDir != objects.HostDir:
 		return known, fault.New(fault.Precondition,
 			"spec.dataDirHostPath: the monitors' stores are in %s on their nodes, not in %s: restore the previous value",
@@ -44,13 +45,13 @@ func (c *clusterReconciler) ensureMonitorList(
 		if err := checkSameNetwork(known, cluster.Spec.Network); err != nil {
 			return known, err
 		}
-		return known, id.markFormed(ctx, c.Client)
+		return known, id.MarkFormed(ctx, c.Client)
 	}
 	nodes, err := observe.Nodes(ctx, c.Client)
 	if err := cmp.Or(err, checkFamily(cluster.Spec.Network, nil, nodes)); err != nil { // an existing cluster gets a warning instead
 		return known, err
 	}
-	placed, err := c.placeMonitors(ctx, cluster, id.fsid)
+	placed, err := c.placeMonitors(ctx, cluster, id.FSID)
 	if err != nil {
 		return known, err
 	}
@@ -82,7 +83,7 @@ func (c *clusterReconciler) ensureMonitorList(
 	if err := c.Create(ctx, object, workloads.FieldOwner); err != nil { // create the list only once: the monitors' stores are built from it
 		return known, fmt.Errorf("write the monitors' addresses: %w", err)
 	}
-	return described, id.markFormed(ctx, c.Client)
+	return described, id.MarkFormed(ctx, c.Client)
 }
 
 // placeMonitors chooses the nodes for a new cluster's monitors. A monitor that already has a Service keeps its node.

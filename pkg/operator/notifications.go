@@ -13,11 +13,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
-	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -68,7 +68,7 @@ func (c *clusterReconciler) notifierOf(cluster *v1alpha1.CephCluster) *notify.No
 	}
 	ctx, stop := context.WithCancel(c.jobs.Lifetime)
 	n := notify.New(notify.Config{
-		Site: notifySite(name), Store: notifyStore{c.Client, name}, Log: c.Log,
+		Site: approval.Site(name), Store: notifyStore{c.Client, name}, Log: c.Log,
 		Observe: func(ctx context.Context) []notify.Source { return c.notifySources(ctx, name) },
 		Changed: func() { c.observer.Notify(ctx, name) },
 	})
@@ -78,12 +78,6 @@ func (c *clusterReconciler) notifierOf(cluster *v1alpha1.CephCluster) *notify.No
 	c.notifiers.all[name] = &runningNotifier{Notifier: n, stop: stop, uid: cluster.UID, version: version}
 	c.jobs.Go(func() { n.Run(ctx) })
 	return n
-}
-
-func notifySite(name types.NamespacedName) notify.Site {
-	return notify.Site{Name: name.String(), Command: func(words ...string) string {
-		return "kubectl holdfast " + shell.Join(words...) + " -n " + shell.Quote(name.Namespace)
-	}}
 }
 
 // reconcileNotifications writes the state of the deliveries to the status, and returns the checks of failing targets. After a restart of
@@ -133,7 +127,8 @@ func (c *clusterReconciler) notifySources(ctx context.Context, name types.Namesp
 		}
 		sources = append(sources, own)
 	}
-	return notify.Merge(sources, c.poolPlanSources(ctx, name.Namespace), c.clearRemovedNodes(ctx, name, c.coordinatorSources(ctx, &cluster)))
+	return notify.Merge(sources, approval.PoolPlans(ctx, c.Client, name.Namespace),
+		c.clearRemovedNodes(ctx, name, c.coordinatorSources(ctx, &cluster)))
 }
 
 // clearRemovedNodes empties the sources of nodes that are silent because they no longer have an agent, so that their problems clear.
@@ -157,59 +152,23 @@ func (c *clusterReconciler) coordinatorSources(ctx context.Context, cluster *v1a
 	if err != nil || known.FSID == "" {
 		return nil
 	}
-	id, err := ensureIdentity(ctx, c.Client, name, c.Ceph, known.FSID)
+	id, err := identity.Read(ctx, c.Client, name, known.FSID)
 	if err != nil {
 		return nil
 	}
-	api, err := dialCoordinators(id, known.Monitors)
+	api, err := identity.DialCoordinators(id, known.Monitors)
 	if err != nil {
 		return nil
 	}
 	defer api.Close()
 	return notify.ReadCoordinators(ctx, api, func(p *coordinatorv1.Plan) string {
-		token, err := proposalToken(p)
+		token, err := approval.PlanToken(p)
 		if err != nil {
 			return ""
 		}
 		return fmt.Sprintf("review the plan with `%s`, then run `%s`",
-			notifySite(name).Command("plan", "show", p.GetId()), approvalCommand(cluster, token))
+			approval.Site(name).Command("plan", "show", p.GetId()), approval.Command(cluster, token))
 	})
-}
-
-// poolPlanSources returns the changes of pools that wait for approval. The coordinators only learn of them once they are approved.
-func (c *clusterReconciler) poolPlanSources(ctx context.Context, namespace string) []notify.Source {
-	var pools v1alpha1.CephBlockPoolList
-	var filesystems v1alpha1.CephFilesystemList
-	var stores v1alpha1.CephObjectStoreList
-	for _, list := range []client.ObjectList{&pools, &filesystems, &stores} {
-		if c.List(ctx, list, client.InNamespace(namespace)) != nil {
-			return nil
-		}
-	}
-	source := notify.Source{Name: "plans of pools"}
-	add := func(resource, name string, statuses ...v1alpha1.PoolStatus) {
-		for _, s := range statuses {
-			if p := s.Plan; p != nil && p.Token != "" {
-				source.Plans = append(source.Plans, notify.Plan{
-					ID: p.Token, Subject: resource + "/" + name, What: p.What, Phase: executor.Proposed,
-					Approval: fmt.Sprintf("review the plan in the resource's status, then run `kubectl -n %s annotate --overwrite %s %s=%s`",
-						shell.Quote(namespace), shell.Join(resource+".holdfast.io", name), v1alpha1.Approve, shell.Quote(p.Token)),
-				})
-			}
-		}
-	}
-	for _, o := range pools.Items {
-		if o.Status.Pool != nil {
-			add("cephblockpools", o.Name, *o.Status.Pool)
-		}
-	}
-	for _, o := range filesystems.Items {
-		add("cephfilesystems", o.Name, o.Status.Pools...)
-	}
-	for _, o := range stores.Items {
-		add("cephobjectstores", o.Name, o.Status.Pools...)
-	}
-	return []notify.Source{source}
 }
 
 // notifyTargets returns a cluster's notification targets with the state of their deliveries. The result contains no secret.

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
@@ -207,7 +208,7 @@ func (c *clusterReconciler) certifyGateways(
 		return nil, nil, fmt.Errorf("read the gateways' certificate: %w", err)
 	}
 	certificate, key = secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey]
-	server, err := serverOf(certificate, key)
+	server, err := identity.ServerOf(certificate, key)
 	now := time.Now()
 	if given != "" {
 		if err == nil {
@@ -223,12 +224,8 @@ func (c *clusterReconciler) certifyGateways(
 	if server.Lasts(names, nil).Sub(now) > certs.ServerLife/3 {
 		return certificate, key, nil
 	}
-	pair, err := s.id.ca.IssueServer(names, nil, now)
+	pair, err := s.id.CA.IssueServer(names, nil, now)
 	return pair.Cert, pair.Key, err
-}
-
-func serverOf(certificate, key []byte) (certs.Server, error) {
-	return certs.ParseServer(slices.Concat(certificate, []byte("\n"), key))
 }
 
 // administratorOf returns the key of a store's administrator, or fault.Precondition if the store does not exist yet.
@@ -255,7 +252,7 @@ func (c *clusterReconciler) openStore(ctx context.Context, s *cephConnection, st
 	if err := c.Get(ctx, name, &secret); err != nil {
 		return nil, fmt.Errorf("read the gateways' certificate: %w", err)
 	}
-	server, err := serverOf(secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey])
+	server, err := identity.ServerOf(secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey])
 	if err != nil {
 		return nil, err
 	}
@@ -271,7 +268,7 @@ func (c *clusterReconciler) openStore(ctx context.Context, s *cephConnection, st
 	}
 	port := store.Spec.Gateway.SecurePort
 	// Gateways that have not restarted yet present an earlier certificate from the same CA.
-	access.Endpoint, access.CA = endpoint("https", host, port), slices.Concat(server.Chain, s.id.ca.Cert)
+	access.Endpoint, access.CA = endpoint("https", host, port), slices.Concat(server.Chain, s.id.CA.Cert)
 	access.Address = net.JoinHostPort(service.Spec.ClusterIP, strconv.Itoa(int(port)))
 	return objectstore.Open(access)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
@@ -73,12 +74,12 @@ func (n *lockedNode) Report(context.Context) (rescue.Report, error) {
 
 func TestLUKSKeysSurviveTheLossOfAllMonitorsButNotTheirOSD(t *testing.T) {
 	c := bed(t)
-	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
+	id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
 	noError(t, err)
 	k := osdKeys{c.Client, name}
 	sync := func(s *luksStore, want int) {
 		t.Helper()
-		noError(t, k.sync(t.Context(), s, id.secret))
+		noError(t, k.sync(t.Context(), s, id.Secret))
 		if secret, err := k.read(t.Context()); err != nil || len(secret.Data) != want {
 			t.Fatalf("the Secret has %d keys, want %d: %v", len(secret.Data), want, err)
 		}
@@ -108,7 +109,7 @@ func TestLUKSKeysSurviveTheLossOfAllMonitorsButNotTheirOSD(t *testing.T) {
 
 func TestTheFirstEncryptedVolumeAsksForAnExport(t *testing.T) {
 	c := bed(t)
-	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
+	id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
 	noError(t, err)
 	expect := func(want int) {
 		t.Helper()
@@ -122,8 +123,8 @@ func TestTheFirstEncryptedVolumeAsksForAnExport(t *testing.T) {
 	cached, _ := slimVolume(volume)
 	noError(t, c.Create(t.Context(), cached.(*corev1.PersistentVolume)))
 	expect(1)
-	metav1.SetMetaDataAnnotation(&id.secret.ObjectMeta, keyexport.AnnotationExported, keyexport.ExportMark([]string{"fsid", kms.Passphrase}))
-	noError(t, c.Update(t.Context(), id.secret))
+	metav1.SetMetaDataAnnotation(&id.Secret.ObjectMeta, keyexport.AnnotationExported, keyexport.ExportMark([]string{"fsid", kms.Passphrase}))
+	noError(t, c.Update(t.Context(), id.Secret))
 	expect(0)
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -58,7 +59,7 @@ func (c *clusterReconciler) untaintReturnedNodes(ctx context.Context) error {
 // taintDeadNodes taints dead nodes as out of service if the CephCluster enables that. It returns the reasons why any dead nodes were not
 // tainted, or "".
 func (c *clusterReconciler) taintDeadNodes(
-	ctx context.Context, cluster *v1alpha1.CephCluster, described cephd.Cluster, id identity, seen observe.Observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, described cephd.Cluster, id identity.Identity, seen observe.Observation,
 ) (string, error) {
 	after, now := cluster.Spec.DisruptionManagement.OutOfServiceAfter(), time.Now()
 	nodes, err := observe.Members(ctx, c.Client, nil)
@@ -71,7 +72,7 @@ func (c *clusterReconciler) taintDeadNodes(
 		c.jobs.Forget("dead nodes of " + name.Name)
 		return "", nil
 	}
-	to, as, err := id.admin(described.Endpoints())
+	to, as, err := id.Admin(described.Endpoints())
 	if err != nil {
 		return "", err
 	}

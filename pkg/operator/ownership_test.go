@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
@@ -47,7 +48,7 @@ func TestObjectsOfOtherProgramsAreNeitherChangedNorDeleted(t *testing.T) {
 	budget.ObjectMeta = metaOf("ceph-osd")
 	manager := &appsv1.Deployment{ObjectMeta: ofRook("ceph-mgr-b")}
 	c := bed(t, manager, &corev1.Secret{ObjectMeta: metaOf("ceph-mgr-b")}, &policyv1.PodDisruptionBudget{ObjectMeta: ofRook("ceph-osd")})
-	for _, wanted := range []client.Object{objects.Manager("b"), objects.Keyring(managers(2)[1], nil), budget} {
+	for _, wanted := range []client.Object{objects.Manager("b"), objects.Keyring(identity.Managers(2)[1], nil), budget} {
 		if err := c.workloads.ApplyObject(t.Context(), wanted); !errors.Is(err, fault.Precondition) {
 			t.Errorf("%T: %v", wanted, err)
 		}
@@ -72,7 +73,7 @@ func TestPatchesDoNotChangeObjectsOfOtherPrograms(t *testing.T) {
 }
 
 func TestEarlierObjectsOfTheOperatorCountAsItsOwn(t *testing.T) {
-	saved, err := newIdentity(name, name.Name, bed(t).Ceph, "f")
+	saved, err := identity.New(name, name.Name, bed(t).Ceph, "f")
 	noError(t, err)
 	for what, m := range map[string]metav1.ObjectMeta{
 		"a saved identity":          saved.ObjectMeta,
@@ -120,9 +121,9 @@ func TestTheChartsDefaultTakesDisksOnlyInAClusterThatAlwaysHadIt(t *testing.T) {
 		api := bed(t)
 		var selection diskSelection
 		for i, spec := range c.specs {
-			id, err := ensureIdentity(t.Context(), api.Client, name, api.Ceph, "")
+			id, err := identity.Ensure(t.Context(), api.Client, name, api.Ceph, "")
 			noError(t, err)
-			noError(t, id.trustDefaultMatch(t.Context(), api.Client, &spec, i == 0))
+			noError(t, id.TrustDefaultMatch(t.Context(), api.Client, &spec, i == 0))
 			selection = diskSelectionOf(spec, "n1", nil)
 		}
 		if (selection.Matches != nil) != c.takes || selection.rest == c.takes {

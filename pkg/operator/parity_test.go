@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/tests/long"
@@ -108,13 +109,13 @@ func operatorCluster(t *testing.T) ceph.Cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	id, err := ensureIdentity(t.Context(), c.Client, name, version, "")
+	id, err := identity.Ensure(t.Context(), c.Client, name, version, "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	dir := scratch.Dir(t, "bare") // short enough for sockets
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	pod := bareCluster{t: t, dir: dir, where: cephd.Cluster{FSID: id.fsid, Monitors: []cephd.Monitor{{ID: "a", Address: bareAddress}}}}
+	pod := bareCluster{t: t, dir: dir, where: cephd.Cluster{FSID: id.FSID, Monitors: []cephd.Monitor{{ID: "a", Address: bareAddress}}}}
 	s := &cephConnection{
 		Cluster: pod.start(id), objects: pods.Cluster{Namespace: name.Namespace, Name: name.Name},
 		observed: withOSDs(observed("a"), "", "", ""), id: id,

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/pools"
@@ -40,7 +41,7 @@ func poolSpecsOf(object client.Object, has []v1alpha1.PoolStatus, list []poolSpe
 	for i := range list {
 		w := &list[i]
 		// This profile sets no application on the pool.
-		w.profile, w.approved, w.generation = placement.CephFS, approvedBy(object.GetAnnotations()), object.GetGeneration()
+		w.profile, w.approved, w.generation = placement.CephFS, approval.Tokens(object.GetAnnotations()), object.GetGeneration()
 		if at := slices.IndexFunc(has, func(p v1alpha1.PoolStatus) bool { return p.Name == w.name }); at >= 0 {
 			w.last = &has[at]
 		}
@@ -55,20 +56,6 @@ func (w poolSpec) copyLimit() storage.Bytes {
 		return 0
 	}
 	return maxUnapprovedCopy
-}
-
-// approvedBy returns the approval tokens in a resource's annotations.
-func approvedBy(annotations map[string]string) []string {
-	return strings.FieldsFunc(annotations[v1alpha1.Approve], func(r rune) bool { return r == ',' || r == ' ' })
-}
-
-// tokenOf returns the approval token for a value.
-func tokenOf(what any) (string, error) {
-	hash, err := plan.Hash(what)
-	if err != nil {
-		return "", err
-	}
-	return hash[:16], nil
 }
 
 const (
@@ -245,7 +232,7 @@ func (s *cephConnection) runOrAwaitApproval(ctx context.Context, w poolSpec, p p
 	if err := json.Unmarshal(p.Steps[0].Args, &to); err != nil {
 		return nil, fmt.Errorf("read the plan for pool %s: %w", w.name, err)
 	}
-	token, err := tokenOf(to)
+	token, err := approval.TokenOf(to)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
@@ -46,7 +48,7 @@ func TestMuchDataMovesOnlyWhenAPersonApproves(t *testing.T) {
 		"its token, and a part is done": {waits.Token, changing(t, 2, 2*storage.TiB), true},
 		"little data":                   {"", changing(t, 1, storage.MiB), true},
 	} {
-		approved := approvedBy(map[string]string{v1alpha1.Approve: c.approve})
+		approved := approval.Tokens(map[string]string{v1alpha1.Approve: c.approve})
 		waits, err := s.runOrAwaitApproval(t.Context(), poolSpec{name: "vms", approved: approved}, c.plan, false)
 		if started := err != nil; started != c.done || (waits != nil) == c.done { // the fake has no monitors, so a started plan fails
 			t.Errorf("%s: %+v, %v", name, waits, err)
@@ -119,7 +121,7 @@ func TestAPlanDoesNotMakeAPoolUnready(t *testing.T) {
 	}
 	pool := &v1alpha1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "vms"}}
 	c := bed(t, where, pool)
-	if _, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, ""); err != nil {
+	if _, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, ""); err != nil {
 		t.Fatal(err)
 	}
 	c.observer.Assume(name, withOSDs(observed("a"), "", "", ""))

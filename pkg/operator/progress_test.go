@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -286,10 +287,10 @@ func testProgressOf[T cephResource](t *testing.T, reconciler func(*clusterReconc
 // startMonitors makes the cluster ready for pools.
 func startMonitors(t *testing.T, c *clusterReconciler) {
 	t.Helper()
-	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
+	id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
 	noError(t, err)
 	where, err := pods.Cluster{Namespace: name.Namespace, Name: name.Name}.Map(cephd.Cluster{
-		FSID: id.fsid, Monitors: []cephd.Monitor{{ID: "a", Address: "10.0.0.1", Node: "n1"}}, HostDir: "/d",
+		FSID: id.FSID, Monitors: []cephd.Monitor{{ID: "a", Address: "10.0.0.1", Node: "n1"}}, HostDir: "/d",
 	})
 	noError(t, err)
 	noError(t, c.Create(t.Context(), where))

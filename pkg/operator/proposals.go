@@ -11,7 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -48,7 +48,7 @@ func (s *cephConnection) reconcileProposals(
 		if p.GetPhase() != phaseProposed {
 			continue
 		}
-		token, err := proposalToken(p)
+		token, err := approval.PlanToken(p)
 		if err != nil {
 			return nil, err
 		}
@@ -78,11 +78,6 @@ func (s *cephConnection) reconcileProposals(
 		waiting = append(waiting, one)
 	}
 	return waiting, nil
-}
-
-// proposalToken returns the token that approves a plan. Another plan for the same disks gets another token.
-func proposalToken(p *coordinatorv1.Plan) (string, error) {
-	return tokenOf([]string{p.GetId(), p.GetToken()})
 }
 
 // isPreapproved reports whether a plan needs no approval: it only removes an OSD, the CephCluster allows that, and Ceph currently reports
@@ -136,15 +131,9 @@ func approvalRequest(cluster *v1alpha1.CephCluster, waiting []v1alpha1.ProposedP
 	if len(waiting) == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("your approval of plan %s (%s): %s", waiting[0].ID, waiting[0].What, approvalCommand(cluster, waiting[0].Token))
+	text := fmt.Sprintf("your approval of plan %s (%s): %s", waiting[0].ID, waiting[0].What, approval.Command(cluster, waiting[0].Token))
 	if len(waiting) > 1 {
 		text += fmt.Sprintf("; status.plans has %d more", len(waiting)-1)
 	}
 	return text
-}
-
-// approvalCommand returns the kubectl command that approves a token.
-func approvalCommand(cluster *v1alpha1.CephCluster, token string) string {
-	return fmt.Sprintf("kubectl -n %s annotate --overwrite cephclusters.holdfast.io %s %s=%s",
-		shell.Quote(cluster.Namespace), shell.Quote(cluster.Name), v1alpha1.Approve, shell.Quote(token))
 }

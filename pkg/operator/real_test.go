@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -38,7 +39,7 @@ func TestWhatObjectsDescribeIsMadeInRealCeph(t *testing.T) {
 	ceph := realceph.Own(t, scratch.Dir(t, "operator"), "--osds", "3", "--osd-size", "6GiB")
 	c := bed(t)
 	c.Runner = command.System{}
-	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
+	id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,12 +50,12 @@ func TestWhatObjectsDescribeIsMadeInRealCeph(t *testing.T) {
 		placementStatus: func(context.Context) (string, error) { return "", nil },
 	}
 	cluster := &v1alpha1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name}}
-	users, err := id.csi()
+	users, err := id.CSI()
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, object := range kubejoin.Secrets(id.fsid, users) {
-		if err := c.applySecret(t.Context(), cluster, id.fsid, object); err != nil {
+	for _, object := range kubejoin.Secrets(id.FSID, users) {
+		if err := c.applySecret(t.Context(), cluster, id.FSID, object); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -380,7 +381,7 @@ func (b *realBed) testVolumeGroups(t *testing.T) {
 	if err := b.Get(t.Context(), client.ObjectKey{Namespace: name.Namespace, Name: "holdfast-csi-credentials"}, &secret); err != nil {
 		t.Fatal(err)
 	}
-	if len(secret.Data[g.Status.ClusterID+".userKey"]) == 0 || len(secret.Data[b.site.id.fsid+".userKey"]) == 0 {
+	if len(secret.Data[g.Status.ClusterID+".userKey"]) == 0 || len(secret.Data[b.site.id.FSID+".userKey"]) == 0 {
 		t.Error("the services have no key for the group, or none for the cluster any more")
 	}
 	g.Spec.DataPoolName = "none"

@@ -17,6 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
@@ -46,7 +48,7 @@ func (r *rescuer) rebuild(ctx context.Context, found foundStores) error {
 		return err
 	}
 	// The approval of an earlier rebuild must not apply if the monitors are lost again.
-	token, err := tokenOf([]any{r.objects.FSID, "rebuild", sites, found.unresponsive, r.cluster.UID, known.Last})
+	token, err := approval.TokenOf([]any{r.objects.FSID, "rebuild", sites, found.unresponsive, r.cluster.UID, known.Last})
 	if err != nil {
 		return err
 	}
@@ -54,7 +56,7 @@ func (r *rescuer) rebuild(ctx context.Context, found foundStores) error {
 		return err
 	}
 	if !r.approved(token) {
-		return fault.New(fault.Precondition, "your approval: %s. %s", r.describeRebuild(sites, found), approvalCommand(r.cluster, token))
+		return fault.New(fault.Precondition, "your approval: %s. %s", r.describeRebuild(sites, found), approval.Command(r.cluster, token))
 	}
 	if claims, err = r.openOSDClaims(ctx, claims, found, token); err != nil {
 		return err
@@ -77,7 +79,7 @@ func (r *rescuer) buildStore(ctx context.Context, found foundStores, order []str
 			return fmt.Errorf("create the Secret with the cluster's fsid and keys: %w", err)
 		}
 	}
-	id, err := ensureIdentity(ctx, r.Client, client.ObjectKeyFromObject(r.cluster), r.Ceph, r.objects.FSID)
+	id, err := identity.Read(ctx, r.Client, client.ObjectKeyFromObject(r.cluster), r.objects.FSID)
 	if err != nil {
 		return err
 	}
@@ -105,7 +107,7 @@ func (r *rescuer) buildStore(ctx context.Context, found foundStores, order []str
 	if err != nil {
 		return err
 	}
-	keyring, err := id.currentKeyring()
+	keyring, err := id.CurrentKeyring()
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -67,7 +69,7 @@ func (r *rescuer) run(ctx context.Context) error {
 		}
 		return r.run(ctx)
 	}
-	token, err := tokenOf([]any{r.objects.FSID, plan})
+	token, err := approval.TokenOf([]any{r.objects.FSID, plan})
 	if err != nil {
 		return err
 	}
@@ -78,7 +80,7 @@ func (r *rescuer) run(ctx context.Context) error {
 		return r.refuseRestore(ctx, r.cluster, "a majority of the monitors have intact stores and will be restarted automatically")
 	case r.cluster.Spec.Adopt != "" && plan.Whole, r.approved(token):
 	default:
-		return fault.New(fault.Precondition, "your approval: %s. %s", r.describe(plan), approvalCommand(r.cluster, token))
+		return fault.New(fault.Precondition, "your approval: %s. %s", r.describe(plan), approval.Command(r.cluster, token))
 	}
 	r.Log.Info("restoring the monitors", "cluster", r.cluster.Name, "monitor", plan.From.ID, "node", plan.From.Node, "version",
 		plan.From.Version, "lost", plan.Lost)
@@ -126,7 +128,7 @@ func (r *rescuer) search(ctx context.Context, nodes []string) (found foundStores
 }
 
 func (r *rescuer) approved(token string) bool {
-	return token != "" && slices.Contains(approvedBy(r.cluster.Annotations), token)
+	return token != "" && slices.Contains(approval.Tokens(r.cluster.Annotations), token)
 }
 
 // describe describes the rescue for the approval request.
@@ -169,7 +171,7 @@ func (r *rescuer) identity(ctx context.Context, found foundStores) (exists bool,
 		if string(kept["fsid"]) != r.objects.FSID {
 			continue
 		}
-		if err := r.Create(ctx, identitySecret(name, r.objects.Name, kept), workloads.FieldOwner); err != nil {
+		if err := r.Create(ctx, identity.NewSecret(name, r.objects.Name, kept), workloads.FieldOwner); err != nil {
 			return false, fmt.Errorf("restore the Secret with the cluster's fsid and keys: %w", err)
 		}
 		r.Log.Warn("restored the cluster's keys; the passphrase of encrypted volumes can only be restored from a saved copy of the Secret",
@@ -180,14 +182,14 @@ func (r *rescuer) identity(ctx context.Context, found foundStores) (exists bool,
 	return false, nil
 }
 
-// newIdentity creates new keys for the cluster, of a type that the Ceph version in its image supports.
+// New creates new keys for the cluster, of a type that the Ceph version in its image supports.
 func (r *rescuer) newIdentity(ctx context.Context) (*corev1.Secret, error) {
 	version, err := r.cephVersion(ctx, r.objects)
 	if err != nil {
 		return nil, err
 	}
 	name := client.ObjectKey{Namespace: r.objects.Namespace, Name: pods.IdentityName(r.objects.Name)}
-	return newIdentity(name, r.objects.Name, version, r.objects.FSID)
+	return identity.New(name, r.objects.Name, version, r.objects.FSID)
 }
 
 // replaceKeys creates new keys for a cluster whose keys are lost. It also creates a new monitor store with the new keys and the old store's
@@ -230,7 +232,7 @@ func (r *rescuer) publishMonitor(ctx context.Context, from fleet.Store, found fo
 		return err
 	}
 	k := &monitorReconciler{
-		clusterReconciler: r.clusterReconciler, cluster: r.cluster, objects: r.objects, id: identity{fsid: r.objects.FSID}, nodes: nodes,
+		clusterReconciler: r.clusterReconciler, cluster: r.cluster, objects: r.objects, id: identity.Identity{FSID: r.objects.FSID}, nodes: nodes,
 	}
 	m := cephd.Monitor{ID: from.ID, Node: from.Node, Restored: restore}
 	if claim, is := claimOfSite(from.Node); is { // the volume's own affinity keeps the monitor in its zone

@@ -22,6 +22,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -155,7 +157,8 @@ func TestMonitorsAreRestoredWhereverTheOperatorEnds(t *testing.T) {
 		if err := r.Create(t.Context(), written); err != nil {
 			t.Fatal(err)
 		}
-		if err := r.Create(t.Context(), identitySecret(client.ObjectKey{Namespace: name.Namespace, Name: pods.IdentityName(name.Name)}, name.Name,
+		if err := r.Create(t.Context(), identity.NewSecret(client.ObjectKey{Namespace: name.Namespace, Name: pods.IdentityName(name.Name)},
+			name.Name,
 			map[string][]byte{"fsid": []byte(adopted)})); err != nil {
 			t.Fatal(err)
 		}
@@ -419,7 +422,7 @@ func TestMonitorsAreNotRestoredWhileThereIsAQuorum(t *testing.T) {
 	if err := r.Get(t.Context(), name, &cluster); err != nil {
 		t.Fatal(err)
 	}
-	if _, left := r.cluster.Annotations[v1alpha1.Restore]; left || !slices.Equal(approvedBy(r.cluster.Annotations), []string{"other"}) {
+	if _, left := r.cluster.Annotations[v1alpha1.Restore]; left || !slices.Equal(approval.Tokens(r.cluster.Annotations), []string{"other"}) {
 		t.Errorf("after the restore: %v", r.cluster.Annotations)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -107,10 +108,10 @@ func (r *rescuer) openOSDClaims(ctx context.Context, sites []string, found found
 		return nil, err
 	}
 	unread := append(slices.DeleteFunc(slices.Clone(sites), func(site string) bool { return more.nodes[site] != nil }), more.lockedDisks...)
-	token, err := tokenOf([]any{rebuild, unread})
+	token, err := approval.TokenOf([]any{rebuild, unread})
 	if len(unread) > 0 && !r.approved(token) {
 		return nil, fault.New(fault.Precondition, "your approval: these OSDs cannot be read, and the rebuild continues without their maps, "+
-			"which may be the newest: %s. %s", strings.Join(unread, ", "), approvalCommand(r.cluster, rebuild+","+token))
+			"which may be the newest: %s. %s", strings.Join(unread, ", "), approval.Command(r.cluster, rebuild+","+token))
 	}
 	maps.Copy(found.nodes, more.nodes)
 	maps.Copy(found.at, more.at)

@@ -24,6 +24,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -79,7 +81,7 @@ type cephConnection struct {
 	// removesOSDs is true if the CephCluster allows removing OSDs that are out and safe to destroy.
 	removesOSDs bool
 
-	id       identity
+	id       identity.Identity
 	monitors []string
 	// placementStatus describes the active placement plan, or returns "". Pools are not changed while one runs.
 	placementStatus func(ctx context.Context) (string, error)
@@ -263,16 +265,16 @@ func (c *clusterReconciler) connect(ctx context.Context, namespace string) (*cep
 	if err := cmp.Or(err, pending.awaitFirst(name.Name)); err != nil {
 		return nil, err
 	}
-	id, err := ensureIdentity(ctx, c.Client, name, c.Ceph, known.FSID)
+	id, err := identity.Read(ctx, c.Client, name, known.FSID)
 	if err != nil {
 		return nil, err
 	}
-	to, as, err := id.admin(known.Endpoints())
+	to, as, err := id.Admin(known.Endpoints())
 	if err != nil {
 		return nil, err
 	}
 	s := &cephConnection{
-		objects: c.objects(cluster, id.fsid), observed: seen, approved: approvedBy(cluster.Annotations),
+		objects: c.objects(cluster, id.FSID), observed: seen, approved: approval.Tokens(cluster.Annotations),
 		id: id, monitors: known.Endpoints(), removesOSDs: cluster.Spec.RemoveOSDsIfOutAndSafeToRemove,
 	}
 	s.objects.Rebuilt, s.objects.Image = known.Rebuilt, cmp.Or(known.Images.Name, s.objects.Image)

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
@@ -105,14 +106,14 @@ func (c *clusterReconciler) readyMonitors(ctx context.Context, cluster *v1alpha1
 // isRestored reports whether the approved restore is done.
 func isRestored(cluster *v1alpha1.CephCluster, known cephd.Cluster) bool {
 	return slices.ContainsFunc(known.Monitors, func(m cephd.Monitor) bool {
-		return m.Restored != "" && slices.Contains(approvedBy(cluster.Annotations), m.Restored)
+		return m.Restored != "" && slices.Contains(approval.Tokens(cluster.Annotations), m.Restored)
 	})
 }
 
 // clearRestoreRequest removes the request and the approval of a finished restore.
 func (c *clusterReconciler) clearRestoreRequest(ctx context.Context, cluster *v1alpha1.CephCluster, known cephd.Cluster) error {
 	before := cluster.DeepCopy()
-	left := slices.DeleteFunc(approvedBy(cluster.Annotations), func(token string) bool {
+	left := slices.DeleteFunc(approval.Tokens(cluster.Annotations), func(token string) bool {
 		return slices.ContainsFunc(known.Monitors, func(m cephd.Monitor) bool { return m.Restored == token })
 	})
 	delete(cluster.Annotations, v1alpha1.Restore)

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/claimshare"
@@ -55,11 +56,11 @@ func clusterForShares(ctx context.Context, c *clusterReconciler) (found claimsha
 	if err != nil || known.FSID == "" {
 		return found, cmp.Or(err, claimshare.ErrNoCluster)
 	}
-	id, err := ensureIdentity(ctx, c.Client, name, c.Ceph, known.FSID)
+	id, err := identity.Read(ctx, c.Client, name, known.FSID)
 	if err != nil {
 		return found, err
 	}
-	to, as, err := id.admin(known.Endpoints())
+	to, as, err := id.Admin(known.Endpoints())
 	if err != nil {
 		return found, err
 	}
@@ -67,18 +68,18 @@ func clusterForShares(ctx context.Context, c *clusterReconciler) (found claimsha
 	if err := c.List(ctx, &nodes); err != nil {
 		return found, fmt.Errorf("list the nodes: %w", err)
 	}
-	operator, err := id.certificate(operatorIdentity)
+	operator, err := id.Certificate(identity.Operator)
 	found = claimshare.Cluster{
-		Objects: c.objects(cluster, id.fsid), Monitors: known.Endpoints(), Nodes: nodes.Items,
+		Objects: c.objects(cluster, id.FSID), Monitors: known.Endpoints(), Nodes: nodes.Items,
 		IsIPv6:  slices.ContainsFunc(known.Monitors, func(m cephd.Monitor) bool { return strings.Contains(m.Address, ":") }),
 		Connect: func(ctx context.Context) (ceph.Cluster, error) { return c.Dialer.Dial(ctx, to, as) },
 		HasVolume: func(ctx context.Context, v *corev1.CSIPersistentVolumeSource) (bool, error) {
-			ids, err := observe.ReadClusterIDs(ctx, c.Client, c.Namespace, id.fsid)
+			ids, err := observe.ReadClusterIDs(ctx, c.Client, c.Namespace, id.FSID)
 			_, isOurs := ids.HandleOf(v.Driver, v.VolumeHandle)
 			return isOurs, err
 		},
 		EnsureCertificate: func(ctx context.Context, objects pods.Cluster, server certs.Identity) error {
-			return c.certificates.ensureCertificate(ctx, objects, id, server, nil)
+			return c.certificates.Ensure(ctx, objects, id, server, nil)
 		},
 		Transport: func(address string, server certs.Identity) http.RoundTripper {
 			return peer.Transport(address, operator.Client(certs.HTTP, server.Role, server.Name))

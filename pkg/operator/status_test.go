@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -119,15 +120,15 @@ func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 func runningBed(t *testing.T) (c *clusterReconciler, show func(observe.Observation) (v1alpha1.CephClusterStatus, []string)) {
 	t.Helper()
 	c = bed(t, node("n1"), node("n2"), node("n3"), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name.Namespace}})
-	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
+	id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	known := cephd.Cluster{FSID: id.fsid, Formed: true}
+	known := cephd.Cluster{FSID: id.FSID, Formed: true}
 	for i, m := range []string{"a", "b", "c"} {
 		known.Monitors = append(known.Monitors, cephd.Monitor{ID: m, Address: fmt.Sprint("10.0.0.", i+1), Node: fmt.Sprint("n", i+1)})
 	}
-	where, err := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: id.fsid}.Map(known)
+	where, err := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: id.FSID}.Map(known)
 	if err == nil {
 		err = c.Create(t.Context(), where)
 	}
@@ -135,7 +136,7 @@ func runningBed(t *testing.T) (c *clusterReconciler, show func(observe.Observati
 		t.Fatal(err)
 	}
 	c.jobs.Lifetime = stopped() // no background job starts
-	startOSDPods(t, c, id.fsid)
+	startOSDPods(t, c, id.FSID)
 	return c, func(seen observe.Observation) (v1alpha1.CephClusterStatus, []string) {
 		t.Helper()
 		c.observer.Assume(name, seen)

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
@@ -28,7 +29,8 @@ import (
 // reconcileStorage runs an agent on each node, which creates OSDs on the selected disks. It runs each OSD's pod on the node that the agent
 // has reported, or with its claim.
 func (c *clusterReconciler) reconcileStorage(
-	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, described cephd.Cluster, seen observe.Observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity.Identity, described cephd.Cluster,
+	seen observe.Observation,
 ) error {
 	claims, err := cephclaims.List(ctx, c.Client, objects)
 	if err != nil {
@@ -70,7 +72,8 @@ func osdDeployments(
 
 // reconcileAgents runs the nodes' agents, and removes those of deleted nodes.
 func (c *clusterReconciler) reconcileAgents(
-	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, described cephd.Cluster, seen observe.Observation,
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity.Identity, described cephd.Cluster,
+	seen observe.Observation,
 ) error {
 	agents, orphans, err := c.agentNodes(ctx, cluster, seen)
 	for _, orphan := range orphans {
@@ -81,7 +84,7 @@ func (c *clusterReconciler) reconcileAgents(
 	if err != nil || len(agents) == 0 {
 		return err
 	}
-	key, err := daemon.ParseKeyring(id.keyring, daemon.Agent)
+	key, err := daemon.ParseKeyring(id.Keyring, daemon.Agent)
 	if err != nil {
 		return fmt.Errorf("read the agents' key: %w", err)
 	}
@@ -101,7 +104,7 @@ func (c *clusterReconciler) reconcileAgents(
 	var valid []fleet.Node
 	for _, n := range agents {
 		disks, invalid := agentSelection(cluster, n, classes)
-		err := c.certificates.ensureCertificate(ctx, objects, id, certs.Identity{Role: certs.Agent, Name: n.Name}, more)
+		err := c.certificates.Ensure(ctx, objects, id, certs.Identity{Role: certs.Agent, Name: n.Name}, more)
 		failed = cmp.Or(failed, invalid, err)
 		if invalid == nil && err == nil {
 			selections[n.Name], valid = disks, append(valid, n)

@@ -11,12 +11,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
 // reconcileToolbox runs or removes the toolbox.
 func (c *clusterReconciler) reconcileToolbox(
-	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, described cephd.Cluster,
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity.Identity, described cephd.Cluster,
 ) error {
 	toolbox, enabled := objects.Toolbox(), cluster.Spec.Toolbox.Enabled
 	if enabled {
@@ -37,7 +38,7 @@ func (c *clusterReconciler) reconcileToolbox(
 		}
 		return nil
 	}
-	key, err := daemon.ParseKeyring(id.keyring, daemon.Admin)
+	key, err := daemon.ParseKeyring(id.Keyring, daemon.Admin)
 	if err != nil {
 		return fmt.Errorf("read the administrator's key: %w", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/crushlabels"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -105,7 +106,7 @@ const topologyWarning = "topology labels: "
 // report publishes the problems of the topology. It withdraws the request for approval if the moves have changed.
 func (t *topologyState) report(left cephcluster.Topology, held []string) error {
 	t.warnings.Set(topologyWarning, slices.Concat(held, left.Conflicts))
-	token, err := tokenOf(left.Moves)
+	token, err := approval.TokenOf(left.Moves)
 	switch {
 	case len(left.Moves) == 0:
 		t.estimate = moveEstimate{}
@@ -124,7 +125,7 @@ func (c *clusterReconciler) moveHosts(
 	if len(left.Moves) == 0 {
 		return nil
 	}
-	token, err := tokenOf(left.Moves)
+	token, err := approval.TokenOf(left.Moves)
 	if err != nil {
 		return err
 	}
@@ -144,8 +145,8 @@ func (c *clusterReconciler) moveHosts(
 	switch {
 	case e.refusal != nil:
 		text += ", which is not possible now: " + e.refusal.Error()
-	case !slices.Contains(approvedBy(cluster.Annotations), token):
-		text += fmt.Sprintf(" (%s). To approve: %s", describeCost(e.plan), approvalCommand(cluster, token))
+	case !slices.Contains(approval.Tokens(cluster.Annotations), token):
+		text += fmt.Sprintf(" (%s). To approve: %s", describeCost(e.plan), approval.Command(cluster, token))
 	default:
 		*e = moveEstimate{} // reset, so that the next dry run finds the reason if planning fails
 		c.topology.moves.Set(topologyWarning, []string{text})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
@@ -62,7 +63,7 @@ func (c *clusterReconciler) removeUI(ctx context.Context, cluster *v1alpha1.Ceph
 func (c *clusterReconciler) ensureUI(ctx context.Context, cluster *v1alpha1.CephCluster, fsid string) (warnings []string, err error) {
 	name, objects := client.ObjectKeyFromObject(cluster), c.objects(cluster, fsid)
 	objects.Image = c.Image // spec.cephVersion.image may be too old to contain the page, or to work with this operator
-	id, err := ensureIdentity(ctx, c.Client, name, c.Ceph, fsid)
+	id, err := identity.Read(ctx, c.Client, name, fsid)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +90,7 @@ func (c *clusterReconciler) ensureUI(ctx context.Context, cluster *v1alpha1.Ceph
 	// The operator may not delete Secrets. The Service owns them, so that they are deleted with it.
 	secrets := objects
 	secrets.Owner = metav1.OwnerReference{APIVersion: "v1", Kind: "Service", Name: backend.Name, UID: backend.UID}
-	if err := c.certificates.ensureCertificate(ctx, secrets, id, certs.Identity{Role: certs.UI, Name: pods.UIClient}, nil); err != nil {
+	if err := c.certificates.Ensure(ctx, secrets, id, certs.Identity{Role: certs.UI, Name: pods.UIClient}, nil); err != nil {
 		return warnings, err
 	}
 	if err := c.ensureSessionKey(ctx, secrets); err != nil {
@@ -109,7 +110,7 @@ func (c *clusterReconciler) ensureUI(ctx context.Context, cluster *v1alpha1.Ceph
 	if err := c.workloads.ApplyObject(ctx, objects.UIService(settings.UI)); err != nil || settings.publicURL == "" {
 		return warnings, err
 	}
-	return warnings, c.workloads.ApplyObject(ctx, secrets.UIAuthority(id.ca.Cert))
+	return warnings, c.workloads.ApplyObject(ctx, secrets.UIAuthority(id.CA.Cert))
 }
 
 // readUISecret returns a Secret's data. It returns no data for a Secret that is missing, or that is about to be deleted

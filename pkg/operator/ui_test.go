@@ -20,22 +20,23 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/certs/certstest"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
 // uiBed is an operator whose cluster has an identity and an enabled page. reconcile returns the warnings.
-func uiBed(t *testing.T) (c *clusterReconciler, cluster *v1alpha1.CephCluster, id identity, reconcile func() string) {
+func uiBed(t *testing.T) (c *clusterReconciler, cluster *v1alpha1.CephCluster, id identity.Identity, reconcile func() string) {
 	t.Helper()
 	c = bed(t)
 	c.ui.listen = "127.0.0.1:0"
 	t.Cleanup(c.jobs.Wait)
-	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
+	id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster, status := theCluster(t, c), &v1alpha1.CephClusterStatus{FSID: id.fsid}
+	cluster, status := theCluster(t, c), &v1alpha1.CephClusterStatus{FSID: id.FSID}
 	cluster.Spec.Dashboard = &v1alpha1.Off{Enabled: true}
 	return c, cluster, id, func() string {
 		c.reconcileUI(t.Context(), cluster, status)
@@ -63,7 +64,7 @@ func TestThePageFollowsItsSettings(t *testing.T) {
 	}
 	key := func() []byte { return getObject(t, c, "ceph-ui-session", &corev1.Secret{}).Data[overview.KeyFile] }
 	first := key()
-	pair, _ := id.ca.IssueServer([]string{"example.org"}, nil, time.Now())
+	pair, _ := id.CA.IssueServer([]string{"example.org"}, nil, time.Now())
 	if err := c.Create(t.Context(), c.objects(cluster, "").UISecret("theirs", certs.Files(nil, pair))); err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +90,7 @@ func TestThePageFollowsItsSettings(t *testing.T) {
 func TestTheBackendServesOnlyItsOwnPage(t *testing.T) {
 	c, _, id, reconcile := uiBed(t)
 	reconcile()
-	own := certstest.Store(t, id.ca, certs.Identity{Role: certs.UI, Name: "client"})
+	own := certstest.Store(t, id.CA, certs.Identity{Role: certs.UI, Name: "client"})
 	call := func(store *certs.Store) error {
 		config := own.Client(certs.HTTP, certs.Operator, "")
 		config.GetClientCertificate = store.Client(certs.HTTP, certs.Operator, "").GetClientCertificate
@@ -103,7 +104,7 @@ func TestTheBackendServesOnlyItsOwnPage(t *testing.T) {
 	}
 	others := []*certs.Store{certstest.Store(t, certstest.CA(t), own.Identity())} // another cluster's page
 	for _, role := range []certs.Role{certs.Viewer, certs.Agent, certs.CSI, certs.Coordinator, certs.Admin} {
-		others = append(others, certstest.Store(t, id.ca, certs.Identity{Role: role, Name: "client"}))
+		others = append(others, certstest.Store(t, id.CA, certs.Identity{Role: role, Name: "client"}))
 	}
 	for _, other := range others {
 		if err := call(other); !errors.Is(err, fault.Unavailable) {

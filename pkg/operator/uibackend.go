@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
@@ -79,7 +80,7 @@ func (s *uiSources) readCluster(ctx context.Context) (c uibackend.Cluster, err e
 	slices.SortStableFunc(report.Checks, func(a, b localapi.Check) int { return moreSevereFirst(a.Severity, b.Severity) })
 	c.Status, c.Snapshot = localapi.Status{Health: string(report.Health), Verdict: report.Verdict, Checks: report.Checks}, seen.Snapshot
 	c.Status.Protected, c.BackupsError = s.backups.ForPage(ctx)
-	for _, source := range s.poolPlanSources(ctx, cluster.Namespace) {
+	for _, source := range approval.PoolPlans(ctx, s.Client, cluster.Namespace) {
 		for _, p := range source.Plans {
 			c.Plans = append(c.Plans, overview.Plan{ID: plan.ID(p.ID), Subject: p.Subject, What: p.What, Phase: p.Phase, Approval: p.Approval})
 		}
@@ -99,7 +100,7 @@ func (s *uiSources) readCluster(ctx context.Context) (c uibackend.Cluster, err e
 }
 
 func (s *uiSources) connectCeph(ctx context.Context, cluster *uiCluster) (ceph.Cluster, error) {
-	to, as, err := cluster.id.admin(cluster.monitors.Endpoints())
+	to, as, err := cluster.id.Admin(cluster.monitors.Endpoints())
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +122,7 @@ func (s *uiSources) measure(ctx context.Context) (overview.Point, error) {
 // dial connects to the coordinators with a certificate in the user's name.
 func (s *uiSources) dial(_ context.Context, user string) (*coordinatorapi.Client, error) {
 	cluster := s.current()
-	store, err := cluster.id.certificate(certs.Identity{Role: certs.Admin, Name: uibackend.CertificateName(user)})
+	store, err := cluster.id.Certificate(certs.Identity{Role: certs.Admin, Name: uibackend.CertificateName(user)})
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uibackend"
@@ -26,7 +27,7 @@ import (
 type uiCluster struct {
 	object   *v1alpha1.CephCluster
 	objects  pods.Cluster
-	id       identity
+	id       identity.Identity
 	monitors cephd.Cluster
 }
 
@@ -54,13 +55,13 @@ func (s *uiServer) serve(c *clusterReconciler, cluster *uiCluster) error {
 	defer s.mu.Unlock()
 	if l := s.running; l != nil {
 		was := l.cluster.Load()
-		if was.object.UID == cluster.object.UID && was.id.fsid == cluster.id.fsid && time.Until(l.expires) > renewBefore {
+		if was.object.UID == cluster.object.UID && was.id.FSID == cluster.id.FSID && time.Until(l.expires) > identity.RenewBefore {
 			l.cluster.Store(cluster)
 			return nil
 		}
 		s.closeListener()
 	}
-	store, err := cluster.id.certificate(operatorIdentity)
+	store, err := cluster.id.Certificate(identity.Operator)
 	if err != nil {
 		return err
 	}
@@ -104,13 +105,4 @@ func (s *uiServer) closeListener() {
 	_ = s.running.Close() // the HTTP server may have closed it already
 	s.running = nil
 	s.warnings.Set("", nil)
-}
-
-// certificate issues a certificate that exists only in memory.
-func (id identity) certificate(who certs.Identity) (*certs.Store, error) {
-	pair, err := id.ca.Issue(who, time.Now())
-	if err != nil {
-		return nil, err
-	}
-	return certs.Hold(id.ca.Cert, pair)
 }

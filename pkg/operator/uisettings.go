@@ -20,6 +20,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -52,7 +53,7 @@ func (c *clusterReconciler) uiSettings(ctx context.Context, cluster *v1alpha1.Ce
 	}
 	const meanwhile = "; until then the web page uses a certificate from the cluster's CA"
 	prefix := "spec.ui.certificateSecretName: the Secret " + name
-	switch server, invalid := serverOf(secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey]); {
+	switch server, invalid := identity.ServerOf(secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey]); {
 	case apierrors.IsNotFound(err):
 		warnings = append(warnings, prefix+" does not exist: create it in the namespace "+cluster.Namespace+meanwhile)
 	case invalid != nil:
@@ -123,7 +124,7 @@ func (s *uiSettings) usePrefix(cluster *v1alpha1.CephCluster, prefix string, pub
 
 // ensureUICertificate issues or renews the page's certificate from the cluster's CA. It returns the Secret's name and the fingerprint.
 func (c *clusterReconciler) ensureUICertificate(
-	ctx context.Context, secrets pods.Cluster, id identity, s uiSettings,
+	ctx context.Context, secrets pods.Cluster, id identity.Identity, s uiSettings,
 ) (name, fingerprint string, err error) {
 	service := overview.DeploymentName(secrets.Name)
 	host := service + "." + secrets.Namespace
@@ -141,13 +142,13 @@ func (c *clusterReconciler) ensureUICertificate(
 	if err != nil {
 		return "", "", err
 	}
-	if now, err := serverOf(data[corev1.TLSCertKey], data[corev1.TLSPrivateKeyKey]); err != nil ||
+	if now, err := identity.ServerOf(data[corev1.TLSCertKey], data[corev1.TLSPrivateKeyKey]); err != nil ||
 		time.Until(now.Lasts(names, addresses)) < certs.ServerLife/3 {
-		pair, err := id.ca.IssueServer(names, addresses, time.Now())
+		pair, err := id.CA.IssueServer(names, addresses, time.Now())
 		if err != nil {
 			return "", "", err
 		}
-		data = certs.Files(id.ca.Cert, pair)
+		data = certs.Files(id.CA.Cert, pair)
 		if err := c.workloads.ApplyObject(ctx, secrets.UISecret(name, data)); err != nil {
 			return "", "", err
 		}

@@ -30,7 +30,7 @@ const bucketsTimeout = 6 * time.Second
 // permissions of an older deploy/operator.yaml shows only the parts that it may read, and warns in the cluster's status.
 func (s *uiSources) readStorage(ctx context.Context) (all overview.Storage, err error) {
 	cluster := s.current()
-	ids, err := observe.ReadClusterIDs(ctx, s.Client, s.Namespace, cluster.id.fsid)
+	ids, err := observe.ReadClusterIDs(ctx, s.Client, s.Namespace, cluster.id.FSID)
 	if err != nil {
 		return all, err
 	}

@@ -40,7 +40,7 @@ func (c *clusterReconciler) ensureVolumeGroup(ctx context.Context, s *cephConnec
 	}
 	id := g.Spec.ClusterID
 	if id == "" { // deterministic, so a recreated resource gets the same ID
-		sum, err := plan.Hash([]string{s.id.fsid, group.Filesystem, group.Name})
+		sum, err := plan.Hash([]string{s.id.FSID, group.Filesystem, group.Name})
 		if err != nil {
 			return err
 		}
@@ -52,7 +52,7 @@ func (c *clusterReconciler) ensureVolumeGroup(ctx context.Context, s *cephConnec
 	if err != nil {
 		return err
 	}
-	users, err := s.id.csi()
+	users, err := s.id.CSI()
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package operator
+package identity
 
 import (
 	"context"
@@ -15,24 +15,24 @@ import (
 // keeps that selector. The identity outlives the CephCluster, so a recreated CephCluster does not count as a new cluster.
 const annotationDefaultMatch = "holdfast.io/default-match"
 
-// trustDefaultMatch applies spec.DefaultMatch if the cluster has always had that selector. Otherwise the user's selection has probably
+// TrustDefaultMatch applies spec.DefaultMatch if the cluster has always had that selector. Otherwise the user's selection has probably
 // been lost from the chart's values, and the chart's useAllDevices requires an approval, as it does with an older operator.
-func (id identity) trustDefaultMatch(ctx context.Context, api client.Client, spec *v1alpha1.StorageSpec, isNew bool) error {
-	trusted, byDefault := id.secret.Annotations[annotationDefaultMatch], ""
+func (id Identity) TrustDefaultMatch(ctx context.Context, api client.Client, spec *v1alpha1.StorageSpec, isNew bool) error {
+	trusted, byDefault := id.Secret.Annotations[annotationDefaultMatch], ""
 	if spec.Match == "" {
 		byDefault = spec.DefaultMatch
 	}
 	if trusted != byDefault && (isNew || trusted != "") {
-		before := id.secret.DeepCopy()
-		delete(id.secret.Annotations, annotationDefaultMatch)
+		before := id.Secret.DeepCopy()
+		delete(id.Secret.Annotations, annotationDefaultMatch)
 		if isNew && byDefault != "" {
-			metav1.SetMetaDataAnnotation(&id.secret.ObjectMeta, annotationDefaultMatch, byDefault)
+			metav1.SetMetaDataAnnotation(&id.Secret.ObjectMeta, annotationDefaultMatch, byDefault)
 		}
-		if err := api.Patch(ctx, id.secret, client.MergeFrom(before), workloads.FieldOwner); err != nil {
+		if err := api.Patch(ctx, id.Secret, client.MergeFrom(before), workloads.FieldOwner); err != nil {
 			return fmt.Errorf("record the cluster's default selection of disks: %w", err)
 		}
 	}
-	if byDefault != "" && id.secret.Annotations[annotationDefaultMatch] == byDefault {
+	if byDefault != "" && id.Secret.Annotations[annotationDefaultMatch] == byDefault {
 		spec.Match, spec.UseAllDevices = byDefault, false
 	}
 	return nil

@@ -1,0 +1,194 @@
+package identity
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/csi/kms"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/keys/csiuser"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// Identity holds a cluster's irreplaceable ID and keys.
+type Identity struct {
+	FSID       string
+	Keyring    []byte         // the keyring of the cluster's initial entities
+	passphrase storage.Secret // the passphrase that wraps the keys of encrypted volumes
+	CA         certs.Pair     // the CA of the coordinators and their clients
+	Secret     *corev1.Secret
+	Renewed    renewedKeys
+}
+
+// Keys of the Secret for the CA.
+const (
+	caCert = "ca.crt"
+	caKey  = "ca.key"
+)
+
+// annotationFormed is set on the Secret once the monitors are placed. From then on they have stores, and must not be created elsewhere.
+const annotationFormed = "holdfast.io/formed"
+
+func (id Identity) Formed() bool { return id.Secret.Annotations[annotationFormed] != "" }
+
+// MarkFormed records that the monitors are placed.
+func (id Identity) MarkFormed(ctx context.Context, api client.Client) error {
+	if id.Formed() {
+		return nil
+	}
+	before := id.Secret.DeepCopy()
+	metav1.SetMetaDataAnnotation(&id.Secret.ObjectMeta, annotationFormed, "true")
+	metav1.SetMetaDataAnnotation(&id.Secret.ObjectMeta, pods.AnnotationHolds,
+		"the keys of the Ceph cluster "+id.FSID+", without which its data is inaccessible")
+	if err := api.Patch(ctx, id.Secret, client.MergeFrom(before), workloads.FieldOwner); err != nil {
+		return fmt.Errorf("record that the cluster's monitors were created: %w", err)
+	}
+	return nil
+}
+
+// Managers returns a cluster's first n managers.
+func Managers(n int) []daemon.Ref {
+	return []daemon.Ref{{Kind: daemon.Mgr, ID: "a"}, {Kind: daemon.Mgr, ID: "b"}}[:n]
+}
+
+const MaxManagers = 2
+
+// Ensure reads a cluster's identity, or creates an identity for a new cluster. If the cluster already exists, the caller passes its
+// FSID. If two operators create the identity concurrently, one of them gets a conflict.
+func Ensure(
+	ctx context.Context, api client.Client, cluster types.NamespacedName, version daemon.Version, known string,
+) (Identity, error) {
+	name := types.NamespacedName{Namespace: cluster.Namespace, Name: pods.IdentityName(cluster.Name)}
+	var secret corev1.Secret
+	err := api.Get(ctx, name, &secret)
+	if apierrors.IsNotFound(err) && known != "" {
+		return Identity{}, fault.New(fault.Precondition,
+			"the Secret %s with the keys of the cluster %s is missing: restore it. Without the keys the cluster's data is inaccessible",
+			name.Name, known)
+	}
+	if apierrors.IsNotFound(err) {
+		created, makeErr := New(name, cluster.Name, version, uuid.NewString())
+		if makeErr != nil {
+			return Identity{}, makeErr
+		}
+		if err = api.Create(ctx, created, workloads.FieldOwner); err == nil {
+			secret = *created
+		}
+	}
+	if err != nil {
+		return Identity{}, fmt.Errorf("get or create the Secret with the cluster's fsid and keys: %w", err)
+	}
+	id := Identity{
+		FSID: string(secret.Data["fsid"]), Keyring: secret.Data["keyring"], passphrase: storage.NewSecret(string(secret.Data[kms.Passphrase])),
+		Secret: &secret,
+	}
+	id.CA = certs.Pair{Cert: secret.Data[caCert], Key: secret.Data[caKey]}
+	if id.FSID == "" || len(id.Keyring) == 0 || id.passphrase.Reveal() == "" || len(id.CA.Key) == 0 {
+		return id, fault.New(fault.Invalid, "the Secret %s lacks one of the entries fsid, keyring, "+kms.Passphrase+", "+caKey+": "+
+			"restore it, because the cluster's data is inaccessible without it", name)
+	}
+	id.Renewed, err = id.LoadRenewedKeys(ctx, api)
+	return id, err
+}
+
+// Read reads the identity of an existing cluster, and never creates one.
+func Read(ctx context.Context, api client.Client, cluster types.NamespacedName, fsid string) (Identity, error) {
+	if fsid == "" {
+		return Identity{}, fault.New(fault.Precondition, "the CephCluster %s has no keys yet", cluster.Name)
+	}
+	return Ensure(ctx, api, cluster, daemon.Version{}, fsid)
+}
+
+func New(name types.NamespacedName, cluster string, version daemon.Version, fsid string) (*corev1.Secret, error) {
+	entities := append(daemon.Entities(Managers(MaxManagers)), daemon.Entity{Name: daemon.Agent, Caps: daemon.AgentCaps()},
+		daemon.Entity{Name: daemon.Coordinator, Caps: daemon.CoordinatorCaps()})
+	for i := range entities {
+		key, err := daemon.NewKey(rand.Reader, time.Now(), entities[i].KeyType(version))
+		if err != nil {
+			return nil, err
+		}
+		entities[i].Key = key
+	}
+	ca, err := certs.NewCA(fsid, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	return NewSecret(name, cluster, map[string][]byte{
+		"fsid": []byte(fsid), "keyring": daemon.EncodeKeyring(entities...), caCert: ca.Cert, caKey: ca.Key,
+	}), nil
+}
+
+// NewSecret returns the Secret with data and a new passphrase for encrypted volumes.
+func NewSecret(name types.NamespacedName, cluster string, data map[string][]byte) *corev1.Secret {
+	data[kms.Passphrase] = []byte(rand.Text())
+	return &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: name.Namespace, Name: name.Name, Labels: map[string]string{pods.LabelCluster: cluster},
+			Finalizers: []string{pods.FinalizerHolds},
+		},
+		Immutable: new(true), Data: data,
+	}
+}
+
+// KeyringOf returns the keyring of one daemon.
+func (id Identity) KeyringOf(r daemon.Ref) ([]byte, error) {
+	key, err := id.Key(r.Name())
+	return daemon.EncodeKeyring(daemon.Entity{Name: r.Name(), Key: key}), err
+}
+
+// CSI returns the users of the CSI services.
+func (id Identity) CSI() (kubejoin.Users, error) {
+	users := kubejoin.Users{Entities: map[string]daemon.Entity{}, Passphrase: id.passphrase}
+	generation, _ := id.CSIGenerations()
+	for _, role := range csiuser.Roles() {
+		name := csiuser.Name(role, generation)
+		key, err := id.Key(name)
+		if err != nil {
+			return users, fmt.Errorf("read the key of %s: %w", name, err)
+		}
+		users.Entities[role] = daemon.Entity{Name: name, Key: key}
+	}
+	return users, nil
+}
+
+// Admin returns the operator's endpoint and credentials for the cluster.
+func (id Identity) Admin(monitors []string) (ceph.Endpoint, ceph.Credentials, error) {
+	key, err := daemon.ParseKeyring(id.Keyring, daemon.Admin)
+	return ceph.Endpoint{ID: storage.ClusterID(id.FSID), Monitors: monitors}, ceph.Credentials{User: "admin", Key: key}, err
+}
+
+// DeletionWarning returns a warning if a running cluster's Secret will be deleted with the cluster, and otherwise "".
+func (id Identity) DeletionWarning() string {
+	if id.Secret.DeletionTimestamp.IsZero() || !workloads.DeletionApproved(id.Secret) {
+		return ""
+	}
+	return fmt.Sprintf("the Secret %s is marked for deletion and will be deleted together with this CephCluster. "+
+		"Without its keys the data is inaccessible. To keep the Secret, run: kubectl -n %s annotate secret %[1]s %[3]s-",
+		shell.Quote(id.Secret.Name), shell.Quote(id.Secret.Namespace), shell.Quote(workloads.AnnotationDelete))
+}
+
+// WhyUnreadable returns why a Ceph version cannot use the cluster's keys, or "" if it can.
+func (id Identity) WhyUnreadable(version daemon.Version, inUse daemon.KeyType) string {
+	key, _ := daemon.ParseKeyring(id.Keyring, daemon.Admin) // a damaged keyring is reported by identity.admin instead
+	kind, _ := daemon.TypeOfKey(key.Reveal())
+	if kind = max(kind, inUse); kind > version.KeyType() {
+		return fmt.Sprintf("Ceph %s does not support the cluster's keys of type %s: use an image with a newer version", version, kind)
+	}
+	return ""
+}
