@@ -12,11 +12,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
 func TestInvalidSettingsOfOneNodeDoNotBlockTheOtherAgents(t *testing.T) {
-	existing := []client.Object{node("n1"), node("n2")}
+	existing := []client.Object{optest.Node("n1"), optest.Node("n2")}
 	for _, n := range []string{"n1", "n2"} { // both are outdated, so n1 would be the first to try the change
 		agent := pods.Cluster{Namespace: name.Namespace, Name: name.Name}.Agent(n, pods.Selection{}, nil)
 		agent.Status.NumberAvailable = 1
@@ -29,7 +30,7 @@ func TestInvalidSettingsOfOneNodeDoNotBlockTheOtherAgents(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = c.reconcileAgents(t.Context(), cluster, c.objects(cluster, id.FSID), id, cephd.Cluster{}, observed("a"))
+	err = c.reconcileAgents(t.Context(), cluster, c.objects(cluster, id.FSID), id, cephd.Cluster{}, optest.Observed("a"))
 	if !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "databaseSizeMB of node n1") {
 		t.Errorf("the invalid setting is not reported: %v", err)
 	}

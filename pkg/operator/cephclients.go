@@ -1,7 +1,6 @@
 package operator
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -31,7 +31,7 @@ func cephClients(c *clusterReconciler) *resourceReconciler[*v1alpha1.CephClient]
 
 // ensureCephClient creates a Ceph user, and writes its key to a Secret that the CephClient owns.
 func (c *clusterReconciler) ensureCephClient(ctx context.Context, s *cephConnection, user *v1alpha1.CephClient) error {
-	name := client.ObjectKey{Namespace: user.Namespace, Name: secretOf(user)}
+	name := client.ObjectKey{Namespace: user.Namespace, Name: identity.ClientSecretName(user)}
 	var existing corev1.Secret
 	err := c.Get(ctx, name, &existing)
 	switch {
@@ -63,9 +63,4 @@ func (s *cephConnection) secretFor(user client.Object, kind, name string, data m
 		},
 		Data: data,
 	}
-}
-
-// secretOf returns the name of the Secret that holds a user's key.
-func secretOf(user *v1alpha1.CephClient) string {
-	return cmp.Or(user.Spec.SecretName, "ceph-client-"+user.Name)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/tlscert/tlscerttest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -29,7 +30,7 @@ func TestAnOverdueSecretIsReportedAndItsRenewalReplacesTheGateways(t *testing.T)
 			t.Fatal(err)
 		}
 		var status v1alpha1.CephClusterStatus
-		cluster := theCluster(t, c)
+		cluster := optest.Cluster(t, c)
 		checks := c.objectChecks(t.Context(), cluster, &status)
 		setHealthStatus(&status, cluster, evaluateHealth(cluster, observe.Observation{}, nil, checks...))
 		warns := slices.ContainsFunc(status.Checks, func(c v1alpha1.StatusCheck) bool { return c.Code == string(codes.CertificateExpires) })

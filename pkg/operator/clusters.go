@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -29,8 +28,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/disruption"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/keys"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/notifications"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/page"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/recovery"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/claimshare"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -43,26 +47,25 @@ const maxConcurrentClusters = 4
 type clusterReconciler struct {
 	Config
 	client.Client
-	observer     *observe.Observer
-	jobs         observe.Jobs
-	waiting      proposals
-	workloads    *workloads.Controller
-	certificates *identity.Issuer
-	// capsMu serializes updates of the CSI users' capabilities, which depend on all file systems and pools.
-	capsMu         sync.Mutex
-	clusterMapMu   sync.Mutex // serializes changes to the cluster map
+	observer       *observe.Observer
+	jobs           observe.Jobs
+	waiting        proposals
+	workloads      *workloads.Controller
+	certificates   *identity.Issuer
+	csi            csiState
 	revokeMu       sync.Mutex // limits the tool's memory use when many users are deleted at once
 	problems       *workloads.PodProblems
 	pullSecrets    []corev1.LocalObjectReference // copied from the operator's pod to every pod that it creates
-	drains         drainHistory
+	disruption     *disruption.Controller
+	recovery       *recovery.Controller
 	absences       reconcile.Absences
 	topology       topologyState
 	deviceSets     deviceSetState
 	moduleWarnings observe.Warnings
 	configWarnings observe.Warnings
-	keys           keyState
-	notifiers      notifiers
-	ui             uiServer
+	keys           *keys.Controller
+	notifiers      *notifications.Controller
+	ui             *page.Controller
 	backups        *claimbackup.Controller
 	shares         *claimshare.Controller
 	ownChecks      sync.Map // see lastOwnChecks
@@ -77,9 +80,22 @@ type clusterReconciler struct {
 func newClusterReconciler(lifetime context.Context, config Config, api client.Client) *clusterReconciler {
 	c := &clusterReconciler{Config: config, Client: api, jobs: observe.Jobs{Lifetime: lifetime}}
 	c.observer = &observe.Observer{Log: c.Log, Dialer: c.Dialer, Changes: make(chan event.TypedGenericEvent[*v1alpha1.CephCluster])}
-	c.workloads = &workloads.Controller{Client: api, Log: c.Log, Observer: c.observer, Jobs: &c.jobs, Keys: &c.keys}
+	c.keys = &keys.Controller{Client: api, Log: c.Log, Observer: c.observer, Jobs: &c.jobs, Ceph: c.Ceph}
+	c.workloads = &workloads.Controller{Client: api, Log: c.Log, Observer: c.observer, Jobs: &c.jobs, Keys: c.keys}
 	c.problems = &workloads.PodProblems{Reader: api, Namespace: c.Namespace, Log: c.Log}
 	c.certificates = &identity.Issuer{Workloads: c.workloads}
+	c.keys.Workloads = c.workloads
+	c.notifiers = &notifications.Controller{Client: api, Log: c.Log, Observer: c.observer, Jobs: &c.jobs, Checks: c.statusChecks}
+	c.ui = &page.Controller{
+		Client: api, API: c.API, Namespace: c.Namespace, Pod: c.Pod, Image: c.Image, Dialer: c.Dialer, Log: c.Log, Observer: c.observer,
+		Jobs: &c.jobs, Workloads: c.workloads, Certificates: c.certificates, Notifier: c.notifiers, Data: c.pageData(), Objects: c.objects,
+	}
+	c.disruption = &disruption.Controller{Client: api, Dialer: c.Dialer, Log: c.Log, Observer: c.observer, Jobs: &c.jobs,
+		Workloads: c.workloads}
+	c.recovery = &recovery.Controller{
+		Client: api, Log: c.Log, Observer: c.observer, Jobs: &c.jobs, Workloads: c.workloads,
+		CephVersion: c.cephVersion, DevicesOf: c.devicesOf,
+	}
 	return c
 }
 
@@ -116,7 +132,7 @@ func (c *clusterReconciler) requestAllClusters(ctx context.Context, _ client.Obj
 
 // Reconcile performs the next steps for a cluster, and updates its status.
 func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
-	if err := c.untaintReturnedNodes(ctx); err != nil {
+	if err := c.disruption.UntaintReturnedNodes(ctx); err != nil {
 		c.Log.Error("cannot remove the out-of-service taint from recovered nodes", "error", err)
 	}
 	var cluster v1alpha1.CephCluster
@@ -126,8 +142,8 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 	}
 	if err != nil || !cluster.DeletionTimestamp.IsZero() {
 		c.observer.Forget(request.NamespacedName)
-		c.notifiers.stop(request.NamespacedName)
-		c.ui.stop(request.Name)
+		c.notifiers.Forget(request.NamespacedName)
+		c.ui.Forget(request.Name)
 		c.ownChecks.Delete(request.Name)
 		c.lostVolumes.Delete(request.Name)
 		if err == nil { // the cluster's daemons may still be running
@@ -148,7 +164,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 		failed = nil
 	}
 	own := slices.Concat(c.lostVolumeChecks(request.NamespacedName, status),
-		c.objectChecks(ctx, &cluster, status), c.reconcileNotifications(&cluster, status))
+		c.objectChecks(ctx, &cluster, status), c.notifiers.Reconcile(&cluster, status))
 	c.ownChecks.Store(request.Name, own)
 	// Update the health even after a failure, so that the status does not keep an outdated verdict. Skip the update while the first
 	// observation is pending. That is safe because the observation has a time limit, and triggers a reconcile when it finishes.
@@ -156,7 +172,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 		setHealthStatus(status, &cluster, c.healthReport(ctx, &cluster, seen))
 		awaitTestWrite(status, &cluster, seen)
 	}
-	uiFailed := c.reconcileUI(ctx, &cluster, status)
+	uiFailed := c.ui.Reconcile(ctx, &cluster, status)
 	problems, unsettled, err := c.problems.Find(ctx)
 	if err != nil {
 		c.Log.Error("cannot check the pods", "error", err)
@@ -164,7 +180,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 	status.Warnings = progress.WithCheckFailure(status.Warnings, "whether all pods run", err)
 	workloads.ShowPodProblems(&status.Conditions, problems)
 	status.ObservedGeneration = progress.Set(&status.Conditions, cluster.Status.Conditions, func() string {
-		return cmp.Or(c.unappliedOfCluster(ctx, &cluster), unappliedKeys(cephxOf(&cluster), status.CephX))
+		return cmp.Or(c.unappliedOfCluster(ctx, &cluster), keys.Unapplied(keys.SpecOf(&cluster), status.CephX))
 	})
 	progress.KeepTransitionTimes(cluster.Status.Conditions, status.Conditions)
 	again := ctrl.Result{RequeueAfter: observe.ResyncInterval}
@@ -209,10 +225,10 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	if err != nil {
 		return status, err
 	}
-	if adopt, err := wantsAdoption(cluster, known); err != nil {
+	if adopt, err := recovery.WantsAdoption(cluster, known); err != nil {
 		return status, progress.WithReason(v1alpha1.ReasonInvalidSpec, err)
 	} else if adopt {
-		c.reconcileRescue(cluster, c.objects(cluster, cluster.Spec.Adopt), status)
+		setRescueStatus(status, cluster, c.recovery.Rescue(cluster, c.objects(cluster, cluster.Spec.Adopt)))
 		return status, nil
 	}
 	id, image, err := c.identifyWithImage(ctx, cluster, known)
@@ -230,19 +246,19 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 		c.observer.Watch(c.jobs.Lifetime, name, to, as)
 	}
 	last, _ := c.observer.Last(name)
-	restore, refused, err := c.wantsRestore(ctx, cluster, known, last)
+	restore, refused, err := c.recovery.WantsRestore(ctx, cluster, known, last)
 	if err != nil {
 		return status, err
 	}
 	if restore {
-		c.reconcileRescue(cluster, objects, status)
+		setRescueStatus(status, cluster, c.recovery.Rescue(cluster, objects))
 		return status, nil
 	}
-	if err := c.removeRescuePods(ctx, name); err != nil {
+	if err := c.recovery.RemoveRescuePods(ctx, name); err != nil {
 		return status, err
 	}
 	isNew := !id.Formed() && known.FSID == ""
-	if id, err = (keyRenewal{c, name, id}).startAt(ctx, cephxOf(cluster), isNew); err != nil {
+	if id, err = c.keys.Of(name, id).StartAt(ctx, keys.SpecOf(cluster), isNew); err != nil {
 		return status, err
 	}
 	if err := id.TrustDefaultMatch(ctx, c.Client, &cluster.Spec.Storage, isNew); err != nil {
@@ -258,7 +274,7 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 			progress.Readiness{Reason: v1alpha1.ReasonMonitorsStarting, Message: "the monitors are waiting for their IP addresses"})
 		return status, nil
 	}
-	keys, keyWarnings, unrenewed := keyRenewal{c, name, id}.reconcile(ctx, cluster, status, objects.Image, last)
+	keys, keyWarnings, unrenewed := c.keys.Of(name, id).Reconcile(ctx, cluster, status, objects.Image, last)
 	started := c.applyMonitorsAndManagers(ctx, cluster, objects, id, described) // an error here must not block the repairs below
 	to, as, err := id.Admin(described.Endpoints())
 	if err != nil {
@@ -291,7 +307,7 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 		return status, err
 	}
 	status.Plans, status.Warnings = c.waiting.of(name), append(c.warnings(ctx, cluster, monitors, seen), keyWarnings...)
-	status.Warnings = progress.WithCheckFailure(status.Warnings, "the copies of the OSDs' LUKS keys", c.saveOSDKeys(name, id, seen))
+	status.Warnings = progress.WithCheckFailure(status.Warnings, "the copies of the OSDs' LUKS keys", c.recovery.SaveOSDKeys(name, id, seen))
 	sets, unapplied := deviceSets{c, cluster.DeepCopy(), objects, id, monitors}.reconcile(ctx, status, seen)
 	// In the task text, repairs come before other changes.
 	status.Task = progress.JoinTasks(refused, nodes, cmp.Or(approval, approvalRequest(cluster, status.Plans)), sets, under, image.holdReason,
@@ -332,17 +348,6 @@ func (c *clusterReconciler) checkOnlyCluster(ctx context.Context, cluster *v1alp
 	return err
 }
 
-// objects returns the builder for the cluster's Kubernetes objects.
-func (c *clusterReconciler) objects(cluster *v1alpha1.CephCluster, fsid string) pods.Cluster {
-	return pods.Cluster{
-		Namespace: cluster.Namespace, Name: cluster.Name, FSID: fsid, HostDir: cluster.Spec.DataDirHostPath,
-		Image: cmp.Or(cluster.Spec.CephVersion.Image, c.Image), HostNetwork: cluster.Spec.Network.Provider == v1alpha1.HostNetwork,
-		Owner: *metav1.NewControllerRef(cluster, v1alpha1.Version.WithKind("CephCluster")), Resources: cluster.Spec.Resources,
-		Encrypt: cluster.Spec.Storage.Encrypted(), Settings: pods.SettingsOf(cluster.Spec), PullSecrets: c.pullSecrets,
-		Ranges: cluster.Spec.Network.Ranges(), MonitorsShareNodes: cluster.Spec.Mon.AllowMultiplePerNode,
-	}
-}
-
 // applyMonitorsAndManagers applies all monitors and managers at once. Each daemon waits for its own dependencies.
 func (c *clusterReconciler) applyMonitorsAndManagers(
 	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity.Identity, described cephd.Cluster,
@@ -379,4 +384,8 @@ func (c *clusterReconciler) applyMonitorsAndManagers(
 		}
 	}
 	return unclaimed
+}
+
+func (c *clusterReconciler) objects(cluster *v1alpha1.CephCluster, fsid string) pods.Cluster {
+	return workloads.ObjectsOf(cluster, fsid, c.Image, c.pullSecrets)
 }

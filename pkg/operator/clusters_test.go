@@ -13,15 +13,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
-	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/claims"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
@@ -29,59 +25,26 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-var name = types.NamespacedName{Namespace: "holdfast-system", Name: "ceph"}
+var name = optest.Name
 
 // bed is an operator with a simulated API server.
 func bed(t *testing.T, objects ...client.Object) *clusterReconciler {
 	t.Helper()
-	scheme := runtime.NewScheme()
-	if err := clientgoscheme.AddToScheme(scheme); err != nil {
-		t.Fatal(err)
-	}
-	if err := v1alpha1.AddToScheme(scheme); err != nil {
-		t.Fatal(err)
-	}
-	if err := claims.AddToScheme(scheme); err != nil {
-		t.Fatal(err)
-	}
-	cluster := &v1alpha1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name, UID: "1"}}
-	cluster.Spec.Mon.Count, cluster.Spec.Mgr.Count = 3, 1
-	api := fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(cluster, &v1alpha1.CephBlockPool{}).
-		WithIndex(&corev1.Pod{}, "spec.nodeName", func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }).
-		WithIndex(&corev1.Event{}, "type", func(o client.Object) []string { return []string{o.(*corev1.Event).Type} }).
-		WithObjects(append(objects, cluster)...).Build()
 	return newClusterReconciler(t.Context(), Config{
 		Namespace: name.Namespace, Image: "holdfast", Ceph: daemon.Version{Major: 20}, Log: slog.New(slog.DiscardHandler),
 		Dialer: cephtest.NewFake().Dialer(),
-	}, &replaceableClient{api})
+	}, &replaceableClient{optest.NewClient(t, objects...)})
 }
 
 // replaceableClient lets a test change the client of all parts of an operator.
 type replaceableClient struct{ client.Client }
 
 func clientOf(c *clusterReconciler) *replaceableClient { return c.Client.(*replaceableClient) }
-
-// theCluster is the CephCluster of a bed.
-func theCluster(t *testing.T, c *clusterReconciler) *v1alpha1.CephCluster {
-	t.Helper()
-	var cluster v1alpha1.CephCluster
-	if err := c.Get(t.Context(), name, &cluster); err != nil {
-		t.Fatal(err)
-	}
-	return &cluster
-}
-
-func node(name string) *corev1.Node {
-	return &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{
-			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
-		},
-	}
-}
 
 // waits reconciles and returns the message of the cluster's Ready condition, which must be false.
 func (c *clusterReconciler) waits(t *testing.T) string {
@@ -101,14 +64,14 @@ func (c *clusterReconciler) waits(t *testing.T) string {
 }
 
 func TestAClusterSaysThatNodesAreMissing(t *testing.T) {
-	c := bed(t, node("n1"), node("n2"))
+	c := bed(t, optest.Node("n1"), optest.Node("n2"))
 	if message := c.waits(t); !strings.Contains(message, "3 monitors need one node each, but only 2 nodes can run a monitor") {
 		t.Error(message)
 	}
 }
 
 func TestMonitorsAreNotMadeAnewWhereTheirPlacesWereLost(t *testing.T) {
-	c := bed(t, node("n1"), node("n2"), node("n3"))
+	c := bed(t, optest.Node("n1"), optest.Node("n2"), optest.Node("n3"))
 	id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)
@@ -133,14 +96,14 @@ func TestKeysAreNotMadeAnewForAClusterThatThereIs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := bed(t, node("n1"), where)
+	c := bed(t, optest.Node("n1"), where)
 	if message := c.waits(t); !strings.Contains(message, "Secret ceph-identity with the keys of the cluster f is missing") {
 		t.Error(message)
 	}
 }
 
 func TestANodeIsNewsWhenDaemonsMayRunThereOrNoLonger(t *testing.T) {
-	before, reported, cordoned := node("n1"), node("n1"), node("n1")
+	before, reported, cordoned := optest.Node("n1"), optest.Node("n1"), optest.Node("n1")
 	reported.Status.Conditions[0].LastHeartbeatTime = metav1.Now()
 	cordoned.Spec.Unschedulable = true
 	if observe.NodeChanged(event.UpdateEvent{ObjectOld: before, ObjectNew: reported}) ||
@@ -176,7 +139,7 @@ func TestEarlierAgentsMakeWay(t *testing.T) {
 }
 
 func TestASelectionThatIsTakenBackReachesTheAgentsAndRemovesNoOSD(t *testing.T) {
-	c := bed(t, node("n1"))
+	c := bed(t, optest.Node("n1"))
 	var cluster v1alpha1.CephCluster
 	if err := c.Get(t.Context(), name, &cluster); err != nil {
 		t.Fatal(err)
@@ -189,7 +152,7 @@ func TestASelectionThatIsTakenBackReachesTheAgentsAndRemovesNoOSD(t *testing.T) 
 		cluster.Spec.Storage.Match = match
 		cluster.Spec.Storage.Config = &v1alpha1.StorageConfig{EncryptedDevice: strconv.FormatBool(match != "")}
 		if err := c.reconcileStorage(t.Context(), &cluster, c.objects(&cluster, id.FSID), id, cephd.Cluster{},
-			withOSDs(observed("a"), "n1")); err != nil {
+			optest.WithOSDs(optest.Observed("a"), "n1")); err != nil {
 			t.Fatal(err)
 		}
 		var agent appsv1.DaemonSet
@@ -208,7 +171,7 @@ func TestASelectionThatIsTakenBackReachesTheAgentsAndRemovesNoOSD(t *testing.T) 
 
 func TestTheCapacityRemainsButTheOSDsAreUnknownWithoutMonitors(t *testing.T) {
 	cluster, status := &v1alpha1.CephCluster{}, &v1alpha1.CephClusterStatus{}
-	seen := withOSDs(observed("a"), "n1", "n2")
+	seen := optest.WithOSDs(optest.Observed("a"), "n1", "n2")
 	seen.Usable = 95 * storage.GiB
 	setDaemonStatus(status, cluster, 1, seen, nil, "")
 	for _, s := range []observe.Observation{{Err: errors.New("the monitors do not answer")}, {}} {
@@ -221,7 +184,7 @@ func TestTheCapacityRemainsButTheOSDsAreUnknownWithoutMonitors(t *testing.T) {
 }
 
 func TestAnotherClustersMonitorsGetOtherAddresses(t *testing.T) {
-	c := bed(t, node("n1"), node("n2"), node("n3"))
+	c := bed(t, optest.Node("n1"), optest.Node("n2"), optest.Node("n3"))
 	m := cephd.Monitor{ID: "a", Node: "n1"}
 	served := func(fsid, address string) *corev1.Service {
 		t.Helper()
@@ -271,7 +234,7 @@ func TestAClusterWithoutOSDsSaysWhyNoDiskBecameOne(t *testing.T) {
 	} {
 		cluster, status := &v1alpha1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: name.Name}}, &v1alpha1.CephClusterStatus{}
 		cluster.Namespace, cluster.Spec.Storage.Match = "storage", test.match
-		seen := observed("a")
+		seen := optest.Observed("a")
 		seen.Agents.Left = test.left
 		setDaemonStatus(status, cluster, 1, seen, nil, test.approval)
 		if message := meta.FindStatusCondition(status.Conditions, v1alpha1.Ready).Message; !strings.Contains(message, test.want) {

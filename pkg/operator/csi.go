@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -26,6 +27,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
+// csiState belongs to the CSI services, which outlive a CephCluster.
+type csiState struct {
+	// capsMu serializes updates of the CSI users' capabilities, which depend on all file systems and pools.
+	capsMu       sync.Mutex
+	clusterMapMu sync.Mutex // serializes changes to the cluster map
+	unmanaged    sync.Map   // the last logged reason why the operator leaves a service alone, by its name
+}
+
 // reconcileCSI gives the CSI services the cluster's addresses and keys, and runs the services. Like the volumes, the services and their
 // configuration outlive the CephCluster.
 func (c *clusterReconciler) reconcileCSI(
@@ -43,7 +52,7 @@ func (c *clusterReconciler) reconcileCSI(
 		return err
 	}
 	for _, object := range kubejoin.Secrets(id.FSID, users) {
-		if err := (keyRenewal{c, client.ObjectKeyFromObject(cluster), id}).renewCSISecret(ctx, object.Metadata.Name, users); err != nil {
+		if err := c.keys.Of(client.ObjectKeyFromObject(cluster), id).RenewCSISecret(ctx, object.Metadata.Name, users); err != nil {
 			return err
 		}
 		if err := c.applySecret(ctx, cluster, id.FSID, object); err != nil {
@@ -51,7 +60,7 @@ func (c *clusterReconciler) reconcileCSI(
 		}
 	}
 	generation, _ := id.CSIGenerations()
-	c.keys.published.Store(generation)
+	c.keys.MarkPublished(generation)
 	cluster = cluster.DeepCopy() // the job outlives this reconcile
 	return c.jobs.Do("csi services", c.Image, func(ctx context.Context) error {
 		return errors.Join(c.runCSI(ctx, true), ensureSnapshotClasses(ctx, c.Client, cluster))
@@ -83,8 +92,8 @@ func (c *clusterReconciler) addToClusterMap(
 // editClusterMap replaces the cluster map with the result of the edit function, which may also change annotations. Calls are serialized,
 // because concurrent updates would conflict.
 func (c *clusterReconciler) editClusterMap(ctx context.Context, namespace string, edit func(*corev1.ConfigMap) ([]byte, error)) error {
-	c.clusterMapMu.Lock()
-	defer c.clusterMapMu.Unlock()
+	c.csi.clusterMapMu.Lock()
+	defer c.csi.clusterMapMu.Unlock()
 	var config corev1.ConfigMap
 	err := c.Get(ctx, client.ObjectKey{Namespace: namespace, Name: kubejoin.ConfigMap}, &config)
 	missing := apierrors.IsNotFound(err)
@@ -202,8 +211,8 @@ func hasOtherKeys(now *corev1.Secret, object kubejoin.Object) bool {
 
 // ensureCSIUsers gives the CSI users access to every file system and every pool for images.
 func (c *clusterReconciler) ensureCSIUsers(ctx context.Context, s *cephConnection) error {
-	c.capsMu.Lock()
-	defer c.capsMu.Unlock()
+	c.csi.capsMu.Lock()
+	defer c.csi.capsMu.Unlock()
 	current, prior := s.id.CSIGenerations()
 	_, err := cephcluster.EnsureCSIUsers(ctx, s, cephcluster.CSIUsers{AllFilesystems: true, Create: true, Generation: current})
 	for _, generation := range prior { // copies of the Secrets may still be in use elsewhere

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 )
 
@@ -41,12 +42,12 @@ func TestTheKeysGoOnlyAfterTheirClusterAndIfAPersonAgrees(t *testing.T) {
 			if test.deleted {
 				err = errors.Join(err, c.Delete(t.Context(), id.Secret))
 			}
-			if cluster := theCluster(t, c); test.lingers {
+			if cluster := optest.Cluster(t, c); test.lingers {
 				cluster.Finalizers = []string{"foregroundDeletion"}
 				err = errors.Join(err, c.Update(t.Context(), cluster))
 			}
 			if !test.lives {
-				err = errors.Join(err, c.Delete(t.Context(), theCluster(t, c)))
+				err = errors.Join(err, c.Delete(t.Context(), optest.Cluster(t, c)))
 			}
 			if err != nil {
 				t.Fatal(err)

@@ -11,12 +11,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
 func TestPoolsDefaultToZonesWithPortableOSDsInThreeZones(t *testing.T) {
 	c := bed(t)
-	cluster := theCluster(t, c)
+	cluster := optest.Cluster(t, c)
 	cluster.Spec.Storage.DeviceSets = []v1alpha1.DeviceSet{{Name: "main", Count: 3}}
 	domain := func() string {
 		policy, err := policyWithClaims(t.Context(), c.Client, cluster, c.objects(cluster, "fsid"), observe.Observation{})
@@ -45,7 +46,7 @@ func TestPoolsDefaultToZonesWithPortableOSDsInThreeZones(t *testing.T) {
 
 func TestAMonitorOnAClaimOutlivesItsNode(t *testing.T) {
 	c := bed(t)
-	k := &monitorReconciler{clusterReconciler: c, cluster: theCluster(t, c)}
+	k := &monitorReconciler{clusterReconciler: c, cluster: optest.Cluster(t, c)}
 	k.objects = c.objects(k.cluster, "fsid")
 	for claim, want := range map[string]bool{"": true, "ceph-mon-a": false} {
 		if lost, err := k.isLost(t.Context(), cephd.Monitor{ID: "a", Node: "deleted", Claim: claim}); err != nil || lost != want {

@@ -15,6 +15,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/evictions"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/disruption"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 )
 
 // awaitReturn waits until an OSD is up and all PGs have settled, so that Ceph can tell whether a host may stop. Reports from before the
@@ -50,21 +52,21 @@ func (b *realBed) awaitReturn(t *testing.T, id int) {
 // monitor.
 func (b *realBed) testDrains(t *testing.T) {
 	crushHost := strings.Fields(b.ceph.Tool(t, "ceph", "osd", "crush", "ls", "default"))[0]
-	d := &drainReconciler{
-		clusterReconciler: b.clusterReconciler, Cluster: b.site.Cluster, objects: b.site.objects, nooutTimeout: time.Hour,
-		cephdCluster: cephd.Cluster{Monitors: []cephd.Monitor{{ID: "a", Node: crushHost}}},
-		observed:     withOSDs(observed("a"), crushHost, crushHost, "other"),
+	d := &disruption.Drains{
+		Controller: b.disruption, Cluster: b.site.Cluster, Objects: b.site.objects, NooutTimeout: time.Hour,
+		Described: cephd.Cluster{Monitors: []cephd.Monitor{{ID: "a", Node: crushHost}}},
+		Observed:  optest.WithOSDs(optest.Observed("a"), crushHost, crushHost, "other"),
 	}
 	now := time.Now().Truncate(time.Second)
 	look := func(after time.Duration, cordoned ...string) string {
 		t.Helper()
-		d.nodes = nil
+		d.Nodes = nil
 		for _, name := range cordoned {
 			name, anyway := strings.CutSuffix(name, "!")
-			d.nodes = append(d.nodes, fleet.Node{Name: name, Cordoned: true, Anyway: anyway})
+			d.Nodes = append(d.Nodes, fleet.Node{Name: name, Cordoned: true, Anyway: anyway})
 		}
 		now = now.Add(after)
-		if err := d.reconcile(t.Context(), now); err != nil {
+		if err := d.Reconcile(t.Context(), now); err != nil {
 			return err.Error()
 		}
 		return ""
@@ -72,7 +74,7 @@ func (b *realBed) testDrains(t *testing.T) {
 	is := func(when string, open string, noout bool) {
 		t.Helper()
 		for _, name := range []string{crushHost, "other"} {
-			budget, err := evictions.Read(t.Context(), b.Client, d.objects)
+			budget, err := evictions.Read(t.Context(), b.Client, d.Objects)
 			noError(t, err)
 			if is := budget.DrainOf(name); is.Open != (name == open) {
 				t.Errorf("%s: %s is %+v", when, name, is)
@@ -135,7 +137,7 @@ func (b *realBed) testDrains(t *testing.T) {
 	if want := map[string]string{"DrainAllowed": "other", "DrainWaits": crushHost, "DrainAnyway": crushHost}; !maps.Equal(got, want) {
 		t.Errorf("events: %q, want %q", got, want)
 	}
-	d.cephdCluster.Monitors = append(d.cephdCluster.Monitors, cephd.Monitor{ID: "b", Node: "other", Joins: true})
+	d.Described.Monitors = append(d.Described.Monitors, cephd.Monitor{ID: "b", Node: "other", Joins: true})
 	if message := look(time.Minute, "other"); !strings.Contains(message, "is blocked: mon.b is joining the quorum") {
 		t.Error(message)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -18,14 +17,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -108,7 +105,7 @@ type podMonitors struct{ k *monitorReconciler }
 
 // Rewrite changes the ConfigMap.
 func (p podMonitors) Rewrite(ctx context.Context, change func(*cephd.Cluster)) (cephd.Cluster, error) {
-	return p.k.updateMonitorList(ctx, change)
+	return (workloads.MonitorList{Client: p.k.Client}).UpdateList(ctx, p.k.objects, change)
 }
 
 // Address uses a Service, or the node's address. It also gives the monitor its claim.
@@ -116,7 +113,7 @@ func (p podMonitors) Address(ctx context.Context, m *cephd.Monitor, mappedIP str
 	if err := p.k.claimOwner(p.k.objects).PlaceMonitor(ctx, m, p.k.cluster.Spec.Mon.ClaimTemplate, p.k.nodes); err != nil {
 		return err
 	}
-	return p.k.ensureAddress(ctx, m, mappedIP)
+	return (workloads.MonitorList{Client: p.k.Client}).EnsureAddress(ctx, p.k.objects, p.k.nodes, m, mappedIP)
 }
 
 // IsLost goes by the monitor's Deployment.
@@ -176,83 +173,6 @@ func (k *monitorReconciler) scheduledAt(ctx context.Context, d *appsv1.Deploymen
 		}
 	}
 	return at, nil
-}
-
-// ensureAddress gives a monitor a Service with a stable address. If the Service already exists, its address is kept. If the monitor has no
-// node yet, it gets the node recorded on that Service. With host networking, the monitor uses the node's address.
-func (k *monitorReconciler) ensureAddress(ctx context.Context, m *cephd.Monitor, mappedIP string) error {
-	if k.objects.HostNetwork {
-		i := slices.IndexFunc(k.nodes, func(n fleet.Node) bool {
-			return n.Address != "" && (n.Name == m.Node || m.Node == "" && n.Address == mappedIP)
-		})
-		if own := slices.IndexFunc(k.nodes, func(n fleet.Node) bool { return n.Name == m.Node }); i < 0 && own >= 0 {
-			return fault.New(fault.Precondition, "mon.%s has no address, because node %s %s", m.ID, m.Node,
-				cmp.Or(k.nodes[own].Not, "has no internal IP address"))
-		}
-		if i < 0 {
-			return fault.New(fault.Precondition, "no node has the monitor's IP address. If the monitor is permanently lost, run: ceph mon remove %s",
-				shell.Quote(m.ID))
-		}
-		m.Node, m.Address = k.nodes[i].Name, k.nodes[i].Address
-		return nil
-	}
-	service := k.objects.MonitorService(*m)
-	var now corev1.Service
-	err := k.Get(ctx, client.ObjectKeyFromObject(service), &now)
-	if apierrors.IsNotFound(err) && m.Node == "" {
-		return fault.New(fault.Precondition,
-			"the monitor is in the monitor map, but its node is unknown. If the monitor is permanently lost, run: ceph mon remove %s",
-			shell.Quote(m.ID))
-	}
-	if apierrors.IsNotFound(err) {
-		if err := workloads.CheckOwnership(ctx, k.Client, service); err != nil {
-			return err
-		}
-		if err = k.Create(ctx, service, workloads.FieldOwner); err == nil {
-			now = *service
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("get or create the monitor's Service: %w", err)
-	}
-	m.Address = now.Spec.ClusterIP
-	if m.Node == "" {
-		m.Node = now.Annotations[pods.AnnotationNode]
-	}
-	return nil
-}
-
-// updateMonitorList changes the monitor list that daemons are configured from. The initial list cannot change until the first quorum,
-// because the monitors' stores are created from it. After that, the list follows Ceph's monitor map. Only the monitorReconciler writes the
-// list, and a write from an operator that has just lost the leadership is rejected.
-func (k *monitorReconciler) updateMonitorList(ctx context.Context, change func(*cephd.Cluster)) (cephd.Cluster, error) {
-	var now corev1.ConfigMap
-	if err := k.Get(ctx, client.ObjectKey{Namespace: k.objects.Namespace, Name: pods.MapName(k.objects.Name)}, &now); err != nil {
-		return cephd.Cluster{}, fmt.Errorf("read the monitor list: %w", err)
-	}
-	described, err := pods.ParseMap(&now)
-	if err != nil {
-		return described, err
-	}
-	if described.FSID != k.id.FSID {
-		return described, fault.New(fault.Precondition, "the ConfigMap %s belongs to the cluster %s", now.Name, described.FSID)
-	}
-	change(&described)
-	wanted, err := k.objects.Map(described)
-	if err != nil {
-		return described, fmt.Errorf("write the monitors' addresses: %w", err)
-	}
-	before := now.DeepCopy()
-	for key, value := range wanted.Data {
-		now.Data = workloads.WithEntry(now.Data, key, value)
-	}
-	if !maps.Equal(before.Data, now.Data) {
-		if err := k.Patch(ctx, &now, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}),
-			workloads.FieldOwner); err != nil {
-			return described, fmt.Errorf("write the monitors' addresses: %w", err)
-		}
-	}
-	return described, nil
 }
 
 // removeLeftovers deletes the Deployments and Services of monitors that are neither listed nor in the monitor map.

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -62,8 +63,6 @@ func (m *monitorMap) Mon(_ context.Context, command map[string]any, _ []byte) ([
 // replaced is the expected final state. The new monitor's Deployment is not included, because the cluster's reconcile creates it.
 const replaced = "Deployments of a b, a map with [a b d], last d: a@n1=127.79.0.1 b@n2=127.79.0.2 d@n4=127.79.0.9"
 
-var errCut = errors.New("the operator ends here")
-
 // TestALostMonitorIsReplacedWhereverTheOperatorEnds interrupts the operator before each of its writes in turn, and lets another operator
 // continue.
 func TestALostMonitorIsReplacedWhereverTheOperatorEnds(t *testing.T) {
@@ -71,11 +70,11 @@ func TestALostMonitorIsReplacedWhereverTheOperatorEnds(t *testing.T) {
 		writes := 0
 		write := func() error {
 			if writes++; writes == cut {
-				return errCut
+				return optest.ErrCut
 			}
 			return nil
 		}
-		c := bed(t, node("n1"), node("n2"), node("n4"))
+		c := bed(t, optest.Node("n1"), optest.Node("n2"), optest.Node("n4"))
 		id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
 		if err != nil {
 			t.Fatal(err)
@@ -99,7 +98,7 @@ func TestALostMonitorIsReplacedWhereverTheOperatorEnds(t *testing.T) {
 			t.Fatal(err)
 		}
 		fake, _ := clientOf(c).Client.(client.WithWatch)
-		clientOf(c).Client = cutOff(fake, write)
+		clientOf(c).Client = optest.CutOff(fake, write)
 		ceph := &monitorMap{works: map[string]bool{"a": true, "b": true, "c": false}, write: write}
 		k := &monitorReconciler{
 			clusterReconciler: c, Cluster: ceph, cluster: &v1alpha1.CephCluster{}, objects: objects, id: id,
@@ -114,7 +113,7 @@ func TestALostMonitorIsReplacedWhereverTheOperatorEnds(t *testing.T) {
 		}
 		cuts, is := 0, ""
 		for range 20 {
-			if _, _, _, err := k.reconcile(t.Context()); errors.Is(err, errCut) {
+			if _, _, _, err := k.reconcile(t.Context()); errors.Is(err, optest.ErrCut) {
 				cuts++
 			} else if err != nil {
 				t.Fatal(err)

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 )
 
@@ -111,7 +112,8 @@ func TestReconcilesWriteTheRecordedObjects(t *testing.T) {
 	const fsid = "11111111-1111-4111-8111-111111111111"
 	keys, err := identity.New(client.ObjectKey{Namespace: name.Namespace, Name: "ceph-identity"}, name.Name, daemon.Version{Major: 18}, fsid)
 	noError(t, err)
-	c := bed(t, keys, node("n1"), node("n2"), node("n3"), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name.Namespace}})
+	c := bed(t, keys, optest.Node("n1"), optest.Node("n2"), optest.Node("n3"),
+		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name.Namespace}})
 	c.jobs.Lifetime, c.Ceph = stopped(), daemon.Version{Major: 18, Minor: 2, Patch: 7}
 	r := &recorder{t: t, c: c}
 	seen := withVersions(working(), "18.2.7")
@@ -128,16 +130,16 @@ func TestReconcilesWriteTheRecordedObjects(t *testing.T) {
 	}
 	r.compare("upgrade")
 
-	cordoned := node("n3")
+	cordoned := optest.Node("n3")
 	noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(cordoned), cordoned))
 	cordoned.Spec.Unschedulable = true
 	noError(t, c.Update(t.Context(), cordoned))
 	r.observe("a cordoned node", seen)
-	r.observe("its OSD is down", withPGs(withDown(seen, 2), "active+undersized"))
+	r.observe("its OSD is down", optest.WithPGs(withDown(seen, 2), "active+undersized"))
 	r.observe("the monitors do not respond", observe.Observation{Err: errors.New("timeout")})
 	r.compare("drain")
 
-	noError(t, c.Delete(t.Context(), theCluster(t, c)))
+	noError(t, c.Delete(t.Context(), optest.Cluster(t, c)))
 	r.reconcile("the CephCluster is deleted")
 	noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(keys), keys))
 	keys.Annotations[workloads.AnnotationDelete] = "yes"

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/pools"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
@@ -26,7 +27,7 @@ func TestTwoCopiesOnEachOfTwoHostsInRealCeph(t *testing.T) {
 	system.Only(t)
 	ceph := realceph.Own(t, scratch.Dir(t, "pairs"), "--osds", "5", "--osd-size", "6GiB", "--no-csi")
 	s := &cephConnection{
-		Cluster: admin.Of(t, ceph).Cluster, observed: withOSDs(observed("a"), "", "", "", "", ""),
+		Cluster: admin.Of(t, ceph).Cluster, observed: optest.WithOSDs(optest.Observed("a"), "", "", "", "", ""),
 		placementStatus: func(context.Context) (string, error) { return "", nil },
 	}
 	w := poolSpec{name: "pairs", share: 1, spec: &v1alpha1.PoolSpec{

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
@@ -29,23 +28,4 @@ func (c *clusterReconciler) guardCluster(ctx context.Context, cluster *v1alpha1.
 		return err
 	}
 	return workloads.SetDeletionGuard(ctx, c.Client, cluster.DeepCopy(), holds)
-}
-
-// slimVolume reduces a PersistentVolume to its handle, size, encryption and claim before it is cached.
-func slimVolume(object any) (any, error) {
-	if v, ok := object.(*corev1.PersistentVolume); ok {
-		slim := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: v.Name, UID: v.UID, ResourceVersion: v.ResourceVersion}}
-		if v.Spec.CSI != nil {
-			slim.Spec.Capacity = v.Spec.Capacity
-			slim.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: v.Spec.CSI.Driver, VolumeHandle: v.Spec.CSI.VolumeHandle}
-			if needsPassphrase(v.Spec.CSI) {
-				slim.Spec.CSI.VolumeAttributes = map[string]string{attributeEncrypted: "true"}
-			}
-		}
-		if v.Spec.ClaimRef != nil {
-			slim.Spec.ClaimRef = &corev1.ObjectReference{Namespace: v.Spec.ClaimRef.Namespace, Name: v.Spec.ClaimRef.Name}
-		}
-		return slim, nil
-	}
-	return object, nil
 }

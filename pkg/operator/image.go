@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 )
 
 // imageChoice is the image that a cluster's daemons should run.
@@ -60,8 +61,7 @@ func (c *clusterReconciler) chooseImage(
 	}
 	c.holdRebuiltImage(&choice, oldest)
 	if err == nil && choice.Images != known.Images {
-		k := &monitorReconciler{clusterReconciler: c, objects: objects, id: id}
-		_, err = k.updateMonitorList(ctx, func(where *cephd.Cluster) { where.Images = choice.Images })
+		_, err = workloads.MonitorList{Client: c.Client}.UpdateList(ctx, objects, func(where *cephd.Cluster) { where.Images = choice.Images })
 	}
 	before := ""
 	for _, d := range all {

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/tests/executable"
@@ -46,7 +47,7 @@ func reportVersion(t *testing.T, c *clusterReconciler) {
 func runningCluster(t *testing.T, version string) (*clusterReconciler, *v1alpha1.CephCluster) {
 	t.Helper()
 	c := bed(t)
-	cluster := theCluster(t, c)
+	cluster := optest.Cluster(t, c)
 	ceph, err := daemon.ParseVersion("ceph version " + version)
 	noError(t, err)
 	c.Image, c.Ceph, cluster.Status.Ceph = version, ceph, version
@@ -129,7 +130,7 @@ func TestANewOperatorChangesNoRelease(t *testing.T) {
 
 func TestMonitorsGetANewReleaseFirstAndThenThereIsNoWayBack(t *testing.T) {
 	c, cluster := runningCluster(t, "18.2.7")
-	seen := withDown(withOSDs(observed("a"), ""), 0)
+	seen := withDown(optest.WithOSDs(optest.Observed("a"), ""), 0)
 	seen.OSDMap.OSDs[0].In = 0
 	c.observer.Assume(name, seen)
 	others := func(objects pods.Cluster) (images string) { // an OSD that is down, a new daemon, and an agent
@@ -164,7 +165,7 @@ func TestMonitorsGetANewReleaseFirstAndThenThereIsNoWayBack(t *testing.T) {
 func TestANewClustersKeysFitTheImageOfItsDaemons(t *testing.T) {
 	c := bed(t)
 	c.Ceph = daemon.Version{Major: 20, Minor: 2, Patch: 4}
-	cluster := theCluster(t, c)
+	cluster := optest.Cluster(t, c)
 	cluster.Spec.CephVersion.Image = "18.2.7"
 	noError(t, c.Update(t.Context(), cluster))
 	if message := c.waits(t); !strings.Contains(message, "has reported its Ceph version") {
@@ -210,7 +211,7 @@ func TestTheProbeRequiresHoldfastd(t *testing.T) {
 
 func TestAnImageThatNeverRanCanBeReverted(t *testing.T) {
 	c, cluster := runningCluster(t, "18.2.7")
-	c.observer.Assume(name, withVersions(observed("b", "c"), "18.2.7"))
+	c.observer.Assume(name, withVersions(optest.Observed("b", "c"), "18.2.7"))
 	c.versions.Store("20.2.4", daemon.Version{Major: 20, Minor: 2, Patch: 4})
 	for _, image := range []string{"20.2.4", "20.2.4", "18.2.7"} {
 		cluster.Spec.CephVersion.Image = image
@@ -242,10 +243,10 @@ func TestAnotherReleaseUnderTheSameNameRestartsNothing(t *testing.T) {
 		c.versions.Store(upgrade, daemon.Version{Major: 20, Minor: 2, Patch: 4})
 		objects, _ := choose(t, c, cluster)
 		noError(t, c.workloads.ApplyObject(t.Context(), objects.Agent("n1", pods.Selection{}, nil)))
-		c.observer.Assume(name, withVersions(observed("a"), test.runs))
+		c.observer.Assume(name, withVersions(optest.Observed("a"), test.runs))
 		c.Ceph, cluster.Spec.CephVersion.Image = daemon.Version{Major: test.operator}, test.spec
 		objects, message := choose(t, c, cluster)
-		allowMonitorRestarts(t, c, withVersions(observed("a"), test.runs), objects.Image)
+		allowMonitorRestarts(t, c, withVersions(optest.Observed("a"), test.runs), objects.Image)
 		monitor, agent := objects.Monitor(cephd.Monitor{ID: "a", Address: "10.0.0.1", Node: "n1"}), objects.Agent("n1", pods.Selection{}, nil)
 		for object, pod := range map[client.Object]*corev1.PodSpec{monitor: &monitor.Spec.Template.Spec, agent: &agent.Spec.Template.Spec} {
 			pod.Hostname = "changed"

@@ -11,26 +11,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
-	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 )
-
-// saveOSDKeys runs osdKeys.sync in the background, at once for a new OSD. It returns the error of the last attempt.
-func (c *clusterReconciler) saveOSDKeys(name types.NamespacedName, id identity.Identity, seen observe.Observation) error {
-	if !seen.HasQuorum() {
-		return nil
-	}
-	return c.jobs.Do("LUKS keys of "+name.Name, fmt.Sprint(seen.TotalOSDs(), seen.UpOSDs()), func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)
-		defer cancel()
-		reached, err := c.observer.Dial(ctx, name)
-		if err != nil {
-			return err
-		}
-		return osdKeys{c.Client, name}.sync(ctx, reached, id.Secret)
-	}, func() {})
-}
 
 // maintain runs the recurring repairs in the background. It returns the error of the last attempt.
 func (c *clusterReconciler) maintain(name types.NamespacedName, image string, seen observe.Observation) error {

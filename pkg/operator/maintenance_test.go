@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 )
 
 // cannedMonitors return fixed responses and record all other commands. Each record is the command prefix followed by the argument values,
@@ -80,7 +81,8 @@ func TestTheFullRatioIsRestoredAfterAKilledReclaim(t *testing.T) {
 		"2999-01-01T00:00:00Z": nil, // the command still runs
 	} {
 		stored := fmt.Sprintf(`{"holdfast/full-ratio": %q}`, `{"ratio": 0.95, "until": "`+until+`"}`)
-		if sent := maintenanceOf(t, withOSDs(observed("a"), ""), map[string]string{"config-key dump": stored}); !slices.Equal(sent, want) {
+		if sent := maintenanceOf(t, optest.WithOSDs(optest.Observed("a"), ""), map[string]string{"config-key dump": stored}); !slices.Equal(sent,
+			want) {
 			t.Errorf("raised until %s: sent %q, want %q", until, sent, want)
 		}
 	}
@@ -89,7 +91,7 @@ func TestTheFullRatioIsRestoredAfterAKilledReclaim(t *testing.T) {
 func TestTheNewerKeyTypeIsUsedAfterAnUpgrade(t *testing.T) {
 	const before, after = `"ceph version 20.2.1 (a) tentacle (stable)": 1`, `"ceph version 20.2.4 (b) tentacle (stable)": 7`
 	both := []string{"mon set auth_preferred_cipher aes256k", "mon set auth_service_cipher aes256k"}
-	up := withOSDs(observed("a"), "", "")
+	up := optest.WithOSDs(optest.Observed("a"), "", "")
 	up.Versions = "20.2.4"
 	for what, c := range map[string]struct {
 		running            string
@@ -101,7 +103,7 @@ func TestTheNewerKeyTypeIsUsedAfterAnUpgrade(t *testing.T) {
 		"the operator stopped half way":             {after, up, 1, 2, both[1:]},
 		"one daemon is not upgraded":                {before + "," + after, up, 1, 1, nil},
 		"an OSD is down, so its version is unknown": {after, withDown(up, 1), 1, 1, nil},
-		"data is degraded":                          {after, withPGs(up, "active+undersized"), 1, 1, nil},
+		"data is degraded":                          {after, optest.WithPGs(up, "active+undersized"), 1, 1, nil},
 		"the operator still sees an old daemon":     {after, withVersions(up, "20.2.1 (1), 20.2.4 (6)"), 1, 1, nil},
 		"an administrator prefers the older type":   {after, up, 2, 1, nil},
 		"an old daemon appears later":               {before + "," + after, up, 2, 2, nil},
@@ -118,7 +120,7 @@ func TestTheNewerKeyTypeIsUsedAfterAnUpgrade(t *testing.T) {
 }
 
 func TestOSDsAreAdmittedAfterAnUnfinishedUpgrade(t *testing.T) {
-	seen := withVersions(withDown(withOSDs(observed("a"), ""), 0), "20.2.4")
+	seen := withVersions(withDown(optest.WithOSDs(optest.Observed("a"), ""), 0), "20.2.4")
 	seen.OSDMap.RequireOSDRelease = "pacific"
 	sent := maintenanceOf(t, seen, map[string]string{"osd dump": `{"require_osd_release": "pacific"}`})
 	if !slices.Equal(sent, []string{"osd require-osd-release reef true"}) {
@@ -128,14 +130,14 @@ func TestOSDsAreAdmittedAfterAnUnfinishedUpgrade(t *testing.T) {
 
 func TestOnlyADeadOSDThatIsOutDoesNotDelayTheFinalization(t *testing.T) {
 	for in, want := range []string{"", "an OSD is down"} {
-		c, seen := bed(t), withVersions(withDown(withOSDs(observed("a"), "n1", "n1"), 1), "20.2.4")
+		c, seen := bed(t), withVersions(withDown(optest.WithOSDs(optest.Observed("a"), "n1", "n1"), 1), "20.2.4")
 		seen.OSDMap.OSDs[1].In = in
-		noError(t, c.workloads.ApplyObject(t.Context(), c.objects(theCluster(t, c), "f").OSD(1, "n1")))
+		noError(t, c.workloads.ApplyObject(t.Context(), c.objects(optest.Cluster(t, c), "f").OSD(1, "n1")))
 		sent := maintenanceWith(t, c, seen, map[string]string{
 			"versions": `{"osd": {"ceph version 20.2.4 (b)": 1}, "overall": {"ceph version 20.2.4 (b)": 1}}`,
 			"osd dump": `{"require_osd_release": "reef"}`,
 		})
-		warnings := strings.Join(c.warnings(t.Context(), theCluster(t, c), nil, seen), "; ")
+		warnings := strings.Join(c.warnings(t.Context(), optest.Cluster(t, c), nil, seen), "; ")
 		if (len(sent) > 0) != (want == "") || !strings.Contains(warnings, want) {
 			t.Errorf("in=%d: sent %q, with the warnings %q", in, sent, warnings)
 		}

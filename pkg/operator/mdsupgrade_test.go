@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
@@ -36,7 +37,7 @@ func (b *realBed) testMDSUpgrade(t *testing.T) {
 	fs.UID, fs.Spec.DataPools = "u-ranks", []v1alpha1.DataPoolSpec{{Name: "data"}}
 	fs.Spec.MetadataServer.ActiveCount, fs.Spec.MetadataServer.ActiveStandby = 2, true
 	s := *b.site
-	b.observer.Assume(name, observed("a"))
+	b.observer.Assume(name, optest.Observed("a"))
 	defer b.observer.Forget(name)
 	images := map[string]string{} // by server
 	for _, image := range []string{"old", "new"} {
@@ -129,7 +130,7 @@ func TestRestartsWaitForDamagedAndStalePGs(t *testing.T) {
 		"active+clean": "", "active+remapped+backfilling": "", "active+undersized": "is degraded",
 		"active+clean+inconsistent": "damaged", "stale+active+clean": "unknown",
 	} {
-		seen := withPGs(observed("a"), state)
+		seen := optest.WithPGs(optest.Observed("a"), state)
 		reason := fleet.WhyNotRestart(fleet.Daemon{Kind: fleet.OSD}, "", nil, seen.State())
 		if !strings.Contains(reason, want) || (reason == "") != (want == "") {
 			t.Errorf("%s: an OSD waits because of %q, want %q", state, reason, want)

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -32,7 +33,7 @@ func (k *monitorReconciler) followMonitorPods(ctx context.Context, described cep
 	for _, pod := range list.Items {
 		byDaemon[pod.Labels[pods.LabelDaemon]] = append(byDaemon[pod.Labels[pods.LabelDaemon]], pod)
 	}
-	_, err := k.updateMonitorList(ctx, func(c *cephd.Cluster) {
+	_, err := (workloads.MonitorList{Client: k.Client}).UpdateList(ctx, k.objects, func(c *cephd.Cluster) {
 		for i, m := range c.Monitors {
 			if m.Claim != "" {
 				c.Monitors[i].Node = cmp.Or(cephclaims.RunningNode(byDaemon[m.Daemon().Ref.Name()]), m.Node)

@@ -74,7 +74,7 @@ func (c *clusterReconciler) ensureMonitorList(
 	if missing {
 		return known, nil // the Services' addresses trigger the next reconcile
 	}
-	described := newMonitorList(objects, cluster.Spec.Network)
+	described := observe.NewMonitorList(objects, cluster.Spec.Network)
 	described.Monitors = placed
 	object, err := objects.Map(described)
 	if err != nil {

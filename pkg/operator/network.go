@@ -10,16 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
-	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
-
-// newMonitorList returns an empty monitor list with the settings that are fixed when a cluster is created.
-func newMonitorList(objects pods.Cluster, network v1alpha1.Network) cephd.Cluster {
-	return cephd.Cluster{
-		FSID: objects.FSID, HostDir: objects.HostDir, HostNetwork: objects.HostNetwork,
-		Encrypted: network.Connections.Encryption.Enabled, Msgr2Only: network.Connections.RequireMsgr2,
-	}
-}
 
 // checkSameNetwork refuses network settings that differ from those of the existing cluster. The API server cannot check that if the
 // CephCluster was deleted and created again.

@@ -11,10 +11,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 )
 
 func TestAMonitorGetsAnAddressInThePublicRange(t *testing.T) {
-	annotated, listed, outside := node("n1"), node("n2"), node("n3")
+	annotated, listed, outside := optest.Node("n1"), optest.Node("n2"), optest.Node("n3")
 	annotated.Annotations = map[string]string{v1alpha1.MonitorIP: "10.1.0.1"}
 	outside.Annotations = map[string]string{v1alpha1.MonitorIP: "10.9.0.3"}
 	listed.Status.Addresses = []corev1.NodeAddress{

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -34,14 +35,14 @@ placement:
 `
 
 func storageNode(name string) *corev1.Node {
-	n := node(name)
+	n := optest.Node(name)
 	n.Labels, n.Spec.Taints = map[string]string{"storage": name}, []corev1.Taint{{Key: "storage", Effect: corev1.TaintEffectNoSchedule}}
 	return n
 }
 
 func clusterWith(t *testing.T, c *clusterReconciler, spec string) *v1alpha1.CephCluster {
 	t.Helper()
-	cluster := theCluster(t, c)
+	cluster := optest.Cluster(t, c)
 	if err := yaml.UnmarshalStrict([]byte(spec), &cluster.Spec); err != nil {
 		t.Fatal(err)
 	}
@@ -57,8 +58,8 @@ func namesOf(nodes []fleet.Node) string {
 }
 
 func TestTaintedStorageNodesGetAllDaemonsAndOtherNodesNone(t *testing.T) {
-	c := bed(t, node("n1"), storageNode("n2"), storageNode("n3"), storageNode("n4"), storageNode("n5"))
-	if _, err := c.placeMonitors(t.Context(), theCluster(t, c), "id"); !strings.Contains(fmt.Sprint(err),
+	c := bed(t, optest.Node("n1"), storageNode("n2"), storageNode("n3"), storageNode("n4"), storageNode("n5"))
+	if _, err := c.placeMonitors(t.Context(), optest.Cluster(t, c), "id"); !strings.Contains(fmt.Sprint(err),
 		"n2 has the taint storage, which spec.placement does not tolerate") {
 		t.Errorf("without tolerations: %v", err)
 	}
@@ -74,7 +75,7 @@ func TestTaintedStorageNodesGetAllDaemonsAndOtherNodesNone(t *testing.T) {
 
 func TestANodeWithOSDsKeepsItsAgentAndADeletedNodeLosesIt(t *testing.T) {
 	objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name}
-	c := bed(t, node("unlabelled"), node("registered-again"), node("other"), storageNode("n1"),
+	c := bed(t, optest.Node("unlabelled"), optest.Node("registered-again"), optest.Node("other"), storageNode("n1"),
 		objects.Agent("unlabelled", pods.Selection{}, nil), objects.Agent("deleted", pods.Selection{}, nil))
 	cluster, seen := clusterWith(t, c, onStorageNodes), observe.Observation{}
 	seen.Nodes = map[int]string{0: "unlabelled", 1: "registered-again", 2: "deleted"}
@@ -164,7 +165,7 @@ func TestRunningDaemonsGetDefaultRequestsOnlyWhileTheyFit(t *testing.T) {
 			Spec: corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{container}},
 		}
 	}
-	n := node("n1")
+	n := optest.Node("n1")
 	n.Status.Allocatable = amounts("2", "4Gi")
 	c := bed(t, n, user("database", corev1.PodRunning), user("job", corev1.PodSucceeded))
 	for id := range 2 {

@@ -10,20 +10,19 @@ import (
 	"testing"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify/notifytest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
@@ -42,7 +41,7 @@ func newNotifyBed(t *testing.T) *notifyBed {
 	b := &notifyBed{clusterReconciler: bed(t, pool), t: t, hook: notifytest.Receiver(t), seen: working}
 	b.observer.Changes = make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 100)
 	t.Cleanup(b.jobs.Wait)
-	cluster := theCluster(t, b.clusterReconciler)
+	cluster := optest.Cluster(t, b)
 	cluster.Spec.Notifications = []v1alpha1.NotificationTarget{
 		{Name: "hook", SecretName: "hook", DelaySeconds: 1, Webhook: &v1alpha1.WebhookTarget{Format: "json"}},
 	}
@@ -68,7 +67,7 @@ func (b *notifyBed) await(what string, done func(v1alpha1.CephClusterStatus) boo
 	if poll.Until(ctx, 100*time.Millisecond, func() (bool, error) {
 		b.observer.Assume(name, b.seen())
 		_, _ = b.Reconcile(ctx, ctrl.Request{NamespacedName: name}) // there are no nodes for monitors
-		status = theCluster(b.t, b.clusterReconciler).Status
+		status = optest.Cluster(b.t, b).Status
 		return len(status.Notifications) == 1 && done(status), nil
 	}) != nil {
 		b.t.Fatalf("waited in vain until %s: %+v\n%+v", what, status, b.hook.Messages())
@@ -86,7 +85,7 @@ func TestNotificationsSurviveAMissingSecretAndARestart(t *testing.T) {
 	b.await("the missing Secret holds up two messages", func(s v1alpha1.CephClusterStatus) bool {
 		return isUndelivered(s) && s.Notifications[0].Queued == 2 && strings.Contains(s.Notifications[0].Error, "Secret hook does not exist")
 	})
-	b.notifiers.stop(name)
+	b.notifiers.Forget(name)
 	b.jobs.Wait()
 	b.must(b.Create(t.Context(), &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "hook"},
@@ -107,42 +106,25 @@ func TestNotificationsSurviveAMissingSecretAndARestart(t *testing.T) {
 	}
 
 	b.hook.Refuse(http.StatusForbidden)
-	cluster := theCluster(t, b.clusterReconciler)
+	cluster := optest.Cluster(t, b)
 	cluster.Annotations = map[string]string{v1alpha1.NotifyTest: "hook/1"}
 	b.must(b.Update(t.Context(), cluster))
 	b.await("the requested test has failed", func(s v1alpha1.CephClusterStatus) bool {
 		return s.Notifications[0].TestRequest == "hook/1" && strings.Contains(s.Notifications[0].TestError, "403")
 	})
 	b.hook.Refuse(0)
-	b.must(b.testNotifyTarget(t.Context(), cluster, "hook"))
-	if err := b.testNotifyTarget(t.Context(), cluster, "other"); !errors.Is(err, fault.NotFound) {
+	b.must(b.notifiers.TestTarget(t.Context(), cluster, "hook"))
+	if err := b.notifiers.TestTarget(t.Context(), cluster, "other"); !errors.Is(err, fault.NotFound) {
 		t.Error(err)
 	}
-	list, err := b.notifyTargets(t.Context(), cluster)
+	list, err := b.notifiers.Targets(t.Context(), cluster)
 	if err != nil || len(list) != 1 || list[0].Error != "" || len(b.hook.Messages()) != 4 {
 		t.Errorf("%+v, %v, %+v", list, err, b.hook.Messages())
 	}
-	state, err := notifyStore{b.Client, name}.Load(t.Context())
-	text := fmt.Sprint(list, theCluster(t, b.clusterReconciler).Status, string(state))
+	var state corev1.ConfigMap
+	err = b.Get(t.Context(), client.ObjectKey{Namespace: name.Namespace, Name: "ceph-notifications"}, &state)
+	text := fmt.Sprint(list, optest.Cluster(t, b).Status, state.Data)
 	if err != nil || strings.Contains(text, notifytest.Path) {
 		t.Errorf("the URL is visible: %v\n%s", err, text)
-	}
-}
-
-func TestOnlyANodeThatShouldHaveAnAgentCountsAsSilent(t *testing.T) {
-	agent := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: pods.AgentName(name.Name, "n1")}}
-	got := bed(t, agent).clearRemovedNodes(t.Context(), name, []notify.Source{
-		{Name: "node n1", SilentNode: "n1", Partial: true}, {Name: "node removed", SilentNode: "removed", Partial: true},
-	})
-	if !got[0].Partial || got[1].Partial || got[1].Name != "node removed" {
-		t.Errorf("%+v", got)
-	}
-}
-
-func TestAClusterThatIsBeingCreatedCausesNoMessages(t *testing.T) {
-	c := bed(t)
-	c.observer.Assume(name, observe.Observation{Err: errors.New("no monitor responds")})
-	if sources := c.notifySources(t.Context(), name); sources != nil {
-		t.Errorf("%+v", sources)
 	}
 }

@@ -30,6 +30,9 @@ func (c *clusterReconciler) objectChecks(
 		pending := findPendingOSDs(cluster.Spec.Storage.DeviceSets, seen, steady, 0, agents)
 		return append(unreadyOSDChecks(cluster, seen), pending.checks(cluster, seen)...), cmp.Or(err, uncounted)
 	}
+	keys := func(ctx context.Context) ([]localapi.Check, error) {
+		return c.recovery.KeyChecks(ctx, client.ObjectKeyFromObject(cluster))
+	}
 	for _, source := range []struct {
 		subject string
 		codes   []codes.Code
@@ -37,7 +40,7 @@ func (c *clusterReconciler) objectChecks(
 	}{
 		{"the OSDs' pods", []codes.Code{codes.OSDPending}, osds},
 		{"the pools' copies", []codes.Code{codes.CopiesFew}, pools},
-		{"the keys", []codes.Code{codes.KeysNotExported, codes.KeysMissing}, osdKeys{c.Client, client.ObjectKeyFromObject(cluster)}.checks},
+		{"the keys", []codes.Code{codes.KeysNotExported, codes.KeysMissing}, keys},
 		{"the certificates", []codes.Code{codes.CertificateExpires}, certificates},
 		{"the backups of claims", claimbackup.Codes(), c.backups.Checks},
 		{"the Shares", []codes.Code{codes.ShareDown, codes.VolumeFull, codes.VolumeNearFull}, c.shares.Checks},

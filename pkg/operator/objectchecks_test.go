@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/claimshare"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 )
@@ -38,7 +39,7 @@ func TestAFailedReadOfKubernetesObjectsClearsNoHealthCheck(t *testing.T) {
 	store := &v1alpha1.CephObjectStore{ObjectMeta: metaOf("objects")}
 	store.Spec.Gateway.SSLCertificateRef = "s3-tls"
 	c := bed(t, store)
-	cluster, api := theCluster(t, c), &failingReads{Client: clientOf(c).Client, err: apierrors.NewServiceUnavailable("etcd has no leader")}
+	cluster, api := optest.Cluster(t, c), &failingReads{Client: clientOf(c).Client, err: apierrors.NewServiceUnavailable("etcd has no leader")}
 	clientOf(c).Client, c.backups, c.shares = api, &claimbackup.Controller{Client: api}, &claimshare.Controller{API: api}
 	want := []codes.Code{codes.CertificateExpires, codes.BackupFailed, codes.SnapshotFailed, codes.ShareDown}
 	for _, code := range append([]codes.Code{codes.MDSDown}, want...) {

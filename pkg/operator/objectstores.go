@@ -175,7 +175,7 @@ func (c *clusterReconciler) startGateways(
 		return 0, fmt.Errorf("read the gateway's Deployment: %w", err)
 	}
 	secret := objects.GatewaySecret(g)
-	if keyGenerationOf(now.Spec.Template.Annotations)+c.keys.request().generation > 0 {
+	if c.keys.IsRenewed(&now) {
 		g.Keyring = nil // the generation restarts the gateways, and the new key's hash would restart them a second time
 	}
 	for _, object := range []client.Object{secret, objects.GatewayService(g), objects.Gateways(g)} {

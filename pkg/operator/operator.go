@@ -33,6 +33,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/recovery"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -78,7 +79,7 @@ func Run(ctx context.Context, c Config) error {
 			ByObject: map[client.Object]cache.ByObject{
 				&corev1.Service{}: {Label: ours}, &appsv1.Deployment{}: {Label: ours}, &appsv1.DaemonSet{}: {Label: ours},
 				&corev1.Node{}:      {Transform: slimNode},
-				&corev1.ConfigMap{}: {Label: ours}, &corev1.PersistentVolume{}: {Transform: slimVolume}, &claims.ObjectBucketClaim{}: {
+				&corev1.ConfigMap{}: {Label: ours}, &corev1.PersistentVolume{}: {Transform: recovery.SlimVolume}, &claims.ObjectBucketClaim{}: {
 					Namespaces: map[string]cache.Config{cache.AllNamespaces: {}},
 				},
 			},

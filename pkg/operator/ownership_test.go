@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -32,7 +33,7 @@ func ofRook(name string) metav1.ObjectMeta {
 
 func TestRooksMonitorServiceIsNotTaken(t *testing.T) {
 	service := &corev1.Service{ObjectMeta: ofRook("ceph-mon-a"), Spec: corev1.ServiceSpec{Selector: map[string]string{"app": "rook-ceph-mon"}}}
-	c := bed(t, node("n1"), node("n2"), node("n3"), service)
+	c := bed(t, optest.Node("n1"), optest.Node("n2"), optest.Node("n3"), service)
 	if message := c.waits(t); !strings.Contains(message, "Service ceph-mon-a already exists and belongs to the CephCluster rook") {
 		t.Error(message)
 	}
@@ -55,21 +56,6 @@ func TestObjectsOfOtherProgramsAreNeitherChangedNorDeleted(t *testing.T) {
 	}
 	noError(t, workloads.DeleteOwn(t.Context(), c.Client, objects.Manager("b")))
 	noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(manager), manager))
-}
-
-func TestPatchesDoNotChangeObjectsOfOtherPrograms(t *testing.T) {
-	objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name}
-	c := bed(t, &appsv1.Deployment{ObjectMeta: metaOf("ceph-ui")}, &corev1.Secret{ObjectMeta: metaOf("ceph-ui-session")},
-		&corev1.ConfigMap{ObjectMeta: metaOf("ceph-notifications")})
-	for object, err := range map[string]error{
-		"Deployment ceph-ui":           c.restartUI(t.Context(), objects),
-		"Secret ceph-ui-session":       c.endSessions(t.Context(), objects),
-		"ConfigMap ceph-notifications": notifyStore{c.Client, name}.Save(t.Context(), nil),
-	} {
-		if !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), object) {
-			t.Errorf("%s: %v", object, err)
-		}
-	}
 }
 
 func TestEarlierObjectsOfTheOperatorCountAsItsOwn(t *testing.T) {

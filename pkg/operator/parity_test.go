@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/tests/long"
@@ -118,7 +119,7 @@ func operatorCluster(t *testing.T) ceph.Cluster {
 	pod := bareCluster{t: t, dir: dir, where: cephd.Cluster{FSID: id.FSID, Monitors: []cephd.Monitor{{ID: "a", Address: bareAddress}}}}
 	s := &cephConnection{
 		Cluster: pod.start(id), objects: pods.Cluster{Namespace: name.Namespace, Name: name.Name},
-		observed: withOSDs(observed("a"), "", "", ""), id: id,
+		observed: optest.WithOSDs(optest.Observed("a"), "", "", ""), id: id,
 		placementStatus: func(context.Context) (string, error) { return "", nil },
 	}
 	c.observer.Assume(name, s.observed)

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -28,7 +29,7 @@ import (
 
 // onClaims returns an observation of a set whose first OSDs are up, and whose others have never started.
 func onClaims(up, count int, pools ...string) (observe.Observation, []v1alpha1.DeviceSet) {
-	seen := observed("a", "b", "c")
+	seen := optest.Observed("a", "b", "c")
 	seen.Status.MgrMap.Available, seen.Claims = true, map[int]cephclaims.Record{}
 	for id := range count {
 		o := cephadmin.OSD{ID: id, In: 1, UUID: fmt.Sprint("u", id)}
@@ -108,7 +109,7 @@ func TestMissingOSDsAreNotHealthy(t *testing.T) {
 
 func TestAnOldOSDMapDoesNotMakeAClusterReady(t *testing.T) {
 	c := bed(t)
-	cluster, status := theCluster(t, c), &v1alpha1.CephClusterStatus{}
+	cluster, status := optest.Cluster(t, c), &v1alpha1.CephClusterStatus{}
 	seen, _ := onClaims(1, 1)
 	seen.Pools = []ceph.PoolInfo{{Name: daemon.PoolRecords, Applications: []string{"holdfast"}}}
 	expect := func(osds string, isReady bool) {

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
@@ -124,7 +125,7 @@ func TestAPlanDoesNotMakeAPoolUnready(t *testing.T) {
 	if _, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, ""); err != nil {
 		t.Fatal(err)
 	}
-	c.observer.Assume(name, withOSDs(observed("a"), "", "", ""))
+	c.observer.Assume(name, optest.WithOSDs(optest.Observed("a"), "", "", ""))
 	kind := blockPools(c)
 	kind.ensure = func(_ context.Context, _ *cephConnection, p *v1alpha1.CephBlockPool) error {
 		p.Status.Pool = &v1alpha1.PoolStatus{Name: "vms", Size: 2}

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -45,7 +46,7 @@ func finishWork(t *testing.T, c *clusterReconciler, seen observe.Observation) {
 // finishOptions completes the job that sets Ceph's options, with the given result.
 func finishOptions(t *testing.T, c *clusterReconciler, seen observe.Observation, result error) {
 	t.Helper()
-	key, version := optionsJob(theCluster(t, c), seen)
+	key, version := optionsJob(optest.Cluster(t, c), seen)
 	lifetime := c.jobs.Lifetime
 	c.jobs.Lifetime = t.Context()
 	c.jobs.Forget(key)
@@ -57,7 +58,7 @@ func finishOptions(t *testing.T, c *clusterReconciler, seen observe.Observation,
 // editSpec changes the cluster's spec, and counts the generation as the API server does.
 func editSpec(t *testing.T, c *clusterReconciler, edit func(*v1alpha1.CephClusterSpec)) {
 	t.Helper()
-	cluster := theCluster(t, c)
+	cluster := optest.Cluster(t, c)
 	edit(&cluster.Spec)
 	cluster.Generation++
 	noError(t, c.Update(t.Context(), cluster))
@@ -70,10 +71,10 @@ func appliedBed(t *testing.T) (c *clusterReconciler, step clusterStep) {
 	step = func(seen observe.Observation, want, message string) {
 		t.Helper()
 		show(seen)
-		expectTools(t, c, theCluster(t, c), want, message)
+		expectTools(t, c, optest.Cluster(t, c), want, message)
 	}
 	editSpec(t, c, func(*v1alpha1.CephClusterSpec) {})
-	expectTools(t, c, theCluster(t, c), toolsWait, "")
+	expectTools(t, c, optest.Cluster(t, c), toolsWait, "")
 	step(observe.Observation{}, toolsWait, "the monitors are starting")
 	step(working(), toolsWait, "options")
 	finishWork(t, c, working())
@@ -107,16 +108,16 @@ func TestDeploymentToolsUnderstandACluster(t *testing.T) {
 }
 
 func testDegradedCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
-	version := theCluster(t, c).ResourceVersion
+	version := optest.Cluster(t, c).ResourceVersion
 	step(working(), toolsDone, "")
-	if theCluster(t, c).ResourceVersion != version {
+	if optest.Cluster(t, c).ResourceVersion != version {
 		t.Error("the status of an idle cluster was written")
 	}
 	step(withCheck(working(), "MON_CLOCK_SKEW", health.Warn, "skew"), toolsDone, "")
-	step(withPGs(withDown(working(), 1), "active+undersized"), toolsOutage, "2 of 3 OSDs are up")
-	step(withPGs(withDown(working(), 1), "undersized+peered"), toolsOutage, "2 of 3 OSDs are up")
+	step(optest.WithPGs(withDown(working(), 1), "active+undersized"), toolsOutage, "2 of 3 OSDs are up")
+	step(optest.WithPGs(withDown(working(), 1), "undersized+peered"), toolsOutage, "2 of 3 OSDs are up")
 	step(observe.Observation{Err: errors.New("timeout")}, toolsOutage, "timeout")
-	nodeDown := withPGs(withDown(withOSDs(observed("a", "b"), "n1", "n2", "n3"), 2), "active+undersized")
+	nodeDown := optest.WithPGs(withDown(optest.WithOSDs(optest.Observed("a", "b"), "n1", "n2", "n3"), 2), "active+undersized")
 	step(nodeDown, toolsOutage, "2 of 3 monitors")
 
 	c.pullSecrets = []corev1.LocalObjectReference{{Name: "new"}} // a new operator wants to restart the daemons, and must wait
@@ -138,11 +139,11 @@ func testDegradedCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
 }
 
 func testChangedCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
-	before := theCluster(t, c).Generation
+	before := optest.Cluster(t, c).Generation
 	editSpec(t, c, func(s *v1alpha1.CephClusterSpec) { s.PriorityClassNames = map[string]string{"mon": "storage"} })
-	expectTools(t, c, theCluster(t, c), toolsWait, "")
+	expectTools(t, c, optest.Cluster(t, c), toolsWait, "")
 	step(observe.Observation{}, toolsWait, "") // a restarted operator
-	if got := theCluster(t, c).Status.ObservedGeneration; got != before {
+	if got := optest.Cluster(t, c).Status.ObservedGeneration; got != before {
 		t.Errorf("generation %d is reported before the monitors were queried", got)
 	}
 	for range 3 { // the last monitor ends the rollout
@@ -161,7 +162,7 @@ func testChangedCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
 	finishWork(t, c, working())
 	step(working(), toolsDone, "")
 
-	cluster := theCluster(t, c)
+	cluster := optest.Cluster(t, c)
 	cluster.Spec.CephVersion.Image = "newer"
 	if got := c.unappliedOfCluster(t.Context(), cluster); got != "the image newer has not been rolled out to 8 daemons" {
 		t.Error(got)
@@ -191,13 +192,13 @@ func TestAnObjectOfAnEarlierOperatorIsCurrentAtOnce(t *testing.T) {
 
 // The API server drops status.observedGeneration while the CRD is older than the operator.
 func testOlderCRD(t *testing.T, c *clusterReconciler) {
-	cluster := theCluster(t, c)
+	cluster := optest.Cluster(t, c)
 	cluster.Status.ObservedGeneration = 0
 	noError(t, c.Status().Update(t.Context(), cluster))
 	if _, err := c.Reconcile(t.Context(), ctrl.Request{NamespacedName: name}); err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(cluster.Status.Conditions, theCluster(t, c).Status.Conditions); diff != "" || len(takeEvents(t, c)) > 0 {
+	if diff := cmp.Diff(cluster.Status.Conditions, optest.Cluster(t, c).Status.Conditions); diff != "" || len(takeEvents(t, c)) > 0 {
 		t.Errorf("there are Events, or the conditions changed:\n%s", diff)
 	}
 }
@@ -205,12 +206,12 @@ func testOlderCRD(t *testing.T, c *clusterReconciler) {
 func TestTheOperatorDoesNotFightWithDeploymentTools(t *testing.T) {
 	c, show := runningBed(t)
 	const mark = "tracked-by-argo"
-	cluster := theCluster(t, c)
+	cluster := optest.Cluster(t, c)
 	cluster.Labels = map[string]string{"app.kubernetes.io/instance": mark}
 	cluster.Annotations = map[string]string{"argocd.argoproj.io/tracking-id": mark}
 	noError(t, c.Update(t.Context(), cluster))
 	show(working())
-	if diff := cmp.Diff(cluster.Spec, theCluster(t, c).Spec); diff != "" {
+	if diff := cmp.Diff(cluster.Spec, optest.Cluster(t, c).Spec); diff != "" {
 		t.Errorf("the spec changed:\n%s", diff)
 	}
 	for _, list := range []client.ObjectList{
@@ -237,7 +238,7 @@ func TestDeploymentToolsUnderstandEveryKind(t *testing.T) {
 func testProgressOf[T cephResource](t *testing.T, reconciler func(*clusterReconciler) *resourceReconciler[T]) {
 	t.Helper()
 	c := bed(t)
-	kind, cluster := reconciler(c), theCluster(t, c)
+	kind, cluster := reconciler(c), optest.Cluster(t, c)
 	t.Run(kind.kind, func(t *testing.T) {
 		object := kind.newObject()
 		object.SetNamespace(name.Namespace)

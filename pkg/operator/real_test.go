@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -46,7 +47,7 @@ func TestWhatObjectsDescribeIsMadeInRealCeph(t *testing.T) {
 	var commands transcript.Recorder
 	s := &cephConnection{
 		Cluster: commands.Cluster(admin.Of(t, ceph).Cluster), objects: pods.Cluster{Namespace: name.Namespace, Name: name.Name},
-		observed: withOSDs(observed("a"), "", "", ""), id: id, monitors: ceph.Entry.Monitors,
+		observed: optest.WithOSDs(optest.Observed("a"), "", "", ""), id: id, monitors: ceph.Entry.Monitors,
 		placementStatus: func(context.Context) (string, error) { return "", nil },
 	}
 	cluster := &v1alpha1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name}}

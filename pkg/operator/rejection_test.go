@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 )
 
 const invalidLabel = "not a label"
@@ -43,7 +44,7 @@ func TestTheStatusNamesARejectedPodSettingBetweenAttempts(t *testing.T) {
 	// a slow machine must not reach the next attempt
 	c.workloads.Restarts.SetLastRestart(c.workloads.Restarts.LastRestart().Add(observe.ResyncInterval))
 	step(working(), toolsWait, invalidLabel)
-	if task := theCluster(t, c).Status.Task; !strings.Contains(task, invalidLabel) {
+	if task := optest.Cluster(t, c).Status.Task; !strings.Contains(task, invalidLabel) {
 		t.Errorf("the task is %q", task)
 	}
 	editSpec(t, c, func(s *v1alpha1.CephClusterSpec) { s.Labels = nil })

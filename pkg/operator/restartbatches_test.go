@@ -1,8 +1,6 @@
 package operator
 
 import (
-	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,40 +17,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
-
-// stoppable is a fake Ceph cluster in which certain sets of OSDs are ok to stop.
-type stoppable struct {
-	ceph.Cluster
-
-	without  []string // e.g. "0 1"
-	status   cephadmin.Status
-	needsAll bool  // not even one daemon may stop
-	err      error // if set, the result of every command
-}
-
-func (s *stoppable) Dial(context.Context, ceph.Endpoint, ceph.Credentials) (ceph.Cluster, error) {
-	return s, nil
-}
-
-func (s *stoppable) Mon(ctx context.Context, command map[string]any, input []byte) ([]byte, error) {
-	if command["prefix"] == "mgr dump" {
-		return []byte(`{"available_modules": [{"name": "volumes", "can_run": true}]}`), nil
-	}
-	switch command["prefix"] {
-	case "status":
-		return json.Marshal(s.status)
-	case "osd dump":
-		return []byte("{}"), nil
-	}
-	return s.Mgr(ctx, command, input)
-}
-
-func (*stoppable) Pools(context.Context) ([]ceph.PoolInfo, error) { return nil, nil }
 
 // consult reconciles twice with a cluster that responds: the first call queries Ceph, and the second uses the response.
 func consult(t *testing.T, c *clusterReconciler, cluster ceph.Dialer, reconcile func()) {
@@ -75,21 +44,9 @@ func allowMonitorRestarts(t *testing.T, c *clusterReconciler, seen observe.Obser
 	for _, d := range r.All {
 		r.Pending = []fleet.Daemon{d}
 		if d.Kind == fleet.Mon {
-			consult(t, c, &stoppable{}, func() { c.workloads.NextRestart(name, r) })
+			consult(t, c, &optest.Stoppable{}, func() { c.workloads.NextRestart(name, r) })
 		}
 	}
-}
-
-func (s *stoppable) Mgr(_ context.Context, command map[string]any, _ []byte) ([]byte, error) {
-	ids, _ := command["ids"].([]string)
-	text := strings.Join(ids, " ")
-	if s.err != nil {
-		return nil, s.err
-	}
-	if slices.Contains(s.without, text) || len(ids) == 1 && !s.needsAll {
-		return []byte(`{"ok_to_stop": true}`), nil
-	}
-	return nil, fault.New(fault.Busy, "data needs them")
 }
 
 // TestTheOSDsOfAHostBeginAnewTogetherWhereCephLetsThem changes the image of two OSDs on each of two nodes.
@@ -104,7 +61,7 @@ func TestTheOSDsOfAHostBeginAnewTogetherWhereCephLetsThem(t *testing.T) {
 		{"never two", nil, []string{"0", "0 2", "0 1 2", "0 1 2 3"}},
 	} {
 		t.Run(k.name, func(t *testing.T) {
-			s := &stoppable{without: k.without}
+			s := &optest.Stoppable{Without: k.without}
 			r := newRoll(t, s)
 			r.look(t, "one")
 			for i, want := range k.steps {
@@ -127,7 +84,7 @@ func TestTheOSDsOfAHostBeginAnewTogetherWhereCephLetsThem(t *testing.T) {
 }
 
 func TestAManagerThatDoesNotRespondIsAskedAgainBeforeOSDsRestart(t *testing.T) {
-	s := &stoppable{without: []string{"0 2"}, err: fault.New(fault.Unavailable, "ETIMEDOUT")}
+	s := &optest.Stoppable{Without: []string{"0 2"}, Err: fault.New(fault.Unavailable, "ETIMEDOUT")}
 	r := newRoll(t, s)
 	r.look(t, "one")
 	reconcileTwice := func() {
@@ -140,7 +97,7 @@ func TestAManagerThatDoesNotRespondIsAskedAgainBeforeOSDsRestart(t *testing.T) {
 	if got, message := r.have(t, "two"), r.says(t); got != "" || !strings.Contains(message, "ETIMEDOUT") {
 		t.Fatalf("without a response, %q have the new image; want none, and the error in the status: %s", got, message)
 	}
-	s.err = nil
+	s.Err = nil
 	r.workloads.Restarts.AgeDecisions(observe.RetryInterval)
 	reconcileTwice()
 	if got := r.have(t, "two"); got != "0 2" {
@@ -149,7 +106,7 @@ func TestAManagerThatDoesNotRespondIsAskedAgainBeforeOSDsRestart(t *testing.T) {
 }
 
 func TestAnOSDThatCephNeedsWaitsForMovingDataAndThenReportsThePause(t *testing.T) {
-	s := &stoppable{needsAll: true}
+	s := &optest.Stoppable{NeedsAll: true}
 	r := newRoll(t, s)
 	r.look(t, "one")
 	for _, step := range []struct {
@@ -159,8 +116,8 @@ func TestAnOSDThatCephNeedsWaitsForMovingDataAndThenReportsThePause(t *testing.T
 		{"active+remapped+backfilling", "", "data is moving, and stopping osd.0 would make data unavailable"},
 		{"active+clean", "0", "volumes pause while ceph-osd-0 restarts"},
 	} {
-		r.seen = withPGs(r.seen, step.pgs)
-		s.status = r.seen.Status
+		r.seen = optest.WithPGs(r.seen, step.pgs)
+		s.Status = r.seen.Status
 		r.workloads.Restarts.AgeDecisions(time.Hour)
 		r.jobs.Forget("restart of ceph-osd-0")
 		for range 2 { // the first call queries Ceph, the second uses the response
@@ -174,9 +131,9 @@ func TestAnOSDThatCephNeedsWaitsForMovingDataAndThenReportsThePause(t *testing.T
 }
 
 func TestAnOSDWithABrokenImageDoesNotWaitForTheTurnOfItsHost(t *testing.T) {
-	r := newRoll(t, &stoppable{})
+	r := newRoll(t, &optest.Stoppable{})
 	r.look(t, "one")
-	r.seen = withPGs(withDown(r.seen, 3), "active+undersized")
+	r.seen = optest.WithPGs(withDown(r.seen, 3), "active+undersized")
 	r.look(t, "two")
 	if got := r.have(t, "two"); got != "3" {
 		t.Errorf("these have the new image: %q", got)
@@ -195,9 +152,9 @@ type roll struct {
 	objects pods.Cluster
 }
 
-func newRoll(t *testing.T, s *stoppable) *roll {
+func newRoll(t *testing.T, s *optest.Stoppable) *roll {
 	t.Helper()
-	r := &roll{clusterReconciler: bed(t), seen: withOSDs(observed("a"), "n1", "n2", "n1", "n2")}
+	r := &roll{clusterReconciler: bed(t), seen: optest.WithOSDs(optest.Observed("a"), "n1", "n2", "n1", "n2")}
 	r.observer.Dialer = s
 	go func() { // drains the change notifications
 		for {

@@ -12,19 +12,20 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
 // TestDaemonsGetANewImageOneByOne changes the image of three healthy OSDs.
 func TestDaemonsGetANewImageOneByOne(t *testing.T) {
 	c := bed(t)
-	well := withOSDs(observed("a"), "", "", "")
+	well := optest.WithOSDs(optest.Observed("a"), "", "", "")
 	c.observer.Assume(name, well)
 	cluster := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: "f", HostDir: "/d"}
 	roll := func(image string) (changed int) {
 		t.Helper()
 		cluster.Image = image
-		consult(t, c, &stoppable{}, func() {
+		consult(t, c, &optest.Stoppable{}, func() {
 			for id := range 3 {
 				noError(t, c.workloads.ApplyObject(t.Context(), cluster.OSD(id, "n1")))
 			}
@@ -53,7 +54,7 @@ func TestDaemonsGetANewImageOneByOne(t *testing.T) {
 	if roll("two") != 3 {
 		t.Error("the one that does not start is not mended")
 	}
-	c.observer.Assume(name, withPGs(well, "active+undersized"))
+	c.observer.Assume(name, optest.WithPGs(well, "active+undersized"))
 	c.workloads.Restarts.SetLastRestart(time.Time{})
 	if n := roll("three"); n != 0 {
 		t.Errorf("%d OSDs end while copies are missing", n)
@@ -91,7 +92,7 @@ func startDeployments(t *testing.T, c client.Client, image string) (changed int)
 // TestManagersBeginAnewAfterARebuildFromOSDs disconnects both managers, so that no other rule would allow their restart.
 func TestManagersBeginAnewAfterARebuildFromOSDs(t *testing.T) {
 	c := bed(t)
-	c.observer.Assume(name, withPGs(withOSDs(observed("d"), "", "", ""), "unknown"))
+	c.observer.Assume(name, optest.WithPGs(optest.WithOSDs(optest.Observed("d"), "", "", ""), "unknown"))
 	cluster := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: "f"}
 	for _, rebuilt := range []string{"", "r1"} {
 		cluster.Rebuilt = rebuilt

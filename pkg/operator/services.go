@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -82,7 +81,7 @@ func (c *clusterReconciler) runService(ctx context.Context, object *unstructured
 			return err
 		}
 		if changed != "" {
-			if c.drains.isNew("service/"+object.GetName(), drainEvent{"Stays", changed, time.Now()}) {
+			if last, _ := c.csi.unmanaged.Swap(object.GetName(), changed); last != changed {
 				c.Log.Warn("the CSI service was installed separately, so the operator does not change it",
 					"service", object.GetName(), "because", changed)
 			}

@@ -5,6 +5,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -14,7 +15,7 @@ func TestOnlyADriverWithoutASnapshotClassGetsOne(t *testing.T) {
 	c := bed(t, &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": version, "kind": "VolumeSnapshotClass", "metadata": map[string]any{"name": "own"}, "driver": string(storage.RBD),
 	}})
-	cluster := theCluster(t, c)
+	cluster := optest.Cluster(t, c)
 	cluster.Annotations = map[string]string{"meta.helm.sh/release-name": "ceph"}
 	for range 2 {
 		noError(t, ensureSnapshotClasses(t.Context(), c.Client, cluster))

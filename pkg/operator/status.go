@@ -238,3 +238,22 @@ func healthChanges(before, after *v1alpha1.CephClusterStatus) (changes []workloa
 	}
 	return changes
 }
+
+// statusChecks returns the checks that a cluster's status gets for an observation.
+func (c *clusterReconciler) statusChecks(
+	ctx context.Context, cluster *v1alpha1.CephCluster, seen observe.Observation,
+) []v1alpha1.StatusCheck {
+	var status v1alpha1.CephClusterStatus
+	setHealthStatus(&status, cluster, c.healthReport(ctx, cluster, seen))
+	return status.Checks
+}
+
+// setRescueStatus reports the progress of a rescue, which err describes.
+func setRescueStatus(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephCluster, err error) {
+	status.Task, status.Mons, status.OSDs = "the monitors are being restored", "", withUnknownUp(status.OSDs)
+	waits := status.Task
+	if err != nil {
+		waits = err.Error()
+	}
+	progress.SetReady(&status.Conditions, cluster.Generation, progress.Readiness{Reason: v1alpha1.ReasonMonitorsRestoring, Message: waits})
+}

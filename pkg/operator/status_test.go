@@ -26,11 +26,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
 func working() observe.Observation {
-	return withPGs(withOSDs(observed("a", "b", "c"), "n1", "n2", "n3"), "active+clean")
+	return optest.WithPGs(optest.WithOSDs(optest.Observed("a", "b", "c"), "n1", "n2", "n3"), "active+clean")
 }
 
 // withOldKeys adds the warnings of a new cluster on Ceph 20.
@@ -48,9 +49,9 @@ func conditionText(conditions []metav1.Condition, kind string) string {
 func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 	stalled, old, noManager := working(), working(), working()
 	stalled.Probe, old.At, noManager.Status.MgrMap.Available = health.ProbeFailed, time.Now().Add(-time.Minute), false
-	noPools := withOSDs(observed("a", "b", "c"), "n1")
+	noPools := optest.WithOSDs(optest.Observed("a", "b", "c"), "n1")
 	noPools.Probe = health.ProbeMissing
-	deadNode := withCheck(withPGs(withDown(working(), 2), "active+undersized"), "MON_DOWN", health.Warn, "1")
+	deadNode := withCheck(optest.WithPGs(withDown(working(), 2), "active+undersized"), "MON_DOWN", health.Warn, "1")
 	const works = "True Works: nothing"
 	for name, test := range map[string]struct {
 		seen                               observe.Observation
@@ -64,36 +65,39 @@ func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 			"HEALTH_WARN", "safe", works, "False CephOther: MON_CLOCK_SKEW", "holdfast explain",
 		},
 		"damaged data": {
-			withCheck(withCheck(withPGs(working(), "active+clean+inconsistent"), "MON_DISK_LOW", health.Warn, "low"), "PG_DAMAGED", health.Err,
+			withCheck(withCheck(optest.WithPGs(working(), "active+clean+inconsistent"), "MON_DISK_LOW", health.Warn, "low"), "PG_DAMAGED",
+				health.Err,
 				"1 pg"),
 			"HEALTH_ERR", "damaged", "False DataDamaged: HF-DATA-DAMAGED: 1 pg", "False DataDamaged: HF-DATA-DAMAGED,HF-HOST-NEARFULL",
 			"holdfast explain HF-DATA-DAMAGED",
 		},
 		"an OSD is down": {
-			withCheck(withCheck(withPGs(withDown(working(), 1), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "OSD_HOST_DOWN", health.Warn,
+			withCheck(withCheck(optest.WithPGs(withDown(working(), 1), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "OSD_HOST_DOWN",
+				health.Warn,
 				"1"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN",
 			"check node n2 and the disk of osd.1; to see the OSD's log, run `kubectl -n holdfast-system logs deploy/ceph-osd-1`",
 		},
 		"a zone is down, and a monitor's disk is low": {
-			withCheck(withCheck(withPGs(withDown(working(), 1), "active+undersized"), "MON_DISK_LOW", health.Warn, "low"), "OSD_ZONE_DOWN",
+			withCheck(withCheck(optest.WithPGs(withDown(working(), 1), "active+undersized"), "MON_DISK_LOW", health.Warn, "low"), "OSD_ZONE_DOWN",
 				health.Warn, "1"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN",
 			"check node n2 and the disk of osd.1; to see the OSD's log, run `kubectl -n holdfast-system logs deploy/ceph-osd-1`",
 		},
 		"a node is dead, and an MDS waits for its OSD": {
-			withCheck(withCheck(withPGs(withDown(working(), 2), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "MDS_SLOW_METADATA_IO",
+			withCheck(withCheck(optest.WithPGs(withDown(working(), 2), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "MDS_SLOW_METADATA_IO",
 				health.Warn, "1"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN,HF-OPS-SLOW", "node n3 is not ready",
 		},
 		"a node is dead, and older warnings remain": {
-			withCheck(withCheck(withCheck(withPGs(withDown(working(), 2), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "BLUEFS_SPILLOVER",
+			withCheck(withCheck(withCheck(optest.WithPGs(withDown(working(), 2), "active+undersized"), "OSD_DOWN", health.Warn, "1"),
+				"BLUEFS_SPILLOVER",
 				health.Warn, "1"), "MON_CLOCK_SKEW", health.Warn, "skew"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN,", "node n3 is not ready",
 		},
 		"a node is dead": {deadNode, "HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False MonDown", "node n3 is not ready"},
 		"all OSDs hang":  {stalled, "HEALTH_ERR", "unknown", "False WritesStalled", "False WritesStalled", "check for hung OSDs"},
-		"stale PGs":      {withPGs(working(), "stale+active+clean"), "HEALTH_WARN", "unknown", works, "False DataUnknown", ""},
+		"stale PGs":      {optest.WithPGs(working(), "stale+active+clean"), "HEALTH_WARN", "unknown", works, "False DataUnknown", ""},
 		"no manager":     {noManager, "HEALTH_WARN", "unknown", "False ManagerDown", "False DataUnknown", ""},
 		"an old result":  {old, "HEALTH_UNKNOWN", "unknown", "False MonUnreachable", "Unknown MonUnreachable", "find the pods"},
 		"no quorum": {
@@ -119,7 +123,7 @@ func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 // returns its status and the new Events.
 func runningBed(t *testing.T) (c *clusterReconciler, show func(observe.Observation) (v1alpha1.CephClusterStatus, []string)) {
 	t.Helper()
-	c = bed(t, node("n1"), node("n2"), node("n3"), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name.Namespace}})
+	c = bed(t, optest.Node("n1"), optest.Node("n2"), optest.Node("n3"), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name.Namespace}})
 	id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)
@@ -143,7 +147,7 @@ func runningBed(t *testing.T) (c *clusterReconciler, show func(observe.Observati
 		if _, err := c.Reconcile(t.Context(), ctrl.Request{NamespacedName: name}); err != nil {
 			t.Fatal(err)
 		}
-		return theCluster(t, c).Status, takeEvents(t, c)
+		return optest.Cluster(t, c).Status, takeEvents(t, c)
 	}
 }
 
@@ -151,7 +155,7 @@ func runningBed(t *testing.T) (c *clusterReconciler, show func(observe.Observati
 func startOSDPods(t *testing.T, c *clusterReconciler, fsid string) {
 	t.Helper()
 	for id, node := range working().Nodes {
-		d := c.objects(theCluster(t, c), fsid).OSD(id, node)
+		d := c.objects(optest.Cluster(t, c), fsid).OSD(id, node)
 		noError(t, c.workloads.ApplyObject(t.Context(), d))
 		noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(d), d))
 		d.Status.AvailableReplicas = 1
@@ -248,7 +252,7 @@ func TestAnOldVerdictDoesNotOutliveAFailedReconcile(t *testing.T) {
 	noError(t, c.Patch(t.Context(), keys, client.RawPatch(types.MergePatchType, []byte(`{"metadata": {"finalizers": null}}`))))
 	noError(t, c.Delete(t.Context(), keys))
 	c.waits(t)
-	status := theCluster(t, c).Status
+	status := optest.Cluster(t, c).Status
 	ready := conditionText(status.Conditions, v1alpha1.Ready)
 	if status.Health != string(health.Unknown) || status.Verdict.Data != "unknown" || !strings.HasPrefix(ready, "False IdentityUnavailable") {
 		t.Errorf("%s, %+v, %s", status.Health, status.Verdict, ready)
@@ -266,7 +270,7 @@ func TestAnUnhealthyClusterKeepsItsTransitionTime(t *testing.T) {
 	stalled := working()
 	stalled.Probe = health.ProbeFailed
 	show(stalled)
-	cluster, since := theCluster(t, c), metav1.NewTime(time.Now().Add(-time.Hour).Truncate(time.Second))
+	cluster, since := optest.Cluster(t, c), metav1.NewTime(time.Now().Add(-time.Hour).Truncate(time.Second))
 	meta.FindStatusCondition(cluster.Status.Conditions, v1alpha1.Ready).LastTransitionTime = since
 	if err := c.Status().Update(t.Context(), cluster); err != nil {
 		t.Fatal(err)

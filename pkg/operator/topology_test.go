@@ -8,10 +8,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 )
 
 func TestLabelsOfNodesWithOSDsBecomeLocations(t *testing.T) {
-	full, zoned, diskless := node("n1"), node("n2"), node("n3")
+	full, zoned, diskless := optest.Node("n1"), optest.Node("n2"), optest.Node("n3")
 	full.Labels = map[string]string{"topology.kubernetes.io/zone": "a", "topology.rook.io/rack": "r1", "topology.rook.io/host": "other"}
 	zoned.Labels = map[string]string{"topology.kubernetes.io/zone": "b"}
 	diskless.Labels = zoned.Labels

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/csi/kms"
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
@@ -191,4 +193,9 @@ func (id Identity) WhyUnreadable(version daemon.Version, inUse daemon.KeyType) s
 		return fmt.Sprintf("Ceph %s does not support the cluster's keys of type %s: use an image with a newer version", version, kind)
 	}
 	return ""
+}
+
+// ClientSecretName returns the name of the Secret that holds a user's key.
+func ClientSecretName(user *v1alpha1.CephClient) string {
+	return cmp.Or(user.Spec.SecretName, "ceph-client-"+user.Name)
 }

@@ -43,3 +43,11 @@ func MonitorList(ctx context.Context, api client.Reader, cluster client.ObjectKe
 	}
 	return pods.ParseMap(&known)
 }
+
+// NewMonitorList returns an empty monitor list with the settings that are fixed when a cluster is created.
+func NewMonitorList(objects pods.Cluster, network v1alpha1.Network) cephd.Cluster {
+	return cephd.Cluster{
+		FSID: objects.FSID, HostDir: objects.HostDir, HostNetwork: objects.HostNetwork,
+		Encrypted: network.Connections.Encryption.Enabled, Msgr2Only: network.Connections.RequireMsgr2,
+	}
+}

@@ -1,0 +1,22 @@
+package workloads
+
+import (
+	"cmp"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+// ObjectsOf returns the builder for a cluster's Kubernetes objects.
+func ObjectsOf(cluster *v1alpha1.CephCluster, fsid, operatorImage string, pullSecrets []corev1.LocalObjectReference) pods.Cluster {
+	return pods.Cluster{
+		Namespace: cluster.Namespace, Name: cluster.Name, FSID: fsid, HostDir: cluster.Spec.DataDirHostPath,
+		Image: cmp.Or(cluster.Spec.CephVersion.Image, operatorImage), HostNetwork: cluster.Spec.Network.Provider == v1alpha1.HostNetwork,
+		Owner: *metav1.NewControllerRef(cluster, v1alpha1.Version.WithKind("CephCluster")), Resources: cluster.Spec.Resources,
+		Encrypt: cluster.Spec.Storage.Encrypted(), Settings: pods.SettingsOf(cluster.Spec), PullSecrets: pullSecrets,
+		Ranges: cluster.Spec.Network.Ranges(), MonitorsShareNodes: cluster.Spec.Mon.AllowMultiplePerNode,
+	}
+}
