@@ -37,7 +37,7 @@ func TestAnOverdueSecretIsReportedAndItsRenewalReplacesTheGateways(t *testing.T)
 		if warns != (left < 14*day) {
 			t.Errorf("with %s left: %+v", left, status.Checks)
 		}
-		served, _, err := c.certifyGateways(t.Context(), nil, store)
+		served, _, err := c.resources.CertifyGateways(t.Context(), nil, store)
 		if err != nil || !bytes.Equal(served, cert) {
 			t.Fatalf("the gateways do not get the Secret's certificate: %v", err)
 		}

@@ -35,6 +35,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/page"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/recovery"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/claimshare"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -53,7 +54,7 @@ type clusterReconciler struct {
 	workloads      *workloads.Controller
 	certificates   *identity.Issuer
 	csi            csiState
-	revokeMu       sync.Mutex // limits the tool's memory use when many users are deleted at once
+	resources      *resources.Controller
 	problems       *workloads.PodProblems
 	pullSecrets    []corev1.LocalObjectReference // copied from the operator's pod to every pod that it creates
 	disruption     *disruption.Controller
@@ -96,6 +97,11 @@ func newClusterReconciler(lifetime context.Context, config Config, api client.Cl
 		Client: api, Log: c.Log, Observer: c.observer, Jobs: &c.jobs, Workloads: c.workloads,
 		CephVersion: c.cephVersion, DevicesOf: c.devicesOf,
 	}
+	c.resources = &resources.Controller{
+		Client: api, Namespace: c.Namespace, Dialer: c.Dialer, Runner: c.Runner, Log: c.Log, Observer: c.observer, Jobs: &c.jobs,
+		Workloads: c.workloads, Problems: c.problems, Objects: c.objects, CountAgentNodes: c.countAgentNodes, IsKeyRenewed: c.keys.IsRenewed,
+		PrepareForPools: c.prepareForPools, PlacementProgress: readPlacementProgress, EditClusterMap: c.editClusterMap,
+	}
 	return c
 }
 
@@ -127,7 +133,7 @@ func (c *clusterReconciler) requestAllClusters(ctx context.Context, _ client.Obj
 	if err := c.List(ctx, &list, client.InNamespace(c.Namespace)); err != nil {
 		c.Log.Error("list CephClusters", "error", err)
 	}
-	return requestsFor(&list)
+	return resources.RequestsFor(&list)
 }
 
 // Reconcile performs the next steps for a cluster, and updates its status.

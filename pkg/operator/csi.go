@@ -18,8 +18,6 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
@@ -29,8 +27,6 @@ import (
 
 // csiState belongs to the CSI services, which outlive a CephCluster.
 type csiState struct {
-	// capsMu serializes updates of the CSI users' capabilities, which depend on all file systems and pools.
-	capsMu       sync.Mutex
 	clusterMapMu sync.Mutex // serializes changes to the cluster map
 	unmanaged    sync.Map   // the last logged reason why the operator leaves a service alone, by its name
 }
@@ -163,7 +159,7 @@ func (c *clusterReconciler) applySecret(ctx context.Context, cluster *v1alpha1.C
 	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read the Secret %s: %w", secret.Name, err)
 	}
-	if now.Labels[pods.LabelCluster] != cluster.Name && hasOtherKeys(&now, object) {
+	if now.Labels[pods.LabelCluster] != cluster.Name && workloads.HasOtherKeys(&now, object) {
 		return workloads.AddToSecret(ctx, c.Client, client.ObjectKeyFromObject(secret), kubejoin.Beside(fsid, object.StringData))
 	}
 	if err := c.keepReplacedPassphrase(ctx, cluster, &now, secret.Data[kms.Passphrase]); err != nil {
@@ -197,29 +193,4 @@ func (c *clusterReconciler) keepReplacedPassphrase(
 	}
 	c.workloads.Emit(ctx, "CephCluster", cluster, []workloads.Event{{Type: corev1.EventTypeWarning, Reason: "PassphraseRestored", Text: text}})
 	return nil
-}
-
-// hasOtherKeys reports whether a Secret has different keys than object.
-func hasOtherKeys(now *corev1.Secret, object kubejoin.Object) bool {
-	for key, value := range object.StringData {
-		if has, exists := now.Data[key]; exists && string(has) != value {
-			return true
-		}
-	}
-	return false
-}
-
-// ensureCSIUsers gives the CSI users access to every file system and every pool for images.
-func (c *clusterReconciler) ensureCSIUsers(ctx context.Context, s *cephConnection) error {
-	c.csi.capsMu.Lock()
-	defer c.csi.capsMu.Unlock()
-	current, prior := s.id.CSIGenerations()
-	_, err := cephcluster.EnsureCSIUsers(ctx, s, cephcluster.CSIUsers{AllFilesystems: true, Create: true, Generation: current})
-	for _, generation := range prior { // copies of the Secrets may still be in use elsewhere
-		_, failed := cephcluster.EnsureCSIUsers(ctx, s, cephcluster.CSIUsers{AllFilesystems: true, Generation: generation})
-		if !errors.Is(failed, fault.NotFound) {
-			err = errors.Join(err, failed)
-		}
-	}
-	return err
 }

@@ -3,6 +3,8 @@ package operator
 import (
 	"strings"
 	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 )
 
 func TestAPoolThatAnAdministratorAddedToTheCSIUsersIsKept(t *testing.T) {
@@ -10,7 +12,7 @@ func TestAPoolThatAnAdministratorAddedToTheCSIUsersIsKept(t *testing.T) {
 		"fs ls": `[{"name": "new"}]`, "osd dump": "{}", "osd crush rule dump": "[]", "auth get-or-create-key": "{}",
 		"auth get": `[{"caps": {"osd": "profile rbd pool=rbd, profile rbd pool=byhand, profile rbd pool=shared namespace=team, allow *"}}]`,
 	}}
-	if err := bed(t).ensureCSIUsers(t.Context(), &cephConnection{Cluster: m}); err != nil || len(m.sent) != 2 {
+	if err := bed(t).resources.EnsureCSIUsers(t.Context(), &resources.Connection{Cluster: m}); err != nil || len(m.sent) != 2 {
 		t.Fatalf("sent %q, %v", m.sent, err)
 	}
 	for _, caps := range m.sent {

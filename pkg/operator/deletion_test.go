@@ -4,14 +4,12 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
@@ -65,24 +63,5 @@ func TestTheKeysGoOnlyAfterTheirClusterAndIfAPersonAgrees(t *testing.T) {
 				t.Errorf("what holds the Secret: %q", now.DeletionWarning())
 			}
 		})
-	}
-}
-
-func TestADeletedObjectSaysWhatHoldsItAndGoesAfterAnHour(t *testing.T) {
-	pool := &v1alpha1.CephBlockPool{ObjectMeta: metaOf("vms")}
-	pool.Finalizers = []string{cleanupFinalizer}
-	kind := blockPools(bed(t, pool)) // the cluster does not respond
-	read := func() error { return kind.Get(t.Context(), client.ObjectKeyFromObject(pool), pool) }
-	if err := errors.Join(kind.Delete(t.Context(), pool), read()); err != nil {
-		t.Fatal(err)
-	}
-	waits := kind.finalize(t.Context(), pool)
-	if err := read(); err != nil || waits == nil || len(pool.Status.Conditions) != 1 ||
-		!strings.Contains(pool.Status.Conditions[0].Message, "the monitors of CephCluster") {
-		t.Fatalf("%+v, %v, %v", pool.Status, waits, err)
-	}
-	kind.cleanupStarted.Store(pool.UID, time.Now().Add(-time.Hour))
-	if err := kind.finalize(t.Context(), pool); err != nil || !apierrors.IsNotFound(read()) {
-		t.Errorf("after an hour: %v, %v", err, read())
 	}
 }

@@ -17,7 +17,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
-	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
@@ -201,38 +200,4 @@ func (p claimPlanner) IsBusy(ctx context.Context) (bool, error) {
 // Start returns fault.Busy with the plan's description, which becomes the task.
 func (p claimPlanner) Start(ctx context.Context, changes []*coordinatorv1.OSDChange) error {
 	return p.c.startPlacement(ctx, p.api, &coordinatorv1.PlanRebalanceRequest{Changes: changes}, "a changed device set")
-}
-
-// minZonesForDefault is the number of zones that three copies need.
-const minZonesForDefault = 3
-
-// policyWithClaims returns the cluster's default policy for pools. With portable OSDs, the default failure domain is the zone, because
-// the scheduler may put several of their CRUSH hosts on one node.
-func policyWithClaims(
-	ctx context.Context, api client.Reader, cluster *v1alpha1.CephCluster, objects pods.Cluster, seen observe.Observation,
-) (*v1alpha1.PolicySpec, error) {
-	policy, sets := cluster.Spec.Policy, cluster.Spec.Storage.DeviceSets
-	if len(sets)+len(seen.Claims) == 0 {
-		return policy, nil
-	}
-	claims, err := cephclaims.List(ctx, api, objects)
-	if err != nil {
-		return nil, err
-	}
-	if claims.PortableZones() >= minZonesForDefault {
-		policy = cmp.Or(policy.DeepCopy(), &v1alpha1.PolicySpec{})
-		policy.FailureDomain = cmp.Or(policy.FailureDomain, "zone")
-	}
-	return policy, nil
-}
-
-// mayGetZonesAsDefault reports whether more portable OSDs may change the failure domain in a result of policyWithClaims.
-func mayGetZonesAsDefault(cluster *v1alpha1.CephCluster, policy *v1alpha1.PolicySpec, nodes []fleet.Node) bool {
-	zones := map[string]bool{}
-	for _, n := range nodes {
-		zones[n.Zone] = true
-	}
-	delete(zones, "")
-	return len(zones) >= minZonesForDefault && (policy == nil || policy.FailureDomain == "") &&
-		slices.ContainsFunc(cluster.Spec.Storage.DeviceSets, func(s v1alpha1.DeviceSet) bool { return s.Portable })
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -20,7 +21,7 @@ func TestPoolsDefaultToZonesWithPortableOSDsInThreeZones(t *testing.T) {
 	cluster := optest.Cluster(t, c)
 	cluster.Spec.Storage.DeviceSets = []v1alpha1.DeviceSet{{Name: "main", Count: 3}}
 	domain := func() string {
-		policy, err := policyWithClaims(t.Context(), c.Client, cluster, c.objects(cluster, "fsid"), observe.Observation{})
+		policy, err := resources.PolicyWithClaims(t.Context(), c.Client, cluster, c.objects(cluster, "fsid"), observe.Observation{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -53,7 +53,7 @@ func (b *realBed) awaitReturn(t *testing.T, id int) {
 func (b *realBed) testDrains(t *testing.T) {
 	crushHost := strings.Fields(b.ceph.Tool(t, "ceph", "osd", "crush", "ls", "default"))[0]
 	d := &disruption.Drains{
-		Controller: b.disruption, Cluster: b.site.Cluster, Objects: b.site.objects, NooutTimeout: time.Hour,
+		Controller: b.disruption, Cluster: b.site.Cluster, Objects: b.site.Builder, NooutTimeout: time.Hour,
 		Described: cephd.Cluster{Monitors: []cephd.Monitor{{ID: "a", Node: crushHost}}},
 		Observed:  optest.WithOSDs(optest.Observed("a"), crushHost, crushHost, "other"),
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rebalance"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -53,7 +54,7 @@ func (c *clusterReconciler) reconcileGrowth(
 	cluster = cluster.DeepCopy() // the job outlives this reconcile
 	err = c.jobs.Do("growth of "+name.Name, fmt.Sprint(seen.Nodes, approval.Tokens(cluster.Annotations), locations),
 		func(ctx context.Context) error {
-			s, err := c.connect(ctx, name.Namespace)
+			s, err := c.resources.Connect(ctx, name.Namespace)
 			if err != nil {
 				return err
 			}
@@ -69,7 +70,7 @@ func (c *clusterReconciler) reconcileGrowth(
 // (cluster.EnsureRecordsPool), so no data moves without a plan. It also moves hosts whose topology labels have changed. While a plan is in
 // progress, placeNewOSDs returns fault.Busy.
 func (c *clusterReconciler) placeNewOSDs(
-	ctx context.Context, cluster *v1alpha1.CephCluster, s *cephConnection, monitors []cephd.Monitor,
+	ctx context.Context, cluster *v1alpha1.CephCluster, s *resources.Connection, monitors []cephd.Monitor,
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, planningTimeout)
 	defer cancel()
@@ -88,12 +89,12 @@ func (c *clusterReconciler) placeNewOSDs(
 	if err := c.topology.report(hosts, held); err != nil {
 		return err
 	}
-	nodes := s.observed.CrushHosts()
+	nodes := s.Observed.CrushHosts()
 	maps.DeleteFunc(nodes, func(osd int, _ string) bool { return slices.Contains(fresh, osd) }) // OSDs without a weight get no data
 	if err := cephcluster.FitManagerPools(ctx, s, nodes); err != nil {
 		return err
 	}
-	api, err := identity.DialCoordinators(s.id, monitors)
+	api, err := identity.DialCoordinators(s.ID, monitors)
 	if err != nil {
 		return err
 	}
@@ -105,24 +106,24 @@ func (c *clusterReconciler) placeNewOSDs(
 	if err := approveSuccessors(ctx, api, list); err != nil {
 		return err
 	}
-	waiting, err := s.reconcileProposals(ctx, api, list)
+	waiting, err := reconcileProposals(ctx, s, api, list)
 	if err != nil {
 		return err
 	}
-	c.waiting.set(types.NamespacedName{Namespace: s.objects.Namespace, Name: s.objects.Name}, waiting)
-	if under, err := placementProgress(ctx, api, s.objects.Namespace, list); err != nil || under != "" {
+	c.waiting.set(types.NamespacedName{Namespace: s.Builder.Namespace, Name: s.Builder.Name}, waiting)
+	if under, err := placementProgress(ctx, api, s.Builder.Namespace, list); err != nil || under != "" {
 		return errors.Join(err, progress.Busy(under))
 	}
 	if len(ready) == 0 {
-		if err := cephcluster.RaiseInternalPools(ctx, s, maxUnapprovedCopy); err != nil {
+		if err := cephcluster.RaiseInternalPools(ctx, s, resources.MaxUnapprovedCopy); err != nil {
 			return err
 		}
-		if err := cephcluster.SpreadInternalPools(ctx, s, maxUnapprovedCopy); err != nil {
+		if err := cephcluster.SpreadInternalPools(ctx, s, resources.MaxUnapprovedCopy); err != nil {
 			return err
 		}
 		return c.moveHosts(ctx, cluster, api, hosts)
 	}
-	if s.pending.isArriving() {
+	if s.Pending.IsArriving() {
 		return progress.Busy("data moves to the new OSDs in a minute, or when the others have started")
 	}
 	request := &coordinatorv1.PlanRebalanceRequest{}

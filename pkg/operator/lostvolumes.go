@@ -44,5 +44,5 @@ func (c *clusterReconciler) lostVolumeChecks(name types.NamespacedName, status *
 	if n, isKnown := stored.(int); isKnown {
 		return cephcluster.LostVolumeChecks(n, "run `holdfast volume orphans` in the CSI controller's pod (docs/guides/kubernetes-operations.md)")
 	}
-	return lastChecks(status, codes.VolumeLost)
+	return observe.LastChecks(status, codes.VolumeLost)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
@@ -41,7 +42,7 @@ func (b *realBed) testMDSUpgrade(t *testing.T) {
 	defer b.observer.Forget(name)
 	images := map[string]string{} // by server
 	for _, image := range []string{"old", "new"} {
-		s.objects.Image = image
+		s.Builder.Image = image
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		var waits error
 		err := poll.Until(ctx, 500*time.Millisecond, func() (bool, error) {
@@ -49,7 +50,7 @@ func (b *realBed) testMDSUpgrade(t *testing.T) {
 			if err != nil {
 				return false, err
 			}
-			waits = b.ensureFilesystem(ctx, &s, fs)
+			waits = b.resources.EnsureFilesystem(ctx, &s, fs)
 			done := b.runMetadataServers(t, images, image, before)
 			status := b.ceph.Tool(t, "ceph", "status", "--format=json")
 			return done && waits == nil && before.Active() == 2 && strings.Contains(status, "up:standby-replay"), nil
@@ -69,11 +70,11 @@ func (b *realBed) testMDSUpgrade(t *testing.T) {
 }
 
 // forgetRanks leaves the monitors with only the pools of a file system that has two ranks, as after a monitor rebuild.
-func (b *realBed) forgetRanks(t *testing.T, s *cephConnection, fs *v1alpha1.CephFilesystem) {
+func (b *realBed) forgetRanks(t *testing.T, s *resources.Connection, fs *v1alpha1.CephFilesystem) {
 	t.Helper()
 	expect := func(want error, joinable bool) {
 		t.Helper()
-		if err := b.ensureFilesystem(t.Context(), s, fs); !errors.Is(err, want) {
+		if err := b.resources.EnsureFilesystem(t.Context(), s, fs); !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
 		}
 		now, err := cephcluster.FindFilesystem(t.Context(), s, fs.Name)

@@ -3,13 +3,14 @@ package operator
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -21,14 +22,14 @@ func (c *clusterReconciler) objectChecks(
 ) (all []localapi.Check) {
 	certificates := func(ctx context.Context) ([]localapi.Check, error) { return c.certificateChecks(ctx, cluster) }
 	pools := func(ctx context.Context) ([]localapi.Check, error) {
-		return fewCopiesChecks(ctx, c.Client, cluster.Namespace)
+		return resources.FewCopiesChecks(ctx, c.Client, cluster.Namespace)
 	}
 	osds := func(ctx context.Context) (_ []localapi.Check, err error) {
 		seen, steady := c.observer.Last(client.ObjectKeyFromObject(cluster))
 		seen.Unready, err = findUnreadyOSDs(ctx, c.Client, cluster, seen)
 		agents, uncounted := c.countAgentNodes(ctx, cluster.Spec)
-		pending := findPendingOSDs(cluster.Spec.Storage.DeviceSets, seen, steady, 0, agents)
-		return append(unreadyOSDChecks(cluster, seen), pending.checks(cluster, seen)...), cmp.Or(err, uncounted)
+		pending := resources.FindPendingOSDs(cluster.Spec.Storage.DeviceSets, seen, steady, 0, agents)
+		return append(unreadyOSDChecks(cluster, seen), pending.Checks(cluster, seen)...), cmp.Or(err, uncounted)
 	}
 	keys := func(ctx context.Context) ([]localapi.Check, error) {
 		return c.recovery.KeyChecks(ctx, client.ObjectKeyFromObject(cluster))
@@ -47,20 +48,10 @@ func (c *clusterReconciler) objectChecks(
 	} {
 		checks, err := source.read(ctx)
 		if err != nil {
-			checks = lastChecks(&cluster.Status, source.codes...)
+			checks = observe.LastChecks(&cluster.Status, source.codes...)
 		}
 		status.Warnings = progress.WithCheckFailure(status.Warnings, source.subject, err)
 		all = append(all, checks...)
 	}
 	return all
-}
-
-// lastChecks returns the checks of a status that have one of the codes.
-func lastChecks(status *v1alpha1.CephClusterStatus, wanted ...codes.Code) (checks []localapi.Check) {
-	for _, last := range status.Checks {
-		if slices.Contains(wanted, codes.Code(last.Code)) {
-			checks = append(checks, localapi.Check{Code: last.Code, Severity: last.Severity, Message: last.Message, Action: last.Action})
-		}
-	}
-	return checks
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -34,12 +35,12 @@ func (b *realBed) testObjectStores(t *testing.T) {
 	if err := b.Create(t.Context(), store); err != nil {
 		t.Fatal(err)
 	}
-	err := b.ensureObjectStore(t.Context(), b.site, store)
+	err := b.resources.EnsureObjectStore(t.Context(), b.site, store)
 	if !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "no gateway is running yet") {
 		t.Fatal(err)
 	}
 	g := pods.Gateways{Store: store.Name}
-	name := client.ObjectKey{Namespace: store.Namespace, Name: b.site.objects.ObjectName(g.Ref())}
+	name := client.ObjectKey{Namespace: store.Namespace, Name: b.site.Builder.ObjectName(g.Ref())}
 	var deployment appsv1.Deployment
 	var service corev1.Service
 	var secret corev1.Secret
@@ -57,7 +58,8 @@ func (b *realBed) testObjectStores(t *testing.T) {
 		t.Fatal(err)
 	}
 	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(time.Second) {
-		if err = b.ensureObjectStore(t.Context(), b.site, store); err != nil && strings.HasSuffix(err.Error(), "1 of 2 gateways are running") {
+		if err = b.resources.EnsureObjectStore(t.Context(), b.site, store); err != nil &&
+			strings.HasSuffix(err.Error(), "1 of 2 gateways are running") {
 			break
 		}
 		if time.Now().After(end) {
@@ -144,7 +146,7 @@ func (b *realBed) testObjectStoreUsers(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			user.Spec = c.spec
 			user.Spec.Store = "objects"
-			if err := b.ensureObjectStoreUser(t.Context(), b.site, user); err != nil {
+			if err := b.resources.EnsureObjectStoreUser(t.Context(), b.site, user); err != nil {
 				t.Fatal(err)
 			}
 			text := strings.Join(strings.Fields(b.gatewayTool(t, "user", "info", "--uid", "ann")), "")
@@ -166,7 +168,7 @@ func (b *realBed) testObjectStoreUsers(t *testing.T) {
 			}
 		})
 	}
-	if err := b.finalizeObjectStoreUser(t.Context(), b.site, user); err != nil {
+	if err := b.resources.FinalizeObjectStoreUser(t.Context(), b.site, user); err != nil {
 		t.Fatal(err)
 	}
 	if list := b.gatewayTool(t, "user", "list"); strings.Contains(list, "ann") {
@@ -184,7 +186,7 @@ func (b *realBed) gatewayTool(t *testing.T, args ...string) string {
 
 func (b *realBed) testBucketClaims(t *testing.T) {
 	class := &storagev1.StorageClass{
-		ObjectMeta: metav1.ObjectMeta{Name: "buckets"}, Provisioner: bucketProvisioner,
+		ObjectMeta: metav1.ObjectMeta{Name: "buckets"}, Provisioner: resources.BucketProvisioner,
 		Parameters: map[string]string{"objectStoreName": "objects"},
 	}
 	foreign := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "foreign"}, Provisioner: "rook-ceph.ceph.rook.io/bucket"}
@@ -201,7 +203,7 @@ func (b *realBed) testBucketClaims(t *testing.T) {
 		}
 		return claim
 	}
-	ours := bucketClaims(b.clusterReconciler).isOurs
+	ours := resources.BucketClaims(b.clusterReconciler.resources).IsOurs
 	if yes, err := ours(t.Context(), claimOf("other", claims.ObjectBucketClaimSpec{StorageClassName: "foreign"})); yes || err != nil {
 		t.Errorf("a claim for another provider: %v, %v", yes, err)
 	}
@@ -209,7 +211,7 @@ func (b *realBed) testBucketClaims(t *testing.T) {
 		StorageClassName: "buckets", GenerateBucketName: "photos", AdditionalConfig: map[string]string{"maxSize": "2Gi"},
 	})
 	for range 2 {
-		if err := b.ensureBucketClaim(t.Context(), b.site, claim); err != nil {
+		if err := b.resources.EnsureBucketClaim(t.Context(), b.site, claim); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -233,16 +235,17 @@ func (b *realBed) testBucketClaims(t *testing.T) {
 		t.Error(text)
 	}
 	taken := claimOf("taken", claims.ObjectBucketClaimSpec{StorageClassName: "buckets", BucketName: bucket})
-	if err := b.ensureBucketClaim(t.Context(), b.site, taken); !errors.Is(err, fault.Precondition) ||
+	if err := b.resources.EnsureBucketClaim(t.Context(), b.site, taken); !errors.Is(err, fault.Precondition) ||
 		!strings.Contains(err.Error(), "choose another spec.bucketName") {
 		t.Errorf("a bucket that another claim has: %v", err)
 	}
 	odd := claimOf("odd", claims.ObjectBucketClaimSpec{StorageClassName: "buckets", AdditionalConfig: map[string]string{"bucketPolicy": "{}"}})
-	if err := b.ensureBucketClaim(t.Context(), b.site, odd); !errors.Is(err, fault.Invalid) ||
+	if err := b.resources.EnsureBucketClaim(t.Context(), b.site, odd); !errors.Is(err, fault.Invalid) ||
 		!strings.Contains(err.Error(), "spec.additionalConfig.bucketPolicy") {
 		t.Errorf("a setting that is not known: %v", err)
 	}
-	if err := errors.Join(b.finalizeBucketClaim(t.Context(), b.site, claim), b.finalizeBucketClaim(t.Context(), b.site, taken)); err != nil {
+	if err := errors.Join(b.resources.FinalizeBucketClaim(t.Context(), b.site, claim),
+		b.resources.FinalizeBucketClaim(t.Context(), b.site, taken)); err != nil {
 		t.Fatal(err)
 	}
 	if list := b.gatewayTool(t, "bucket", "list") + b.gatewayTool(t, "user", "list"); strings.Contains(list, "photos") ||

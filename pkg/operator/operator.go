@@ -114,13 +114,8 @@ func Run(ctx context.Context, c Config) error {
 	if err := clusters.setUp(manager); err != nil {
 		return fmt.Errorf("watch CephClusters: %w", err)
 	}
-	for _, kind := range []interface{ setUp(ctrl.Manager) error }{
-		filesystems(clusters), blockPools(clusters), volumeGroups(clusters), cephClients(clusters), objectStores(clusters),
-		objectStoreUsers(clusters), bucketClaims(clusters),
-	} {
-		if err := kind.setUp(manager); err != nil {
-			return err
-		}
+	if err := clusters.resources.SetUp(manager); err != nil {
+		return err
 	}
 	return manager.Start(ctx)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/page"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -29,7 +30,7 @@ func (c *clusterReconciler) pageData() page.Data {
 		OpenStore: func(
 			ctx context.Context, conn ceph.Cluster, objects pods.Cluster, id identity.Identity, store *v1alpha1.CephObjectStore,
 		) (*objectstore.Store, error) {
-			return c.openStore(ctx, &cephConnection{Cluster: conn, objects: objects, id: id}, store)
+			return c.resources.OpenStore(ctx, &resources.Connection{Cluster: conn, Builder: objects, ID: id}, store)
 		},
 	}
 }

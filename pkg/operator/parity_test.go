@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/tests/long"
@@ -117,30 +118,34 @@ func operatorCluster(t *testing.T) ceph.Cluster {
 	dir := scratch.Dir(t, "bare") // short enough for sockets
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	pod := bareCluster{t: t, dir: dir, where: cephd.Cluster{FSID: id.FSID, Monitors: []cephd.Monitor{{ID: "a", Address: bareAddress}}}}
-	s := &cephConnection{
-		Cluster: pod.start(id), objects: pods.Cluster{Namespace: name.Namespace, Name: name.Name},
-		observed: optest.WithOSDs(optest.Observed("a"), "", "", ""), id: id,
-		placementStatus: func(context.Context) (string, error) { return "", nil },
+	s := &resources.Connection{
+		Cluster: pod.start(id), Builder: pods.Cluster{Namespace: name.Namespace, Name: name.Name},
+		Observed: optest.WithOSDs(optest.Observed("a"), "", "", ""), ID: id,
+		PlacementStatus: func(context.Context) (string, error) { return "", nil },
 	}
-	c.observer.Assume(name, s.observed)
+	c.observer.Assume(name, s.Observed)
 	pod.await("the block pool", func() error {
-		return c.ensureBlockPool(t.Context(), s, &v1alpha1.CephBlockPool{ObjectMeta: metaOf(daemon.PoolRBD)})
+		return c.resources.EnsureBlockPool(t.Context(), s, &v1alpha1.CephBlockPool{ObjectMeta: metaOf(daemon.PoolRBD)})
 	})
 
 	fs := &v1alpha1.CephFilesystem{ObjectMeta: metaOf(daemon.Filesystem)}
 	fs.Spec.MetadataServer.ActiveCount, fs.Spec.DataPools = 1, []v1alpha1.DataPoolSpec{{Name: "data"}}
-	pod.await("the file system", func() error { return waitsFor(c.ensureFilesystem(t.Context(), s, fs), "0 of 1 metadata servers") })
+	pod.await("the file system", func() error {
+		return waitsFor(c.resources.EnsureFilesystem(t.Context(), s, fs), "0 of 1 metadata servers")
+	})
 	server := daemon.Ref{Kind: daemon.MDS, ID: "cephfs-a"}
 	var secret corev1.Secret
-	if err := c.Get(t.Context(), client.ObjectKeyFromObject(s.objects.Keyring(server, nil)), &secret); err != nil {
+	if err := c.Get(t.Context(), client.ObjectKeyFromObject(s.Builder.Keyring(server, nil)), &secret); err != nil {
 		t.Fatal(err)
 	}
 	pod.run(pod.prepare(server, secret.Data["keyring"]))
-	pod.await("the metadata server", func() error { return c.ensureFilesystem(t.Context(), s, fs) })
+	pod.await("the metadata server", func() error { return c.resources.EnsureFilesystem(t.Context(), s, fs) })
 
 	store := &v1alpha1.CephObjectStore{ObjectMeta: metaOf("default")}
 	store.Spec.Gateway = v1alpha1.GatewaySpec{SecurePort: 443, Instances: 1}
-	pod.await("the object store", func() error { return waitsFor(c.ensureObjectStore(t.Context(), s, store), "no gateway is running yet") })
+	pod.await("the object store", func() error {
+		return waitsFor(c.resources.EnsureObjectStore(t.Context(), s, store), "no gateway is running yet")
+	})
 	return s
 }
 

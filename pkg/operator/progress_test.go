@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -225,22 +226,22 @@ func TestTheOperatorDoesNotFightWithDeploymentTools(t *testing.T) {
 }
 
 func TestDeploymentToolsUnderstandEveryKind(t *testing.T) {
-	testProgressOf(t, blockPools)
-	testProgressOf(t, filesystems)
-	testProgressOf(t, volumeGroups)
-	testProgressOf(t, cephClients)
-	testProgressOf(t, objectStores)
-	testProgressOf(t, objectStoreUsers)
-	testProgressOf(t, bucketClaims)
+	testProgressOf(t, resources.BlockPools)
+	testProgressOf(t, resources.Filesystems)
+	testProgressOf(t, resources.VolumeGroups)
+	testProgressOf(t, resources.CephClients)
+	testProgressOf(t, resources.ObjectStores)
+	testProgressOf(t, resources.ObjectStoreUsers)
+	testProgressOf(t, resources.BucketClaims)
 }
 
 // testProgressOf takes an object through its life. Only the work in Ceph is replaced.
-func testProgressOf[T cephResource](t *testing.T, reconciler func(*clusterReconciler) *resourceReconciler[T]) {
+func testProgressOf[T resources.Resource](t *testing.T, reconciler func(*resources.Controller) *resources.Reconciler[T]) {
 	t.Helper()
 	c := bed(t)
-	kind, cluster := reconciler(c), optest.Cluster(t, c)
-	t.Run(kind.kind, func(t *testing.T) {
-		object := kind.newObject()
+	kind, cluster := reconciler(c.resources), optest.Cluster(t, c)
+	t.Run(kind.Kind, func(t *testing.T) {
+		object := kind.NewObject()
 		object.SetNamespace(name.Namespace)
 		object.SetName("x")
 		object.SetUID("x")
@@ -252,8 +253,8 @@ func testProgressOf[T cephResource](t *testing.T, reconciler func(*clusterReconc
 				noError(t, c.Update(t.Context(), object))
 				expectTools(t, c, object, toolsWait, "")
 			}
-			kind.ensure = func(context.Context, *cephConnection, T) error { return result }
-			if err := kind.ensureAndReport(t.Context(), object); (err == nil) != (want == toolsDone) {
+			kind.Ensure = func(context.Context, *resources.Connection, T) error { return result }
+			if err := kind.EnsureAndReport(t.Context(), object); (err == nil) != (want == toolsDone) {
 				t.Errorf("the job returned %v", err)
 			}
 			expectTools(t, c, object, want, message)
@@ -272,10 +273,10 @@ func testProgressOf[T cephResource](t *testing.T, reconciler func(*clusterReconc
 		}
 		step(1, fault.New(fault.Unavailable, "timeout"), toolsOutage, "timeout")
 		step(2, fault.New(fault.Invalid, "spec.quota"), toolsFail, "spec.quota")
-		step(3, &pendingChange{v1alpha1.PlanStatus{Token: "0123"}}, toolsDone, "your approval")
-		if kind.hasDaemons {
+		step(3, &resources.PendingChange{v1alpha1.PlanStatus{Token: "0123"}}, toolsDone, "your approval")
+		if kind.HasDaemons {
 			d := pods.Cluster{Namespace: name.Namespace, Name: name.Name}.MetadataServer("x-a")
-			d.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(object, v1alpha1.Version.WithKind(kind.kind))}
+			d.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(object, v1alpha1.Version.WithKind(kind.Kind))}
 			noError(t, c.Create(t.Context(), d))
 			step(3, nil, toolsDone, "")
 			step(4, nil, toolsWait, d.Name+" is starting")
@@ -296,4 +297,37 @@ func startMonitors(t *testing.T, c *clusterReconciler) {
 	noError(t, err)
 	noError(t, c.Create(t.Context(), where))
 	c.observer.Assume(name, working())
+}
+
+// TestAPlanDoesNotMakeAPoolUnready checks that the status names the plan to approve while the pool stays ready.
+func TestAPlanDoesNotMakeAPoolUnready(t *testing.T) {
+	where, err := pods.Cluster{Namespace: name.Namespace, Name: name.Name}.Map(cephd.Cluster{
+		FSID: "f", Monitors: []cephd.Monitor{{ID: "a", Address: "10.0.0.1", Node: "n1"}}, HostDir: "/d",
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pool := &v1alpha1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "vms"}}
+	c := bed(t, where, pool)
+	if _, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, ""); err != nil {
+		t.Fatal(err)
+	}
+	c.observer.Assume(name, optest.WithOSDs(optest.Observed("a"), "", "", ""))
+	kind := resources.BlockPools(c.resources)
+	kind.Ensure = func(_ context.Context, _ *resources.Connection, p *v1alpha1.CephBlockPool) error {
+		p.Status.Pool = &v1alpha1.PoolStatus{Name: "vms", Size: 2}
+		return &resources.PendingChange{v1alpha1.PlanStatus{Token: "0123", What: "pool vms: copies 2 -> 3"}}
+	}
+	if err := kind.EnsureAndReport(t.Context(), pool); err != nil {
+		t.Fatal(err)
+	}
+	var now v1alpha1.CephBlockPool
+	if err := c.Get(t.Context(), client.ObjectKeyFromObject(pool), &now); err != nil {
+		t.Fatal(err)
+	}
+	ready := meta.FindStatusCondition(now.Status.Conditions, v1alpha1.Ready)
+	if ready == nil || ready.Status != metav1.ConditionTrue ||
+		!strings.Contains(ready.Message, "holdfast.io/approve=0123): pool vms: copies 2 -> 3") || now.Status.Pool.Size != 2 {
+		t.Errorf("%+v", now.Status)
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -41,8 +42,8 @@ func (p *proposals) set(cluster types.NamespacedName, list []v1alpha1.ProposedPl
 
 // reconcileProposals approves each proposed plan whose token the user has supplied, or that the CephCluster approves in advance. It returns
 // the plans that are still waiting.
-func (s *cephConnection) reconcileProposals(
-	ctx context.Context, api *coordinatorapi.Client, list []*coordinatorv1.Plan,
+func reconcileProposals(
+	ctx context.Context, s *resources.Connection, api *coordinatorapi.Client, list []*coordinatorv1.Plan,
 ) (waiting []v1alpha1.ProposedPlan, err error) {
 	for _, p := range list {
 		if p.GetPhase() != phaseProposed {
@@ -56,9 +57,9 @@ func (s *cephConnection) reconcileProposals(
 		if err != nil {
 			return nil, err
 		}
-		allowed := slices.Contains(s.approved, token)
+		allowed := slices.Contains(s.Approved, token)
 		if !allowed {
-			if allowed, err = s.isPreapproved(ctx, body); err != nil {
+			if allowed, err = isPreapproved(ctx, s, body); err != nil {
 				return nil, err
 			}
 		}
@@ -82,9 +83,9 @@ func (s *cephConnection) reconcileProposals(
 
 // isPreapproved reports whether a plan needs no approval: it only removes an OSD, the CephCluster allows that, and Ceph currently reports
 // the OSD as safe to destroy.
-func (s *cephConnection) isPreapproved(ctx context.Context, p plan.Plan) (bool, error) {
+func isPreapproved(ctx context.Context, s *resources.Connection, p plan.Plan) (bool, error) {
 	id, only := osd.Removes(p)
-	if !only || !s.removesOSDs {
+	if !only || !s.RemovesOSDs {
 		return false, nil
 	}
 	safe, err := osd.OutAndSafe(ctx, s, id)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
@@ -56,8 +57,8 @@ func TestAnOSDIsRemovedWithoutAPersonOnlyWhereThatIsWantedAndSafe(t *testing.T) 
 			outlook{safe: true}, false},
 		{"a plan for something else", []plan.Step{step("osd-expand", osd.Args{Grow: &osd.Growth{ID: 3}})}, true, outlook{safe: true}, false},
 	} {
-		s := &cephConnection{Cluster: c.ceph, removesOSDs: c.wanted}
-		if got, err := s.isPreapproved(t.Context(), plan.Plan{Steps: c.steps}); err != nil || got != c.want {
+		s := &resources.Connection{Cluster: c.ceph, RemovesOSDs: c.wanted}
+		if got, err := isPreapproved(t.Context(), s, plan.Plan{Steps: c.steps}); err != nil || got != c.want {
 			t.Errorf("%s: %v, %v", c.name, got, err)
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -39,16 +40,16 @@ func TestWhatObjectsDescribeIsMadeInRealCeph(t *testing.T) {
 	system.Only(t)
 	ceph := realceph.Own(t, scratch.Dir(t, "operator"), "--osds", "3", "--osd-size", "6GiB")
 	c := bed(t)
-	c.Runner = command.System{}
+	c.resources.Runner = command.System{}
 	id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var commands transcript.Recorder
-	s := &cephConnection{
-		Cluster: commands.Cluster(admin.Of(t, ceph).Cluster), objects: pods.Cluster{Namespace: name.Namespace, Name: name.Name},
-		observed: optest.WithOSDs(optest.Observed("a"), "", "", ""), id: id, monitors: ceph.Entry.Monitors,
-		placementStatus: func(context.Context) (string, error) { return "", nil },
+	s := &resources.Connection{
+		Cluster: commands.Cluster(admin.Of(t, ceph).Cluster), Builder: pods.Cluster{Namespace: name.Namespace, Name: name.Name},
+		Observed: optest.WithOSDs(optest.Observed("a"), "", "", ""), ID: id, Monitors: ceph.Entry.Monitors,
+		PlacementStatus: func(context.Context) (string, error) { return "", nil },
 	}
 	cluster := &v1alpha1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name}}
 	users, err := id.CSI()
@@ -106,7 +107,7 @@ func stableCommands(lines []string) []string {
 type realBed struct {
 	*clusterReconciler
 
-	site *cephConnection
+	site *resources.Connection
 	ceph realceph.Cluster
 }
 
@@ -118,9 +119,10 @@ func metaOf(name string) metav1.ObjectMeta {
 func (b *realBed) pool(t *testing.T, name string, spec v1alpha1.PoolSpec) (string, error) {
 	t.Helper()
 	p := &v1alpha1.CephBlockPool{ObjectMeta: metaOf(name), Spec: spec} // no status, as if the resource had just been changed
-	err := b.ensureBlockPool(t.Context(), b.site, p)
-	for start := time.Now(); errors.Is(err, errChangeInProgress) && time.Since(start) < 4*time.Minute; { // retry, as the operator does
-		err = b.ensureBlockPool(t.Context(), b.site, p)
+	err := b.resources.EnsureBlockPool(t.Context(), b.site, p)
+	// retry, as the operator does
+	for start := time.Now(); errors.Is(err, resources.ErrChangeInProgress) && time.Since(start) < 4*time.Minute; {
+		err = b.resources.EnsureBlockPool(t.Context(), b.site, p)
 	}
 	if p.Status.Pool == nil {
 		return "", err
@@ -230,7 +232,7 @@ func (b *realBed) testBlockPools(t *testing.T) {
 // testSafeguards requests changes that would weaken a pool or are impossible on one host.
 func (b *realBed) testSafeguards(t *testing.T) {
 	three, two := &v1alpha1.ReplicatedSpec{Size: 3}, &v1alpha1.ReplicatedSpec{Size: 2}
-	var waits *pendingChange
+	var waits *resources.PendingChange
 	got, err := b.pool(t, "zoned", v1alpha1.PoolSpec{FailureDomain: "zone", Replicated: three})
 	if got != "" || errors.As(err, &waits) || !strings.Contains(fmt.Sprint(err), "3 copies need 3 zones") {
 		t.Errorf("a new pool over zones: %q, %v", got, err)
@@ -247,12 +249,12 @@ func (b *realBed) testSafeguards(t *testing.T) {
 		t.Errorf("three copies on three OSDs of 6 GiB hold %q: %v", seen.Usable, err)
 	}
 	got, err = b.pool(t, "vms", v1alpha1.PoolSpec{Replicated: two})
-	if got != "replicated 3/2 over osd" || !errors.As(err, &waits) || waits.change.Token == "" {
+	if got != "replicated 3/2 over osd" || !errors.As(err, &waits) || waits.Change.Token == "" {
 		t.Fatalf("min_size 1 without approval: %q, %v", got, err)
 	}
 	p := &v1alpha1.CephBlockPool{ObjectMeta: metaOf("vms"), Spec: v1alpha1.PoolSpec{Replicated: two}}
-	p.Annotations = map[string]string{v1alpha1.Approve: waits.change.Token}
-	if err := b.ensureBlockPool(t.Context(), b.site, p); err != nil || p.Status.Pool.Size != 2 || p.Status.Pool.MinSize != 1 {
+	p.Annotations = map[string]string{v1alpha1.Approve: waits.Change.Token}
+	if err := b.resources.EnsureBlockPool(t.Context(), b.site, p); err != nil || p.Status.Pool.Size != 2 || p.Status.Pool.MinSize != 1 {
 		t.Errorf("min_size 1 with approval: %+v, %v", p.Status.Pool, err)
 	}
 }
@@ -270,7 +272,7 @@ func (b *realBed) testSecondHost(t *testing.T) {
 	if got, err := b.pool(t, "hosts", hosts); err != nil || got != "replicated 2/1 over host" {
 		t.Errorf("a pool that names hosts: %q, %v", got, err)
 	}
-	var waits *pendingChange
+	var waits *resources.PendingChange
 	hosts.Replicated = &v1alpha1.ReplicatedSpec{Size: 3}
 	got, err := b.pool(t, "hosts", hosts)
 	if got != "replicated 2/1 over host" || !errors.As(err, &waits) || !strings.Contains(err.Error(), "3 copies need 3 hosts") {
@@ -293,13 +295,13 @@ func (b *realBed) testFilesystems(t *testing.T) {
 	fs := &v1alpha1.CephFilesystem{ObjectMeta: metaOf("two")}
 	fs.Spec.MetadataServer.ActiveCount = 1
 	fs.Spec.DataPools = []v1alpha1.DataPoolSpec{{Name: "replicated"}}
-	if err := b.ensureFilesystem(t.Context(), b.site, fs); !errors.Is(err, fault.Precondition) {
+	if err := b.resources.EnsureFilesystem(t.Context(), b.site, fs); !errors.Is(err, fault.Precondition) {
 		t.Errorf("without metadata servers: %v", err)
 	}
 	fs.Spec.DataPools = append(fs.Spec.DataPools, v1alpha1.DataPoolSpec{
 		PoolSpec: v1alpha1.PoolSpec{ErasureCoded: &v1alpha1.ErasureCodedSpec{DataChunks: 2, CodingChunks: 1}},
 	})
-	if err := ensureFilesystem(t.Context(), b.site, fs); err != nil {
+	if err := resources.EnsureFilesystemPools(t.Context(), b.site, fs); err != nil {
 		t.Error(err)
 	}
 	var names []string
@@ -314,7 +316,7 @@ func (b *realBed) testFilesystems(t *testing.T) {
 		t.Error(text)
 	}
 	fs.Spec.DataPools = fs.Spec.DataPools[1:]
-	if err := ensureFilesystem(t.Context(), b.site, fs); err == nil ||
+	if err := resources.EnsureFilesystemPools(t.Context(), b.site, fs); err == nil ||
 		!strings.Contains(err.Error(), "the first data pool is two-replicated") {
 		t.Errorf("without its first pool: %v", err)
 	}
@@ -361,7 +363,7 @@ func (b *realBed) testVolumeGroups(t *testing.T) {
 	g.Spec = v1alpha1.SubVolumeGroupSpec{FilesystemName: daemon.Filesystem, Quota: "1Gi"}
 	for _, quota := range []string{"1Gi", "2Gi", ""} {
 		g.Spec.Quota = quota
-		if err := b.ensureVolumeGroup(t.Context(), b.site, g); err != nil {
+		if err := b.resources.EnsureVolumeGroup(t.Context(), b.site, g); err != nil {
 			t.Fatal(err)
 		}
 		want := map[string]string{"1Gi": "1073741824", "2Gi": "2147483648", "": `"infinite"`}[quota]
@@ -382,11 +384,12 @@ func (b *realBed) testVolumeGroups(t *testing.T) {
 	if err := b.Get(t.Context(), client.ObjectKey{Namespace: name.Namespace, Name: "holdfast-csi-credentials"}, &secret); err != nil {
 		t.Fatal(err)
 	}
-	if len(secret.Data[g.Status.ClusterID+".userKey"]) == 0 || len(secret.Data[b.site.id.FSID+".userKey"]) == 0 {
+	if len(secret.Data[g.Status.ClusterID+".userKey"]) == 0 || len(secret.Data[b.site.ID.FSID+".userKey"]) == 0 {
 		t.Error("the services have no key for the group, or none for the cluster any more")
 	}
 	g.Spec.DataPoolName = "none"
-	if err := b.ensureVolumeGroup(t.Context(), b.site, g); err == nil || !strings.Contains(err.Error(), "spec.dataPoolName: the file system") {
+	if err := b.resources.EnsureVolumeGroup(t.Context(), b.site, g); err == nil ||
+		!strings.Contains(err.Error(), "spec.dataPoolName: the file system") {
 		t.Errorf("a pool that is not there: %v", err)
 	}
 }
@@ -396,7 +399,7 @@ func (b *realBed) testUsers(t *testing.T) {
 		ObjectMeta: metaOf("app"), Spec: v1alpha1.CephClientSpec{Caps: map[string]string{"mon": "allow r", "osd": "allow rw pool=vms"}},
 	}
 	for range 2 {
-		if err := b.ensureCephClient(t.Context(), b.site, user); err != nil {
+		if err := b.resources.EnsureCephClient(t.Context(), b.site, user); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -410,7 +413,8 @@ func (b *realBed) testUsers(t *testing.T) {
 		t.Error("the Secret has another key")
 	}
 	user.Spec.SecretName = pods.IdentityName(name.Name)
-	if err := b.ensureCephClient(t.Context(), b.site, user); err == nil || !strings.Contains(err.Error(), "spec.secretName: the Secret") {
+	if err := b.resources.EnsureCephClient(t.Context(), b.site, user); err == nil ||
+		!strings.Contains(err.Error(), "spec.secretName: the Secret") {
 		t.Errorf("somebody else's Secret: %v", err)
 	}
 }

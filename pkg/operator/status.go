@@ -257,3 +257,13 @@ func setRescueStatus(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephC
 	}
 	progress.SetReady(&status.Conditions, cluster.Generation, progress.Readiness{Reason: v1alpha1.ReasonMonitorsRestoring, Message: waits})
 }
+
+// describeOSDs returns the readiness of a cluster whose OSDs are not all up.
+func describeOSDs(seen observe.Observation) progress.Readiness {
+	r := progress.Readiness{Reason: v1alpha1.ReasonOSDsDown,
+		Message: fmt.Sprintf("%d of %d OSDs are up", seen.WorkingOSDs(), seen.TotalOSDs())}
+	if n := seen.TotalOSDs() - seen.StartedOSDs(); n > 0 {
+		r.Message += fmt.Sprintf(", and %d never started", n)
+	}
+	return r
+}

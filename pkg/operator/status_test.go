@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	eventsv1 "k8s.io/api/events/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -19,14 +20,18 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -229,7 +234,7 @@ func TestARestartOfTheOperatorChangesNoStatus(t *testing.T) {
 		want string
 	}{{observe.Observation{}, "True Works"}, {observe.Observation{Err: errors.New("timeout")}, "False ClusterNotReady"}} {
 		c.observer.Assume(name, step.seen)
-		if err := blockPools(c).ensureAndReport(t.Context(), pool); !errors.Is(err, fault.Precondition) {
+		if err := resources.BlockPools(c.resources).EnsureAndReport(t.Context(), pool); !errors.Is(err, fault.Precondition) {
 			t.Fatalf("the pool is not retried: %v", err)
 		}
 		if err := c.Get(t.Context(), client.ObjectKeyFromObject(pool), pool); err != nil {
@@ -279,4 +284,46 @@ func TestAnUnhealthyClusterKeepsItsTransitionTime(t *testing.T) {
 	if ready := meta.FindStatusCondition(status.Conditions, v1alpha1.Ready); !ready.LastTransitionTime.Equal(&since) {
 		t.Errorf("Ready is %s since %s, want since %s", ready.Status, ready.LastTransitionTime, since)
 	}
+}
+
+func TestAnOSDThatHasNeverStartedDoesNotLowerTheVerdict(t *testing.T) {
+	cluster, pending := &v1alpha1.CephCluster{}, working()
+	pending.OSDMap.OSDs = append(pending.OSDMap.OSDs, cephadmin.OSD{ID: 3, In: 1})
+	if got, want := evaluateHealth(cluster, pending, nil).Verdict.Spare, evaluateHealth(cluster, working(), nil).Verdict.Spare; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestAnOldOSDMapDoesNotMakeAClusterReady(t *testing.T) {
+	c := bed(t)
+	cluster, status := optest.Cluster(t, c), &v1alpha1.CephClusterStatus{}
+	seen, _ := optest.OnClaims(1, 1)
+	seen.Pools = []ceph.PoolInfo{{Name: daemon.PoolRecords, Applications: []string{"holdfast"}}}
+	expect := func(osds string, isReady bool) {
+		t.Helper()
+		var err error
+		seen.Unready, err = findUnreadyOSDs(t.Context(), c.Client, cluster, seen)
+		noError(t, err)
+		setDaemonStatus(status, cluster, 3, seen, nil, "")
+		awaitTestWrite(status, cluster, seen)
+		if status.OSDs != osds || meta.IsStatusConditionTrue(status.Conditions, v1alpha1.Ready) != isReady {
+			t.Errorf("%s OSDs: %+v", status.OSDs, status.Conditions)
+		}
+	}
+	seen.Probe = health.ProbeMissing
+	expect("0/1", false)
+	if len(unreadyOSDChecks(cluster, seen)) != 1 {
+		t.Error("the health has no warning")
+	}
+	noError(t, c.Create(t.Context(), &appsv1.Deployment{
+		ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "ceph-osd-0", Labels: map[string]string{
+			pods.LabelCluster: name.Name, pods.LabelKind: "osd", pods.LabelDaemon: "osd.0",
+		}},
+		Status: appsv1.DeploymentStatus{AvailableReplicas: 1},
+	}))
+	expect("1/1", false)
+	seen.Probe = health.ProbeFailed
+	expect("1/1", false)
+	seen.Probe = health.ProbeWritten
+	expect("1/1", true)
 }

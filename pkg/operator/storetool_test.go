@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/claims"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 )
 
 // boundClaim creates a claim and its bucket.
@@ -21,7 +22,7 @@ func (b *realBed) boundClaim(t *testing.T, name string) *claims.ObjectBucketClai
 			StorageClassName: "buckets", BucketName: name,
 		},
 	}
-	if err := b.ensureBucketClaim(t.Context(), b.site, claim); err != nil {
+	if err := b.resources.EnsureBucketClaim(t.Context(), b.site, claim); err != nil {
 		t.Fatal(err)
 	}
 	return claim
@@ -31,7 +32,7 @@ func (b *realBed) testGarbage(t *testing.T, store *v1alpha1.CephObjectStore) {
 	store.Spec.Gateway.Instances = 1
 	counts := func(want int) {
 		t.Helper()
-		waits := b.ensureObjectStore(t.Context(), b.site, store)
+		waits := b.resources.EnsureObjectStore(t.Context(), b.site, store)
 		if got := store.Status.Garbage; got == nil {
 			t.Fatalf("the garbage is not counted; the store waits for: %v", waits)
 		} else if *got != want {
@@ -49,7 +50,7 @@ func (b *realBed) testGarbage(t *testing.T, store *v1alpha1.CephObjectStore) {
 	b.gatewayTool(t, "gc", "process", "--include-all")
 	counts(0)
 	t.Setenv("PATH", t.TempDir())
-	if err := b.ensureObjectStore(t.Context(), b.site, store); err != nil || store.Status.Garbage != nil {
+	if err := b.resources.EnsureObjectStore(t.Context(), b.site, store); err != nil || store.Status.Garbage != nil {
 		t.Errorf("without Ceph's tool: %v, %v", store.Status.Garbage, err)
 	}
 }
@@ -59,16 +60,16 @@ func (b *realBed) testKeysEndWithoutGateways(t *testing.T, store *v1alpha1.CephO
 		return &v1alpha1.CephObjectStoreUser{ObjectMeta: metaOf(name), Spec: v1alpha1.CephObjectStoreUserSpec{Store: store}}
 	}
 	user, claim, other := userOf("bob", store.Name), b.boundClaim(t, "letters"), b.boundClaim(t, "bills")
-	if err := errors.Join(b.ensureObjectStoreUser(t.Context(), b.site, user), b.Delete(t.Context(), store),
-		b.finalizeBucketClaim(t.Context(), b.site, claim)); err != nil {
+	if err := errors.Join(b.resources.EnsureObjectStoreUser(t.Context(), b.site, user), b.Delete(t.Context(), store),
+		b.resources.FinalizeBucketClaim(t.Context(), b.site, claim)); err != nil {
 		t.Fatal(err)
 	}
 	for _, u := range []*v1alpha1.CephObjectStoreUser{user, userOf("never-made", store.Name), userOf("bob", "never-made")} {
-		if err := b.finalizeObjectStoreUser(t.Context(), b.site, u); err != nil {
+		if err := b.resources.FinalizeObjectStoreUser(t.Context(), b.site, u); err != nil {
 			t.Errorf("user %s of store %s: %v", u.Name, u.Spec.Store, err)
 		}
 	}
-	for name, want := range map[string]int{user.Name: 0, ownerOf(claim): 0, ownerOf(other): 1} {
+	for name, want := range map[string]int{user.Name: 0, resources.OwnerOf(claim): 0, resources.OwnerOf(other): 1} {
 		if n := strings.Count(b.gatewayTool(t, "user", "info", "--uid", name), `"access_key"`); n != want {
 			t.Errorf("%s has %d keys, want %d", name, n, want)
 		}

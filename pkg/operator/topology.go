@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/crushlabels"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
@@ -60,8 +61,8 @@ func (c *clusterReconciler) locations(ctx context.Context, seen observe.Observat
 
 // placeHosts puts the hosts into the buckets that their labels name, where that is possible without a plan. A host with a weight is moved
 // only before the cluster has its first pool.
-func (c *clusterReconciler) placeHosts(ctx context.Context, s *cephConnection) (cephcluster.Topology, error) {
-	wanted, err := c.locations(ctx, s.observed)
+func (c *clusterReconciler) placeHosts(ctx context.Context, s *resources.Connection) (cephcluster.Topology, error) {
+	wanted, err := c.locations(ctx, s.Observed)
 	if err != nil || len(wanted) == 0 {
 		return cephcluster.Topology{}, err
 	}
@@ -71,9 +72,11 @@ func (c *clusterReconciler) placeHosts(ctx context.Context, s *cephConnection) (
 	if err != nil {
 		return cephcluster.Topology{}, fmt.Errorf("list the pools: %w", err)
 	}
-	inUse := slices.ContainsFunc(pools, func(p ceph.PoolInfo) bool { return p.Name == daemon.PoolRecords || p.Stored > maxUnapprovedCopy })
+	inUse := slices.ContainsFunc(pools, func(p ceph.PoolInfo) bool {
+		return p.Name == daemon.PoolRecords || p.Stored > resources.MaxUnapprovedCopy
+	})
 	left, err := cephcluster.EnsureTopology(ctx, s, wanted, !inUse)
-	left.Conflicts = append(left.Conflicts, missingLabels(wanted, slices.Collect(maps.Values(s.observed.CrushHosts())))...)
+	left.Conflicts = append(left.Conflicts, missingLabels(wanted, slices.Collect(maps.Values(s.Observed.CrushHosts())))...)
 	return left, err
 }
 
@@ -93,7 +96,7 @@ func missingLabels(wanted cephcluster.Locations, hosts []string) (warnings []str
 }
 
 // prepareForPools performs the steps that must precede the creation of the first pool.
-func (c *clusterReconciler) prepareForPools(ctx context.Context, s *cephConnection) error {
+func (c *clusterReconciler) prepareForPools(ctx context.Context, s *resources.Connection) error {
 	if _, err := c.placeHosts(ctx, s); err != nil {
 		return err
 	}

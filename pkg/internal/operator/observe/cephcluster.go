@@ -13,7 +13,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // ClusterOf returns the cluster of a namespace: the oldest, if there are several.
@@ -50,4 +52,14 @@ func NewMonitorList(objects pods.Cluster, network v1alpha1.Network) cephd.Cluste
 		FSID: objects.FSID, HostDir: objects.HostDir, HostNetwork: objects.HostNetwork,
 		Encrypted: network.Connections.Encryption.Enabled, Msgr2Only: network.Connections.RequireMsgr2,
 	}
+}
+
+// LastChecks returns the checks of a status that have one of the codes.
+func LastChecks(status *v1alpha1.CephClusterStatus, wanted ...codes.Code) (checks []localapi.Check) {
+	for _, last := range status.Checks {
+		if slices.Contains(wanted, codes.Code(last.Code)) {
+			checks = append(checks, localapi.Check{Code: last.Code, Severity: last.Severity, Message: last.Message, Action: last.Action})
+		}
+	}
+	return checks
 }

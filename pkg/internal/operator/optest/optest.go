@@ -2,6 +2,7 @@ package optest
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"testing"
 	"time"
@@ -22,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -121,4 +123,21 @@ func WithPGs(o observe.Observation, state pgstate.State) observe.Observation {
 	o.OSDMap.Pools = []cephadmin.Pool{{Name: "rbd", Type: 1, Size: 3, MinSize: 2}}
 	o.Status.PGMap = cephadmin.PGSummary{PGs: 8, ByState: []cephadmin.PGCount{{State: state, Count: 8}}}
 	return o
+}
+
+// OnClaims returns an observation of a set whose first OSDs are up, and whose others have never started.
+func OnClaims(up, count int, pools ...string) (observe.Observation, []v1alpha1.DeviceSet) {
+	seen := Observed("a", "b", "c")
+	seen.Status.MgrMap.Available, seen.Claims = true, map[int]cephclaims.Record{}
+	for id := range count {
+		o := cephadmin.OSD{ID: id, In: 1, UUID: fmt.Sprint("u", id)}
+		if id < up {
+			o.Up, o.UpFrom = 1, 5
+		}
+		seen.OSDMap.OSDs, seen.Claims[id] = append(seen.OSDMap.OSDs, o), cephclaims.Record{UUID: o.UUID, Set: "main"}
+	}
+	for _, name := range pools {
+		seen.OSDMap.Pools = append(seen.OSDMap.Pools, cephadmin.Pool{Name: name})
+	}
+	return seen, []v1alpha1.DeviceSet{{Name: "main", Count: count}}
 }

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
+	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -97,4 +98,14 @@ func RemoveFinalizer(ctx context.Context, api client.Client, object client.Objec
 		return fmt.Errorf("remove the finalizer of %s: %w", object.GetName(), err)
 	}
 	return nil
+}
+
+// HasOtherKeys reports whether a Secret has different keys than object.
+func HasOtherKeys(now *corev1.Secret, object kubejoin.Object) bool {
+	for key, value := range object.StringData {
+		if has, exists := now.Data[key]; exists && string(has) != value {
+			return true
+		}
+	}
+	return false
 }

@@ -1,4 +1,4 @@
-package operator
+package resources
 
 import (
 	"context"
@@ -16,20 +16,20 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/pools"
 )
 
-// blockPools reconciles CephBlockPools.
-func blockPools(c *clusterReconciler) *resourceReconciler[*v1alpha1.CephBlockPool] {
-	return &resourceReconciler[*v1alpha1.CephBlockPool]{
-		clusterReconciler: c, kind: "CephBlockPool",
-		newObject: func() *v1alpha1.CephBlockPool { return &v1alpha1.CephBlockPool{} },
+// BlockPools reconciles CephBlockPools.
+func BlockPools(c *Controller) *Reconciler[*v1alpha1.CephBlockPool] {
+	return &Reconciler[*v1alpha1.CephBlockPool]{
+		Controller: c, Kind: "CephBlockPool",
+		NewObject: func() *v1alpha1.CephBlockPool { return &v1alpha1.CephBlockPool{} },
 		newList:   func() client.ObjectList { return &v1alpha1.CephBlockPoolList{} },
-		ensure:    c.ensureBlockPool,
+		Ensure:    c.EnsureBlockPool,
 	}
 }
 
-// ensureBlockPool creates a pool and gives the CSI users access to it. `rbd pool init` is not needed, because creating the first image has
+// EnsureBlockPool creates a pool and gives the CSI users access to it. `rbd pool init` is not needed, because creating the first image has
 // the same effect.
-func (c *clusterReconciler) ensureBlockPool(ctx context.Context, s *cephConnection, pool *v1alpha1.CephBlockPool) (err error) {
-	if err := c.prepareForPools(ctx, s); err != nil {
+func (c *Controller) EnsureBlockPool(ctx context.Context, s *Connection, pool *v1alpha1.CephBlockPool) (err error) {
+	if err := c.PrepareForPools(ctx, s); err != nil {
 		return err
 	}
 	known, err := s.Pools(ctx)
@@ -56,7 +56,7 @@ func (c *clusterReconciler) ensureBlockPool(ctx context.Context, s *cephConnecti
 	if listed != nil {
 		return listed
 	}
-	if admitted := c.ensureCSIUsers(ctx, s); admitted != nil {
+	if admitted := c.EnsureCSIUsers(ctx, s); admitted != nil {
 		return admitted
 	}
 	return err

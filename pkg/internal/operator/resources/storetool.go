@@ -1,4 +1,4 @@
-package operator
+package resources
 
 import (
 	"context"
@@ -13,21 +13,21 @@ import (
 )
 
 // ensureGatewayUser returns the Ceph user of a store's gateways.
-func ensureGatewayUser(ctx context.Context, s *cephConnection, store string) (daemon.Entity, error) {
+func ensureGatewayUser(ctx context.Context, s *Connection, store string) (daemon.Entity, error) {
 	r := pods.Gateways{Store: store}.Ref()
 	return cephcluster.EnsureUser(ctx, s, daemon.Entity{Name: r.Entity(), Caps: daemon.CapsOf(r)})
 }
 
 // storeTool returns the radosgw-admin tool for a store, with the caps of the store's gateways. It is configured without files, because the
 // operator cannot write any.
-func (c *clusterReconciler) storeTool(ctx context.Context, s *cephConnection, store string) (objectstore.Tool, error) {
+func (c *Controller) storeTool(ctx context.Context, s *Connection, store string) (objectstore.Tool, error) {
 	user, err := ensureGatewayUser(ctx, s, store)
-	args := []string{"--conf", "/dev/null", "--keyring", "/dev/null", "--mon-host", strings.Join(s.monitors, ","), "--name", user.Name}
+	args := []string{"--conf", "/dev/null", "--keyring", "/dev/null", "--mon-host", strings.Join(s.Monitors, ","), "--name", user.Name}
 	return objectstore.Tool{Runner: c.Runner, Args: append(args, objectstore.Zone(store)...), Key: user.Key}, err
 }
 
 // garbageOf counts a store's garbage objects. A failure does not affect the store, so garbageOf only logs it and returns nil.
-func (c *clusterReconciler) garbageOf(ctx context.Context, s *cephConnection, store string) *int {
+func (c *Controller) garbageOf(ctx context.Context, s *Connection, store string) *int {
 	n := 0
 	tool, err := c.storeTool(ctx, s, store)
 	if err == nil {
@@ -42,7 +42,7 @@ func (c *clusterReconciler) garbageOf(ctx context.Context, s *cephConnection, st
 
 // revokeKeysWithoutGateways revokes a user's keys in a store whose CephObjectStore was deleted. The store's pools remain, so the keys would
 // otherwise work again with the next gateway.
-func (c *clusterReconciler) revokeKeysWithoutGateways(ctx context.Context, s *cephConnection, store, user string) error {
+func (c *Controller) revokeKeysWithoutGateways(ctx context.Context, s *Connection, store, user string) error {
 	_, err := administratorOf(ctx, s, store)
 	if errors.Is(err, fault.Precondition) { // the store was never created
 		return nil

@@ -1,4 +1,4 @@
-package operator
+package resources
 
 import (
 	"cmp"
@@ -15,8 +15,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// fewCopiesChecks returns a check for each pool whose plan for more copies is waiting for approval.
-func fewCopiesChecks(ctx context.Context, api client.Reader, namespace string) (checks []localapi.Check, err error) {
+// FewCopiesChecks returns a check for each pool whose plan for more copies is waiting for approval.
+func FewCopiesChecks(ctx context.Context, api client.Reader, namespace string) (checks []localapi.Check, err error) {
 	var blocks v1alpha1.CephBlockPoolList
 	var filesystems v1alpha1.CephFilesystemList
 	var stores v1alpha1.CephObjectStoreList

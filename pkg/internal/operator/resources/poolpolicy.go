@@ -1,4 +1,4 @@
-package operator
+package resources
 
 import (
 	"cmp"
@@ -20,7 +20,7 @@ import (
 
 // policies returns the pool's own policy, and its inherited policies keyed by name. The number of failures to tolerate is set in an
 // inherited policy and not in the pool's own, because an inherited policy never removes copies while hosts are missing.
-func (s *cephConnection) policies(ctx context.Context, w poolSpec) (own placement.Policy, above map[string][]byte, err error) {
+func (s *Connection) policies(ctx context.Context, w poolSpec) (own placement.Policy, above map[string][]byte, err error) {
 	own, err = policyOf(w.spec)
 	if err != nil {
 		return own, nil, err
@@ -65,7 +65,7 @@ const (
 )
 
 // pgBudget returns how many PGs a pool may have on each OSD.
-func (s *cephConnection) pgBudget(ctx context.Context, name string) (int, error) {
+func (s *Connection) pgBudget(ctx context.Context, name string) (int, error) {
 	list, err := s.Pools(ctx)
 	if err != nil {
 		return 0, fmt.Errorf("list the pools: %w", err)
@@ -76,7 +76,7 @@ func (s *cephConnection) pgBudget(ctx context.Context, name string) (int, error)
 			taken += p.PGs * p.Size
 		}
 	}
-	return max(minPoolPGBudget, (totalPGBudget-taken/max(1, s.observed.UpOSDs()))/2), nil
+	return max(minPoolPGBudget, (totalPGBudget-taken/max(1, s.Observed.UpOSDs()))/2), nil
 }
 
 // policyOf converts a pool's spec to a policy.

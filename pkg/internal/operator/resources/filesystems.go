@@ -1,4 +1,4 @@
-package operator
+package resources
 
 import (
 	"context"
@@ -21,19 +21,19 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// filesystems reconciles CephFilesystems.
-func filesystems(c *clusterReconciler) *resourceReconciler[*v1alpha1.CephFilesystem] {
-	return &resourceReconciler[*v1alpha1.CephFilesystem]{
-		clusterReconciler: c, kind: "CephFilesystem", hasDaemons: true, quickStart: true,
-		newObject: func() *v1alpha1.CephFilesystem { return &v1alpha1.CephFilesystem{} },
+// Filesystems reconciles CephFilesystems.
+func Filesystems(c *Controller) *Reconciler[*v1alpha1.CephFilesystem] {
+	return &Reconciler[*v1alpha1.CephFilesystem]{
+		Controller: c, Kind: "CephFilesystem", HasDaemons: true, quickStart: true,
+		NewObject: func() *v1alpha1.CephFilesystem { return &v1alpha1.CephFilesystem{} },
 		newList:   func() client.ObjectList { return &v1alpha1.CephFilesystemList{} },
-		ensure:    c.ensureFilesystem,
+		Ensure:    c.EnsureFilesystem,
 	}
 }
 
-// ensureFilesystem creates a file system's pools, the file system, its metadata servers and the subvolume group for volumes.
-func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnection, fs *v1alpha1.CephFilesystem) error {
-	if err := c.prepareForPools(ctx, s); err != nil {
+// EnsureFilesystem creates a file system's pools, the file system, its metadata servers and the subvolume group for volumes.
+func (c *Controller) EnsureFilesystem(ctx context.Context, s *Connection, fs *v1alpha1.CephFilesystem) error {
+	if err := c.PrepareForPools(ctx, s); err != nil {
 		return err
 	}
 	now, err := cephcluster.FindFilesystem(ctx, s, fs.Name)
@@ -41,12 +41,12 @@ func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnect
 		return err
 	}
 	if now == nil || !now.IsJoinable() { // a recovery may be unfinished
-		if err := ensureFilesystem(ctx, s, fs); err != nil && !errors.As(err, new(*pendingChange)) {
+		if err := EnsureFilesystemPools(ctx, s, fs); err != nil && !errors.As(err, new(*PendingChange)) {
 			return err
 		}
 	}
 	wanted := fs.Spec.MetadataServer.ActiveCount
-	step, err := c.planMetadataServers(ctx, s.objects, fs, now)
+	step, err := c.planMetadataServers(ctx, s.Builder, fs, now)
 	if err != nil {
 		return err
 	}
@@ -60,13 +60,13 @@ func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnect
 			return limited
 		}
 	}
-	if err := c.ensureCSIUsers(ctx, s); err != nil {
+	if err := c.EnsureCSIUsers(ctx, s); err != nil {
 		return err
 	}
 	active := 0
 	if now != nil {
 		active = now.Active()
-		holds, err := observe.DescribeVolumes(ctx, c.Client, c.Namespace, s.objects.FSID, func(h volumeid.Handle) bool {
+		holds, err := observe.DescribeVolumes(ctx, c.Client, c.Namespace, s.Builder.FSID, func(h volumeid.Handle) bool {
 			return h.Driver == storage.CephFS && h.Pool == now.ID
 		})
 		if err != nil {
@@ -81,7 +81,7 @@ func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnect
 		return limited
 	}
 	if active < wanted {
-		reason := c.problems.Explain(ctx, "mds."+fs.Name+"-")
+		reason := c.Problems.Explain(ctx, "mds."+fs.Name+"-")
 		if step.ranks.Active < wanted {
 			reason = ": the remaining metadata servers become active once all metadata servers have restarted with the same image"
 		}
@@ -94,12 +94,12 @@ func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnect
 	if err := cephcluster.EnsureSerialClones(ctx, s); err != nil {
 		return err
 	}
-	return ensureFilesystem(ctx, s, fs)
+	return EnsureFilesystemPools(ctx, s, fs)
 }
 
 // startMetadataServers runs the active servers and one standby, all assigned to this file system.
-func (c *clusterReconciler) startMetadataServers(ctx context.Context, s *cephConnection, fs *v1alpha1.CephFilesystem, step mdsStep) error {
-	objects := s.objects.With(daemon.MDS, fs.Spec.MetadataServer.PodSettings, fs.Spec.MetadataServer.Resources)
+func (c *Controller) startMetadataServers(ctx context.Context, s *Connection, fs *v1alpha1.CephFilesystem, step mdsStep) error {
+	objects := s.Builder.With(daemon.MDS, fs.Spec.MetadataServer.PodSettings, fs.Spec.MetadataServer.Resources)
 	objects.Owner = *metav1.NewControllerRef(fs, v1alpha1.Version.WithKind("CephFilesystem"))
 	wanted := map[string]bool{}
 	for i := range fs.Spec.MetadataServer.ActiveCount + 1 {
@@ -109,7 +109,7 @@ func (c *clusterReconciler) startMetadataServers(ctx context.Context, s *cephCon
 		if err != nil {
 			return err
 		}
-		if err := c.workloads.ApplyObject(ctx, objects.Keyring(r,
+		if err := c.Workloads.ApplyObject(ctx, objects.Keyring(r,
 			daemon.EncodeKeyring(daemon.Entity{Name: server.Name, Key: server.Key}))); err != nil {
 			return err
 		}
@@ -121,7 +121,7 @@ func (c *clusterReconciler) startMetadataServers(ctx context.Context, s *cephCon
 }
 
 // removeExtraMetadataServers deletes the Deployments of servers that are no longer needed.
-func (c *clusterReconciler) removeExtraMetadataServers(ctx context.Context, fs *v1alpha1.CephFilesystem, wanted map[string]bool) error {
+func (c *Controller) removeExtraMetadataServers(ctx context.Context, fs *v1alpha1.CephFilesystem, wanted map[string]bool) error {
 	var list appsv1.DeploymentList
 	if err := c.List(ctx, &list, client.InNamespace(fs.Namespace), client.MatchingLabels{pods.LabelKind: string(daemon.MDS)}); err != nil {
 		return fmt.Errorf("list the metadata servers: %w", err)

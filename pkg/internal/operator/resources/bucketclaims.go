@@ -1,4 +1,4 @@
-package operator
+package resources
 
 import (
 	"cmp"
@@ -27,30 +27,30 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// bucketProvisioner is the provisioner name in StorageClasses for buckets.
-const bucketProvisioner = "holdfast.io/bucket"
+// BucketProvisioner is the provisioner name in StorageClasses for buckets.
+const BucketProvisioner = "holdfast.io/bucket"
 
-// bucketClaims reconciles ObjectBucketClaims, in all namespaces.
-func bucketClaims(c *clusterReconciler) *resourceReconciler[*claims.ObjectBucketClaim] {
-	return &resourceReconciler[*claims.ObjectBucketClaim]{
-		clusterReconciler: c, kind: "ObjectBucketClaim", allNamespaces: true,
-		newObject: func() *claims.ObjectBucketClaim { return &claims.ObjectBucketClaim{} },
+// BucketClaims reconciles ObjectBucketClaims, in all namespaces.
+func BucketClaims(c *Controller) *Reconciler[*claims.ObjectBucketClaim] {
+	return &Reconciler[*claims.ObjectBucketClaim]{
+		Controller: c, Kind: "ObjectBucketClaim", allNamespaces: true,
+		NewObject: func() *claims.ObjectBucketClaim { return &claims.ObjectBucketClaim{} },
 		newList:   func() client.ObjectList { return &claims.ObjectBucketClaimList{} },
-		isOurs: func(ctx context.Context, claim *claims.ObjectBucketClaim) (bool, error) {
+		IsOurs: func(ctx context.Context, claim *claims.ObjectBucketClaim) (bool, error) {
 			if claim.Status.ObjectStore != "" { // use the recorded store, even if the class changed later
 				return true, nil
 			}
 			class, err := c.classOf(ctx, claim)
 			return class != nil, err
 		},
-		ensure:  c.ensureBucketClaim,
-		cleanUp: c.finalizeBucketClaim,
+		Ensure:  c.EnsureBucketClaim,
+		cleanUp: c.FinalizeBucketClaim,
 	}
 }
 
 // classOf returns a claim's StorageClass. It returns nil if the class belongs to another provisioner, and fault.NotFound if the class does
 // not exist.
-func (c *clusterReconciler) classOf(ctx context.Context, claim *claims.ObjectBucketClaim) (*storagev1.StorageClass, error) {
+func (c *Controller) classOf(ctx context.Context, claim *claims.ObjectBucketClaim) (*storagev1.StorageClass, error) {
 	if claim.Spec.StorageClassName == "" {
 		return nil, nil
 	}
@@ -61,19 +61,19 @@ func (c *clusterReconciler) classOf(ctx context.Context, claim *claims.ObjectBuc
 		return nil, fault.New(fault.NotFound, "there is no StorageClass %s", claim.Spec.StorageClassName)
 	case err != nil:
 		return nil, fmt.Errorf("read the StorageClass %s: %w", claim.Spec.StorageClassName, err)
-	case class.Provisioner != bucketProvisioner:
+	case class.Provisioner != BucketProvisioner:
 		return nil, nil
 	}
 	return &class, nil
 }
 
-// ownerOf returns the user that owns a claim's bucket. A recreated claim finds its bucket through this user.
-func ownerOf(claim *claims.ObjectBucketClaim) string {
+// OwnerOf returns the user that owns a claim's bucket. A recreated claim finds its bucket through this user.
+func OwnerOf(claim *claims.ObjectBucketClaim) string {
 	return "claim." + claim.Namespace + "." + claim.Name
 }
 
-// ensureBucketClaim creates a claim's bucket and user, and writes the access details to a Secret and a ConfigMap.
-func (c *clusterReconciler) ensureBucketClaim(ctx context.Context, s *cephConnection, claim *claims.ObjectBucketClaim) error {
+// EnsureBucketClaim creates a claim's bucket and user, and writes the access details to a Secret and a ConfigMap.
+func (c *Controller) EnsureBucketClaim(ctx context.Context, s *Connection, claim *claims.ObjectBucketClaim) error {
 	claim.Status.Phase = cmp.Or(claim.Status.Phase, claims.Pending)
 	if err := c.bindClaim(ctx, claim); err != nil {
 		return err
@@ -91,7 +91,7 @@ func (c *clusterReconciler) ensureBucketClaim(ctx context.Context, s *cephConnec
 		return fault.New(fault.Precondition, "the gateways of the CephObjectStore %s are starting", store.Name)
 	}
 	owner, err := api.Settle(ctx, objectstore.User{
-		Name: ownerOf(claim), DisplayName: "the ObjectBucketClaim " + claim.Namespace + "/" + claim.Name,
+		Name: OwnerOf(claim), DisplayName: "the ObjectBucketClaim " + claim.Namespace + "/" + claim.Name,
 	})
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func (c *clusterReconciler) ensureBucketClaim(ctx context.Context, s *cephConnec
 	if err := workloads.SetDeletionGuard(ctx, c.Client, claim.DeepCopy(), holds); err != nil {
 		return err
 	}
-	access, err := accessOf(store, bucket.Name, owner.Keys[0], s.id.CA.Cert)
+	access, err := accessOf(store, bucket.Name, owner.Keys[0], s.ID.CA.Cert)
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (c *clusterReconciler) ensureBucketClaim(ctx context.Context, s *cephConnec
 
 // bindClaim copies the StorageClass's settings to the claim's status. The copied settings still apply if the class changes later, because
 // the bucket's data has already been placed.
-func (c *clusterReconciler) bindClaim(ctx context.Context, claim *claims.ObjectBucketClaim) error {
+func (c *Controller) bindClaim(ctx context.Context, claim *claims.ObjectBucketClaim) error {
 	class, err := c.classOf(ctx, claim)
 	if errors.Is(err, fault.NotFound) && claim.Status.ObjectStore != "" {
 		return nil
@@ -157,7 +157,7 @@ func deletesBucket(claim *claims.ObjectBucketClaim) bool {
 }
 
 // storeOfClass returns the object store that a StorageClass names.
-func (c *clusterReconciler) storeOfClass(class *storagev1.StorageClass) (string, error) {
+func (c *Controller) storeOfClass(class *storagev1.StorageClass) (string, error) {
 	for name, value := range class.Parameters {
 		switch {
 		case name == "objectStoreName", name == "region", name == "objectStoreNamespace" && value == c.Namespace:
@@ -212,7 +212,7 @@ func smallerLimit[N storage.Bytes | int64](a, b N) N {
 }
 
 // ensureBucket creates a claim's bucket, or finds the existing one.
-func (c *clusterReconciler) ensureBucket(
+func (c *Controller) ensureBucket(
 	ctx context.Context, api *objectstore.Store, claim *claims.ObjectBucketClaim, owner string,
 ) (objectstore.Bucket, error) {
 	has, err := api.Buckets(ctx, owner)
@@ -268,7 +268,7 @@ const region = "us-east-1"
 
 // writeClaimAccess writes a claim's Secret and ConfigMap. The operator may create and delete them but not read them, so it tracks what it
 // wrote in the claim's status.
-func (c *clusterReconciler) writeClaimAccess(ctx context.Context, claim *claims.ObjectBucketClaim, access [2]map[string]string) error {
+func (c *Controller) writeClaimAccess(ctx context.Context, claim *claims.ObjectBucketClaim, access [2]map[string]string) error {
 	meta := metav1.ObjectMeta{
 		Namespace: claim.Namespace, Name: claim.Name, Labels: map[string]string{workloads.LabelManager: workloads.ManagerName},
 		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(claim, claims.Version.WithKind("ObjectBucketClaim"))},
@@ -304,21 +304,21 @@ func (c *clusterReconciler) writeClaimAccess(ctx context.Context, claim *claims.
 	return nil
 }
 
-// finalizeBucketClaim revokes a claim's keys. If the reclaim policy is Delete, it also deletes the bucket, but a bucket that is not empty
+// FinalizeBucketClaim revokes a claim's keys. If the reclaim policy is Delete, it also deletes the bucket, but a bucket that is not empty
 // requires the user's approval. A retained bucket is reused by the next claim with the same name.
-func (c *clusterReconciler) finalizeBucketClaim(ctx context.Context, s *cephConnection, claim *claims.ObjectBucketClaim) error {
+func (c *Controller) FinalizeBucketClaim(ctx context.Context, s *Connection, claim *claims.ObjectBucketClaim) error {
 	if claim.Status.ObjectStore == "" {
 		return nil
 	}
 	_, api, err := c.storeNamed(ctx, s, claim.Status.ObjectStore)
 	if errors.Is(err, fault.NotFound) {
-		return c.revokeKeysWithoutGateways(ctx, s, claim.Status.ObjectStore, ownerOf(claim))
+		return c.revokeKeysWithoutGateways(ctx, s, claim.Status.ObjectStore, OwnerOf(claim))
 	}
 	if err != nil {
 		return err
 	}
 	defer api.Close()
-	left, err := api.Retire(ctx, ownerOf(claim)) // revoke the keys first, so that no client writes meanwhile
+	left, err := api.Retire(ctx, OwnerOf(claim)) // revoke the keys first, so that no client writes meanwhile
 	if err != nil || left == 0 {
 		return err
 	}
@@ -328,7 +328,7 @@ func (c *clusterReconciler) finalizeBucketClaim(ctx context.Context, s *cephConn
 		if err != nil && !errors.Is(err, fault.NotFound) && (agreed || !errors.Is(err, fault.Precondition)) {
 			return err
 		}
-		if left, err = api.Retire(ctx, ownerOf(claim)); err != nil {
+		if left, err = api.Retire(ctx, OwnerOf(claim)); err != nil {
 			return err
 		}
 	}

@@ -1,4 +1,4 @@
-package operator
+package resources
 
 import (
 	"context"
@@ -6,17 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
-	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
-	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
-	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
-	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/pools"
@@ -34,7 +26,7 @@ func changing(t *testing.T, from int, bytes storage.Bytes) plan.Plan {
 }
 
 func TestMuchDataMovesOnlyWhenAPersonApproves(t *testing.T) {
-	s := &cephConnection{Cluster: cephtest.NewFake().Connect(), placementStatus: func(context.Context) (string, error) { return "", nil }}
+	s := &Connection{Cluster: cephtest.NewFake().Connect(), PlacementStatus: func(context.Context) (string, error) { return "", nil }}
 	waits, err := s.runOrAwaitApproval(t.Context(), poolSpec{name: "vms"}, changing(t, 1, 5*storage.TiB), false)
 	if err != nil || waits == nil || waits.Copies != "5 TiB" {
 		t.Fatalf("%+v, %v", waits, err)
@@ -58,7 +50,7 @@ func TestMuchDataMovesOnlyWhenAPersonApproves(t *testing.T) {
 }
 
 func TestMinSizeOneNeedsApprovalAlsoWithoutData(t *testing.T) {
-	s := &cephConnection{Cluster: cephtest.NewFake().Connect(), placementStatus: func(context.Context) (string, error) { return "", nil }}
+	s := &Connection{Cluster: cephtest.NewFake().Connect(), PlacementStatus: func(context.Context) (string, error) { return "", nil }}
 	p := changing(t, 4, 0)
 	p.Steps[0].Kind = pools.KindMinSizeOne
 	if waits, err := s.runOrAwaitApproval(t.Context(), poolSpec{name: "vms"}, p, false); err != nil || waits == nil || waits.Token == "" {
@@ -67,8 +59,8 @@ func TestMinSizeOneNeedsApprovalAlsoWithoutData(t *testing.T) {
 }
 
 func TestNewDisksChangeNoPoolUnasked(t *testing.T) {
-	s := &cephConnection{
-		Cluster: cephtest.NewFake().Connect(), placementStatus: func(context.Context) (string, error) { return "plan 1 is running", nil },
+	s := &Connection{
+		Cluster: cephtest.NewFake().Connect(), PlacementStatus: func(context.Context) (string, error) { return "plan 1 is running", nil },
 	}
 	w := poolSpec{name: "vms", generation: 2, last: &v1alpha1.PoolStatus{ObservedGeneration: 2}}
 	waits, err := s.runOrAwaitApproval(t.Context(), w, changing(t, 2, storage.MiB), false)
@@ -109,39 +101,6 @@ func TestAPoolsFieldsArePolicies(t *testing.T) {
 	if want := (placement.Policy{Domain: "rack", Class: "ssd", Size: 3, Bytes: 2e12, PGBytes: 50e9, PGsPerOSD: 40}); err != nil ||
 		got != want {
 		t.Errorf("%+v, %v, want %+v", got, err, want)
-	}
-}
-
-// TestAPlanDoesNotMakeAPoolUnready checks that the status names the plan to approve while the pool stays ready.
-func TestAPlanDoesNotMakeAPoolUnready(t *testing.T) {
-	where, err := pods.Cluster{Namespace: name.Namespace, Name: name.Name}.Map(cephd.Cluster{
-		FSID: "f", Monitors: []cephd.Monitor{{ID: "a", Address: "10.0.0.1", Node: "n1"}}, HostDir: "/d",
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	pool := &v1alpha1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "vms"}}
-	c := bed(t, where, pool)
-	if _, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, ""); err != nil {
-		t.Fatal(err)
-	}
-	c.observer.Assume(name, optest.WithOSDs(optest.Observed("a"), "", "", ""))
-	kind := blockPools(c)
-	kind.ensure = func(_ context.Context, _ *cephConnection, p *v1alpha1.CephBlockPool) error {
-		p.Status.Pool = &v1alpha1.PoolStatus{Name: "vms", Size: 2}
-		return &pendingChange{v1alpha1.PlanStatus{Token: "0123", What: "pool vms: copies 2 -> 3"}}
-	}
-	if err := kind.ensureAndReport(t.Context(), pool); err != nil {
-		t.Fatal(err)
-	}
-	var now v1alpha1.CephBlockPool
-	if err := c.Get(t.Context(), client.ObjectKeyFromObject(pool), &now); err != nil {
-		t.Fatal(err)
-	}
-	ready := meta.FindStatusCondition(now.Status.Conditions, v1alpha1.Ready)
-	if ready == nil || ready.Status != metav1.ConditionTrue ||
-		!strings.Contains(ready.Message, "holdfast.io/approve=0123): pool vms: copies 2 -> 3") || now.Status.Pool.Size != 2 {
-		t.Errorf("%+v", now.Status)
 	}
 }
 

@@ -1,4 +1,4 @@
-package operator
+package resources
 
 import (
 	"cmp"
@@ -17,20 +17,20 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// objectStoreUsers reconciles CephObjectStoreUsers.
-func objectStoreUsers(c *clusterReconciler) *resourceReconciler[*v1alpha1.CephObjectStoreUser] {
-	return &resourceReconciler[*v1alpha1.CephObjectStoreUser]{
-		clusterReconciler: c, kind: "CephObjectStoreUser",
-		newObject: func() *v1alpha1.CephObjectStoreUser { return &v1alpha1.CephObjectStoreUser{} },
+// ObjectStoreUsers reconciles CephObjectStoreUsers.
+func ObjectStoreUsers(c *Controller) *Reconciler[*v1alpha1.CephObjectStoreUser] {
+	return &Reconciler[*v1alpha1.CephObjectStoreUser]{
+		Controller: c, Kind: "CephObjectStoreUser",
+		NewObject: func() *v1alpha1.CephObjectStoreUser { return &v1alpha1.CephObjectStoreUser{} },
 		newList:   func() client.ObjectList { return &v1alpha1.CephObjectStoreUserList{} },
-		ensure:    c.ensureObjectStoreUser,
-		cleanUp:   c.finalizeObjectStoreUser,
+		Ensure:    c.EnsureObjectStoreUser,
+		cleanUp:   c.FinalizeObjectStoreUser,
 	}
 }
 
 // storeNamed connects to an object store by name. It returns fault.NotFound if there is no such CephObjectStore.
-func (c *clusterReconciler) storeNamed(
-	ctx context.Context, s *cephConnection, name string,
+func (c *Controller) storeNamed(
+	ctx context.Context, s *Connection, name string,
 ) (*v1alpha1.CephObjectStore, *objectstore.Store, error) {
 	var store v1alpha1.CephObjectStore
 	err := c.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: name}, &store)
@@ -40,12 +40,12 @@ func (c *clusterReconciler) storeNamed(
 	if err != nil {
 		return nil, nil, fmt.Errorf("read the CephObjectStore %s: %w", name, err)
 	}
-	api, err := c.openStore(ctx, s, &store)
+	api, err := c.OpenStore(ctx, s, &store)
 	return &store, api, err
 }
 
-// ensureObjectStoreUser creates a user, and writes its key to a Secret that the resource owns.
-func (c *clusterReconciler) ensureObjectStoreUser(ctx context.Context, s *cephConnection, user *v1alpha1.CephObjectStoreUser) error {
+// EnsureObjectStoreUser creates a user, and writes its key to a Secret that the resource owns.
+func (c *Controller) EnsureObjectStoreUser(ctx context.Context, s *Connection, user *v1alpha1.CephObjectStoreUser) error {
 	store, api, err := c.storeNamed(ctx, s, user.Spec.Store)
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (c *clusterReconciler) ensureObjectStoreUser(ctx context.Context, s *cephCo
 		key = want.Keys[0]
 	}
 	user.Status.SecretName = "ceph-object-user-" + store.Name + "-" + user.Name
-	return c.workloads.ApplyObject(ctx, s.secretFor(user, "CephObjectStoreUser", user.Status.SecretName, map[string][]byte{
+	return c.Workloads.ApplyObject(ctx, s.secretFor(user, "CephObjectStoreUser", user.Status.SecretName, map[string][]byte{
 		"AccessKey": []byte(key.ID), "SecretKey": []byte(key.Secret.Reveal()), "Endpoint": []byte(store.Status.Endpoint),
 	}))
 }
@@ -96,7 +96,7 @@ func capabilityOf(kind string) string {
 }
 
 // ownKeys reads the keys that the user's spec refers to.
-func (c *clusterReconciler) ownKeys(ctx context.Context, user *v1alpha1.CephObjectStoreUser) (keys []objectstore.Key, err error) {
+func (c *Controller) ownKeys(ctx context.Context, user *v1alpha1.CephObjectStoreUser) (keys []objectstore.Key, err error) {
 	for i, k := range user.Spec.Keys {
 		id, err := c.secretValue(ctx, user.Namespace, k.AccessKeyRef)
 		if err != nil {
@@ -112,7 +112,7 @@ func (c *clusterReconciler) ownKeys(ctx context.Context, user *v1alpha1.CephObje
 }
 
 // secretValue reads one value of a Secret.
-func (c *clusterReconciler) secretValue(ctx context.Context, namespace string, ref corev1.SecretKeySelector) (string, error) {
+func (c *Controller) secretValue(ctx context.Context, namespace string, ref corev1.SecretKeySelector) (string, error) {
 	var secret corev1.Secret
 	if err := c.Get(ctx, client.ObjectKey{Namespace: namespace, Name: ref.Name}, &secret); err != nil {
 		return "", fmt.Errorf("read the Secret %s: %w", ref.Name, err)
@@ -123,8 +123,8 @@ func (c *clusterReconciler) secretValue(ctx context.Context, namespace string, r
 	return string(secret.Data[ref.Key]), nil
 }
 
-// finalizeObjectStoreUser revokes the keys of a deleted user, and removes the user if it has no buckets.
-func (c *clusterReconciler) finalizeObjectStoreUser(ctx context.Context, s *cephConnection, user *v1alpha1.CephObjectStoreUser) error {
+// FinalizeObjectStoreUser revokes the keys of a deleted user, and removes the user if it has no buckets.
+func (c *Controller) FinalizeObjectStoreUser(ctx context.Context, s *Connection, user *v1alpha1.CephObjectStoreUser) error {
 	_, api, err := c.storeNamed(ctx, s, user.Spec.Store)
 	if errors.Is(err, fault.NotFound) {
 		return c.revokeKeysWithoutGateways(ctx, s, user.Spec.Store, user.Name)

@@ -1,4 +1,4 @@
-package operator
+package resources
 
 import (
 	"context"
@@ -28,7 +28,7 @@ type mdsStep struct {
 
 // planMetadataServers describes the Deployments for reconcile.ServerUpgrade, and returns its decision. The caller passes the file system's
 // current state, or nil if the file system does not exist yet.
-func (c *clusterReconciler) planMetadataServers(
+func (c *Controller) planMetadataServers(
 	ctx context.Context, objects pods.Cluster, fs *v1alpha1.CephFilesystem, now *cephadmin.Filesystem,
 ) (step mdsStep, err error) {
 	step.ranks = cephcluster.Ranks{Active: fs.Spec.MetadataServer.ActiveCount, Replay: fs.Spec.MetadataServer.ActiveStandby}
@@ -63,17 +63,17 @@ func (c *clusterReconciler) planMetadataServers(
 }
 
 // applyMDS applies the Deployment of a metadata server, unless that would give it a new image too early.
-func (c *clusterReconciler) applyMDS(ctx context.Context, d *appsv1.Deployment, step mdsStep) error {
+func (c *Controller) applyMDS(ctx context.Context, d *appsv1.Deployment, step mdsStep) error {
 	if step.oldImage == "" {
-		return c.workloads.ApplyObject(ctx, d)
+		return c.Workloads.ApplyObject(ctx, d)
 	}
 	var now appsv1.Deployment
-	if err := c.workloads.KeepImage(ctx, d, &d.Spec.Template, &now, &now.Spec.Template, step.oldImage); err != nil {
+	if err := c.Workloads.KeepImage(ctx, d, &d.Spec.Template, &now, &now.Spec.Template, step.oldImage); err != nil {
 		return err
 	}
-	if err := c.workloads.ApplyObject(ctx, d); err != nil {
+	if err := c.Workloads.ApplyObject(ctx, d); err != nil {
 		return err
 	}
-	c.workloads.Restarts.RecordWait(d.Name, "its file system must first be reduced to one active metadata server")
+	c.Workloads.Restarts.RecordWait(d.Name, "its file system must first be reduced to one active metadata server")
 	return nil
 }

@@ -1,4 +1,4 @@
-package operator
+package resources
 
 import (
 	"context"
@@ -19,18 +19,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// cephClients reconciles CephClients.
-func cephClients(c *clusterReconciler) *resourceReconciler[*v1alpha1.CephClient] {
-	return &resourceReconciler[*v1alpha1.CephClient]{
-		clusterReconciler: c, kind: "CephClient",
-		newObject: func() *v1alpha1.CephClient { return &v1alpha1.CephClient{} },
+// CephClients reconciles CephClients.
+func CephClients(c *Controller) *Reconciler[*v1alpha1.CephClient] {
+	return &Reconciler[*v1alpha1.CephClient]{
+		Controller: c, Kind: "CephClient",
+		NewObject: func() *v1alpha1.CephClient { return &v1alpha1.CephClient{} },
 		newList:   func() client.ObjectList { return &v1alpha1.CephClientList{} },
-		ensure:    c.ensureCephClient,
+		Ensure:    c.EnsureCephClient,
 	}
 }
 
-// ensureCephClient creates a Ceph user, and writes its key to a Secret that the CephClient owns.
-func (c *clusterReconciler) ensureCephClient(ctx context.Context, s *cephConnection, user *v1alpha1.CephClient) error {
+// EnsureCephClient creates a Ceph user, and writes its key to a Secret that the CephClient owns.
+func (c *Controller) EnsureCephClient(ctx context.Context, s *Connection, user *v1alpha1.CephClient) error {
 	name := client.ObjectKey{Namespace: user.Namespace, Name: identity.ClientSecretName(user)}
 	var existing corev1.Secret
 	err := c.Get(ctx, name, &existing)
@@ -50,15 +50,15 @@ func (c *clusterReconciler) ensureCephClient(ctx context.Context, s *cephConnect
 		data[key] = []byte(value)
 	}
 	user.Status.SecretName = name.Name
-	return c.workloads.ApplyObject(ctx, s.secretFor(user, "CephClient", name.Name, data))
+	return c.Workloads.ApplyObject(ctx, s.secretFor(user, "CephClient", name.Name, data))
 }
 
 // secretFor returns a Secret with a user's key, owned by the user's resource.
-func (s *cephConnection) secretFor(user client.Object, kind, name string, data map[string][]byte) *corev1.Secret {
+func (s *Connection) secretFor(user client.Object, kind, name string, data map[string][]byte) *corev1.Secret {
 	return &corev1.Secret{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: user.GetNamespace(), Name: name, Labels: map[string]string{pods.LabelCluster: s.objects.Name},
+			Namespace: user.GetNamespace(), Name: name, Labels: map[string]string{pods.LabelCluster: s.Builder.Name},
 			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(user, v1alpha1.Version.WithKind(kind))},
 		},
 		Data: data,

@@ -1,4 +1,4 @@
-package operator
+package resources
 
 import (
 	"cmp"
@@ -32,31 +32,31 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// objectStores reconciles CephObjectStores.
-func objectStores(c *clusterReconciler) *resourceReconciler[*v1alpha1.CephObjectStore] {
-	return &resourceReconciler[*v1alpha1.CephObjectStore]{
-		clusterReconciler: c, kind: "CephObjectStore", hasDaemons: true,
-		newObject: func() *v1alpha1.CephObjectStore { return &v1alpha1.CephObjectStore{} },
+// ObjectStores reconciles CephObjectStores.
+func ObjectStores(c *Controller) *Reconciler[*v1alpha1.CephObjectStore] {
+	return &Reconciler[*v1alpha1.CephObjectStore]{
+		Controller: c, Kind: "CephObjectStore", HasDaemons: true,
+		NewObject: func() *v1alpha1.CephObjectStore { return &v1alpha1.CephObjectStore{} },
 		newList:   func() client.ObjectList { return &v1alpha1.CephObjectStoreList{} },
-		ensure:    c.ensureObjectStore,
+		Ensure:    c.EnsureObjectStore,
 	}
 }
 
-// ensureObjectStore creates an object store's pools and gateways. The first gateway creates the store itself.
-func (c *clusterReconciler) ensureObjectStore(ctx context.Context, s *cephConnection, store *v1alpha1.CephObjectStore) error {
+// EnsureObjectStore creates an object store's pools and gateways. The first gateway creates the store itself.
+func (c *Controller) EnsureObjectStore(ctx context.Context, s *Connection, store *v1alpha1.CephObjectStore) error {
 	store.Status.Garbage = nil
-	if err := c.prepareForPools(ctx, s); err != nil {
+	if err := c.PrepareForPools(ctx, s); err != nil {
 		return err
 	}
 	waits := ensureStorePools(ctx, s, store)
-	if waits != nil && !errors.As(waits, new(*pendingChange)) {
+	if waits != nil && !errors.As(waits, new(*PendingChange)) {
 		return waits
 	}
 	working, err := c.startGateways(ctx, s, store)
 	if err != nil {
 		return err
 	}
-	api, err := c.openStore(ctx, s, store)
+	api, err := c.OpenStore(ctx, s, store)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (c *clusterReconciler) ensureObjectStore(ctx context.Context, s *cephConnec
 		used += b.Bytes
 		store.Status.Objects += b.Objects
 	}
-	host, plain := s.objects.GatewayHost(store.Name), store.Spec.Gateway.Plain()
+	host, plain := s.Builder.GatewayHost(store.Name), store.Spec.Gateway.Plain()
 	store.Status.Used, store.Status.SecureEndpoint = used.String(), api.Endpoint()
 	store.Status.Endpoint = store.Status.SecureEndpoint
 	if plain != 0 {
@@ -132,7 +132,7 @@ func storePools(store *v1alpha1.CephObjectStore) []poolSpec {
 
 // ensureStorePools applies the specs of a store's pools. If a pool change needs approval, it completes all other work and then returns the
 // pending change as an error.
-func ensureStorePools(ctx context.Context, s *cephConnection, store *v1alpha1.CephObjectStore) error {
+func ensureStorePools(ctx context.Context, s *Connection, store *v1alpha1.CephObjectStore) error {
 	states, waits, err := s.reconcilePools(ctx, storePools(store))
 	if states != nil {
 		store.Status.Pools = states
@@ -150,18 +150,18 @@ func ensureStorePools(ctx context.Context, s *cephConnection, store *v1alpha1.Ce
 }
 
 // startGateways runs a store's gateways, and returns how many are available. Until the store has been created, it runs only one gateway.
-func (c *clusterReconciler) startGateways(
-	ctx context.Context, s *cephConnection, store *v1alpha1.CephObjectStore,
+func (c *Controller) startGateways(
+	ctx context.Context, s *Connection, store *v1alpha1.CephObjectStore,
 ) (working int32, err error) {
 	spec := store.Spec.Gateway
-	objects := s.objects.With(daemon.RGW, spec.PodSettings, spec.Resources)
+	objects := s.Builder.With(daemon.RGW, spec.PodSettings, spec.Resources)
 	objects.Owner = *metav1.NewControllerRef(store, v1alpha1.Version.WithKind("CephObjectStore"))
 	g := pods.Gateways{Store: store.Name, Instances: 1, Plain: spec.Plain(), TLS: spec.SecurePort}
 	g.HostPlain, g.HostTLS = spec.HostPort, spec.SecureHostPort
 	if store.Status.Endpoint != "" {
 		g.Instances = spec.Instances
 	}
-	if g.Certificate, g.Key, err = c.certifyGateways(ctx, s, store); err != nil {
+	if g.Certificate, g.Key, err = c.CertifyGateways(ctx, s, store); err != nil {
 		return 0, err
 	}
 	r := g.Ref()
@@ -175,17 +175,17 @@ func (c *clusterReconciler) startGateways(
 		return 0, fmt.Errorf("read the gateway's Deployment: %w", err)
 	}
 	secret := objects.GatewaySecret(g)
-	if c.keys.IsRenewed(&now) {
+	if c.IsKeyRenewed(&now) {
 		g.Keyring = nil // the generation restarts the gateways, and the new key's hash would restart them a second time
 	}
 	for _, object := range []client.Object{secret, objects.GatewayService(g), objects.Gateways(g)} {
-		if err := c.workloads.ApplyObject(ctx, object); err != nil {
+		if err := c.Workloads.ApplyObject(ctx, object); err != nil {
 			return 0, err
 		}
 	}
 	store.Status.Gateways = fmt.Sprintf("%d/%d", now.Status.AvailableReplicas, spec.Instances)
 	if now.Status.AvailableReplicas == 0 {
-		if reason := c.problems.Explain(ctx, r.Name()); reason != "" {
+		if reason := c.Problems.Explain(ctx, r.Name()); reason != "" {
 			return 0, progress.WithReason(v1alpha1.ReasonDaemonsStarting, fault.New(fault.Precondition, "no gateway is running yet%s", reason))
 		}
 		return 0, progress.WithReason(v1alpha1.ReasonDaemonsStarting, fault.New(fault.Precondition,
@@ -194,14 +194,14 @@ func (c *clusterReconciler) startGateways(
 	return now.Status.AvailableReplicas, nil
 }
 
-// certifyGateways returns the gateways' certificate and key: the user's own, or a pair from the cluster's CA.
-func (c *clusterReconciler) certifyGateways(
-	ctx context.Context, s *cephConnection, store *v1alpha1.CephObjectStore,
+// CertifyGateways returns the gateways' certificate and key: the user's own, or a pair from the cluster's CA.
+func (c *Controller) CertifyGateways(
+	ctx context.Context, s *Connection, store *v1alpha1.CephObjectStore,
 ) (certificate, key []byte, err error) {
 	given := store.Spec.Gateway.SSLCertificateRef
 	name := client.ObjectKey{Namespace: store.Namespace, Name: given}
 	if given == "" {
-		name.Name = s.objects.ObjectName(pods.Gateways{Store: store.Name}.Ref())
+		name.Name = s.Builder.ObjectName(pods.Gateways{Store: store.Name}.Ref())
 	}
 	var secret corev1.Secret
 	if err := c.Get(ctx, name, &secret); err != nil && (given != "" || client.IgnoreNotFound(err) != nil) {
@@ -219,17 +219,17 @@ func (c *clusterReconciler) certifyGateways(
 		}
 		return certificate, key, nil
 	}
-	host := s.objects.GatewayHost(store.Name)
+	host := s.Builder.GatewayHost(store.Name)
 	names := []string{host, host + ".cluster.local", strings.TrimSuffix(host, ".svc"), "localhost"}
 	if server.Lasts(names, nil).Sub(now) > certs.ServerLife/3 {
 		return certificate, key, nil
 	}
-	pair, err := s.id.CA.IssueServer(names, nil, now)
+	pair, err := s.ID.CA.IssueServer(names, nil, now)
 	return pair.Cert, pair.Key, err
 }
 
 // administratorOf returns the key of a store's administrator, or fault.Precondition if the store does not exist yet.
-func administratorOf(ctx context.Context, s *cephConnection, store string) (objectstore.Key, error) {
+func administratorOf(ctx context.Context, s *Connection, store string) (objectstore.Key, error) {
 	text, err := s.Objects(objectstore.RootPool, objectstore.Namespace).Read(ctx, objectstore.AdministratorIn(store))
 	if errors.Is(err, fault.NotFound) {
 		return objectstore.Key{}, fault.New(fault.Precondition, "the first S3 gateway has not created the object store %s yet", store)
@@ -240,14 +240,14 @@ func administratorOf(ctx context.Context, s *cephConnection, store string) (obje
 	return objectstore.ParseKey(text)
 }
 
-// openStore connects to a store's gateways as their administrator.
-func (c *clusterReconciler) openStore(ctx context.Context, s *cephConnection, store *v1alpha1.CephObjectStore) (*objectstore.Store, error) {
+// OpenStore connects to a store's gateways as their administrator.
+func (c *Controller) OpenStore(ctx context.Context, s *Connection, store *v1alpha1.CephObjectStore) (*objectstore.Store, error) {
 	key, err := administratorOf(ctx, s, store.Name)
 	if err != nil {
 		return nil, err
 	}
 	access := objectstore.Access{Key: key}
-	name := client.ObjectKey{Namespace: store.Namespace, Name: s.objects.ObjectName(pods.Gateways{Store: store.Name}.Ref())}
+	name := client.ObjectKey{Namespace: store.Namespace, Name: s.Builder.ObjectName(pods.Gateways{Store: store.Name}.Ref())}
 	var secret corev1.Secret
 	if err := c.Get(ctx, name, &secret); err != nil {
 		return nil, fmt.Errorf("read the gateways' certificate: %w", err)
@@ -256,7 +256,7 @@ func (c *clusterReconciler) openStore(ctx context.Context, s *cephConnection, st
 	if err != nil {
 		return nil, err
 	}
-	host := s.objects.GatewayHost(store.Name)
+	host := s.Builder.GatewayHost(store.Name)
 	if server.Lasts([]string{host}, nil).IsZero() {
 		if host, err = server.Name(time.Now()); err != nil {
 			return nil, err
@@ -268,7 +268,7 @@ func (c *clusterReconciler) openStore(ctx context.Context, s *cephConnection, st
 	}
 	port := store.Spec.Gateway.SecurePort
 	// Gateways that have not restarted yet present an earlier certificate from the same CA.
-	access.Endpoint, access.CA = endpoint("https", host, port), slices.Concat(server.Chain, s.id.CA.Cert)
+	access.Endpoint, access.CA = endpoint("https", host, port), slices.Concat(server.Chain, s.ID.CA.Cert)
 	access.Address = net.JoinHostPort(service.Spec.ClusterIP, strconv.Itoa(int(port)))
 	return objectstore.Open(access)
 }

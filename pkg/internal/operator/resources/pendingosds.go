@@ -1,8 +1,7 @@
-package operator
+package resources
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
@@ -42,8 +40,8 @@ type pendingOSDs struct {
 	steady    time.Duration // since the last change of the OSDs
 }
 
-// findPendingOSDs takes the numbers of all nodes, and of those that have an agent.
-func findPendingOSDs(sets []v1alpha1.DeviceSet, seen observe.Observation, steady time.Duration, nodes, agents int) pendingOSDs {
+// FindPendingOSDs takes the numbers of all nodes, and of those that have an agent.
+func FindPendingOSDs(sets []v1alpha1.DeviceSet, seen observe.Observation, steady time.Duration, nodes, agents int) pendingOSDs {
 	p := pendingOSDs{preparing: len(seen.Agents.Preparing), silentNodes: max(0, agents-seen.Agents.Nodes), maxHosts: nodes, steady: steady}
 	p.isNew = !slices.ContainsFunc(seen.OSDMap.Pools, func(pool cephadmin.Pool) bool {
 		return pool.Name != daemon.PoolRecords && !placement.OfManager(pool.Name)
@@ -83,15 +81,15 @@ func (p pendingOSDs) String() string {
 
 // awaitFirst returns an error while a new cluster should create no pools, because their PGs depend on the number of OSDs.
 func (p pendingOSDs) awaitFirst(cluster string) error {
-	isExpected := p.steady < nodeReportTimeout && p.onClaims+p.silentNodes > 0 || p.isArriving()
+	isExpected := p.steady < nodeReportTimeout && p.onClaims+p.silentNodes > 0 || p.IsArriving()
 	if p.isNew && isExpected {
 		return fault.New(fault.Precondition, "OSDs of CephCluster %s are still being created: it is waiting for %s", cluster, p)
 	}
 	return nil
 }
 
-// isArriving reports whether more OSDs are likely to start in a moment, so that one plan can move data to all of them.
-func (p pendingOSDs) isArriving() bool {
+// IsArriving reports whether more OSDs are likely to start in a moment, so that one plan can move data to all of them.
+func (p pendingOSDs) IsArriving() bool {
 	return p.steady < osdStartTimeout && p.onClaims+p.onDisks+p.preparing > 0
 }
 
@@ -118,9 +116,9 @@ func (p pendingOSDs) awaitRedundancy(ctx context.Context, c cephadmin.Conn, w po
 		"To accept that, set replicated.size and failureDomain", w.name, awaited, a.Size, a.Domain)
 }
 
-// checks warns about pending OSDs: at once in a new cluster, and otherwise after some minutes. A warning stays until they have started.
-func (p pendingOSDs) checks(cluster *v1alpha1.CephCluster, seen observe.Observation) []localapi.Check {
-	last := lastChecks(&cluster.Status, codes.OSDPending)
+// Checks warns about pending OSDs: at once in a new cluster, and otherwise after some minutes. A warning stays until they have started.
+func (p pendingOSDs) Checks(cluster *v1alpha1.CephCluster, seen observe.Observation) []localapi.Check {
+	last := observe.LastChecks(&cluster.Status, codes.OSDPending)
 	check := localapi.Check{Code: string(codes.OSDPending), Severity: localapi.HealthWarn}
 	check.Action = "`kubectl -n " + shell.Quote(cluster.Namespace) + " get cephclusters.holdfast.io -o wide` shows why"
 	switch {
@@ -134,14 +132,4 @@ func (p pendingOSDs) checks(cluster *v1alpha1.CephCluster, seen observe.Observat
 		return nil
 	}
 	return []localapi.Check{check}
-}
-
-// describeOSDs returns the readiness of a cluster whose OSDs are not all up.
-func describeOSDs(seen observe.Observation) progress.Readiness {
-	r := progress.Readiness{Reason: v1alpha1.ReasonOSDsDown,
-		Message: fmt.Sprintf("%d of %d OSDs are up", seen.WorkingOSDs(), seen.TotalOSDs())}
-	if n := seen.TotalOSDs() - seen.StartedOSDs(); n > 0 {
-		r.Message += fmt.Sprintf(", and %d never started", n)
-	}
-	return r
 }

@@ -1,4 +1,4 @@
-package operator
+package resources
 
 import (
 	"cmp"
@@ -22,37 +22,37 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// volumeGroups reconciles CephFilesystemSubVolumeGroups.
-func volumeGroups(c *clusterReconciler) *resourceReconciler[*v1alpha1.CephFilesystemSubVolumeGroup] {
-	return &resourceReconciler[*v1alpha1.CephFilesystemSubVolumeGroup]{
-		clusterReconciler: c, kind: "CephFilesystemSubVolumeGroup",
-		newObject: func() *v1alpha1.CephFilesystemSubVolumeGroup { return &v1alpha1.CephFilesystemSubVolumeGroup{} },
+// VolumeGroups reconciles CephFilesystemSubVolumeGroups.
+func VolumeGroups(c *Controller) *Reconciler[*v1alpha1.CephFilesystemSubVolumeGroup] {
+	return &Reconciler[*v1alpha1.CephFilesystemSubVolumeGroup]{
+		Controller: c, Kind: "CephFilesystemSubVolumeGroup",
+		NewObject: func() *v1alpha1.CephFilesystemSubVolumeGroup { return &v1alpha1.CephFilesystemSubVolumeGroup{} },
 		newList:   func() client.ObjectList { return &v1alpha1.CephFilesystemSubVolumeGroupList{} },
-		ensure:    c.ensureVolumeGroup,
+		Ensure:    c.EnsureVolumeGroup,
 	}
 }
 
-// ensureVolumeGroup creates a subvolume group, and adds it to the cluster map of the CSI services under a cluster ID of its own.
-func (c *clusterReconciler) ensureVolumeGroup(ctx context.Context, s *cephConnection, g *v1alpha1.CephFilesystemSubVolumeGroup) error {
+// EnsureVolumeGroup creates a subvolume group, and adds it to the cluster map of the CSI services under a cluster ID of its own.
+func (c *Controller) EnsureVolumeGroup(ctx context.Context, s *Connection, g *v1alpha1.CephFilesystemSubVolumeGroup) error {
 	group := cephadmin.Group{Filesystem: g.Spec.FilesystemName, Name: cmp.Or(g.Spec.Name, g.Name)}
 	if err := ensureGroup(ctx, s, group, g); err != nil {
 		return err
 	}
 	id := g.Spec.ClusterID
 	if id == "" { // deterministic, so a recreated resource gets the same ID
-		sum, err := plan.Hash([]string{s.id.FSID, group.Filesystem, group.Name})
+		sum, err := plan.Hash([]string{s.ID.FSID, group.Filesystem, group.Name})
 		if err != nil {
 			return err
 		}
 		id = sum[:32]
 	}
-	err := c.editClusterMap(ctx, g.Namespace, func(config *corev1.ConfigMap) ([]byte, error) {
-		return kubejoin.MapGroup([]byte(config.Data[kubejoin.MapFile]), id, s.monitors, group.Name)
+	err := c.EditClusterMap(ctx, g.Namespace, func(config *corev1.ConfigMap) ([]byte, error) {
+		return kubejoin.MapGroup([]byte(config.Data[kubejoin.MapFile]), id, s.Monitors, group.Name)
 	})
 	if err != nil {
 		return err
 	}
-	users, err := s.id.CSI()
+	users, err := s.ID.CSI()
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (c *clusterReconciler) ensureVolumeGroup(ctx context.Context, s *cephConnec
 		if err := c.Get(ctx, name, &now); err != nil {
 			return fmt.Errorf("read the Secret %s: %w", name.Name, err)
 		}
-		if hasOtherKeys(&now, object) {
+		if workloads.HasOtherKeys(&now, object) {
 			if err := workloads.AddToSecret(ctx, c.Client, name, kubejoin.Beside(id, object.StringData)); err != nil {
 				return err
 			}
@@ -84,7 +84,7 @@ func isApplied(g *v1alpha1.CephFilesystemSubVolumeGroup) bool {
 }
 
 // ensureGroup applies a group's spec in Ceph.
-func ensureGroup(ctx context.Context, s *cephConnection, group cephadmin.Group, g *v1alpha1.CephFilesystemSubVolumeGroup) error {
+func ensureGroup(ctx context.Context, s *Connection, group cephadmin.Group, g *v1alpha1.CephFilesystemSubVolumeGroup) error {
 	pool, err := groupPool(ctx, s, group.Filesystem, g.Spec.DataPoolName)
 	if err != nil {
 		return err
@@ -105,7 +105,7 @@ func ensureGroup(ctx context.Context, s *cephConnection, group cephadmin.Group, 
 }
 
 // groupPool resolves spec.dataPoolName, which may omit the file system's name. An empty name stays empty.
-func groupPool(ctx context.Context, s *cephConnection, filesystem, pool string) (string, error) {
+func groupPool(ctx context.Context, s *Connection, filesystem, pool string) (string, error) {
 	names, err := cephcluster.DataPools(ctx, s, filesystem)
 	switch {
 	case err != nil:

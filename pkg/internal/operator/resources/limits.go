@@ -1,4 +1,4 @@
-package operator
+package resources
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 )
 
 // ensureLimits applies the quotas and the compression of a pool's spec.
-func (s *cephConnection) ensureLimits(ctx context.Context, w poolSpec) (err error) {
+func (s *Connection) ensureLimits(ctx context.Context, w poolSpec) (err error) {
 	limits := cephcluster.Limits{Options: map[string]string{}}
 	for name, value := range w.spec.Parameters {
 		limits.Options[name] = string(value)
@@ -28,7 +28,7 @@ func (s *cephConnection) ensureLimits(ctx context.Context, w poolSpec) (err erro
 
 // ensureFlags applies those flags of a pool's spec that have the value on. Flags are cleared before a change of the pool and set after it,
 // because nosizechange prevents the change.
-func (s *cephConnection) ensureFlags(ctx context.Context, w poolSpec, on bool) error {
+func (s *Connection) ensureFlags(ctx context.Context, w poolSpec, on bool) error {
 	var flags []string
 	for _, flag := range []string{"nodelete", "nosizechange"} {
 		if value, err := strconv.ParseBool(string(w.spec.Parameters[flag])); err == nil && value == on {

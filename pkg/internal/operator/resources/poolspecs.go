@@ -1,4 +1,4 @@
-package operator
+package resources
 
 import (
 	"cmp"
@@ -55,30 +55,30 @@ func (w poolSpec) copyLimit() storage.Bytes {
 	if w.last != nil && w.last.ObservedGeneration == w.generation {
 		return 0
 	}
-	return maxUnapprovedCopy
+	return MaxUnapprovedCopy
 }
 
 const (
-	// maxUnapprovedCopy is the largest amount of data that Ceph may copy without approval.
-	maxUnapprovedCopy = storage.GiB
+	// MaxUnapprovedCopy is the largest amount of data that Ceph may copy without approval.
+	MaxUnapprovedCopy = storage.GiB
 	// poolChangeTimeout limits how long one attempt waits for data to be copied. The next attempt continues the change.
 	poolChangeTimeout = 20 * time.Second
 )
 
-// pendingChange is a change to a pool that cannot be applied yet. If it has a token, it is waiting for approval. Otherwise it is waiting
+// PendingChange is a change to a pool that cannot be applied yet. If it has a token, it is waiting for approval. Otherwise it is waiting
 // for more failure domains. The pool keeps working in the meantime.
-type pendingChange struct{ change v1alpha1.PlanStatus }
+type PendingChange struct{ Change v1alpha1.PlanStatus }
 
-func (p *pendingChange) Error() string {
-	if p.change.Token == "" {
-		return p.change.What
+func (p *PendingChange) Error() string {
+	if p.Change.Token == "" {
+		return p.Change.What
 	}
-	return fmt.Sprintf("your approval (set the annotation %s=%s): %s", v1alpha1.Approve, p.change.Token, p.change.What)
+	return fmt.Sprintf("your approval (set the annotation %s=%s): %s", v1alpha1.Approve, p.Change.Token, p.Change.What)
 }
 
 // reconcilePool creates or changes a pool to match its spec, and returns the pool's status. A change that copies a lot of data, or that
 // lowers min_size to 1, is planned but waits for approval.
-func (s *cephConnection) reconcilePool(ctx context.Context, w poolSpec) (*v1alpha1.PoolStatus, error) {
+func (s *Connection) reconcilePool(ctx context.Context, w poolSpec) (*v1alpha1.PoolStatus, error) {
 	if err := s.ensureFlags(ctx, w, false); err != nil {
 		return w.last, err
 	}
@@ -124,18 +124,18 @@ func (s *cephConnection) reconcilePool(ctx context.Context, w poolSpec) (*v1alph
 	return now, errors.Join(err, seenErr)
 }
 
-// pendingChangeOf returns the change that a working pool is waiting for, as a *pendingChange, or nil. The caller passes the reason why the
+// pendingChangeOf returns the change that a working pool is waiting for, as a *PendingChange, or nil. The caller passes the reason why the
 // change is not possible yet.
-func (s *cephConnection) pendingChangeOf(w poolSpec, now *v1alpha1.PoolStatus, refused error) error {
+func (s *Connection) pendingChangeOf(w poolSpec, now *v1alpha1.PoolStatus, refused error) error {
 	if refused != nil {
-		return &pendingChange{v1alpha1.PlanStatus{What: refused.Error()}}
+		return &PendingChange{v1alpha1.PlanStatus{What: refused.Error()}}
 	}
 	if now.Plan != nil {
-		return &pendingChange{*now.Plan}
+		return &PendingChange{*now.Plan}
 	}
 	named := s.namedDomain(w)
 	if named != "" && named != "osd" && named != now.FailureDomain && !cephcluster.Wider(now.FailureDomain, named) {
-		return &pendingChange{v1alpha1.PlanStatus{
+		return &PendingChange{v1alpha1.PlanStatus{
 			What: fmt.Sprintf("warning: pool %[1]s should use the failure domain %[2]s but uses %[3]s, so one %[2]s can contain several copies of "+
 				"the same data; %[4]s",
 				w.name, named, now.FailureDomain, remedy(now, named)),
@@ -152,7 +152,7 @@ func remedy(pool *v1alpha1.PoolStatus, domain string) string {
 }
 
 // namedDomain returns the failure domain that the pool's resource or the CephCluster specifies, or "".
-func (s *cephConnection) namedDomain(w poolSpec) string {
+func (s *Connection) namedDomain(w poolSpec) string {
 	own, _ := policyOf(w.spec) // the policies function has already returned these errors
 	cluster, _ := readPolicy(s.clusterPolicy)
 	return cmp.Or(own.Domain, cluster.Domain)
@@ -160,9 +160,9 @@ func (s *cephConnection) namedDomain(w poolSpec) string {
 
 // reconcilePools reconciles several pools, and continues after a refused grouping. If a change needs approval, it returns that
 // change separately from the first error.
-func (s *cephConnection) reconcilePools(
+func (s *Connection) reconcilePools(
 	ctx context.Context, desired []poolSpec,
-) (states []v1alpha1.PoolStatus, waits *pendingChange, failed error) {
+) (states []v1alpha1.PoolStatus, waits *PendingChange, failed error) {
 	for _, w := range desired {
 		state, err := s.reconcilePool(ctx, w)
 		if state != nil {
@@ -180,7 +180,7 @@ func (s *cephConnection) reconcilePools(
 
 // changePool creates or changes a pool. It returns the reasons for the pool's settings, or the change that needs approval. A new pool is
 // planned twice, because the cluster may have room for more copies than the pool was created with.
-func (s *cephConnection) changePool(ctx context.Context, w poolSpec) (reasons []string, waits *v1alpha1.PlanStatus, err error) {
+func (s *Connection) changePool(ctx context.Context, w poolSpec) (reasons []string, waits *v1alpha1.PlanStatus, err error) {
 	for fresh := true; fresh && waits == nil; {
 		var p *plan.Plan
 		if p, fresh, err = s.planPool(ctx, w); err != nil || p == nil {
@@ -199,7 +199,7 @@ func (s *cephConnection) changePool(ctx context.Context, w poolSpec) (reasons []
 
 // admitPlan postpones a new pool for pending OSDs. It lets the monitors accept a plan for a single-copy pool: either the user asked for
 // that, or there is only one disk.
-func (s *cephConnection) admitPlan(ctx context.Context, w poolSpec, p plan.Plan, fresh bool) error {
+func (s *Connection) admitPlan(ctx context.Context, w poolSpec, p plan.Plan, fresh bool) error {
 	var args struct {
 		Advice *placement.Advice `json:"advice"`
 	}
@@ -207,7 +207,7 @@ func (s *cephConnection) admitPlan(ctx context.Context, w poolSpec, p plan.Plan,
 		return fmt.Errorf("read the plan: %w", err)
 	}
 	if fresh && args.Advice != nil {
-		if err := s.pending.awaitRedundancy(ctx, s, w, args.Advice); err != nil {
+		if err := s.Pending.awaitRedundancy(ctx, s, w, args.Advice); err != nil {
 			return err
 		}
 	}
@@ -217,11 +217,11 @@ func (s *cephConnection) admitPlan(ctx context.Context, w poolSpec, p plan.Plan,
 	return cephcluster.AllowSingleCopy(ctx, s)
 }
 
-// errChangeInProgress reports a change of a pool that takes longer than one attempt. The next attempt continues it.
-var errChangeInProgress = errors.New("the change is in progress")
+// ErrChangeInProgress reports a change of a pool that takes longer than one attempt. The next attempt continues it.
+var ErrChangeInProgress = errors.New("the change is in progress")
 
 // runOrAwaitApproval runs a plan, or returns it if it needs approval first.
-func (s *cephConnection) runOrAwaitApproval(ctx context.Context, w poolSpec, p plan.Plan, fresh bool) (*v1alpha1.PlanStatus, error) {
+func (s *Connection) runOrAwaitApproval(ctx context.Context, w poolSpec, p plan.Plan, fresh bool) (*v1alpha1.PlanStatus, error) {
 	if fresh {
 		return nil, cephcluster.RunPoolPlan(ctx, s, p)
 	}
@@ -240,20 +240,20 @@ func (s *cephConnection) runOrAwaitApproval(ctx context.Context, w poolSpec, p p
 	if (risky || p.Sync > w.copyLimit()) && !slices.Contains(w.approved, token) {
 		return &v1alpha1.PlanStatus{What: p.Steps[0].What, Copies: p.Sync.String(), Token: token, Size: to.To.Size, Reasons: p.Notes}, nil
 	}
-	if under, err := s.placementStatus(ctx); err != nil || under != "" {
+	if under, err := s.PlacementStatus(ctx); err != nil || under != "" {
 		return nil, cmp.Or(err, fault.New(fault.Precondition, "%s is postponed until data movement has finished: %s", p.Steps[0].What, under))
 	}
 	limited, cancel := context.WithTimeout(ctx, poolChangeTimeout)
 	defer cancel()
 	err = cephcluster.RunPoolPlan(limited, s, p)
 	if limited.Err() != nil && ctx.Err() == nil {
-		return nil, fault.New(fault.Precondition, "%w: %s", errChangeInProgress, p.Steps[0].What)
+		return nil, fault.New(fault.Precondition, "%w: %s", ErrChangeInProgress, p.Steps[0].What)
 	}
 	return nil, err
 }
 
 // planPool plans the next change to a pool, or returns nil if none is needed. fresh is true if the pool does not exist yet.
-func (s *cephConnection) planPool(ctx context.Context, w poolSpec) (p *plan.Plan, fresh bool, err error) {
+func (s *Connection) planPool(ctx context.Context, w poolSpec) (p *plan.Plan, fresh bool, err error) {
 	own, above, err := s.policies(ctx, w)
 	if err != nil {
 		return nil, false, err
@@ -331,7 +331,7 @@ func onlyReducesPGs(p plan.Plan) bool {
 }
 
 // statusOf returns a pool's status, or nil if it does not exist.
-func (s *cephConnection) statusOf(ctx context.Context, name string) (*v1alpha1.PoolStatus, error) {
+func (s *Connection) statusOf(ctx context.Context, name string) (*v1alpha1.PoolStatus, error) {
 	list, err := (&pools.Keeper{Connected: func() (ceph.Cluster, error) { return s, nil }}).Settings(ctx)
 	for _, p := range list {
 		if p.GetName() == name {

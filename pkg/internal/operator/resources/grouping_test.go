@@ -1,4 +1,4 @@
-package operator
+package resources
 
 import (
 	"context"
@@ -26,9 +26,9 @@ import (
 func TestTwoCopiesOnEachOfTwoHostsInRealCeph(t *testing.T) {
 	system.Only(t)
 	ceph := realceph.Own(t, scratch.Dir(t, "pairs"), "--osds", "5", "--osd-size", "6GiB", "--no-csi")
-	s := &cephConnection{
-		Cluster: admin.Of(t, ceph).Cluster, observed: optest.WithOSDs(optest.Observed("a"), "", "", "", "", ""),
-		placementStatus: func(context.Context) (string, error) { return "", nil },
+	s := &Connection{
+		Cluster: admin.Of(t, ceph).Cluster, Observed: optest.WithOSDs(optest.Observed("a"), "", "", "", "", ""),
+		PlacementStatus: func(context.Context) (string, error) { return "", nil },
 	}
 	w := poolSpec{name: "pairs", share: 1, spec: &v1alpha1.PoolSpec{
 		FailureDomain: "host", Replicated: &v1alpha1.ReplicatedSpec{Size: 4},
@@ -62,7 +62,7 @@ func TestTwoCopiesOnEachOfTwoHostsInRealCeph(t *testing.T) {
 	testInternalPoolsInTwoRooms(t, ceph, s, w)
 }
 
-func testChangedGrouping(t *testing.T, ceph realceph.Cluster, s *cephConnection, w poolSpec) {
+func testChangedGrouping(t *testing.T, ceph realceph.Cluster, s *Connection, w poolSpec) {
 	t.Helper()
 	changed, next := w, poolSpec{name: "next", share: 1, spec: &v1alpha1.PoolSpec{FailureDomain: "osd"}}
 	changed.spec = w.spec.DeepCopy()
@@ -79,7 +79,7 @@ func testChangedGrouping(t *testing.T, ceph realceph.Cluster, s *cephConnection,
 	noError(t, err)
 }
 
-func testInternalPoolsInTwoRooms(t *testing.T, ceph realceph.Cluster, s *cephConnection, w poolSpec) {
+func testInternalPoolsInTwoRooms(t *testing.T, ceph realceph.Cluster, s *Connection, w poolSpec) {
 	t.Helper()
 	for osd, room := range []string{"east", "east", "west", "west", "west"} {
 		ceph.Commands(t, fmt.Sprintf("osd crush move osd.%d host=h%[1]d room=%s root=default", osd, room))

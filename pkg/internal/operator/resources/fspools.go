@@ -1,4 +1,4 @@
-package operator
+package resources
 
 import (
 	"context"
@@ -33,9 +33,9 @@ func dataPool(filesystem, name string, i int) string {
 	return filesystem + "-" + name
 }
 
-// ensureFilesystem applies the specs of a file system's pools, and creates the file system on those pools. If a pool change needs approval,
-// it completes all other work and then returns the pending change as an error.
-func ensureFilesystem(ctx context.Context, s *cephConnection, fs *v1alpha1.CephFilesystem) error {
+// EnsureFilesystemPools applies the specs of a file system's pools, and creates the file system on those pools. If a pool change needs
+// approval, it completes all other work and then returns the pending change as an error.
+func EnsureFilesystemPools(ctx context.Context, s *Connection, fs *v1alpha1.CephFilesystem) error {
 	current, err := cephcluster.DataPools(ctx, s, fs.Name)
 	if err != nil {
 		return err

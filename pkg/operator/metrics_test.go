@@ -1,0 +1,19 @@
+package operator
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+func TestUnreadableSharesAreUnknownInTheMetrics(t *testing.T) {
+	fail := func(context.Context) ([]localapi.Check, error) { return nil, fault.Unavailable }
+	checks := shareChecksOrUnknown(t.Context(), slog.New(slog.DiscardHandler), fail)
+	if len(checks) != 1 || checks[0].Severity != string(health.Unknown) {
+		t.Errorf("%+v", checks)
+	}
+}
