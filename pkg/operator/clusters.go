@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -16,7 +15,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	runnables "sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
@@ -25,85 +23,17 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
-	"github.com/holdfast-storage/holdfast/pkg/internal/operator/disruption"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/keys"
-	"github.com/holdfast-storage/holdfast/pkg/internal/operator/notifications"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
-	"github.com/holdfast-storage/holdfast/pkg/internal/operator/page"
-	"github.com/holdfast-storage/holdfast/pkg/internal/operator/recovery"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/claimshare"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
 // maxConcurrentClusters is how many clusters are reconciled at the same time.
 const maxConcurrentClusters = 4
-
-// clusterReconciler reconciles CephClusters.
-type clusterReconciler struct {
-	Config
-	client.Client
-	observer       *observe.Observer
-	jobs           observe.Jobs
-	waiting        proposals
-	workloads      *workloads.Controller
-	certificates   *identity.Issuer
-	csi            csiState
-	resources      *resources.Controller
-	problems       *workloads.PodProblems
-	pullSecrets    []corev1.LocalObjectReference // copied from the operator's pod to every pod that it creates
-	disruption     *disruption.Controller
-	recovery       *recovery.Controller
-	absences       reconcile.Absences
-	topology       topologyState
-	deviceSets     deviceSetState
-	moduleWarnings observe.Warnings
-	configWarnings observe.Warnings
-	keys           *keys.Controller
-	notifiers      *notifications.Controller
-	ui             *page.Controller
-	backups        *claimbackup.Controller
-	shares         *claimshare.Controller
-	ownChecks      sync.Map // see lastOwnChecks
-	lostVolumes    sync.Map // the last count, by cluster
-	versions       sync.Map // Ceph versions, by image
-	// imageByFlag is true if Image was set by a flag, and so might differ from the operator's own image. In that case, the Ceph field might
-	// not match the Ceph version in Image.
-	imageByFlag bool
-}
-
-// newClusterReconciler returns a reconciler whose background work ends with the context.
-func newClusterReconciler(lifetime context.Context, config Config, api client.Client) *clusterReconciler {
-	c := &clusterReconciler{Config: config, Client: api, jobs: observe.Jobs{Lifetime: lifetime}}
-	c.observer = &observe.Observer{Log: c.Log, Dialer: c.Dialer, Changes: make(chan event.TypedGenericEvent[*v1alpha1.CephCluster])}
-	c.keys = &keys.Controller{Client: api, Log: c.Log, Observer: c.observer, Jobs: &c.jobs, Ceph: c.Ceph}
-	c.workloads = &workloads.Controller{Client: api, Log: c.Log, Observer: c.observer, Jobs: &c.jobs, Keys: c.keys}
-	c.problems = &workloads.PodProblems{Reader: api, Namespace: c.Namespace, Log: c.Log}
-	c.certificates = &identity.Issuer{Workloads: c.workloads}
-	c.keys.Workloads = c.workloads
-	c.notifiers = &notifications.Controller{Client: api, Log: c.Log, Observer: c.observer, Jobs: &c.jobs, Checks: c.statusChecks}
-	c.ui = &page.Controller{
-		Client: api, API: c.API, Namespace: c.Namespace, Pod: c.Pod, Image: c.Image, Dialer: c.Dialer, Log: c.Log, Observer: c.observer,
-		Jobs: &c.jobs, Workloads: c.workloads, Certificates: c.certificates, Notifier: c.notifiers, Data: c.pageData(), Objects: c.objects,
-	}
-	c.disruption = &disruption.Controller{Client: api, Dialer: c.Dialer, Log: c.Log, Observer: c.observer, Jobs: &c.jobs,
-		Workloads: c.workloads}
-	c.recovery = &recovery.Controller{
-		Client: api, Log: c.Log, Observer: c.observer, Jobs: &c.jobs, Workloads: c.workloads,
-		CephVersion: c.cephVersion, DevicesOf: c.devicesOf,
-	}
-	c.resources = &resources.Controller{
-		Client: api, Namespace: c.Namespace, Dialer: c.Dialer, Runner: c.Runner, Log: c.Log, Observer: c.observer, Jobs: &c.jobs,
-		Workloads: c.workloads, Problems: c.problems, Objects: c.objects, CountAgentNodes: c.countAgentNodes, IsKeyRenewed: c.keys.IsRenewed,
-		PrepareForPools: c.prepareForPools, PlacementProgress: readPlacementProgress, EditClusterMap: c.editClusterMap,
-	}
-	return c
-}
 
 func (c *clusterReconciler) setUp(manager ctrl.Manager) error {
 	if err := manager.Add(runnables.RunnableFunc(c.takeOverCSI)); err != nil {
@@ -169,28 +99,9 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 		c.Log.Info("reconciliation of the cluster is waiting", "cluster", request.Name, "for", err)
 		failed = nil
 	}
-	own := slices.Concat(c.lostVolumeChecks(request.NamespacedName, status),
-		c.objectChecks(ctx, &cluster, status), c.notifiers.Reconcile(&cluster, status))
-	c.ownChecks.Store(request.Name, own)
-	// Update the health even after a failure, so that the status does not keep an outdated verdict. Skip the update while the first
-	// observation is pending. That is safe because the observation has a time limit, and triggers a reconcile when it finishes.
-	if seen, _ := c.observer.Last(request.NamespacedName); !c.observer.Pending(request.NamespacedName) {
-		setHealthStatus(status, &cluster, c.healthReport(ctx, &cluster, seen))
-		awaitTestWrite(status, &cluster, seen)
-	}
-	uiFailed := c.ui.Reconcile(ctx, &cluster, status)
-	problems, unsettled, err := c.problems.Find(ctx)
-	if err != nil {
-		c.Log.Error("cannot check the pods", "error", err)
-	}
-	status.Warnings = progress.WithCheckFailure(status.Warnings, "whether all pods run", err)
-	workloads.ShowPodProblems(&status.Conditions, problems)
-	status.ObservedGeneration = progress.Set(&status.Conditions, cluster.Status.Conditions, func() string {
-		return cmp.Or(c.unappliedOfCluster(ctx, &cluster), keys.Unapplied(keys.SpecOf(&cluster), status.CephX))
-	})
-	progress.KeepTransitionTimes(cluster.Status.Conditions, status.Conditions)
+	isUnsettled := c.completeStatus(ctx, &cluster, status)
 	again := ctrl.Result{RequeueAfter: observe.ResyncInterval}
-	if status.Task != "" || unsettled || uiFailed || progress.IsApplying(status.Conditions) {
+	if status.Task != "" || isUnsettled || progress.IsApplying(status.Conditions) {
 		again.RequeueAfter = observe.RetryInterval
 	}
 	if err := c.writeStatus(ctx, &cluster, status); err != nil {
@@ -200,6 +111,32 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 		return ctrl.Result{}, failed
 	}
 	return again, nil
+}
+
+// completeStatus adds the parts of a status that do not depend on the success of a pass. It reports whether they may change soon.
+func (c *clusterReconciler) completeStatus(ctx context.Context, cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterStatus) bool {
+	name := client.ObjectKeyFromObject(cluster)
+	own := slices.Concat(c.lostVolumeChecks(name, status),
+		c.objectChecks(ctx, cluster, status), c.notifiers.Reconcile(cluster, status))
+	c.ownChecks.Store(name.Name, own)
+	// Update the health even after a failure, so that the status does not keep an outdated verdict. Skip the update while the first
+	// observation is pending. That is safe because the observation has a time limit, and triggers a reconcile when it finishes.
+	if seen, _ := c.observer.Last(name); !c.observer.Pending(name) {
+		setHealthStatus(status, cluster, c.healthReport(ctx, cluster, seen))
+		awaitTestWrite(status, cluster, seen)
+	}
+	uiFailed := c.ui.Reconcile(ctx, cluster, status)
+	problems, unsettled, err := c.problems.Find(ctx)
+	if err != nil {
+		c.Log.Error("cannot check the pods", "error", err)
+	}
+	status.Warnings = progress.WithCheckFailure(status.Warnings, "whether all pods run", err)
+	workloads.ShowPodProblems(&status.Conditions, problems)
+	status.ObservedGeneration = progress.Set(&status.Conditions, cluster.Status.Conditions, func() string {
+		return cmp.Or(c.unappliedOfCluster(ctx, cluster), keys.Unapplied(keys.SpecOf(cluster), status.CephX))
+	})
+	progress.KeepTransitionTimes(cluster.Status.Conditions, status.Conditions)
+	return unsettled || uiFailed
 }
 
 // writeStatus stores a cluster's status if it has changed, and emits the Events for the change.
@@ -215,114 +152,6 @@ func (c *clusterReconciler) writeStatus(ctx context.Context, cluster *v1alpha1.C
 	c.workloads.Emit(ctx, "CephCluster", cluster,
 		append(healthChanges(&before.Status, status), workloads.ReadinessChanges(before.Status.Conditions, status.Conditions)...))
 	return nil
-}
-
-// reconcileCluster does everything that is possible now, and returns the new status.
-func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alpha1.CephCluster) (*v1alpha1.CephClusterStatus, error) {
-	status := cluster.Status.DeepCopy()
-	if err := c.checkOnlyCluster(ctx, cluster); err != nil {
-		return status, progress.WithReason(v1alpha1.ReasonDuplicateCluster, err)
-	}
-	if err := checkRanges(cluster.Spec.Network.Ranges()); err != nil {
-		return status, err
-	}
-	name := client.ObjectKeyFromObject(cluster)
-	known, err := observe.MonitorList(ctx, c.Client, name)
-	if err != nil {
-		return status, err
-	}
-	if adopt, err := recovery.WantsAdoption(cluster, known); err != nil {
-		return status, progress.WithReason(v1alpha1.ReasonInvalidSpec, err)
-	} else if adopt {
-		setRescueStatus(status, cluster, c.recovery.Rescue(cluster, c.objects(cluster, cluster.Spec.Adopt)))
-		return status, nil
-	}
-	id, image, err := c.identifyWithImage(ctx, cluster, known)
-	if err != nil {
-		return status, err
-	}
-	status.FSID = id.FSID
-	objects := c.objects(cluster, id.FSID)
-	objects.Image = image.Name
-	if known.FSID != "" { // observe the quorum before deciding on a restore
-		to, as, err := id.Admin(known.Endpoints())
-		if err != nil {
-			return status, err
-		}
-		c.observer.Watch(c.jobs.Lifetime, name, to, as)
-	}
-	last, _ := c.observer.Last(name)
-	restore, refused, err := c.recovery.WantsRestore(ctx, cluster, known, last)
-	if err != nil {
-		return status, err
-	}
-	if restore {
-		setRescueStatus(status, cluster, c.recovery.Rescue(cluster, objects))
-		return status, nil
-	}
-	if err := c.recovery.RemoveRescuePods(ctx, name); err != nil {
-		return status, err
-	}
-	isNew := !id.Formed() && known.FSID == ""
-	if id, err = c.keys.Of(name, id).StartAt(ctx, keys.SpecOf(cluster), isNew); err != nil {
-		return status, err
-	}
-	if err := id.TrustDefaultMatch(ctx, c.Client, &cluster.Spec.Storage, isNew); err != nil {
-		return status, err
-	}
-	described, err := c.ensureMonitorList(ctx, cluster, objects, id, known)
-	if err != nil {
-		return status, progress.WithReason(v1alpha1.ReasonMonitorsNotPlaced, err)
-	}
-	monitors := described.Monitors
-	if monitors == nil {
-		progress.SetReady(&status.Conditions, cluster.Generation,
-			progress.Readiness{Reason: v1alpha1.ReasonMonitorsStarting, Message: "the monitors are waiting for their IP addresses"})
-		return status, nil
-	}
-	keys, keyWarnings, unrenewed := c.keys.Of(name, id).Reconcile(ctx, cluster, status, objects.Image, last)
-	started := c.applyMonitorsAndManagers(ctx, cluster, objects, id, described) // an error here must not block the repairs below
-	to, as, err := id.Admin(described.Endpoints())
-	if err != nil {
-		return status, err
-	}
-	seen := c.observer.Watch(c.jobs.Lifetime, name, to, as)
-	skipped, err := c.skippedNodes(ctx, cluster.Spec, seen)
-	if err != nil {
-		return status, err
-	}
-	approval, err := approveDisks(cluster, status, seen.Agents.Unselected)
-	if err != nil {
-		return status, err
-	}
-	if seen.Unready, err = findUnreadyOSDs(ctx, c.Client, cluster, seen); err != nil {
-		return status, err
-	}
-	setDaemonStatus(status, cluster, len(monitors), seen, skipped, approval)
-	nodes, err := c.reconcileNodes(ctx, cluster, objects, described, id, seen)
-	if err != nil {
-		return status, err
-	}
-	status.Task = nodes
-	wrong := c.reconcileConfig(cluster, to, as, seen)                         // an error here must not block the OSDs
-	storage := c.reconcileStorage(ctx, cluster, objects, id, described, seen) // one node's error must not block the rest
-	c.reconcileModules(cluster, to, as, seen)
-	unguarded := c.guardCluster(ctx, cluster, id.FSID) // a damaged cluster map must not block the repairs
-	under, err := c.reconcileGrowth(ctx, cluster, monitors, seen)
-	if err != nil {
-		return status, err
-	}
-	status.Plans, status.Warnings = c.waiting.of(name), append(c.warnings(ctx, cluster, monitors, seen), keyWarnings...)
-	status.Warnings = progress.WithCheckFailure(status.Warnings, "the copies of the OSDs' LUKS keys", c.recovery.SaveOSDKeys(name, id, seen))
-	sets, unapplied := deviceSets{c, cluster.DeepCopy(), objects, id, monitors}.reconcile(ctx, status, seen)
-	// In the task text, repairs come before other changes.
-	status.Task = progress.JoinTasks(refused, nodes, cmp.Or(approval, approvalRequest(cluster, status.Plans)), sets, under, image.holdReason,
-		keys,
-		id.DeletionWarning())
-	return status, cmp.Or(started, storage, unapplied, unguarded, unrenewed, progress.WithReason(v1alpha1.ReasonConfigNotApplied, wrong),
-		progress.WithReason(v1alpha1.ReasonImageRefused, image.refusalErr),
-		c.maintain(name, objects.Image, seen), c.reconcileCSI(ctx, cluster, id, described, seen),
-		c.reconcileToolbox(ctx, cluster, objects, id, described))
 }
 
 // identifyWithImage returns the cluster's identity and the image of its daemons. A new cluster gets keys that the Ceph version in that
@@ -362,7 +191,7 @@ func (c *clusterReconciler) applyMonitorsAndManagers(
 		return err
 	}
 	objects.Rebuilt = described.Rebuilt
-	unclaimed := c.claimOwner(objects).EnsureMonitorClaims(ctx, described.Monitors, cluster.Spec.Mon.ClaimTemplate) // blocks no daemon
+	unclaimed := claimOwner(c.Client, objects).EnsureMonitorClaims(ctx, described.Monitors, cluster.Spec.Mon.ClaimTemplate) // blocks no daemon
 	var list []client.Object
 	for _, m := range described.Monitors {
 		if !objects.HostNetwork {

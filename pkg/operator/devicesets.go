@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -60,20 +61,14 @@ func (s *deviceSetState) store(cluster *v1alpha1.CephCluster, result cephclaims.
 	s.spec, s.result = specVersion(cluster), result
 }
 
-// claimOwner returns the cluster as package cephclaims needs it.
-func (c *clusterReconciler) claimOwner(objects pods.Cluster) cephclaims.Owner {
-	return cephclaims.Owner{
-		API: client.WithFieldOwner(c.Client, string(workloads.FieldOwner)), Objects: objects,
-		IsOwnClass: func(ctx context.Context, class *storagev1.StorageClass) (bool, error) {
-			ids, err := observe.ReadClusterIDs(ctx, c.Client, c.Namespace, objects.FSID)
-			return ids.Serves(class), err
-		},
-	}
-}
-
 // deviceSets connects the controller of OSDs on claims to one reconcile of a cluster.
 type deviceSets struct {
-	*clusterReconciler
+	client.Client
+
+	log      *slog.Logger
+	observer *observe.Observer
+	jobs     *observe.Jobs
+	state    *deviceSetState
 
 	cluster  *v1alpha1.CephCluster
 	objects  pods.Cluster
@@ -90,12 +85,12 @@ func (d deviceSets) reconcile(ctx context.Context, status *v1alpha1.CephClusterS
 	name, spec := client.ObjectKeyFromObject(d.cluster), d.cluster.Spec.Storage
 	var failed error
 	if len(spec.DeviceSets)+len(claims.OSDs)+len(claims.Foreign)+len(seen.Claims) == 0 {
-		d.deviceSets.store(d.cluster, cephclaims.Result{})
+		d.state.store(d.cluster, cephclaims.Result{})
 	} else if seen.HasQuorum() {
 		version := fmt.Sprint(specVersion(d.cluster), approval.Tokens(d.cluster.Annotations), seen.OSDMap.Epoch)
 		failed = d.jobs.Do("device sets of "+name.Name, version, d.run, func() { d.observer.Notify(d.jobs.Lifetime, name) })
 	}
-	result := d.deviceSets.resultFor(d.cluster)
+	result := d.state.resultFor(d.cluster)
 	tasks := append([]string{result.Creating}, result.Tasks...)
 	if failed != nil && !errors.Is(failed, errSetsInProgress) {
 		tasks = append(tasks, failed.Error())
@@ -141,13 +136,13 @@ func (d deviceSets) run(ctx context.Context) error {
 	}
 	defer api.Close()
 	result, err := (&cephclaims.Controller{
-		Owner: d.claimOwner(d.objects), Ceph: reached, Planner: claimPlanner{d.clusterReconciler, api}, Sets: d.cluster.Spec.Storage.DeviceSets,
-		Approved: approval.Tokens(d.cluster.Annotations), Log: d.Log, Token: approval.TokenOf,
+		Owner: claimOwner(d.Client, d.objects), Ceph: reached, Planner: claimPlanner{d, api}, Sets: d.cluster.Spec.Storage.DeviceSets,
+		Approved: approval.Tokens(d.cluster.Annotations), Log: d.log, Token: approval.TokenOf,
 		ReadSets: func(ctx context.Context) ([]v1alpha1.DeviceSet, error) {
 			return readDeviceSets(ctx, d.Client, d.cluster)
 		},
 	}).Reconcile(ctx)
-	d.deviceSets.store(d.cluster, result)
+	d.state.store(d.cluster, result)
 	if err == nil && (result.Creating != "" || len(result.Tasks) > 0) {
 		return errSetsInProgress
 	}
@@ -168,13 +163,13 @@ func readDeviceSets(ctx context.Context, api client.Reader, cluster *v1alpha1.Ce
 
 // claimPlanner is the cephclaims.Planner of the coordinators.
 type claimPlanner struct {
-	c   *clusterReconciler
-	api *coordinatorapi.Client
+	sets deviceSets
+	api  *coordinatorapi.Client
 }
 
 // Estimate reuses a recent dry run.
 func (p claimPlanner) Estimate(ctx context.Context, changes []*coordinatorv1.OSDChange) (_ v1alpha1.ProposedPlan, err error) {
-	state, key := &p.c.deviceSets, fmt.Sprint(changes)
+	state, key := p.sets.state, fmt.Sprint(changes)
 	maps.DeleteFunc(state.estimates, func(_ string, e planEstimate) bool { return time.Now().After(e.expires) })
 	e, isKnown := state.estimates[key]
 	if !isKnown {
@@ -192,12 +187,23 @@ func (p claimPlanner) IsBusy(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	progress, err := placementProgress(ctx, p.api, p.c.Namespace, list)
-	p.c.deviceSets.estimates = nil
+	progress, err := placementProgress(ctx, p.api, p.sets.objects.Namespace, list)
+	p.sets.state.estimates = nil
 	return progress != "", err
 }
 
 // Start returns fault.Busy with the plan's description, which becomes the task.
 func (p claimPlanner) Start(ctx context.Context, changes []*coordinatorv1.OSDChange) error {
-	return p.c.startPlacement(ctx, p.api, &coordinatorv1.PlanRebalanceRequest{Changes: changes}, "a changed device set")
+	return startPlacement(ctx, p.sets.log, p.api, &coordinatorv1.PlanRebalanceRequest{Changes: changes}, "a changed device set")
+}
+
+// claimOwner returns the cluster as package cephclaims needs it.
+func claimOwner(api client.Client, objects pods.Cluster) cephclaims.Owner {
+	return cephclaims.Owner{
+		API: client.WithFieldOwner(api, string(workloads.FieldOwner)), Objects: objects,
+		IsOwnClass: func(ctx context.Context, class *storagev1.StorageClass) (bool, error) {
+			ids, err := observe.ReadClusterIDs(ctx, api, objects.Namespace, objects.FSID)
+			return ids.Serves(class), err
+		},
+	}
 }

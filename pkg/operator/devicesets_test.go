@@ -3,6 +3,7 @@ package operator
 import (
 	"cmp"
 	"fmt"
+	"log/slog"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
@@ -47,7 +49,7 @@ func TestPoolsDefaultToZonesWithPortableOSDsInThreeZones(t *testing.T) {
 
 func TestAMonitorOnAClaimOutlivesItsNode(t *testing.T) {
 	c := bed(t)
-	k := &monitorReconciler{clusterReconciler: c, cluster: optest.Cluster(t, c)}
+	k := &monitorReconciler{Client: c, Log: slog.New(slog.DiscardHandler), absences: &reconcile.Absences{}, cluster: optest.Cluster(t, c)}
 	k.objects = c.objects(k.cluster, "fsid")
 	for claim, want := range map[string]bool{"": true, "ceph-mon-a": false} {
 		if lost, err := k.isLost(t.Context(), cephd.Monitor{ID: "a", Node: "deleted", Claim: claim}); err != nil || lost != want {

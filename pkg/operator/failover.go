@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -30,13 +31,15 @@ const monitorsTimeout = time.Minute
 
 // monitorReconciler manages a cluster's monitors and the coordinators in their pods.
 type monitorReconciler struct {
-	*clusterReconciler
+	client.Client
 	ceph.Cluster
 
-	cluster *v1alpha1.CephCluster
-	objects pods.Cluster
-	id      identity.Identity
-	nodes   []fleet.Node
+	Log      *slog.Logger
+	absences *reconcile.Absences
+	cluster  *v1alpha1.CephCluster
+	objects  pods.Cluster
+	id       identity.Identity
+	nodes    []fleet.Node
 	// removeVoter removes a monitor's coordinator from the raft cluster.
 	removeVoter func(ctx context.Context, id string) error
 }
@@ -66,7 +69,9 @@ func (c *clusterReconciler) reconcileMonitors(
 			if err != nil {
 				return err
 			}
-			k := &monitorReconciler{clusterReconciler: c, Cluster: reached, cluster: cluster, objects: objects, id: id, nodes: nodes}
+			k := &monitorReconciler{
+				Client: c.Client, Log: c.Log, absences: &c.absences, Cluster: reached, cluster: cluster, objects: objects, id: id, nodes: nodes,
+			}
 			k.removeVoter = k.removeCoordinator
 			if err := k.followMonitorPods(ctx, described); err != nil {
 				return err
@@ -88,14 +93,14 @@ func (c *clusterReconciler) reconcileMonitors(
 // reconcile executes actions until none is left or an action has to wait. It returns the resulting state.
 func (k *monitorReconciler) reconcile(ctx context.Context) (described cephd.Cluster, all []fleet.Monitor, waits string, err error) {
 	state, err := (&reconcile.Monitors{
-		Ceph: k.Cluster, Runtime: podMonitors{k}, Log: k.Log, FSID: k.objects.FSID, Absences: &k.absences,
+		Ceph: k.Cluster, Runtime: podMonitors{k}, Log: k.Log, FSID: k.objects.FSID, Absences: k.absences,
 		Want: k.cluster.Spec.Mon.Count, Several: k.cluster.Spec.Mon.AllowMultiplePerNode, Nodes: k.nodes, Adjust: k.leaveOtherStorage,
 	}).Run(ctx)
 	if err == nil && state.Idle {
 		err = k.removeLeftovers(ctx, state.All)
 	}
 	if err == nil && state.Idle && state.Waits == "" {
-		err = k.claimOwner(k.objects).DeleteRetiredClaims(ctx, state.List.Monitors)
+		err = claimOwner(k.Client, k.objects).DeleteRetiredClaims(ctx, state.List.Monitors)
 	}
 	return state.List, state.All, state.Waits, err
 }
@@ -110,7 +115,7 @@ func (p podMonitors) Rewrite(ctx context.Context, change func(*cephd.Cluster)) (
 
 // Address uses a Service, or the node's address. It also gives the monitor its claim.
 func (p podMonitors) Address(ctx context.Context, m *cephd.Monitor, mappedIP string) error {
-	if err := p.k.claimOwner(p.k.objects).PlaceMonitor(ctx, m, p.k.cluster.Spec.Mon.ClaimTemplate, p.k.nodes); err != nil {
+	if err := claimOwner(p.k.Client, p.k.objects).PlaceMonitor(ctx, m, p.k.cluster.Spec.Mon.ClaimTemplate, p.k.nodes); err != nil {
 		return err
 	}
 	return (workloads.MonitorList{Client: p.k.Client}).EnsureAddress(ctx, p.k.objects, p.k.nodes, m, mappedIP)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
@@ -101,7 +103,8 @@ func TestALostMonitorIsReplacedWhereverTheOperatorEnds(t *testing.T) {
 		clientOf(c).Client = optest.CutOff(fake, write)
 		ceph := &monitorMap{works: map[string]bool{"a": true, "b": true, "c": false}, write: write}
 		k := &monitorReconciler{
-			clusterReconciler: c, Cluster: ceph, cluster: &v1alpha1.CephCluster{}, objects: objects, id: id,
+			Client: c, Log: slog.New(slog.DiscardHandler), absences: &reconcile.Absences{}, Cluster: ceph, cluster: &v1alpha1.CephCluster{},
+			objects: objects, id: id,
 			nodes: []fleet.Node{{Name: "n1"}, {Name: "n2"}, {Name: "n4"}},
 		}
 		k.cluster.Spec.Mon.Count = 3
@@ -185,7 +188,8 @@ func TestAMonitorIsLostAfterAWhile(t *testing.T) {
 		d.Status.Conditions = []appsv1.DeploymentCondition{
 			{Type: appsv1.DeploymentAvailable, Status: corev1.ConditionFalse, LastTransitionTime: metav1.NewTime(time.Now().Add(-c.out))},
 		}
-		k := &monitorReconciler{clusterReconciler: bed(t, d), cluster: &v1alpha1.CephCluster{}, objects: objects, nodes: []fleet.Node{c.node}}
+		k := &monitorReconciler{Client: bed(t, d), Log: slog.New(slog.DiscardHandler), absences: &reconcile.Absences{},
+			cluster: &v1alpha1.CephCluster{}, objects: objects, nodes: []fleet.Node{c.node}}
 		k.absences.Since("f", m.ID, time.Now().Add(-c.seen))
 		if got, err := k.isLost(t.Context(), m); err != nil || got != c.want {
 			t.Errorf("a monitor that is out %s: lost %v, %v", c.what, got, err)
@@ -196,7 +200,8 @@ func TestAMonitorIsLostAfterAWhile(t *testing.T) {
 func TestANewMonitorWithoutADeploymentIsLostAfterItsTimeout(t *testing.T) {
 	objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: "f", HostDir: "/d"}
 	for seen, want := range map[time.Duration]bool{9 * time.Minute: false, 11 * time.Minute: true} {
-		k := &monitorReconciler{clusterReconciler: bed(t), cluster: &v1alpha1.CephCluster{}, objects: objects, nodes: []fleet.Node{{Name: "n1"}}}
+		k := &monitorReconciler{Client: bed(t), Log: slog.New(slog.DiscardHandler), absences: &reconcile.Absences{},
+			cluster: &v1alpha1.CephCluster{}, objects: objects, nodes: []fleet.Node{{Name: "n1"}}}
 		k.absences.Since("f", "d", time.Now().Add(-seen))
 		if got, err := k.isLost(t.Context(), cephd.Monitor{ID: "d", Node: "n1", Joins: true}); err != nil || got != want {
 			t.Errorf("after %s: lost %v, %v", seen, got, err)

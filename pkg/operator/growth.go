@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -94,6 +95,14 @@ func (c *clusterReconciler) placeNewOSDs(
 	if err := cephcluster.FitManagerPools(ctx, s, nodes); err != nil {
 		return err
 	}
+	return c.advancePlans(ctx, cluster, s, monitors, ready, hosts)
+}
+
+// advancePlans handles the plans that wait for approval. If no plan is moving data, it starts the next one, for new OSDs first.
+func (c *clusterReconciler) advancePlans(
+	ctx context.Context, cluster *v1alpha1.CephCluster, s *resources.Connection, monitors []cephd.Monitor, ready []int,
+	hosts cephcluster.Topology,
+) error {
 	api, err := identity.DialCoordinators(s.ID, monitors)
 	if err != nil {
 		return err
@@ -130,12 +139,12 @@ func (c *clusterReconciler) placeNewOSDs(
 	for _, osd := range ready {
 		request.Changes = append(request.Changes, &coordinatorv1.OSDChange{Verb: coordinatorv1.OSDChange_VERB_PLACE, Osd: new(int32(osd))})
 	}
-	return c.startPlacement(ctx, api, request, "new OSDs") // by selecting the disks, the user has approved the plan
+	return startPlacement(ctx, c.Log, api, request, "new OSDs") // by selecting the disks, the user has approved the plan
 }
 
 // startPlacement creates and approves a placement plan. If that succeeds, it returns fault.Busy with the plan's description.
-func (c *clusterReconciler) startPlacement(
-	ctx context.Context, api *coordinatorapi.Client, request *coordinatorv1.PlanRebalanceRequest, purpose string,
+func startPlacement(
+	ctx context.Context, log *slog.Logger, api *coordinatorapi.Client, request *coordinatorv1.PlanRebalanceRequest, purpose string,
 ) error {
 	created, err := planRebalance(ctx, api, request)
 	if err != nil {
@@ -144,7 +153,7 @@ func (c *clusterReconciler) startPlacement(
 	if err := approvePlan(ctx, api, created); err != nil {
 		return err
 	}
-	c.Log.Info("moving data", "for", purpose, "changes", fmt.Sprint(request.GetChanges()), "plan", created.GetId())
+	log.Info("moving data", "for", purpose, "changes", fmt.Sprint(request.GetChanges()), "plan", created.GetId())
 	return progress.Busy(created.GetWhat())
 }
 

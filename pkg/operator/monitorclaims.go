@@ -67,7 +67,7 @@ func placeOnClaims(ctx context.Context, owner cephclaims.Owner, spec v1alpha1.Mo
 func (k *monitorReconciler) retireClaim(ctx context.Context, id string) error {
 	described, err := observe.MonitorList(ctx, k.Client, client.ObjectKeyFromObject(k.cluster))
 	if i := slices.IndexFunc(described.Monitors, func(m cephd.Monitor) bool { return m.ID == id }); i >= 0 && err == nil {
-		return k.claimOwner(k.objects).RetireMonitor(ctx, described.Monitors[i])
+		return claimOwner(k.Client, k.objects).RetireMonitor(ctx, described.Monitors[i])
 	}
 	return err
 }

@@ -47,6 +47,13 @@ func (c *clusterReconciler) ensureMonitorList(
 		}
 		return known, id.MarkFormed(ctx, c.Client)
 	}
+	return c.createMonitorList(ctx, cluster, objects, id, known)
+}
+
+// createMonitorList places the monitors of a new cluster. It returns the known, empty list while addresses are missing.
+func (c *clusterReconciler) createMonitorList(
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity.Identity, known cephd.Cluster,
+) (cephd.Cluster, error) {
 	nodes, err := observe.Nodes(ctx, c.Client)
 	if err := cmp.Or(err, checkFamily(cluster.Spec.Network, nil, nodes)); err != nil { // an existing cluster gets a warning instead
 		return known, err
@@ -55,7 +62,7 @@ func (c *clusterReconciler) ensureMonitorList(
 	if err != nil {
 		return known, err
 	}
-	if err := placeOnClaims(ctx, c.claimOwner(objects), cluster.Spec.Mon, placed, nodes); err != nil {
+	if err := placeOnClaims(ctx, claimOwner(c.Client, objects), cluster.Spec.Mon, placed, nodes); err != nil {
 		return known, err
 	}
 	missing := false

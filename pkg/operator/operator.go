@@ -58,40 +58,9 @@ type Config struct {
 // Run runs the operator until ctx is done.
 func Run(ctx context.Context, c Config) error {
 	ctrl.SetLogger(logr.FromSlogHandler(c.Log.Handler()))
-	scheme := runtime.NewScheme()
-	if err := clientgoscheme.AddToScheme(scheme); err != nil {
-		return fmt.Errorf("register the Kubernetes API types: %w", err)
-	}
-	if err := errors.Join(v1alpha1.AddToScheme(scheme), claims.AddToScheme(scheme)); err != nil {
-		return fmt.Errorf("register Holdfast's API types: %w", err)
-	}
-	ours, err := labels.Parse(pods.LabelCluster)
+	manager, err := newManager(c)
 	if err != nil {
-		return fmt.Errorf("build the label selector: %w", err)
-	}
-	manager, err := ctrl.NewManager(c.API, ctrl.Options{
-		Scheme: scheme, Metrics: metricsserver.Options{BindAddress: "0"},
-		LeaderElection: !c.Alone, LeaderElectionID: "holdfast-operator", LeaderElectionNamespace: c.Namespace,
-		LeaderElectionReleaseOnCancel: true,
-		Cache: cache.Options{
-			DefaultNamespaces: map[string]cache.Config{c.Namespace: {}},
-			DefaultTransform:  cache.TransformStripManagedFields(),
-			ByObject: map[client.Object]cache.ByObject{
-				&corev1.Service{}: {Label: ours}, &appsv1.Deployment{}: {Label: ours}, &appsv1.DaemonSet{}: {Label: ours},
-				&corev1.Node{}:      {Transform: slimNode},
-				&corev1.ConfigMap{}: {Label: ours}, &corev1.PersistentVolume{}: {Transform: recovery.SlimVolume}, &claims.ObjectBucketClaim{}: {
-					Namespaces: map[string]cache.Config{cache.AllNamespaces: {}},
-				},
-			},
-		},
-		// Secrets are read individually and never cached.
-		Client: client.Options{Cache: &client.CacheOptions{DisableFor: []client.Object{
-			&corev1.Secret{}, &corev1.ConfigMap{}, &corev1.Pod{}, &corev1.Event{}, &corev1.Namespace{}, &policyv1.PodDisruptionBudget{},
-			&storagev1.VolumeAttachment{}, &storagev1.StorageClass{}, &corev1.PersistentVolumeClaim{},
-		}}},
-	})
-	if err != nil {
-		return fmt.Errorf("reach Kubernetes: %w", err)
+		return err
 	}
 	own, err := ownPod(ctx, manager.GetAPIReader(), c)
 	if err != nil {
@@ -118,6 +87,45 @@ func Run(ctx context.Context, c Config) error {
 		return err
 	}
 	return manager.Start(ctx)
+}
+
+func newManager(c Config) (ctrl.Manager, error) {
+	scheme := runtime.NewScheme()
+	if err := clientgoscheme.AddToScheme(scheme); err != nil {
+		return nil, fmt.Errorf("register the Kubernetes API types: %w", err)
+	}
+	if err := errors.Join(v1alpha1.AddToScheme(scheme), claims.AddToScheme(scheme)); err != nil {
+		return nil, fmt.Errorf("register Holdfast's API types: %w", err)
+	}
+	ours, err := labels.Parse(pods.LabelCluster)
+	if err != nil {
+		return nil, fmt.Errorf("build the label selector: %w", err)
+	}
+	manager, err := ctrl.NewManager(c.API, ctrl.Options{
+		Scheme: scheme, Metrics: metricsserver.Options{BindAddress: "0"},
+		LeaderElection: !c.Alone, LeaderElectionID: "holdfast-operator", LeaderElectionNamespace: c.Namespace,
+		LeaderElectionReleaseOnCancel: true,
+		Cache: cache.Options{
+			DefaultNamespaces: map[string]cache.Config{c.Namespace: {}},
+			DefaultTransform:  cache.TransformStripManagedFields(),
+			ByObject: map[client.Object]cache.ByObject{
+				&corev1.Service{}: {Label: ours}, &appsv1.Deployment{}: {Label: ours}, &appsv1.DaemonSet{}: {Label: ours},
+				&corev1.Node{}:      {Transform: slimNode},
+				&corev1.ConfigMap{}: {Label: ours}, &corev1.PersistentVolume{}: {Transform: recovery.SlimVolume}, &claims.ObjectBucketClaim{}: {
+					Namespaces: map[string]cache.Config{cache.AllNamespaces: {}},
+				},
+			},
+		},
+		// Secrets are read individually and never cached.
+		Client: client.Options{Cache: &client.CacheOptions{DisableFor: []client.Object{
+			&corev1.Secret{}, &corev1.ConfigMap{}, &corev1.Pod{}, &corev1.Event{}, &corev1.Namespace{}, &policyv1.PodDisruptionBudget{},
+			&storagev1.VolumeAttachment{}, &storagev1.StorageClass{}, &corev1.PersistentVolumeClaim{},
+		}}},
+	})
+	if err != nil {
+		return nil, fmt.Errorf("reach Kubernetes: %w", err)
+	}
+	return manager, nil
 }
 
 // setUpTenantKinds adds the controllers that read claims in all namespaces, and so need a client without a cache.

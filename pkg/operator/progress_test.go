@@ -66,7 +66,7 @@ func editSpec(t *testing.T, c *clusterReconciler, edit func(*v1alpha1.CephCluste
 }
 
 // appliedBed is a runningBed whose first generation has been applied.
-func appliedBed(t *testing.T) (c *clusterReconciler, step clusterStep) {
+func appliedBed(t *testing.T) (c *clusterReconciler, step showStep) {
 	t.Helper()
 	c, show := runningBed(t)
 	step = func(seen observe.Observation, want, message string) {
@@ -96,8 +96,8 @@ func finishAgents(t *testing.T, c *clusterReconciler) {
 	}
 }
 
-// clusterStep reconciles after an observation, and checks what the deployment tools report.
-type clusterStep func(seen observe.Observation, want, message string)
+// showStep reconciles after an observation, and checks what the deployment tools report.
+type showStep func(seen observe.Observation, want, message string)
 
 // The parts share a cluster, and each leaves it applied.
 func TestDeploymentToolsUnderstandACluster(t *testing.T) {
@@ -108,7 +108,7 @@ func TestDeploymentToolsUnderstandACluster(t *testing.T) {
 	testDegradedCluster(t, c, step)
 }
 
-func testDegradedCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
+func testDegradedCluster(t *testing.T, c *clusterReconciler, step showStep) {
 	version := optest.Cluster(t, c).ResourceVersion
 	step(working(), toolsDone, "")
 	if optest.Cluster(t, c).ResourceVersion != version {
@@ -139,7 +139,7 @@ func testDegradedCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
 	step(working(), toolsDone, "")
 }
 
-func testChangedCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
+func testChangedCluster(t *testing.T, c *clusterReconciler, step showStep) {
 	before := optest.Cluster(t, c).Generation
 	editSpec(t, c, func(s *v1alpha1.CephClusterSpec) { s.PriorityClassNames = map[string]string{"mon": "storage"} })
 	expectTools(t, c, optest.Cluster(t, c), toolsWait, "")
@@ -170,7 +170,7 @@ func testChangedCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
 	}
 }
 
-func testWrongCluster(t *testing.T, c *clusterReconciler, step clusterStep) {
+func testWrongCluster(t *testing.T, c *clusterReconciler, step showStep) {
 	editSpec(t, c, func(s *v1alpha1.CephClusterSpec) { s.CephConfig = options{"osd": {"nonsense": "1"}} })
 	finishWork(t, c, working())
 	finishOptions(t, c, working(), fault.New(fault.Invalid, "unrecognized option"))

@@ -153,7 +153,7 @@ func (c *clusterReconciler) moveHosts(
 	default:
 		*e = moveEstimate{} // reset, so that the next dry run finds the reason if planning fails
 		c.topology.moves.Set(topologyWarning, []string{text})
-		return c.startPlacement(ctx, api, request, "changed topology labels")
+		return startPlacement(ctx, c.Log, api, request, "changed topology labels")
 	}
 	c.topology.moves.Set(topologyWarning, []string{text})
 	return nil

@@ -13,7 +13,7 @@ import (
 )
 
 func TestUsableSpaceIsWhatThePlacementHolds(t *testing.T) {
-	const dir = "../placement/testdata/clusters/expansion/" // three hosts with one OSD each
+	const dir = "../../../placement/testdata/clusters/expansion/" // three hosts with one OSD each
 	var c placement.Cluster
 	data, err := os.ReadFile(dir + "osd.json")
 	if err == nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
@@ -66,13 +67,7 @@ func (c *Controller) EnsureFilesystem(ctx context.Context, s *Connection, fs *v1
 	active := 0
 	if now != nil {
 		active = now.Active()
-		holds, err := observe.DescribeVolumes(ctx, c.Client, c.Namespace, s.Builder.FSID, func(h volumeid.Handle) bool {
-			return h.Driver == storage.CephFS && h.Pool == now.ID
-		})
-		if err != nil {
-			return err
-		}
-		if err := workloads.SetDeletionGuard(ctx, c.Client, fs.DeepCopy(), holds); err != nil {
+		if err := c.guardFilesystem(ctx, s, fs, now); err != nil {
 			return err
 		}
 	}
@@ -95,6 +90,17 @@ func (c *Controller) EnsureFilesystem(ctx context.Context, s *Connection, fs *v1
 		return err
 	}
 	return EnsureFilesystemPools(ctx, s, fs)
+}
+
+// guardFilesystem protects a CephFilesystem from deletion while it has volumes.
+func (c *Controller) guardFilesystem(ctx context.Context, s *Connection, fs *v1alpha1.CephFilesystem, now *cephadmin.Filesystem) error {
+	holds, err := observe.DescribeVolumes(ctx, c.Client, c.Namespace, s.Builder.FSID, func(h volumeid.Handle) bool {
+		return h.Driver == storage.CephFS && h.Pool == now.ID
+	})
+	if err != nil {
+		return err
+	}
+	return workloads.SetDeletionGuard(ctx, c.Client, fs.DeepCopy(), holds)
 }
 
 // startMetadataServers runs the active servers and one standby, all assigned to this file system.
