@@ -77,11 +77,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 		return ctrl.Result{}, fmt.Errorf("read the CephCluster: %w", err)
 	}
 	if err != nil || !cluster.DeletionTimestamp.IsZero() {
-		c.observer.Forget(request.NamespacedName)
-		c.notifiers.Forget(request.NamespacedName)
-		c.ui.Forget(request.Name)
-		c.ownChecks.Delete(request.Name)
-		c.lostVolumes.Delete(request.Name)
+		c.forget(request.NamespacedName)
 		if err == nil { // the cluster's daemons may still be running
 			return ctrl.Result{}, nil
 		}

@@ -169,7 +169,7 @@ type claimPlanner struct {
 
 // Estimate reuses a recent dry run.
 func (p claimPlanner) Estimate(ctx context.Context, changes []*coordinatorv1.OSDChange) (_ v1alpha1.ProposedPlan, err error) {
-	state, key := p.sets.state, fmt.Sprint(changes)
+	state, key := p.sets.state, fmt.Sprint(p.sets.cluster.UID, changes)
 	maps.DeleteFunc(state.estimates, func(_ string, e planEstimate) bool { return time.Now().After(e.expires) })
 	e, isKnown := state.estimates[key]
 	if !isKnown {

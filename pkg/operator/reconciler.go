@@ -58,6 +58,7 @@ type imageState struct {
 
 // clusterState has the results of this package's background jobs.
 type clusterState struct {
+	owner          stateOwner
 	waiting        proposals
 	absences       reconcile.Absences
 	topology       topologyState

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -35,7 +36,8 @@ type topologyState struct {
 type moveEstimate struct {
 	planEstimate
 
-	token string
+	token   string
+	cluster types.UID
 }
 
 // locations returns the locations of the nodes that have OSDs and topology labels, and the recorded locations of portable OSDs.
@@ -138,11 +140,11 @@ func (c *clusterReconciler) moveHosts(
 			&coordinatorv1.OSDChange{Verb: coordinatorv1.OSDChange_VERB_MOVE, Host: m.Bucket.Name, Parent: m.Parent.Name})
 	}
 	e := &c.topology.estimate
-	if e.token != token || time.Now().After(e.expires) {
+	if e.token != token || e.cluster != cluster.UID || time.Now().After(e.expires) {
 		if e.planEstimate, err = estimatePlan(ctx, api, request.GetChanges()); err != nil {
 			return fmt.Errorf("plan the move of hosts in the CRUSH map: %w", err)
 		}
-		e.token = token
+		e.token, e.cluster = token, cluster.UID
 	}
 	text := describeMoves(left.Moves)
 	switch {

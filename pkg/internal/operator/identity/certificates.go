@@ -131,3 +131,10 @@ func DialCoordinators(id Identity, monitors []cephd.Monitor) (*coordinatorapi.Cl
 func ServerOf(certificate, key []byte) (certs.Server, error) {
 	return certs.ParseServer(slices.Concat(certificate, []byte("\n"), key))
 }
+
+// Forget makes the next calls verify all Secrets.
+func (c *Issuer) Forget() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.checked = nil
+}

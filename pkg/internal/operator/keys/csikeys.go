@@ -35,10 +35,16 @@ type unusedGenerations struct {
 // maxCheckGap is the longest time between two checks that counts as observed. After a loss of the quorum, clients are still reconnecting.
 const maxCheckGap = observe.ResyncInterval + observe.CephTimeout + 15*time.Second
 
+func (c *Controller) swapUnused(next unusedGenerations) (last unusedGenerations) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	last, c.unused = c.unused, next
+	return last
+}
+
 // renewCSIKeys creates the CSI users of the wanted generation, and removes those that are no longer needed.
 func (k Renewal) renewCSIKeys(ctx context.Context, c cephcluster.ClientCluster, spec v1alpha1.CSIKeysSpec) (err error) {
-	before := k.unused
-	k.unused = unusedGenerations{} // a failure restarts the wait
+	before := k.swapUnused(unusedGenerations{}) // a failure restarts the wait
 	var warnings []string
 	defer func() { k.warnings.Set("spec.security.cephx.csi: ", warnings) }()
 	if k.id, err = k.copyKeys(ctx, c, 0); err != nil || spec.KeyRotationPolicy != v1alpha1.KeyGenerationPolicy {
@@ -111,7 +117,7 @@ func (k Renewal) removeCSIUsers(
 		}
 		kept = append(kept, fmt.Sprintf("the keys of generation %d are still valid, because %s", generation, reason))
 	}
-	k.unused = unused
+	k.swapUnused(unused)
 	return kept, nil
 }
 

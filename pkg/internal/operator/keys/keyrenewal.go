@@ -40,13 +40,13 @@ type Controller struct {
 
 	// changing is held from reading the monitors' keys until they are in the Secret, so that an older reading never overwrites a newer one.
 	changing sync.Mutex
-	unused   unusedGenerations
 	// published is the generation of the CSI users that the CSI services' Secrets have.
 	published atomic.Int64
 
 	mu sync.Mutex
 	// checked is the request that the monitors are ready for, and admitted the one that restarting daemons follow now.
 	checked, admitted daemonKeyRequest
+	unused            unusedGenerations
 	warnings          observe.Warnings
 }
 
@@ -196,4 +196,13 @@ func Unapplied(spec v1alpha1.CephXSpec, status *v1alpha1.CephXStatus) string {
 		return "the keys of the CSI services are being renewed"
 	}
 	return ""
+}
+
+// Forget drops the requests and warnings of a deleted cluster.
+func (c *Controller) Forget() {
+	c.published.Store(0)
+	c.warnings.Set("", nil)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.checked, c.admitted, c.unused = daemonKeyRequest{}, daemonKeyRequest{}, unusedGenerations{}
 }

@@ -245,7 +245,7 @@ func TestADaemonThatCannotRestartKeepsItsKey(t *testing.T) {
 			b.seen, b.ceph.ciphers = upgraded, `"auth_service_cipher": {"value": 1}, "auth_allowed_ciphers": [{"value": 1}, {"value": 2}]`
 		},
 		"a refusal of the API server": func(b *renewalBed) {
-			b.Client = interceptor.NewClient(b.Client.(client.WithWatch), interceptor.Funcs{
+			b.Workloads.Client = interceptor.NewClient(b.Client.(client.WithWatch), interceptor.Funcs{
 				Apply: func(ctx context.Context, c client.WithWatch, o runtime.ApplyConfiguration, options ...client.ApplyOption) error {
 					if text, _ := json.Marshal(o); strings.Contains(string(text), annotationKeyGeneration) {
 						return errors.New("denied by a webhook")

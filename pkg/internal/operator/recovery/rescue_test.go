@@ -167,7 +167,7 @@ func TestMonitorsAreRestoredWhereverTheOperatorEnds(t *testing.T) {
 		}
 		writes := 0
 		fake, _ := r.Client.(client.WithWatch)
-		r.Client = optest.CutOff(fake, func() error {
+		r.cutOff(fake, func() error {
 			if writes++; writes == cut {
 				return optest.ErrCut
 			}
@@ -214,7 +214,7 @@ func TestAClusterThatKubernetesHasLostIsAdopted(t *testing.T) {
 	r := rescueBed(t, have)
 	r.adopt(t)
 	fake, _ := r.Client.(client.WithWatch)
-	r.Client = optest.CutOff(fake, func() error { return nil })
+	r.cutOff(fake, func() error { return nil })
 	existing := maps.Clone(have)
 	clear(have)
 	if err := r.run(t.Context()); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "is the cluster ID correct?") {
@@ -260,7 +260,7 @@ func TestAClusterWhoseKeysAreLostGetsNewOnes(t *testing.T) {
 		r.adopt(t)
 		fake, _ := r.Client.(client.WithWatch)
 		writes, cuts := 0, 0
-		r.Client = optest.CutOff(fake, func() error {
+		r.cutOff(fake, func() error {
 			if writes++; writes == cut {
 				return optest.ErrCut
 			}
@@ -313,7 +313,7 @@ func TestMonitorsAreMadeOfWhatOSDsKnow(t *testing.T) {
 	}
 	r.adopt(t)
 	fake, _ := r.Client.(client.WithWatch)
-	r.Client = optest.CutOff(fake, func() error { return nil })
+	r.cutOff(fake, func() error { return nil })
 	r.approve(t, r.run(t.Context()), "rebuilt from the OSDs on n1, n3, n2.", "data on wwn-1 on n3 is lost", "passphrase")
 	if len(calls) > 0 {
 		t.Fatalf("without an approval: %q", calls)
@@ -448,4 +448,10 @@ func TestAnAdoptionNeedsAnImageThatCanOpenTheStores(t *testing.T) {
 			t.Errorf("the image is %s: %v", workloads.ImageOf(looks), err)
 		}
 	}
+}
+
+// cutOff calls a function before each write of the rescue, and fails the write with its error.
+func (r *rescuer) cutOff(api client.WithWatch, write func() error) {
+	r.Client = optest.CutOff(api, write)
+	r.Workloads.Client = r.Client
 }

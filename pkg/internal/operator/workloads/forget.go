@@ -1,0 +1,33 @@
+package workloads
+
+import (
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
+)
+
+// Forget drops what the controller knows about a deleted cluster. It keeps the time of the last restart, in case daemons were left running.
+func (c *Controller) Forget() {
+	l := &c.Restarts
+	l.mu.Lock()
+	l.waitReasons, l.rejections, l.decisions, l.batch, l.pause = nil, nil, nil, restartBatch{}, reconcile.Step{}
+	l.mu.Unlock()
+
+	c.Images.Hold("")
+	c.Images.SetMonitorsImage("")
+
+	c.Requests.mu.Lock()
+	c.Requests.nodes, c.Requests.refused = nil, nil
+	c.Requests.mu.Unlock()
+
+	c.applied.mu.Lock()
+	c.applied.last = nil
+	c.applied.mu.Unlock()
+}
+
+// Forget drops the last search.
+func (p *PodProblems) Forget() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.at, p.list, p.affected = time.Time{}, nil, nil
+}
