@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/support"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify/notifytest"
-	"github.com/holdfast-storage/holdfast/pkg/internal/support"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/executable"
 )

@@ -13,8 +13,8 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/support"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
-	"github.com/holdfast-storage/holdfast/pkg/internal/support"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 )
 

@@ -1,6 +1,6 @@
 // Package operator runs Ceph clusters from Kubernetes resources. Each reconcile observes, takes the next step and returns. No reconcile
 // waits for a cluster or a node, so a stuck cluster or node does not block the others. Package fleet decides what runs where, and package
-// pods builds each daemon's objects.
+// pods builds each daemon's objects. The controllers for other subjects are in pkg/internal/operator.
 //
 // The operator keeps no state of its own. The desired state is in the resources, and the monitors are recorded in their Services and the
 // monitor map. Only the Secret NAME-identity cannot be recreated.

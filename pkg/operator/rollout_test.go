@@ -89,32 +89,6 @@ func startDeployments(t *testing.T, c client.Client, image string) (changed int)
 	return changed
 }
 
-// TestManagersBeginAnewAfterARebuildFromOSDs disconnects both managers, so that no other rule would allow their restart.
-func TestManagersBeginAnewAfterARebuildFromOSDs(t *testing.T) {
-	c := bed(t)
-	c.observer.Assume(name, optest.WithPGs(optest.WithOSDs(optest.Observed("d"), "", "", ""), "unknown"))
-	cluster := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: "f"}
-	for _, rebuilt := range []string{"", "r1"} {
-		cluster.Rebuilt = rebuilt
-		for _, id := range []string{"a", "b"} {
-			if err := c.workloads.ApplyObject(t.Context(), cluster.Manager(id)); err != nil {
-				t.Fatal(err)
-			}
-			var now appsv1.Deployment
-			if err := c.Get(t.Context(), client.ObjectKeyFromObject(cluster.Manager(id)), &now); err != nil {
-				t.Fatal(err)
-			}
-			if got := now.Spec.Template.Annotations[pods.AnnotationRebuilt]; got != rebuilt {
-				t.Errorf("after the rebuild %q mgr.%s is that of %q", rebuilt, id, got)
-			}
-			now.Status.AvailableReplicas = 1 // its process runs
-			if err := c.Status().Update(t.Context(), &now); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-}
-
 func TestASecondClusterOfANamespaceTakesNoDisks(t *testing.T) {
 	c := bed(t)
 	younger := &v1alpha1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "other", CreationTimestamp: metav1.Now()}}

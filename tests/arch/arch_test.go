@@ -22,10 +22,13 @@ var layers = [][]string{
 	{"cmd/holdfast", "cmd/holdfast-operator", "cmd/holdfast/manual", "cmd/holdfastd", "deploy/internal/generate", "deploy/internal/licenses"},
 	// Services. They talk to each other over sockets, never by import.
 	{"csi/admin", "csi/controller", "csi/identity", "csi/node", "pkg/agent", "pkg/agent/uplink", "pkg/cli", "pkg/coordinator", "pkg/operator",
-		"pkg/standalone", "pkg/ui"},
+		"pkg/standalone", "pkg/ui",
+		"pkg/internal/operator/observe", "pkg/internal/operator/workloads", "pkg/internal/operator/identity", "pkg/internal/operator/approval",
+		"pkg/internal/operator/notifications", "pkg/internal/operator/page", "pkg/internal/operator/keys",
+		"pkg/internal/operator/disruption", "pkg/internal/operator/recovery", "pkg/internal/operator/resources"},
 	// Drivers, which combine adapters.
 	{"csi/attach", "csi/cephfs", "csi/imageio", "csi/rbd", "csi/registration", "pkg/cephd", "pkg/internal/admin/cluster",
-		"pkg/internal/support",
+		"pkg/internal/admin/support",
 		"pkg/kubejoin", "pkg/ledger", "pkg/machine", "pkg/operator/pods", "pkg/osd", "pkg/pools", "pkg/preflight", "pkg/rebalance", "pkg/rescue",
 		"pkg/stack/live", "pkg/internal/webui/uibackend", "pkg/internal/webui/web", "pkg/internal/certificates/certstore", "pkg/internal/notify",
 		"pkg/internal/disks/nas", "pkg/internal/disks/diskgrow", "pkg/internal/kube/rookconvert", "pkg/internal/machines/clientfile",
@@ -79,7 +82,7 @@ var neighbours = map[string][]string{
 	"pkg/internal/cephadmin":      {"pkg/ceph/native", "pkg/ceph/survey", "pkg/headroom"},
 	"pkg/pools":                   {"pkg/internal/admin/cluster"},
 
-	"pkg/internal/notify": {"pkg/internal/support", "pkg/internal/webui/uibackend", "pkg/internal/webui/uitasks"},
+	"pkg/internal/notify": {"pkg/internal/admin/support", "pkg/internal/webui/uibackend", "pkg/internal/webui/uitasks"},
 
 	"pkg/api/v1alpha1":            {"pkg/internal/kube/progress"},
 	"pkg/internal/admin/cephjson": {"pkg/crush", "pkg/placement", "pkg/placement/osdmap"},
@@ -152,7 +155,7 @@ var neighbours = map[string][]string{
 	"pkg/internal/machines/sizing": {"pkg/cephd", "pkg/osd", "pkg/preflight", "pkg/internal/supervisor/child"},
 
 	"pkg/kubejoin": {"pkg/internal/machines/clientfile"},
-	"pkg/ledger":   {"pkg/cephd", "pkg/internal/support", "pkg/machine"},
+	"pkg/ledger":   {"pkg/cephd", "pkg/internal/admin/support", "pkg/machine"},
 	"pkg/osd": {"pkg/internal/admin/cluster", "pkg/internal/webui/uibackend", "pkg/machine",
 		"pkg/rescue", "pkg/internal/kube/cephclaims"},
 	"pkg/stack/live": {"pkg/machine"},
@@ -183,7 +186,7 @@ var neighbours = map[string][]string{
 	"pkg/internal/machines/volumeops": {"pkg/internal/backups/protect", "pkg/internal/webui/uitasks", "pkg/internal/supervisor/shares"},
 	"pkg/internal/backups/protect":    {"pkg/internal/webui/uitasks", "pkg/internal/supervisor/page"},
 	"pkg/internal/webui/uitasks":      {"pkg/internal/supervisor/page"},
-	"pkg/internal/support":            {"pkg/internal/supervisor/page"},
+	"pkg/internal/admin/support":      {"pkg/internal/supervisor/page"},
 	"pkg/internal/shares/shareapi":    {"pkg/internal/webui/overview"},
 	"pkg/rpc/coordinatorapi":          {"pkg/internal/machines/machineapi"},
 }
@@ -285,7 +288,17 @@ func TestImportsPointDown(t *testing.T) {
 	}
 }
 
+// operatorBases lists the packages that all parts of the operator may import. Each may import those before it.
+var operatorBases = []string{"observe", "workloads", "identity", "approval"}
+
+const operatorParts = "pkg/internal/operator/"
+
 func mayMeet(from, to string) bool {
+	if imported, isPart := strings.CutPrefix(to, operatorParts); isPart {
+		importer, isPart := strings.CutPrefix(from, operatorParts)
+		base, own := slices.Index(operatorBases, imported), slices.Index(operatorBases, importer)
+		return from == "pkg/operator" || isPart && base >= 0 && (own < 0 || own > base)
+	}
 	return slices.Contains(neighbours[to], from) || slices.Contains(neighbours[to], "*")
 }
 
@@ -293,7 +306,8 @@ func TestOutsideThingsHaveOneDoor(t *testing.T) {
 	for name, p := range packages(t) {
 		for _, path := range p.Imports {
 			for object, doors := range outside {
-				if (path == object || strings.HasPrefix(path, object+"/")) && !slices.Contains(doors, name) {
+				isOperator := strings.HasPrefix(name, operatorParts) && slices.Contains(doors, "pkg/operator")
+				if (path == object || strings.HasPrefix(path, object+"/")) && !slices.Contains(doors, name) && !isOperator {
 					t.Errorf("%s imports %s: only %v may", name, path, doors)
 				}
 			}

@@ -2,7 +2,9 @@ package arch
 
 import (
 	"go/ast"
+	"go/token"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -23,6 +25,31 @@ func TestNoTypeHasTooManyMethods(t *testing.T) {
 		if n > maxMethods {
 			t.Errorf("%s has %d methods, and the limit is %d: give a part of its work a type of its own", name, n, maxMethods)
 		}
+	}
+}
+
+// A type that embedded the reconciler would reach all of its state, and get around the limit of methods.
+func TestNoTypeEmbedsTheClusterReconciler(t *testing.T) {
+	isOperator := func(path string) bool {
+		return filepath.Dir(path) == "pkg/operator" && !strings.HasSuffix(path, "_test.go")
+	}
+	isDeclared := false
+	eachFile(t, isOperator, func(files *token.FileSet, file *ast.File) {
+		for node := range ast.Preorder(file) {
+			switch n := node.(type) {
+			case *ast.TypeSpec:
+				isDeclared = isDeclared || n.Name.Name == "clusterReconciler"
+			case *ast.StructType:
+				for _, field := range n.Fields.List {
+					if field.Names == nil && receiverName(field.Type) == "clusterReconciler" {
+						t.Errorf("%s: give the type only the values that it needs", files.Position(field.Pos()))
+					}
+				}
+			}
+		}
+	})
+	if !isDeclared {
+		t.Error("pkg/operator has no type clusterReconciler")
 	}
 }
 

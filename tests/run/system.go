@@ -51,7 +51,8 @@ func systemParts() []part {
 		{
 			name: "daemons", shows: "real monitors, their recovery from OSDs, and the operator's objects in real Ceph", minutes: 4, cores: 0.7,
 			run: []command{
-				test("-race -timeout 30m", "./pkg/cephd", "./pkg/rescue"), test("-timeout 30m", "./pkg/operator"),
+				test("-race -timeout 30m", "./pkg/cephd", "./pkg/rescue"),
+				test("-timeout 30m", "./pkg/operator", "./pkg/internal/operator/resources"),
 				test("-timeout 10m -run TestReal", "./pkg/internal/admin/reconcile", "./pkg/internal/kube/externalceph"),
 			},
 		},

@@ -1,3 +1,4 @@
+// Package approval has the tokens with which users approve plans, and the commands that set them.
 package approval
 
 import (

@@ -1,3 +1,4 @@
+// Package disruption decides which nodes may be drained, and takes the volumes from dead nodes.
 package disruption
 
 import (

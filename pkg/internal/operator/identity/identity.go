@@ -1,3 +1,4 @@
+// Package identity keeps a cluster's FSID, keys and CA in Secrets, and issues its certificates.
 package identity
 
 import (

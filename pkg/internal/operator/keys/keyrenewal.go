@@ -1,3 +1,4 @@
+// Package keys renews the Ceph keys of a cluster's daemons and CSI services.
 package keys
 
 import (

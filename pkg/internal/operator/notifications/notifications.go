@@ -1,3 +1,4 @@
+// Package notifications sends the messages of a CephCluster's spec.notifications.
 package notifications
 
 import (

@@ -1,3 +1,5 @@
+// Package observe reads the state of a cluster for all parts of the operator: Ceph, in a goroutine of its own; the nodes and volumes;
+// and the results of background jobs.
 package observe
 
 import (

@@ -1,3 +1,4 @@
+// Package optest has the simulated API server and the observations that the tests of the operator's packages share.
 package optest
 
 import (

@@ -1,3 +1,4 @@
+// Package page runs a CephCluster's web page, and serves its data.
 package page
 
 import (

@@ -13,8 +13,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/support"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
-	"github.com/holdfast-storage/holdfast/pkg/internal/support"
 )
 
 // The limits of a log on the web page.

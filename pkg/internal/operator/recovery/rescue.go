@@ -1,3 +1,4 @@
+// Package recovery restores a cluster's monitors from its nodes and claims.
 package recovery
 
 import (

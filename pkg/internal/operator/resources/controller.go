@@ -1,3 +1,4 @@
+// Package resources reconciles the resources that describe something inside a Ceph cluster: pools, file systems, users and buckets.
 package resources
 
 import (

@@ -1,3 +1,5 @@
+// Package workloads writes the operator's Kubernetes objects. It changes none of another program, and restarts a daemon only when Ceph
+// can spare it.
 package workloads
 
 import (

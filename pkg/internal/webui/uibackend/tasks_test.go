@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/support"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/support"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/tests/bubble"
 )

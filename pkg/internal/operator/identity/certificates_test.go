@@ -1,4 +1,4 @@
-package operator
+package identity_test
 
 import (
 	"testing"
@@ -10,13 +10,18 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
+var name = optest.Name
+
 func TestAClusterThatIsMadeAnewGetsItsCertificatesAgain(t *testing.T) {
-	c := bed(t)
-	id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
+	c := optest.NewWorkloads(t, optest.NewClient(t))
+	issuer := &identity.Issuer{Workloads: c}
+	id, err := identity.Ensure(t.Context(), c.Client, name, daemon.Version{Major: 20}, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,9 +33,9 @@ func TestAClusterThatIsMadeAnewGetsItsCertificatesAgain(t *testing.T) {
 	owned := func(uid string) *corev1.Secret {
 		t.Helper()
 		cluster.UID = types.UID(uid)
-		objects := c.objects(&cluster, id.FSID)
+		objects := optest.Objects(&cluster, id.FSID)
 		for range 2 { // the second call finds nothing to change
-			if err := c.certificates.Ensure(t.Context(), objects, id, identity, nil); err != nil {
+			if err := issuer.Ensure(t.Context(), objects, id, identity, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -58,9 +63,9 @@ func TestTheCSIServicesHaveACertificateOfTheClusterUnlessSomebodyMadeOne(t *test
 		ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "holdfast-csi-metrics"}, Data: map[string][]byte{"tls.crt": []byte("x")},
 	}
 	for _, before := range []*corev1.Secret{nil, theirs} {
-		c := bed(t)
+		c := optest.NewWorkloads(t, optest.NewClient(t))
 		if before != nil {
-			c = bed(t, before)
+			c = optest.NewWorkloads(t, optest.NewClient(t, before))
 		}
 		var cluster v1alpha1.CephCluster
 		if err := c.Get(t.Context(), name, &cluster); err != nil {
@@ -69,11 +74,10 @@ func TestTheCSIServicesHaveACertificateOfTheClusterUnlessSomebodyMadeOne(t *test
 		var id identity.Identity
 		for range 2 { // the second time with another CA, as when the cluster's keys were deleted
 			var err error
-			if id, err = identity.Ensure(t.Context(), c.Client, name, c.Ceph, ""); err != nil {
+			if id, err = identity.Ensure(t.Context(), c.Client, name, daemon.Version{Major: 20}, ""); err != nil {
 				t.Fatal(err)
 			}
-			c.certificates = &identity.Issuer{Workloads: c.workloads}
-			if err := c.certificates.EnsureAll(t.Context(), c.objects(&cluster, id.FSID), id, nil); err != nil {
+			if err := (&identity.Issuer{Workloads: c}).EnsureAll(t.Context(), optest.Objects(&cluster, id.FSID), id, nil); err != nil {
 				t.Fatal(err)
 			}
 			if err := c.Delete(t.Context(), &corev1.Secret{

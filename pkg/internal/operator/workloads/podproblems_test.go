@@ -1,6 +1,7 @@
-package operator
+package workloads_test
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -61,12 +63,12 @@ func TestTheStatusGivesKubernetesReasonForAPod(t *testing.T) {
 		},
 		"": {pod(corev1.PodRunning, corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}, killed), warning("BackOff", "earlier")},
 	} {
-		c := bed(t, objects...)
-		list, _, err := c.problems.Find(t.Context())
+		c := &workloads.PodProblems{Reader: optest.NewClient(t, objects...), Namespace: name.Namespace, Log: slog.New(slog.DiscardHandler)}
+		list, _, err := c.Find(t.Context())
 		if got := strings.TrimPrefix(workloads.DescribePodProblems(list), workloads.PodProblemsIntro); err != nil || got != want {
 			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
-		if own, other := c.problems.Explain(t.Context(), "mds.files-"), c.problems.Explain(t.Context(), "rgw."); !strings.HasSuffix(own, want) ||
+		if own, other := c.Explain(t.Context(), "mds.files-"), c.Explain(t.Context(), "rgw."); !strings.HasSuffix(own, want) ||
 			other != "" {
 			t.Errorf("the file system says %q, and an object store %q", own, other)
 		}
