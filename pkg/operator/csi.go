@@ -184,13 +184,14 @@ func (c *clusterReconciler) keepReplacedPassphrase(
 	}
 	text := fmt.Sprintf("the operator has restored %s in the Secret %s. For another passphrase, name your own Secrets in a StorageClass",
 		kms.Passphrase, now.Name)
-	if len(old) == 0 || bytes.Equal(old, own) {
-		if err := workloads.AddToSecret(ctx, c.Client, client.ObjectKeyFromObject(now),
-			map[string]string{kms.OldPassphrase: string(other)}); err != nil {
-			return err
-		}
-		text += ". The replaced value is now " + kms.OldPassphrase + ", which no export of the keys contains"
+	entry := kms.OldPassphrase
+	if len(old) > 0 && !bytes.Equal(old, own) && !bytes.Equal(old, other) { // volumes may need that one too
+		entry = kms.Passphrase + "Replaced-" + now.ResourceVersion
 	}
+	if err := workloads.AddToSecret(ctx, c.Client, client.ObjectKeyFromObject(now), map[string]string{entry: string(other)}); err != nil {
+		return err
+	}
+	text += ". The replaced value is now in " + entry + ", which no export of the keys contains"
 	c.workloads.Emit(ctx, "CephCluster", cluster, []workloads.Event{{Type: corev1.EventTypeWarning, Reason: "PassphraseRestored", Text: text}})
 	return nil
 }

@@ -118,4 +118,12 @@ func TestAPassphraseThatTheOperatorReplacesStillOpensVolumes(t *testing.T) {
 	if !slices.Contains(events, "CephCluster Warning PassphraseRestored") {
 		t.Errorf("the Events are %q", events)
 	}
+	secret.Data[kms.Passphrase] = []byte("newer")
+	noError(t, c.Update(t.Context(), secret))
+	entry := kms.Passphrase + "Replaced-" + secret.ResourceVersion
+	show(working())
+	noError(t, c.Get(t.Context(), key, secret))
+	if string(secret.Data[kms.OldPassphrase]) != "new" || string(secret.Data[entry]) != "newer" {
+		t.Error("a second change has lost a passphrase")
+	}
 }

@@ -15,6 +15,8 @@ type stateOwner struct {
 	mu   sync.Mutex
 	name client.ObjectKey
 	uid  types.UID
+	// isDeleted is set after the deletion. Running jobs may still store results, so the next cluster clears the state again.
+	isDeleted bool
 }
 
 // claimState drops the state of an earlier CephCluster, which may have been replaced between two reconciles.
@@ -25,7 +27,7 @@ func (c *clusterReconciler) claimState(cluster *v1alpha1.CephCluster) {
 		c.forgetByName(c.owner.name)
 		c.forgetOwner()
 	}
-	c.owner.name, c.owner.uid = client.ObjectKeyFromObject(cluster), cluster.UID
+	c.owner.name, c.owner.uid, c.owner.isDeleted = client.ObjectKeyFromObject(cluster), cluster.UID, false
 }
 
 // forget drops everything about a deleted CephCluster, so that none of it shows in the next one.
@@ -33,7 +35,8 @@ func (c *clusterReconciler) forget(name client.ObjectKey) {
 	c.owner.mu.Lock()
 	defer c.owner.mu.Unlock()
 	c.forgetByName(name)
-	if c.owner.name == name {
+	if c.owner.name == name && !c.owner.isDeleted {
+		c.owner.isDeleted = true
 		c.forgetOwner()
 	}
 }
@@ -49,7 +52,7 @@ func (c *clusterReconciler) forgetByName(name client.ObjectKey) {
 
 // forgetOwner drops the state that exists only once. The caller holds owner.mu.
 func (c *clusterReconciler) forgetOwner() {
-	c.owner.name, c.owner.uid = client.ObjectKey{}, ""
+	c.absences.Reset()
 	c.jobs.ForgetAll()
 	for _, part := range []interface{ Forget() }{c.workloads, c.problems, c.certificates, c.keys, c.disruption} {
 		part.Forget()

@@ -25,7 +25,6 @@ func troubledBed(t *testing.T) (c *clusterReconciler, show func() string) {
 	c.configWarnings.Set("", []string{"earlier warning"})
 	c.waiting.set(name, []v1alpha1.ProposedPlan{{ID: "earlier plan"}})
 	finishOptions(t, c, working(), fault.New(fault.Invalid, "earlier failure"))
-	c.workloads.Images.Hold(c.Image)
 	c.workloads.Restarts.RecordWait("ceph-mds-files-a", "earlier decision")
 	return c, show
 }
@@ -38,11 +37,12 @@ func TestANewClusterOfTheSameNameInheritsNothing(t *testing.T) {
 		if seesDeletion {
 			_, err := c.Reconcile(t.Context(), ctrl.Request{NamespacedName: name})
 			noError(t, err)
+			c.moduleWarnings.Set("", []string{"earlier job that was still running"})
 		}
 		next := &v1alpha1.CephCluster{ObjectMeta: metaOf(name.Name), Spec: earlier.Spec}
 		noError(t, c.Create(t.Context(), next))
-		noError(t, (&clusterPass{c: c, cluster: next}).checkSpec(t.Context())) // later steps would clear these two anyway
-		if reason := c.workloads.Restarts.WhyWaiting("ceph-mds-files-a") + c.workloads.Images.WhyHeld(c.Image); reason != "" {
+		noError(t, (&clusterPass{c: c, cluster: next}).checkSpec(t.Context())) // later steps would clear the decision anyway
+		if reason := c.workloads.Restarts.WhyWaiting("ceph-mds-files-a"); reason != "" {
 			t.Errorf("deletion seen: %t; a restart waits because %s", seesDeletion, reason)
 		}
 		if status := show(); strings.Contains(status, "earlier") {

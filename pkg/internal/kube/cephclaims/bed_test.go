@@ -301,6 +301,12 @@ func (b *bed) runPods() {
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: o.UUID, Labels: d.Spec.Template.Labels}}
 		pod.Spec.NodeName, pod.Status.Phase = fmt.Sprint("n", m.ID%3), corev1.PodRunning
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "osd", Ready: true}}
+		pod.CreationTimestamp, pod.Spec.Containers = metav1.Now(), d.Spec.Template.Spec.Containers
+		var old corev1.Pod
+		if b.kube.Get(ctx, client.ObjectKeyFromObject(pod), &old) == nil &&
+			!slices.Equal(old.Spec.Containers[0].Args, pod.Spec.Containers[0].Args) {
+			must(b.t, b.kube.Delete(ctx, &old))
+		}
 		must(b.t, client.IgnoreAlreadyExists(b.kube.Create(ctx, pod)))
 		b.runOSD(m, d, Capacity(o.Data))
 	}

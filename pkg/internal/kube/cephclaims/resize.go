@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
@@ -143,6 +144,15 @@ func (p *pass) isResizeWanted(o *OSD) bool {
 	return size >= o.resize().Size && dbSize >= o.resize().DBSize
 }
 
+// hasRestartedToGrow reports whether the pod that expands an OSD has existed for long enough to show a result.
+func (p *pass) hasRestartedToGrow(o *OSD) bool {
+	flag := fmt.Sprintf("--claim-expand-to=%d", int64(o.resize().Size))
+	return slices.ContainsFunc(p.podsOf(o), func(pod corev1.Pod) bool {
+		return time.Since(pod.CreationTimestamp.Time) > onlineTimeout &&
+			slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool { return slices.Contains(c.Args, flag) })
+	})
+}
+
 func (p *pass) failResize(ctx context.Context, o *OSD, why string) error {
 	last := o.resize()
 	r := o.revokedResize()
@@ -177,9 +187,9 @@ func (p *pass) advanceResizes(ctx context.Context) (failed error) {
 		}
 		next, wait := o.nextResize(storage.Bytes(now.KB)*storage.KiB, storage.Bytes(now.UsedKB)*storage.KiB)
 		if last := o.resize(); last.Phase == phaseRestart && now.KB > 0 && storage.Bytes(now.KB)*storage.KiB <= last.Total &&
-			time.Since(last.Since) > onlineTimeout && !p.isResizeWanted(o) {
+			p.hasRestartedToGrow(o) && !p.isResizeWanted(o) {
 			p.task("the expansion of %s ends, because it has not grown and the edit was undone", o)
-			return p.endPlan(ctx, o, o.resizeAnnotations(last.ended()))
+			return cmp.Or(failed, p.endPlan(ctx, o, o.resizeAnnotations(last.ended())))
 		}
 		err := p.storeResize(ctx, o, next)
 		if o.resize().Phase == phaseApproved && (apierrors.IsForbidden(err) || apierrors.IsInvalid(err)) { // for example because of a quota

@@ -188,7 +188,7 @@ func (id Identity) DeletionWarning() string {
 
 // WhyUnreadable returns why a Ceph version cannot use the cluster's keys, or "" if it can.
 func (id Identity) WhyUnreadable(version daemon.Version, inUse daemon.KeyType) string {
-	key, _ := daemon.ParseKeyring(id.Keyring, daemon.Admin) // a damaged keyring is reported by identity.admin instead
+	key, _ := daemon.ParseKeyring(id.Keyring, daemon.Admin) // a damaged keyring is reported by Admin instead
 	kind, _ := daemon.TypeOfKey(key.Reveal())
 	if kind = max(kind, inUse); kind > version.KeyType() {
 		return fmt.Sprintf("Ceph %s does not support the cluster's keys of type %s: use an image with a newer version", version, kind)

@@ -162,7 +162,7 @@ func (k Renewal) status() v1alpha1.CephXStatus {
 		Daemon: v1alpha1.DaemonKeysStatus{KeyGeneration: k.id.Renewed.DaemonGeneration},
 		CSI:    v1alpha1.CSIKeysStatus{KeyGeneration: current, PriorKeyCount: len(prior)},
 	}
-	key, _ := k.id.Key(csiuser.Name(daemon.Node, current)) // identity.csi reports a damaged key
+	key, _ := k.id.Key(csiuser.Name(daemon.Node, current)) // Identity.CSI reports a damaged key
 	if t, err := daemon.TypeOfKey(key.Reveal()); err == nil {
 		status.CSI.KeyType = t.String()
 	}

@@ -79,7 +79,7 @@ func (j *Jobs) Result(key, version string) (finished bool, err error) {
 	return false, nil
 }
 
-// NextCheck returns how long the caller may wait before it calls do again without delaying a retry. It is at most RetryInterval.
+// NextCheck returns how long the caller may wait before it calls Do again without delaying a retry. It is at most RetryInterval.
 func (j *Jobs) NextCheck(key string) time.Duration {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -198,7 +198,7 @@ func (r *rescuer) identity(ctx context.Context, found foundStores) (exists bool,
 	return false, nil
 }
 
-// New creates new keys for the cluster, of a type that the Ceph version in its image supports.
+// newIdentity creates new keys for the cluster, of a type that the Ceph version in its image supports.
 func (r *rescuer) newIdentity(ctx context.Context) (*corev1.Secret, error) {
 	version, err := r.CephVersion(ctx, r.objects)
 	if err != nil {

@@ -156,7 +156,7 @@ func (i *Reconciler[T]) EnsureAndReport(ctx context.Context, object T) error {
 	if told := i.Status().Patch(ctx, object, client.MergeFrom(before), workloads.FieldOwner); client.IgnoreNotFound(told) != nil {
 		return fmt.Errorf("update the status of %s %s: %w", i.Kind, object.GetName(), told)
 	}
-	if object.GetNamespace() == i.Namespace { // emit does not know the API group of bucket claims
+	if object.GetNamespace() == i.Namespace { // Emit does not know the API group of bucket claims
 		i.Workloads.Emit(ctx, i.Kind, object, workloads.ReadinessChanges(conditions, *object.Conditions()))
 	}
 	return err

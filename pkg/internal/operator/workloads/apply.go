@@ -128,7 +128,7 @@ func (c *Controller) checkOwnershipOnce(ctx context.Context, what string, object
 	return CheckOwnership(ctx, c.Client, object)
 }
 
-// send makes the request of apply, and returns the resulting object.
+// send makes the request of ApplyObject, and returns the resulting object.
 func (c *Controller) send(
 	ctx context.Context, what string, object client.Object, options ...client.ApplyOption,
 ) (client.Object, error) {

@@ -6,15 +6,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 )
 
-// Forget drops what the controller knows about a deleted cluster. It keeps the time of the last restart, in case daemons were left running.
+// Forget drops what the controller knows about a deleted cluster. It keeps the time of the last restart and the held images, in
+// case daemons or jobs are still running.
 func (c *Controller) Forget() {
 	l := &c.Restarts
 	l.mu.Lock()
 	l.waitReasons, l.rejections, l.decisions, l.batch, l.pause = nil, nil, nil, restartBatch{}, reconcile.Step{}
 	l.mu.Unlock()
-
-	c.Images.Hold("")
-	c.Images.SetMonitorsImage("")
 
 	c.Requests.mu.Lock()
 	c.Requests.nodes, c.Requests.refused = nil, nil

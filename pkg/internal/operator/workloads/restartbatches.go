@@ -56,7 +56,7 @@ func (c *Controller) ChooseRestartBatch(
 	var pending []fleet.Daemon
 	image := ""
 	for _, d := range wanted {
-		if err := c.FitToNode(ctx, d); err != nil { // as in apply; otherwise the OSD would seem to need a restart
+		if err := c.FitToNode(ctx, d); err != nil { // as in ApplyObject; otherwise the OSD would seem to need a restart
 			return err
 		}
 		now, err := c.restartedBy(ctx, seen, d)
