@@ -273,7 +273,7 @@ func testProgressOf[T resources.Resource](t *testing.T, reconciler func(*resourc
 		}
 		step(1, fault.New(fault.Unavailable, "timeout"), toolsOutage, "timeout")
 		step(2, fault.New(fault.Invalid, "spec.quota"), toolsFail, "spec.quota")
-		step(3, &resources.PendingChange{v1alpha1.PlanStatus{Token: "0123"}}, toolsDone, "your approval")
+		step(3, &resources.PendingChange{Change: v1alpha1.PlanStatus{Token: "0123"}}, toolsDone, "your approval")
 		if kind.HasDaemons {
 			d := pods.Cluster{Namespace: name.Namespace, Name: name.Name}.MetadataServer("x-a")
 			d.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(object, v1alpha1.Version.WithKind(kind.Kind))}
@@ -316,7 +316,7 @@ func TestAPlanDoesNotMakeAPoolUnready(t *testing.T) {
 	kind := resources.BlockPools(c.resources)
 	kind.Ensure = func(_ context.Context, _ *resources.Connection, p *v1alpha1.CephBlockPool) error {
 		p.Status.Pool = &v1alpha1.PoolStatus{Name: "vms", Size: 2}
-		return &resources.PendingChange{v1alpha1.PlanStatus{Token: "0123", What: "pool vms: copies 2 -> 3"}}
+		return &resources.PendingChange{Change: v1alpha1.PlanStatus{Token: "0123", What: "pool vms: copies 2 -> 3"}}
 	}
 	if err := kind.EnsureAndReport(t.Context(), pool); err != nil {
 		t.Fatal(err)

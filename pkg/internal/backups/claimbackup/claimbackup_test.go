@@ -184,9 +184,10 @@ func testFailures(b *bed) {
 		b.program = func(backupjob.Request) (string, int32) { return c.text, c.code }
 		b.now = b.now.Add(10 * time.Hour)
 		b.settle(p, 4)
-		if c.want == "did not start" {
+		switch c.want {
+		case "did not start":
 			b.now = b.now.Add(time.Hour)
-		} else if c.want == "Job was deleted" {
+		case "Job was deleted":
 			must(b.t, b.admin.Delete(b.t.Context(), &b.jobs[len(b.jobs)-1], client.PropagationPolicy(metav1.DeletePropagationBackground)))
 		}
 		b.settle(p, untilIdle)

@@ -87,6 +87,7 @@ func IsApplying(conditions []metav1.Condition) bool {
 	return c != nil && c.Reason == v1alpha1.ReasonApplying
 }
 
+// Busy returns fault.Busy for a description of work in progress, and nil for "".
 func Busy(what string) error {
 	if what == "" {
 		return nil

@@ -39,6 +39,7 @@ func Command(cluster *v1alpha1.CephCluster, token string) string {
 		shell.Quote(cluster.Namespace), shell.Quote(cluster.Name), v1alpha1.Approve, shell.Quote(token))
 }
 
+// Site names a cluster in messages, and builds the kubectl commands for it.
 func Site(name types.NamespacedName) notify.Site {
 	return notify.Site{Name: name.String(), Command: func(words ...string) string {
 		return "kubectl holdfast " + shell.Join(words...) + " -n " + shell.Quote(name.Namespace)

@@ -128,6 +128,7 @@ func DialCoordinators(id Identity, monitors []cephd.Monitor) (*coordinatorapi.Cl
 	return coordinatorapi.New(store, pods.CoordinatorAddresses(monitors)), nil
 }
 
+// ServerOf parses the certificate and the key of a TLS Secret.
 func ServerOf(certificate, key []byte) (certs.Server, error) {
 	return certs.ParseServer(slices.Concat(certificate, []byte("\n"), key))
 }

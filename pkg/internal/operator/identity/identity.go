@@ -36,7 +36,7 @@ type Identity struct {
 	passphrase storage.Secret // the passphrase that wraps the keys of encrypted volumes
 	CA         certs.Pair     // the CA of the coordinators and their clients
 	Secret     *corev1.Secret
-	Renewed    renewedKeys
+	Renewed    RenewedKeys
 }
 
 // Keys of the Secret for the CA.
@@ -48,6 +48,7 @@ const (
 // annotationFormed is set on the Secret once the monitors are placed. From then on they have stores, and must not be created elsewhere.
 const annotationFormed = "holdfast.io/formed"
 
+// Formed reports whether the cluster's monitors have been placed.
 func (id Identity) Formed() bool { return id.Secret.Annotations[annotationFormed] != "" }
 
 // MarkFormed records that the monitors are placed.
@@ -70,6 +71,7 @@ func Managers(n int) []daemon.Ref {
 	return []daemon.Ref{{Kind: daemon.Mgr, ID: "a"}, {Kind: daemon.Mgr, ID: "b"}}[:n]
 }
 
+// MaxManagers is the number of managers that have a key.
 const MaxManagers = 2
 
 // Ensure reads a cluster's identity, or creates an identity for a new cluster. If the cluster already exists, the caller passes its
@@ -118,6 +120,7 @@ func Read(ctx context.Context, api client.Client, cluster types.NamespacedName, 
 	return Ensure(ctx, api, cluster, daemon.Version{}, fsid)
 }
 
+// New returns the Secret of an identity with new keys, of a type that the Ceph version supports.
 func New(name types.NamespacedName, cluster string, version daemon.Version, fsid string) (*corev1.Secret, error) {
 	entities := append(daemon.Entities(Managers(MaxManagers)), daemon.Entity{Name: daemon.Agent, Caps: daemon.AgentCaps()},
 		daemon.Entity{Name: daemon.Coordinator, Caps: daemon.CoordinatorCaps()})

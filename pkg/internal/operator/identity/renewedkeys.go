@@ -23,9 +23,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// renewedKeys has the current keys of the managers and the CSI users, whose first keys are in the immutable identity. It is a copy of what
+// RenewedKeys has the current keys of the managers and the CSI users, whose first keys are in the immutable identity. It is a copy of what
 // the monitors have, so users need not save its Secret. The Secret exists only if a key was renewed.
-type renewedKeys struct {
+type RenewedKeys struct {
 	Keys             map[string]string // by entity
 	DaemonGeneration int64             // the last renewal of the daemons' keys that has finished
 }
@@ -33,6 +33,7 @@ type renewedKeys struct {
 // entryDaemonGeneration is an entry of the Secret. The others are "fsid" and the names of the entities.
 const entryDaemonGeneration = "daemon-generation"
 
+// RenewedKeysName returns the name of the Secret with the renewed keys.
 func (id Identity) RenewedKeysName() client.ObjectKey {
 	return client.ObjectKey{Namespace: id.Secret.Namespace, Name: id.Secret.Name + "-renewed"}
 }
@@ -43,7 +44,7 @@ func isRenewable(entity string) bool {
 }
 
 // LoadRenewedKeys reads the Secret. It ignores that of an earlier cluster, which Kubernetes is about to delete.
-func (id Identity) LoadRenewedKeys(ctx context.Context, api client.Client) (r renewedKeys, err error) {
+func (id Identity) LoadRenewedKeys(ctx context.Context, api client.Client) (r RenewedKeys, err error) {
 	var secret corev1.Secret
 	if err := api.Get(ctx, id.RenewedKeysName(), &secret); client.IgnoreNotFound(err) != nil {
 		return r, fmt.Errorf("read the Secret %s: %w", id.RenewedKeysName().Name, err)

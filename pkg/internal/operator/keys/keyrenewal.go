@@ -59,6 +59,7 @@ func (c *Controller) Of(cluster client.ObjectKey, id identity.Identity) Renewal 
 // MarkPublished records that the CSI services' Secrets have a generation of the CSI users.
 func (c *Controller) MarkPublished(generation int64) { c.published.Store(generation) }
 
+// SpecOf returns spec.security.cephx, or its zero value.
 func SpecOf(cluster *v1alpha1.CephCluster) v1alpha1.CephXSpec {
 	if cluster.Spec.SecuritySettings == nil {
 		return v1alpha1.CephXSpec{}

@@ -11,6 +11,7 @@ type Warnings struct {
 	list []string
 }
 
+// Get returns the warnings. The caller must not change them.
 func (w *Warnings) Get() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -106,6 +106,7 @@ func blocks(taint corev1.Taint, tolerations []corev1.Toleration) bool {
 	return taint.Effect != corev1.TaintEffectPreferNoSchedule && !Tolerates(tolerations, taint)
 }
 
+// Tolerates compares a taint with tolerations as the scheduler does.
 func Tolerates(tolerations []corev1.Toleration, taint corev1.Taint) bool {
 	return scheduling.TolerationsTolerateTaint(logr.Discard(), tolerations, &taint, true)
 }

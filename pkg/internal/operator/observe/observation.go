@@ -48,8 +48,10 @@ type AgentReports struct {
 // Attempted reports whether an attempt to observe the cluster has finished.
 func (o Observation) Attempted() bool { return o.Err != nil || !o.At.IsZero() }
 
+// HasQuorum is false if the monitors have not responded.
 func (o Observation) HasQuorum() bool { return len(o.Status.Quorum) > 0 }
 
+// TotalOSDs includes the OSDs that are down or have never started.
 func (o Observation) TotalOSDs() int { return len(o.OSDMap.OSDs) }
 
 // WorkingOSDs counts the OSDs that are up, and whose pods are ready.

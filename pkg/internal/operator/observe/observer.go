@@ -22,7 +22,8 @@ import (
 
 const (
 	observeInterval = 5 * time.Second
-	CephTimeout     = 30 * time.Second // the timeout for one observation, or for a few commands
+	// CephTimeout is the timeout for one observation, or for a few commands.
+	CephTimeout = 30 * time.Second
 	// firstProbeTimeout is how long an observation waits for a test write if there is no recent one.
 	firstProbeTimeout = 5 * time.Second
 )

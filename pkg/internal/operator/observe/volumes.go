@@ -41,6 +41,7 @@ func (ids ClusterIDs) HandleOf(driver, text string) (volumeid.Handle, bool) {
 	return adopted.Handle(storage.Driver(driver), ids[adopted.Cluster]), ids[adopted.Cluster] != ""
 }
 
+// IsOwnDriver reports whether a CSI driver is one of Holdfast's.
 func IsOwnDriver(name string) bool {
 	return name == string(storage.RBD) || name == string(storage.CephFS)
 }

@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 )
 
+// ErrCut stands for the death of the operator.
 var ErrCut = errors.New("the operator ends here")
 
 // CutOff returns a client that calls write before each write and gives Services an address.

@@ -21,7 +21,7 @@ type Connection struct {
 
 	Builder       pods.Cluster
 	Observed      observe.Observation
-	Pending       pendingOSDs
+	Pending       PendingOSDs
 	zones         int                  // the number of zones with OSDs
 	clusterPolicy *v1alpha1.PolicySpec // the CephCluster's default for pools
 	// Approved holds the approval tokens from the CephCluster's annotations.

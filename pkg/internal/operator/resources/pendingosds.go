@@ -26,9 +26,9 @@ const (
 	osdStartTimeout   = time.Minute // how long to wait for an OSD that does not come up
 )
 
-// pendingOSDs describes the OSDs that a cluster's spec asks for, and that have never started. They store nothing, so they delay only the
+// PendingOSDs describes the OSDs that a cluster's spec asks for, and that have never started. They store nothing, so they delay only the
 // first pools of a cluster, and any pool that would be less redundant without them. The zero value means that there are none.
-type pendingOSDs struct {
+type PendingOSDs struct {
 	onClaims, onDisks int
 	preparing         int // disks that are becoming OSDs
 	silentNodes       int // nodes whose agents have not reported their disks
@@ -41,8 +41,8 @@ type pendingOSDs struct {
 }
 
 // FindPendingOSDs takes the numbers of all nodes, and of those that have an agent.
-func FindPendingOSDs(sets []v1alpha1.DeviceSet, seen observe.Observation, steady time.Duration, nodes, agents int) pendingOSDs {
-	p := pendingOSDs{preparing: len(seen.Agents.Preparing), silentNodes: max(0, agents-seen.Agents.Nodes), maxHosts: nodes, steady: steady}
+func FindPendingOSDs(sets []v1alpha1.DeviceSet, seen observe.Observation, steady time.Duration, nodes, agents int) PendingOSDs {
+	p := PendingOSDs{preparing: len(seen.Agents.Preparing), silentNodes: max(0, agents-seen.Agents.Nodes), maxHosts: nodes, steady: steady}
 	p.isNew = !slices.ContainsFunc(seen.OSDMap.Pools, func(pool cephadmin.Pool) bool {
 		return pool.Name != daemon.PoolRecords && !placement.OfManager(pool.Name)
 	})
@@ -65,7 +65,7 @@ func FindPendingOSDs(sets []v1alpha1.DeviceSet, seen observe.Observation, steady
 }
 
 // String returns "" if no OSD is pending.
-func (p pendingOSDs) String() string {
+func (p PendingOSDs) String() string {
 	var parts []string
 	if p.onClaims > 0 {
 		parts = append(parts, plural.Count(p.onClaims, "OSD")+" of the device sets")
@@ -80,7 +80,7 @@ func (p pendingOSDs) String() string {
 }
 
 // awaitFirst returns an error while a new cluster should create no pools, because their PGs depend on the number of OSDs.
-func (p pendingOSDs) awaitFirst(cluster string) error {
+func (p PendingOSDs) awaitFirst(cluster string) error {
 	isExpected := p.steady < nodeReportTimeout && p.onClaims+p.silentNodes > 0 || p.IsArriving()
 	if p.isNew && isExpected {
 		return fault.New(fault.Precondition, "OSDs of CephCluster %s are still being created: it is waiting for %s", cluster, p)
@@ -89,13 +89,13 @@ func (p pendingOSDs) awaitFirst(cluster string) error {
 }
 
 // IsArriving reports whether more OSDs are likely to start in a moment, so that one plan can move data to all of them.
-func (p pendingOSDs) IsArriving() bool {
+func (p PendingOSDs) IsArriving() bool {
 	return p.steady < osdStartTimeout && p.onClaims+p.onDisks+p.preparing > 0
 }
 
 // awaitRedundancy returns an error if a new pool could get more copies or a wider failure domain from OSDs that are still to come. It has
 // no time limit, because a delay must never lower the redundancy.
-func (p pendingOSDs) awaitRedundancy(ctx context.Context, c cephadmin.Conn, w poolSpec, a *placement.Advice) error {
+func (p PendingOSDs) awaitRedundancy(ctx context.Context, c cephadmin.Conn, w poolSpec, a *placement.Advice) error {
 	own, _ := policyOf(w.spec) // the plan has used the same spec
 	hasFewCopies := own.Size+own.DataChunks == 0 && a.Size < a.Policy.WantedCopies()
 	mayGainHosts := p.maxHosts == 0 || a.Inventory.Count("host") < p.maxHosts || p.isNew && p.onClaims > 0 // a claim may wait for a new node
@@ -117,7 +117,7 @@ func (p pendingOSDs) awaitRedundancy(ctx context.Context, c cephadmin.Conn, w po
 }
 
 // Checks warns about pending OSDs: at once in a new cluster, and otherwise after some minutes. A warning stays until they have started.
-func (p pendingOSDs) Checks(cluster *v1alpha1.CephCluster, seen observe.Observation) []localapi.Check {
+func (p PendingOSDs) Checks(cluster *v1alpha1.CephCluster, seen observe.Observation) []localapi.Check {
 	last := observe.LastChecks(&cluster.Status, codes.OSDPending)
 	check := localapi.Check{Code: string(codes.OSDPending), Severity: localapi.HealthWarn}
 	check.Action = "`kubectl -n " + shell.Quote(cluster.Namespace) + " get cephclusters.holdfast.io -o wide` shows why"

@@ -18,20 +18,20 @@ import (
 func TestNoDelayGivesANewPoolLessRedundancy(t *testing.T) {
 	named := &v1alpha1.PoolSpec{Replicated: &v1alpha1.ReplicatedSpec{Size: 2}}
 	for name, c := range map[string]struct {
-		pending     pendingOSDs
+		pending     PendingOSDs
 		hosts, osds int
 		spec        *v1alpha1.PoolSpec
 		waits       bool
 	}{
-		"a late claim":                        {pendingOSDs{onClaims: 1, maxHosts: 3}, 2, 2, &v1alpha1.PoolSpec{}, true},
-		"a claim whose node is not there yet": {pendingOSDs{onClaims: 1, maxHosts: 2, isNew: true}, 2, 2, &v1alpha1.PoolSpec{}, true},
-		"a slow node":                         {pendingOSDs{silentNodes: 1, maxHosts: 3}, 2, 4, &v1alpha1.PoolSpec{}, true},
-		"a disk that is being prepared":       {pendingOSDs{preparing: 1, maxHosts: 1}, 1, 2, &v1alpha1.PoolSpec{}, true},
-		"two copies on the first host":        {pendingOSDs{onDisks: 2, maxHosts: 3}, 1, 2, named, true},
-		"a late zone":                         {pendingOSDs{onClaims: 2, lacksZone: true}, 4, 4, &v1alpha1.PoolSpec{}, true},
-		"a fourth claim":                      {pendingOSDs{onClaims: 1, maxHosts: 4}, 3, 3, &v1alpha1.PoolSpec{}, false},
-		"a size that the user has named":      {pendingOSDs{onClaims: 1, maxHosts: 3}, 2, 2, named, false},
-		"a fourth claim on the single node":   {pendingOSDs{onClaims: 1, maxHosts: 1}, 1, 3, &v1alpha1.PoolSpec{}, false},
+		"a late claim":                        {PendingOSDs{onClaims: 1, maxHosts: 3}, 2, 2, &v1alpha1.PoolSpec{}, true},
+		"a claim whose node is not there yet": {PendingOSDs{onClaims: 1, maxHosts: 2, isNew: true}, 2, 2, &v1alpha1.PoolSpec{}, true},
+		"a slow node":                         {PendingOSDs{silentNodes: 1, maxHosts: 3}, 2, 4, &v1alpha1.PoolSpec{}, true},
+		"a disk that is being prepared":       {PendingOSDs{preparing: 1, maxHosts: 1}, 1, 2, &v1alpha1.PoolSpec{}, true},
+		"two copies on the first host":        {PendingOSDs{onDisks: 2, maxHosts: 3}, 1, 2, named, true},
+		"a late zone":                         {PendingOSDs{onClaims: 2, lacksZone: true}, 4, 4, &v1alpha1.PoolSpec{}, true},
+		"a fourth claim":                      {PendingOSDs{onClaims: 1, maxHosts: 4}, 3, 3, &v1alpha1.PoolSpec{}, false},
+		"a size that the user has named":      {PendingOSDs{onClaims: 1, maxHosts: 3}, 2, 2, named, false},
+		"a fourth claim on the single node":   {PendingOSDs{onClaims: 1, maxHosts: 1}, 1, 3, &v1alpha1.PoolSpec{}, false},
 	} {
 		policy, _ := policyOf(c.spec)
 		policy.Bytes, c.pending.steady = 1e9, 24*time.Hour

@@ -207,6 +207,7 @@ func (i *Reconciler[T]) finalize(ctx context.Context, object T) error {
 	return workloads.RemoveFinalizer(ctx, i.Client, object, cleanupFinalizer)
 }
 
+// RequestsFor returns a request to reconcile each item.
 func RequestsFor(list client.ObjectList) (requests []ctrl.Request) {
 	_ = meta.EachListItem(list, func(item runtime.Object) error {
 		if object, ok := item.(client.Object); ok {

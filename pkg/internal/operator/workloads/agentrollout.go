@@ -12,9 +12,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// agentRollout rolls out a change that affects all agents. It tries the change on one node first, so that a wrong setting cannot stop every
+// AgentRollout rolls out a change that affects all agents. It tries the change on one node first, so that a wrong setting cannot stop every
 // agent. Once that agent is running, the others restart together. This is safe because OSDs keep running without their agent.
-type agentRollout struct {
+type AgentRollout struct {
 	hash    string          // the hash of the parts of the pod that all agents share
 	waiting map[string]bool // working agents that keep their old pod, by name
 }
@@ -23,7 +23,7 @@ type agentRollout struct {
 // an older image does not know the flag for them.
 func (c *Controller) NewAgentRollout(
 	ctx context.Context, objects pods.Cluster, nodes []fleet.Node, classes bool,
-) (r agentRollout, err error) {
+) (r AgentRollout, err error) {
 	var shared pods.Selection
 	if classes {
 		shared.Classes = []string{""}
@@ -61,7 +61,7 @@ func (c *Controller) NewAgentRollout(
 }
 
 // Admit reports whether an agent's DaemonSet may be applied now, and marks it as part of this rollout.
-func (r agentRollout) Admit(agent *appsv1.DaemonSet) bool {
+func (r AgentRollout) Admit(agent *appsv1.DaemonSet) bool {
 	agent.Annotations = WithEntry(agent.Annotations, AnnotationTemplate, r.hash)
 	return !r.waiting[agent.Name]
 }

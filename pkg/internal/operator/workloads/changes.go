@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
+// WithEntry returns a copy of a map, which may be nil, with one entry set.
 func WithEntry[V any](data map[string]V, key string, value V) map[string]V {
 	all := maps.Clone(data)
 	if all == nil {

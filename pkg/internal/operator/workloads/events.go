@@ -21,6 +21,7 @@ const maxEventNote = 1024
 // Event holds the content of one Event.
 type Event struct{ Type, Reason, Text string }
 
+// NewEvent returns an Event about an object, and shortens a text that the API server would refuse.
 func NewEvent(namespace string, regarding corev1.ObjectReference, action string, c Event, now time.Time) *eventsv1.Event {
 	return &eventsv1.Event{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, GenerateName: ManagerName + "-"},
@@ -41,6 +42,7 @@ func (c *Controller) Emit(ctx context.Context, kind string, object client.Object
 	c.EmitAbout(ctx, v1alpha1.Version.String(), kind, object, changes)
 }
 
+// EmitAbout is Emit for an object of any API group.
 func (c *Controller) EmitAbout(ctx context.Context, apiVersion, kind string, object client.Object, changes []Event) {
 	regarding := corev1.ObjectReference{
 		APIVersion: apiVersion, Kind: kind, Namespace: object.GetNamespace(), Name: object.GetName(), UID: object.GetUID(),

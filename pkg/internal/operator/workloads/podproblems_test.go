@@ -78,7 +78,7 @@ func TestTheStatusGivesKubernetesReasonForAPod(t *testing.T) {
 func TestPodProblemsReplaceEarlierOnesInTheReadyCondition(t *testing.T) {
 	first := []workloads.PodProblem{{Object: "pod a", Reason: "first"}}
 	second := []workloads.PodProblem{{Object: "pod b", Reason: "second"}, {Object: "pod c"}}
-	for _, start := range []progress.Readiness{{}, {v1alpha1.ReasonOSDsDown, "1 of 2 OSDs are up"}} {
+	for _, start := range []progress.Readiness{{}, {Reason: v1alpha1.ReasonOSDsDown, Message: "1 of 2 OSDs are up"}} {
 		var conditions []metav1.Condition
 		progress.SetReady(&conditions, 1, start)
 		before := conditions[0]

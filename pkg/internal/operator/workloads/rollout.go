@@ -78,6 +78,7 @@ func (c *Controller) restartedBy(ctx context.Context, seen observe.Observation, 
 	return &now, nil
 }
 
+// TemplateHash returns the value of AnnotationTemplate for a pod.
 func TemplateHash(pod *corev1.PodTemplateSpec) (string, error) {
 	text, err := json.Marshal(pod)
 	if err != nil {
@@ -184,4 +185,5 @@ func RefOf(d *appsv1.Deployment) daemon.Ref {
 	return daemon.Ref{Kind: daemon.Kind(kind), ID: id}
 }
 
+// ImageOf returns the image of the daemon that a Deployment runs.
 func ImageOf(d *appsv1.Deployment) string { return d.Spec.Template.Spec.Containers[0].Image }
