@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -28,16 +27,8 @@ const (
 	byPartLabel = "/dev/disk/by-partlabel/"
 )
 
-// partitionLink matches the links that udev creates for partitions next to the link of their disk.
-var partitionLink = regexp.MustCompile(`^/dev/disk/by-(id|path)/.+-part[0-9]+$`)
-
-// IsPartPath reports whether a path can only be the stable name of a partition or a logical volume.
-func IsPartPath(path string) bool {
-	below, inDev := strings.CutPrefix(path, "/dev/")
-	group, _, _ := strings.Cut(below, "/")
-	return strings.HasPrefix(path, byPartUUID) || strings.HasPrefix(path, byPartLabel) || partitionLink.MatchString(path) ||
-		inDev && strings.Count(below, "/") == 1 && !slices.Contains([]string{"disk", "block", "md"}, group)
-}
+// IsPartPath is storage.IsPartPath.
+func IsPartPath(path string) bool { return storage.IsPartPath(path) }
 
 // Parts lists the parts that have one of the given names or the label of an OSD. If a device does not respond, Parts returns the parts of
 // the other devices together with fault.Unavailable.

@@ -41,6 +41,16 @@ var partitionName = regexp.MustCompile(`^(/dev/)?((sd|vd|xvd)[a-z]+|(nvme[0-9]+n
 // IsPartitionName reports whether name is the kernel's name of a partition, such as sda3 or /dev/nvme0n1p3.
 func IsPartitionName(name string) bool { return partitionName.MatchString(name) }
 
+// partitionLink matches the links that udev creates for partitions.
+var partitionLink = regexp.MustCompile(`^/dev/disk/by-(partuuid/|partlabel/|(id|path)/.+-part[0-9]+$)`)
+
+// IsPartPath reports whether a path can only be the stable name of a partition or a logical volume.
+func IsPartPath(path string) bool {
+	below, inDev := strings.CutPrefix(path, "/dev/")
+	group, _, _ := strings.Cut(below, "/")
+	return partitionLink.MatchString(path) || inDev && strings.Count(below, "/") == 1 && group != "disk" && group != "block" && group != "md"
+}
+
 // Disk is a block device of a node, as of the last scan.
 type Disk struct {
 	ID             DiskID      `json:"id"`     // "" if the disk has no identifier

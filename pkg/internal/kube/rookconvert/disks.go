@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -169,7 +168,7 @@ func (c *conversion) convertPartitionFilter(level *node) {
 }
 
 // isPart reports whether a device's name is that of a partition or a logical volume.
-func isPart(name string) bool { return storage.IsPartitionName(name) || disk.IsPartPath(name) }
+func isPart(name string) bool { return storage.IsPartitionName(name) || storage.IsPartPath(name) }
 
 const noVirtualDevices = "Holdfast does not use md arrays or device-mapper devices by this name: name a disk, a partition, or a logical " +
 	"volume as /dev/VG/LV"
