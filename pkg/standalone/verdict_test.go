@@ -33,7 +33,7 @@ func look(t *testing.T, up int, health string, pgs map[string]int) observation {
 		t.Fatal(err)
 	}
 	for id := range 3 {
-		osd := osdEntry{ID: id, In: 1}
+		osd := osdEntry{ID: id, In: 1, UpFrom: 1}
 		if id < up {
 			osd.Up = 1
 		}

@@ -238,6 +238,7 @@ func TestTheStoredTagsAreRead(t *testing.T) {
 	got := parse(restic.Snapshot{Tags: strings.Fields("holdfast=1 volume=my+data%2C1 type=rbd bytes=1048576 cluster=c raw fs=xfs scheduled " +
 		"snapshots=hourly=24+daily=7 backups=daily=30 parameter.encrypted=true complete sample=ab:3:/data/a+b:c unknown " +
 		"target=usb target.repository=0a at=02:30 bandwidth=65536 exclude=%2Fa+b commands claim.request=1G claim.mode=ReadWriteOnce " +
+		"claim.label=example.org%2Fbackup%3Dyes claim.label=empty%3D " +
 		"files=2 size=3 empty flushed=4+5+e holes=6 links.special=7 links.changed=8")})
 	want := Backup{
 		Scheduled: true, samples: []sample{{"/data/a b:c", 3, "ab"}}, FileCount: new(int64(2)), FileBytes: new(storage.Bytes(3)), Empty: true,

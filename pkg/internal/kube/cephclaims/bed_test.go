@@ -303,8 +303,9 @@ func (b *bed) runPods() {
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "osd", Ready: true}}
 		pod.CreationTimestamp, pod.Spec.Containers = metav1.Now(), d.Spec.Template.Spec.Containers
 		var old corev1.Pod
+		expand := fmt.Sprintf("--claim-expand-to=%d", int64(o.resize().ExpandTo))
 		if b.kube.Get(ctx, client.ObjectKeyFromObject(pod), &old) == nil &&
-			!slices.Equal(old.Spec.Containers[0].Args, pod.Spec.Containers[0].Args) {
+			slices.Contains(pod.Spec.Containers[0].Args, expand) && !slices.Contains(old.Spec.Containers[0].Args, expand) {
 			must(b.t, b.kube.Delete(ctx, &old))
 		}
 		must(b.t, client.IgnoreAlreadyExists(b.kube.Create(ctx, pod)))
