@@ -72,7 +72,7 @@ func (k *keyRenewal) renewKeys(ctx context.Context, c cephadmin.Conn, keys map[s
 }
 
 func (k *keyRenewal) renewKey(ctx context.Context, c cephadmin.Conn, r daemon.Ref, t daemon.KeyType) error {
-	key, err := cluster.RotateKey(ctx, c, r.Entity(), t)
+	key, err := cluster.ReplaceKey(ctx, c, r.Entity(), t)
 	if err == nil {
 		_, err = k.updateKeyFile(r.Entity(), key.Reveal())
 	}

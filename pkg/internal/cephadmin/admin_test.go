@@ -51,10 +51,6 @@ func TestUsersOfEachRelease(t *testing.T) {
 				t.Errorf("%+v, %v", ciphers, err)
 			}
 		}
-		if want != daemon.AES { // older releases support only one key type, so rotation is impossible
-			key, err = cephadmin.AuthRotate(t.Context(), c, daemon.Coordinator, want.String())
-			check("a rotated key", key, err, want)
-		}
 	})
 }
 

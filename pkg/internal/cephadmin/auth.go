@@ -70,12 +70,6 @@ func AuthRemove(ctx context.Context, c Conn, name string) error {
 	return mon(ctx, c, "auth rm", args{"entity": name})
 }
 
-// AuthRotate gives a user a new key of the given type, and returns the key. The old key stops working at once.
-func AuthRotate(ctx context.Context, c Conn, name, keyType string) (storage.Secret, error) {
-	user, err := oneUser(ctx, c, "auth rotate", args{"entity": name, "key_type": keyType})
-	return user.Key, err
-}
-
 // AuthImport creates or replaces users with their keys and caps, all or none. The old keys stop working for new connections.
 func AuthImport(ctx context.Context, c Conn, users ...User) error {
 	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "#", `\#`, ";", `\;`, "\n", " ") // the grammar in common/ConfUtils.cc

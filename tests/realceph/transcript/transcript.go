@@ -34,7 +34,10 @@ var query = regexp.MustCompile(`^(df|health|status|versions|quorum_status|auth g
 // masked lists the arguments whose values are masked, because they are IDs or depend on the order in which Ceph's own pools appear.
 var masked = []string{"uuid", "prior_version"}
 
-func (r *Recorder) add(cmd map[string]any) {
+// keyringSection matches the name of an entity in a keyring.
+var keyringSection = regexp.MustCompile(`(?m)^\[(.*)\]$`)
+
+func (r *Recorder) add(cmd map[string]any, input []byte) {
 	line := fmt.Sprint(cmd["prefix"])
 	if query.MatchString(line) {
 		return
@@ -47,6 +50,11 @@ func (r *Recorder) add(cmd map[string]any) {
 			line += " " + name + "=*"
 		default:
 			line += fmt.Sprintf(" %s=%v", name, cmd[name])
+		}
+	}
+	if cmd["prefix"] == "auth import" {
+		for _, section := range keyringSection.FindAllSubmatch(input, -1) {
+			line += " entity=" + string(section[1])
 		}
 	}
 	r.mu.Lock()
@@ -100,12 +108,12 @@ type recording struct {
 }
 
 func (c recording) Mon(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error) {
-	c.recorder.add(cmd)
+	c.recorder.add(cmd, input)
 	return c.Cluster.Mon(ctx, cmd, input)
 }
 
 func (c recording) Mgr(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error) {
-	c.recorder.add(cmd)
+	c.recorder.add(cmd, input)
 	return c.Cluster.Mgr(ctx, cmd, input)
 }
 

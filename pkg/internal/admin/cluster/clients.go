@@ -61,7 +61,7 @@ func EnsureClient(ctx context.Context, c ClientCluster, name daemon.Client, want
 			return nil, err
 		}
 		if has, _ := daemon.TypeOfKey(users[i].Key.Reveal()); wanted != 0 && has != wanted {
-			if users[i].Key, err = RotateKey(ctx, c, user.Name, wanted); err != nil {
+			if users[i].Key, err = ReplaceKey(ctx, c, user.Name, wanted); err != nil {
 				return nil, err
 			}
 		}

@@ -18,8 +18,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// ReplaceKey gives a daemon a new key, on any Ceph release. The daemon must restart at once: with its old key, it fails when it
-// reconnects to a monitor, and within hours when it needs new secrets for checking tickets.
+// ReplaceKey gives a daemon or a user a new key, on any Ceph release. A running daemon must restart at once: with its old key, it fails
+// when it reconnects to a monitor, and within hours when it needs new secrets for checking tickets.
 func ReplaceKey(ctx context.Context, c cephadmin.Conn, entity string, t daemon.KeyType) (storage.Secret, error) {
 	user, err := cephadmin.AuthGet(ctx, c, entity)
 	if err == nil {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // KeyTypes are the key types that the monitors use. All fields are zero if the Ceph version supports only one type.
@@ -76,15 +75,6 @@ func setCipher(ctx context.Context, c cephadmin.Conn, setting string, current ce
 		return fmt.Errorf("set %s to %s: %w", setting, t, err)
 	}
 	return nil
-}
-
-// RotateKey gives an entity a new key of the given type. The old key stops working, so the entity must not be running.
-func RotateKey(ctx context.Context, c cephadmin.Conn, entity string, t daemon.KeyType) (storage.Secret, error) {
-	key, err := cephadmin.AuthRotate(ctx, c, entity, t.String())
-	if err != nil {
-		return key, fmt.Errorf("renew the key of %s: %w", entity, err)
-	}
-	return key, nil
 }
 
 // OutdatedKeys lists the entities whose keys have an older type than the tickets. It also returns that type, which all daemons support.

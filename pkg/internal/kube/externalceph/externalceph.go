@@ -149,7 +149,7 @@ func (s Setup) ensureUser(ctx context.Context, user daemon.Entity, existing ceph
 		}
 		types, err := cluster.ReadKeyTypes(ctx, s.Ceph)
 		if kind, _ := daemon.TypeOfKey(user.Key.Reveal()); err == nil && kind != daemon.AES && types.Allows(daemon.AES) {
-			user.Key, err = cluster.RotateKey(ctx, s.Ceph, user.Name, daemon.AES) // for older kernels and clients
+			user.Key, err = cluster.ReplaceKey(ctx, s.Ceph, user.Name, daemon.AES) // for older kernels and clients
 		}
 		return err
 	})

@@ -29,7 +29,7 @@ func (c *cluster) read(into any, request string) {
 
 // commands lists the commands that take arguments.
 var commands = []string{
-	"auth get", "auth get-or-create-key", "auth rotate", "fs clone status", "fs subvolume info", "fs subvolume ls",
+	"auth get", "auth get-or-create-key", "fs clone status", "fs subvolume info", "fs subvolume ls",
 	"fs subvolume snapshot info",
 	"fs subvolume snapshot ls", "osd map", "osd ok-to-stop", "osd safe-to-destroy", "pg ls-by-pool",
 	"auth get-key", "config-key dump", "fs subvolumegroup info", "osd metadata",

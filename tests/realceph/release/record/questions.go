@@ -138,12 +138,9 @@ func (c *cluster) full() {
 	}
 }
 
-// keys queries users, and rotates a key if the monitors support that.
+// keys queries users.
 func (c *cluster) keys() {
 	c.ask("auth get client.hf-csi-node")
 	c.ask("auth ls")
 	c.ask("auth get-or-create-key client.hf-coordinator")
-	if rotated, err := c.try(c.ctx, strings.Fields("ceph auth rotate client.hf-coordinator -f json")); err == nil {
-		c.keep(file("auth rotate", ""), rotated)
-	}
 }
