@@ -327,6 +327,30 @@ kind: ValidatingAdmissionPolicyBinding
 metadata: {name: holdfast-taints}
 spec: {policyName: holdfast-taints, validationActions: [Deny]}
 ---
+# The operator restores its CephCluster's passphrase in its own Secrets. A volume that was created with another one in the meantime would
+# then stay closed.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: holdfast-passphrase}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    objectSelector: {matchExpressions: [{key: holdfast.io/cluster, operator: Exists}]}
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], resources: [secrets], resourceNames: [holdfast-csi-rbd-provisioner, holdfast-csi-rbd-node], operations: [UPDATE]}
+  matchConditions:
+    - {name: user, expression: "!request.userInfo.username.matches('^system:serviceaccount:[^:]+:holdfast-operator$')"}
+    - {name: managed, expression: "'holdfast.io/cluster' in object.metadata.?labels.orValue({})"}
+  validations:
+    - expression: "object.?data[?'encryptionPassphrase'] == oldObject.?data[?'encryptionPassphrase']"
+      message: >-
+        encryptionPassphrase belongs to the CephCluster and cannot change. For another passphrase, name your own Secrets in a StorageClass
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: holdfast-passphrase}
+spec: {policyName: holdfast-passphrase, validationActions: [Deny]}
+---
 # An ObjectBucketClaim can be in any namespace, along with the Secret and ConfigMap that contain the bucket's connection details.
 # Outside its own namespace, the operator may create and delete only those two. They have the claim's name and are deleted with it.
 apiVersion: admissionregistration.k8s.io/v1

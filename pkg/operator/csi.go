@@ -173,8 +173,8 @@ func (c *clusterReconciler) applySecret(ctx context.Context, cluster *v1alpha1.C
 	return nil
 }
 
-// keepReplacedPassphrase keeps a passphrase that a user has put into one of the operator's Secrets as the old one, before the operator
-// restores its own. A volume that was created in the meantime needs it.
+// keepReplacedPassphrase stores another passphrase that is in one of the operator's Secrets as the old one, because volumes may need it. It
+// belongs to a previous cluster of this name, or a user has recreated the Secret; the policy holdfast-passphrase refuses edits.
 func (c *clusterReconciler) keepReplacedPassphrase(
 	ctx context.Context, cluster *v1alpha1.CephCluster, now *corev1.Secret, own []byte,
 ) error {
@@ -182,16 +182,16 @@ func (c *clusterReconciler) keepReplacedPassphrase(
 	if len(own) == 0 || len(other) == 0 || bytes.Equal(other, own) {
 		return nil
 	}
-	text := fmt.Sprintf("the operator has restored %s in the Secret %s. For another passphrase, name your own Secrets in a StorageClass",
-		kms.Passphrase, now.Name)
-	entry := kms.OldPassphrase
+	entry, effect := kms.OldPassphrase, "It still opens its volumes"
 	if len(old) > 0 && !bytes.Equal(old, own) && !bytes.Equal(old, other) { // volumes may need that one too
 		entry = kms.Passphrase + "Replaced-" + now.ResourceVersion
+		effect = "Its volumes open only while you copy it to " + kms.OldPassphrase
 	}
 	if err := workloads.AddToSecret(ctx, c.Client, client.ObjectKeyFromObject(now), map[string]string{entry: string(other)}); err != nil {
 		return err
 	}
-	text += ". The replaced value is now in " + entry + ", which no export of the keys contains"
+	text := fmt.Sprintf("%s in the Secret %s was not this cluster's, and is now in %s, which no export of the keys contains. %s",
+		kms.Passphrase, now.Name, entry, effect)
 	c.workloads.Emit(ctx, "CephCluster", cluster, []workloads.Event{{Type: corev1.EventTypeWarning, Reason: "PassphraseRestored", Text: text}})
 	return nil
 }

@@ -138,6 +138,17 @@ func testPolicies(t *testing.T, s server) {
 	const pool = "{apiVersion: holdfast.io/v1alpha1, kind: CephBlockPool, metadata: {name: a}, spec: {}}"
 	s.expect(t, "watches only its own namespace", pool, "--namespace=default", "create", "--filename=-")
 	s.expect(t, "", pool, "--namespace=storage", "create", "--filename=-")
+
+	const secret = "{apiVersion: v1, kind: Secret, metadata: {name: holdfast-csi-rbd-node, labels: {holdfast.io/cluster: ceph}}, " +
+		"stringData: {encryptionPassphrase: own}}"
+	s.kubectl(t, secret, "--namespace=storage", "create", "--filename=-")
+	defer s.kubectl(t, secret, "--namespace=storage", "delete", "--filename=-")
+	set := func(key string) []string {
+		return []string{"--namespace=storage", "patch", "secret", "holdfast-csi-rbd-node", `--patch={"stringData": {"` + key + `": "new"}}`}
+	}
+	s.expect(t, "holdfast-passphrase", "", set("encryptionPassphrase")...)
+	s.expect(t, "", "", set("encryptionPassphraseOld")...)
+	s.expect(t, "", "", append(set("encryptionPassphrase"), asOperator)...)
 }
 
 // identities lists the UIDs of the objects that data depends on, and the generations of the custom resources.

@@ -12321,6 +12321,28 @@ spec: {policyName: holdfast-taints, validationActions: [Deny]}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
+metadata: {name: holdfast-passphrase}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    objectSelector: {matchExpressions: [{key: holdfast.io/cluster, operator: Exists}]}
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], resources: [secrets], resourceNames: [holdfast-csi-rbd-provisioner, holdfast-csi-rbd-node], operations: [UPDATE]}
+  matchConditions:
+    - {name: user, expression: "!request.userInfo.username.matches('^system:serviceaccount:[^:]+:holdfast-operator$')"}
+    - {name: managed, expression: "'holdfast.io/cluster' in object.metadata.?labels.orValue({})"}
+  validations:
+    - expression: "object.?data[?'encryptionPassphrase'] == oldObject.?data[?'encryptionPassphrase']"
+      message: >-
+        encryptionPassphrase belongs to the CephCluster and cannot change. For another passphrase, name your own Secrets in a StorageClass
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: holdfast-passphrase}
+spec: {policyName: holdfast-passphrase, validationActions: [Deny]}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
 metadata: {name: holdfast-claims}
 spec:
   failurePolicy: Fail
