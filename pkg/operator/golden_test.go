@@ -135,7 +135,7 @@ func TestReconcilesWriteTheRecordedObjects(t *testing.T) {
 	cordoned.Spec.Unschedulable = true
 	noError(t, c.Update(t.Context(), cordoned))
 	r.observe("a cordoned node", seen)
-	r.observe("its OSD is down", optest.WithPGs(withDown(seen, 2), "active+undersized"))
+	r.observe("its OSD is down", optest.WithPGs(optest.WithDown(seen, 2), "active+undersized"))
 	r.observe("the monitors do not respond", observe.Observation{Err: errors.New("timeout")})
 	r.compare("drain")
 

@@ -23,12 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/executable"
 )
 
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var noError = optest.NoError
 
 // reportVersion simulates kubelet running the version probe. Test images are named after their version.
 func reportVersion(t *testing.T, c *clusterReconciler) {
@@ -130,7 +125,7 @@ func TestANewOperatorChangesNoRelease(t *testing.T) {
 
 func TestMonitorsGetANewReleaseFirstAndThenThereIsNoWayBack(t *testing.T) {
 	c, cluster := runningCluster(t, "18.2.7")
-	seen := withDown(optest.WithOSDs(optest.Observed("a"), ""), 0)
+	seen := optest.WithDown(optest.WithOSDs(optest.Observed("a"), ""), 0)
 	seen.OSDMap.OSDs[0].In = 0
 	c.observer.Assume(name, seen)
 	others := func(objects pods.Cluster) (images string) { // an OSD that is down, a new daemon, and an agent

@@ -102,7 +102,7 @@ func TestTheNewerKeyTypeIsUsedAfterAnUpgrade(t *testing.T) {
 		"all daemons are upgraded":                  {after, up, 1, 1, both},
 		"the operator stopped half way":             {after, up, 1, 2, both[1:]},
 		"one daemon is not upgraded":                {before + "," + after, up, 1, 1, nil},
-		"an OSD is down, so its version is unknown": {after, withDown(up, 1), 1, 1, nil},
+		"an OSD is down, so its version is unknown": {after, optest.WithDown(up, 1), 1, 1, nil},
 		"data is degraded":                          {after, optest.WithPGs(up, "active+undersized"), 1, 1, nil},
 		"the operator still sees an old daemon":     {after, withVersions(up, "20.2.1 (1), 20.2.4 (6)"), 1, 1, nil},
 		"an administrator prefers the older type":   {after, up, 2, 1, nil},
@@ -120,7 +120,7 @@ func TestTheNewerKeyTypeIsUsedAfterAnUpgrade(t *testing.T) {
 }
 
 func TestOSDsAreAdmittedAfterAnUnfinishedUpgrade(t *testing.T) {
-	seen := withVersions(withDown(optest.WithOSDs(optest.Observed("a"), ""), 0), "20.2.4")
+	seen := withVersions(optest.WithDown(optest.WithOSDs(optest.Observed("a"), ""), 0), "20.2.4")
 	seen.OSDMap.RequireOSDRelease = "pacific"
 	sent := maintenanceOf(t, seen, map[string]string{"osd dump": `{"require_osd_release": "pacific"}`})
 	if !slices.Equal(sent, []string{"osd require-osd-release reef true"}) {
@@ -130,7 +130,7 @@ func TestOSDsAreAdmittedAfterAnUnfinishedUpgrade(t *testing.T) {
 
 func TestOnlyADeadOSDThatIsOutDoesNotDelayTheFinalization(t *testing.T) {
 	for in, want := range []string{"", "an OSD is down"} {
-		c, seen := bed(t), withVersions(withDown(optest.WithOSDs(optest.Observed("a"), "n1", "n1"), 1), "20.2.4")
+		c, seen := bed(t), withVersions(optest.WithDown(optest.WithOSDs(optest.Observed("a"), "n1", "n1"), 1), "20.2.4")
 		seen.OSDMap.OSDs[1].In = in
 		noError(t, c.workloads.ApplyObject(t.Context(), c.objects(optest.Cluster(t, c), "f").OSD(1, "n1")))
 		sent := maintenanceWith(t, c, seen, map[string]string{

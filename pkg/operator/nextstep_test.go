@@ -7,13 +7,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 )
 
 func TestADeadNodeHidesNoFailureOnAnotherNode(t *testing.T) {
 	cluster := &v1alpha1.CephCluster{ObjectMeta: metaOf("ceph")}
 	nodes := []fleet.Member{{Name: "n1", Ready: true}, {Name: "n2"}, {Name: "n3", Ready: true}}
-	one, two := withDown(working(), 1), withDown(withDown(working(), 1), 2)
+	one, two := optest.WithDown(working(), 1), optest.WithDown(optest.WithDown(working(), 1), 2)
 	for _, test := range []struct {
 		seen observe.Observation
 		code codes.Code

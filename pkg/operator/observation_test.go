@@ -2,20 +2,11 @@ package operator
 
 import (
 	"maps"
-	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 )
-
-func withDown(o observe.Observation, ids ...int) observe.Observation {
-	o.OSDMap.OSDs = slices.Clone(o.OSDMap.OSDs)
-	for _, id := range ids {
-		o.OSDMap.OSDs[id].Up = 0
-	}
-	return o
-}
 
 func withCheck(o observe.Observation, name string, severity health.Level, message string) observe.Observation {
 	check := cephadmin.Check{Severity: string(severity)}

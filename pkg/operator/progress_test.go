@@ -115,10 +115,10 @@ func testDegradedCluster(t *testing.T, c *clusterReconciler, step showStep) {
 		t.Error("the status of an idle cluster was written")
 	}
 	step(withCheck(working(), "MON_CLOCK_SKEW", health.Warn, "skew"), toolsDone, "")
-	step(optest.WithPGs(withDown(working(), 1), "active+undersized"), toolsOutage, "2 of 3 OSDs are up")
-	step(optest.WithPGs(withDown(working(), 1), "undersized+peered"), toolsOutage, "2 of 3 OSDs are up")
+	step(optest.WithPGs(optest.WithDown(working(), 1), "active+undersized"), toolsOutage, "2 of 3 OSDs are up")
+	step(optest.WithPGs(optest.WithDown(working(), 1), "undersized+peered"), toolsOutage, "2 of 3 OSDs are up")
 	step(observe.Observation{Err: errors.New("timeout")}, toolsOutage, "timeout")
-	nodeDown := optest.WithPGs(withDown(optest.WithOSDs(optest.Observed("a", "b"), "n1", "n2", "n3"), 2), "active+undersized")
+	nodeDown := optest.WithPGs(optest.WithDown(optest.WithOSDs(optest.Observed("a", "b"), "n1", "n2", "n3"), 2), "active+undersized")
 	step(nodeDown, toolsOutage, "2 of 3 monitors")
 
 	c.pullSecrets = []corev1.LocalObjectReference{{Name: "new"}} // a new operator wants to restart the daemons, and must wait

@@ -133,7 +133,7 @@ func TestAnOSDThatCephNeedsWaitsForMovingDataAndThenReportsThePause(t *testing.T
 func TestAnOSDWithABrokenImageDoesNotWaitForTheTurnOfItsHost(t *testing.T) {
 	r := newRoll(t, &optest.Stoppable{})
 	r.look(t, "one")
-	r.seen = optest.WithPGs(withDown(r.seen, 3), "active+undersized")
+	r.seen = optest.WithPGs(optest.WithDown(r.seen, 3), "active+undersized")
 	r.look(t, "two")
 	if got := r.have(t, "two"); got != "3" {
 		t.Errorf("these have the new image: %q", got)

@@ -49,7 +49,7 @@ func TestDaemonsGetANewImageOneByOne(t *testing.T) {
 	if n := roll("typo"); n != 1 {
 		t.Errorf("%d have an image that does not exist, although the first does not start", n)
 	}
-	broken := withDown(well, 0, 1, 2) // includes the OSD that does not start
+	broken := optest.WithDown(well, 0, 1, 2) // includes the OSD that does not start
 	c.observer.Assume(name, broken)
 	if roll("two") != 3 {
 		t.Error("the one that does not start is not mended")

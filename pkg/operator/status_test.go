@@ -56,7 +56,7 @@ func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 	stalled.Probe, old.At, noManager.Status.MgrMap.Available = health.ProbeFailed, time.Now().Add(-time.Minute), false
 	noPools := optest.WithOSDs(optest.Observed("a", "b", "c"), "n1")
 	noPools.Probe = health.ProbeMissing
-	deadNode := withCheck(optest.WithPGs(withDown(working(), 2), "active+undersized"), "MON_DOWN", health.Warn, "1")
+	deadNode := withCheck(optest.WithPGs(optest.WithDown(working(), 2), "active+undersized"), "MON_DOWN", health.Warn, "1")
 	const works = "True Works: nothing"
 	for name, test := range map[string]struct {
 		seen                               observe.Observation
@@ -77,25 +77,25 @@ func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 			"holdfast explain HF-DATA-DAMAGED",
 		},
 		"an OSD is down": {
-			withCheck(withCheck(optest.WithPGs(withDown(working(), 1), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "OSD_HOST_DOWN",
+			withCheck(withCheck(optest.WithPGs(optest.WithDown(working(), 1), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "OSD_HOST_DOWN",
 				health.Warn,
 				"1"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN",
 			"check node n2 and the disk of osd.1; to see the OSD's log, run `kubectl -n holdfast-system logs deploy/ceph-osd-1`",
 		},
 		"a zone is down, and a monitor's disk is low": {
-			withCheck(withCheck(optest.WithPGs(withDown(working(), 1), "active+undersized"), "MON_DISK_LOW", health.Warn, "low"), "OSD_ZONE_DOWN",
+			withCheck(withCheck(optest.WithPGs(optest.WithDown(working(), 1), "active+undersized"), "MON_DISK_LOW", health.Warn, "low"), "OSD_ZONE_DOWN",
 				health.Warn, "1"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN",
 			"check node n2 and the disk of osd.1; to see the OSD's log, run `kubectl -n holdfast-system logs deploy/ceph-osd-1`",
 		},
 		"a node is dead, and an MDS waits for its OSD": {
-			withCheck(withCheck(optest.WithPGs(withDown(working(), 2), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "MDS_SLOW_METADATA_IO",
+			withCheck(withCheck(optest.WithPGs(optest.WithDown(working(), 2), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "MDS_SLOW_METADATA_IO",
 				health.Warn, "1"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN,HF-OPS-SLOW", "node n3 is not ready",
 		},
 		"a node is dead, and older warnings remain": {
-			withCheck(withCheck(withCheck(optest.WithPGs(withDown(working(), 2), "active+undersized"), "OSD_DOWN", health.Warn, "1"),
+			withCheck(withCheck(withCheck(optest.WithPGs(optest.WithDown(working(), 2), "active+undersized"), "OSD_DOWN", health.Warn, "1"),
 				"BLUEFS_SPILLOVER",
 				health.Warn, "1"), "MON_CLOCK_SKEW", health.Warn, "skew"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN,", "node n3 is not ready",
@@ -187,7 +187,7 @@ func takeEvents(t *testing.T, c *clusterReconciler) (texts []string) {
 func TestChangesOfTheHealthEmitEvents(t *testing.T) {
 	_, show := runningBed(t)
 	down := func(message string) observe.Observation {
-		return withCheck(withDown(working(), 0), "OSD_DOWN", health.Warn, message)
+		return withCheck(optest.WithDown(working(), 0), "OSD_DOWN", health.Warn, message)
 	}
 	for _, step := range []struct {
 		name string

@@ -81,7 +81,7 @@ func (c Cluster) OSDOnClaim(o ClaimOSD) *appsv1.Deployment {
 		container.ReadinessProbe.Exec.Command, container.ReadinessProbe.PeriodSeconds = []string{"test", "-e", dir + "/" + cephd.FormattedFile}, 2
 	} else {
 		container.Args[1] = "--node=" + o.Host
-		container.Args = append(container.Args, fmt.Sprintf("--claim-expand-to=%d", int64(o.ExpandTo)))
+		container.Args = append(container.Args, ExpandFlag(o.ExpandTo))
 	}
 	if o.Format || o.Portable || o.Host == "" {
 		c.spreadOSD(pod, o)
@@ -91,6 +91,9 @@ func (c Cluster) OSDOnClaim(o ClaimOSD) *appsv1.Deployment {
 	c.customize(pod, string(r.Kind))
 	return d
 }
+
+// ExpandFlag returns the argument with which an OSD's pod expands the OSD to a size before it starts.
+func ExpandFlag(size storage.Bytes) string { return fmt.Sprintf("--claim-expand-to=%d", int64(size)) }
 
 // attach gives a pod's first container the devices. For an encrypted OSD, the pod must mount the OSD's Secret at keysDir.
 func (d ClaimDevices) attach(pod *corev1.PodSpec) {

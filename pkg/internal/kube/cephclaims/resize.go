@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -146,7 +147,7 @@ func (p *pass) isResizeWanted(o *OSD) bool {
 
 // hasRestartedToGrow reports whether the pod that expands an OSD has existed for long enough to show a result.
 func (p *pass) hasRestartedToGrow(o *OSD) bool {
-	flag := fmt.Sprintf("--claim-expand-to=%d", int64(o.resize().Size))
+	flag := pods.ExpandFlag(o.resize().Size)
 	return slices.ContainsFunc(p.podsOf(o), func(pod corev1.Pod) bool {
 		return time.Since(pod.CreationTimestamp.Time) > onlineTimeout &&
 			slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool { return slices.Contains(c.Args, flag) })

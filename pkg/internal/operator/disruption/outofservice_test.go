@@ -73,7 +73,7 @@ func TestADeadNodeLosesItsVolumesOnlyIfAllCanBeFenced(t *testing.T) {
 		{name: "a volume of Kubernetes' own kinds", objects: append(volume("a", rbd),
 			silent("n1", time.Hour, "kubernetes.io/iscsi/x")), keeps: "kubernetes.io/iscsi/x, which is not managed by Holdfast"},
 		{name: "its OSD works", objects: append(volume("a", rbd), silent("n1", time.Hour)),
-			seen: optest.WithOSDs(optest.Observed(), "", "", "", "n1"), keeps: "its osd.3 is still running"},
+			seen: optest.WithDown(optest.WithOSDs(optest.Observed(), "", "", "", "n1", "n2"), 4), keeps: "its osd.3 is still running"},
 		{name: "its monitor works", objects: append(volume("a", rbd), silent("n1", time.Hour)), seen: optest.Observed("a",
 			"b"), keeps: "its mon.a is still running"},
 	} {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -117,6 +118,23 @@ func WithOSDs(o observe.Observation, nodes ...string) observe.Observation {
 		}
 	}
 	return o
+}
+
+// WithDown marks OSDs as down.
+func WithDown(o observe.Observation, ids ...int) observe.Observation {
+	o.OSDMap.OSDs = slices.Clone(o.OSDMap.OSDs)
+	for _, id := range ids {
+		o.OSDMap.OSDs[id].Up = 0
+	}
+	return o
+}
+
+// NoError stops the test at an error.
+func NoError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // WithPGs gives the cluster one pool of three copies, whose PGs are all in one state.

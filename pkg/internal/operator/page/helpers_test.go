@@ -1,12 +1,7 @@
 package page
 
 import (
-	"testing"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 )
 
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var noError = optest.NoError
