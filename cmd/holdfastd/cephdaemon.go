@@ -119,6 +119,7 @@ func (o cephOptions) runOSD(ctx context.Context, log *slog.Logger, r daemon.Ref,
 	}
 	program := cephd.OSDOnNetworks(daemon.Paths{Dir: o.dir}, r, o.address, replication)
 	program.Args = append(program.Args, cephd.MemoryArguments(r.Kind, os.Getenv(cephd.MemoryLimitVariable))...)
+	program.Args = append(program.Args, cephd.StoreArguments(daemon.Paths{Dir: o.dir}, r)...)
 	debug.SetGCPercent(osdParentGCPercent)
 	if err := process.TrimSelf(); err != nil {
 		log.Debug("could not release unused memory", obs.KeyError, err)

@@ -98,7 +98,11 @@ func (m Machine) Defaults(r daemon.Ref) []cephconf.Option {
 	if option := CacheOption(r.Kind); option != "" {
 		text += fmt.Sprintf("%s = %d\n", option, m.Cache(r))
 	}
-	return cephconf.Parse(text)
+	options := cephconf.Parse(text)
+	if r.Kind == daemon.OSD {
+		options = append(options, DeferredWriteDefaults(m.Disks[r].DB > 0)...)
+	}
+	return options
 }
 
 func (m Machine) osdDefaults(r daemon.Ref) string {
