@@ -44,7 +44,9 @@ func (s *subvolumes) RemoveSnapshot(ctx context.Context, name, snapshot string) 
 		case len(copies) > 0:
 			return fault.New(fault.Busy, "the snapshot is being copied into %s; wait for the copy or cancel it: %v", strings.Join(copies, ", "), err)
 		}
-		_, err = s.snapshot(ctx, "rm", name, snapshot) // retry, because the last copy has just finished
+		// The last copy has just finished, or the pool is full. The manager then cannot rewrite the subvolume's metadata, and needs force.
+		force := strings.Contains(err.Error(), "failed to remove snapshot metadata")
+		_, err = s.mgr(ctx, "fs subvolume snapshot rm", name, map[string]any{"snap_name": snapshot, "force": force})
 	}
 	if errors.Is(err, fault.NotFound) {
 		if finishErr := s.finishRetired(ctx, name); finishErr != nil {
