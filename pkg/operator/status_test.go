@@ -84,13 +84,15 @@ func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 			"check node n2 and the disk of osd.1; to see the OSD's log, run `kubectl -n holdfast-system logs deploy/ceph-osd-1`",
 		},
 		"a zone is down, and a monitor's disk is low": {
-			withCheck(withCheck(optest.WithPGs(optest.WithDown(working(), 1), "active+undersized"), "MON_DISK_LOW", health.Warn, "low"), "OSD_ZONE_DOWN",
+			withCheck(withCheck(optest.WithPGs(optest.WithDown(working(), 1), "active+undersized"), "MON_DISK_LOW", health.Warn,
+				"low"), "OSD_ZONE_DOWN",
 				health.Warn, "1"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN",
 			"check node n2 and the disk of osd.1; to see the OSD's log, run `kubectl -n holdfast-system logs deploy/ceph-osd-1`",
 		},
 		"a node is dead, and an MDS waits for its OSD": {
-			withCheck(withCheck(optest.WithPGs(optest.WithDown(working(), 2), "active+undersized"), "OSD_DOWN", health.Warn, "1"), "MDS_SLOW_METADATA_IO",
+			withCheck(withCheck(optest.WithPGs(optest.WithDown(working(), 2), "active+undersized"), "OSD_DOWN", health.Warn, "1"),
+				"MDS_SLOW_METADATA_IO",
 				health.Warn, "1"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN,HF-OPS-SLOW", "node n3 is not ready",
 		},
