@@ -340,3 +340,13 @@ func SecretsFor(id storage.ClusterID, secrets map[string]string) map[string]stri
 	}
 	return own
 }
+
+// CredentialsOf reads credentials from the secret keys that ceph-csi uses: userID and userKey, and for CephFS also adminID and adminKey.
+func CredentialsOf(secrets map[string]string) (ceph.Credentials, error) {
+	for _, names := range [][2]string{{"userID", "userKey"}, {"adminID", "adminKey"}} {
+		if secrets[names[0]] != "" && secrets[names[1]] != "" {
+			return ceph.Credentials{User: secrets[names[0]], Key: storage.NewSecret(secrets[names[1]])}, nil
+		}
+	}
+	return ceph.Credentials{}, fault.New(fault.Denied, "the secret contains neither userID and userKey nor adminID and adminKey")
+}

@@ -306,7 +306,7 @@ func (s *Server) isOtherDriver(ctx context.Context, site clustermap.Site, h volu
 	if s.Backend.Driver() == storage.RBD {
 		other = storage.CephFS
 	}
-	records := record.NewStore(site.Cluster.Objects(record.Pool, namespaceOf(other, site)), s.Owner)
+	records := record.NewStore(site.Cluster.Objects(record.Pool, record.Namespace(other, site.Entry.RadosNamespace)), s.Owner)
 	_, err := records.Read(ctx, h.Foreign.Handle(other, h.Cluster).NameHash)
 	if errors.Is(err, fault.NotFound) {
 		return false, nil

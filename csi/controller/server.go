@@ -120,7 +120,7 @@ func (s *Server) connect(ctx context.Context, id storage.ClusterID, secrets map[
 		return clustermap.Site{}, err
 	}
 	secrets = clustermap.SecretsFor(id, secrets)
-	credentials, err := credentialsOf(secrets)
+	credentials, err := clustermap.CredentialsOf(secrets)
 	if len(secrets) == 0 {
 		credentials, err = s.Clusters.Credentials(id)
 	}
@@ -152,16 +152,6 @@ func retryWithNewCaps[A any](
 	}
 }
 
-// credentialsOf reads credentials from the secret keys that ceph-csi uses: userID and userKey, and for CephFS also adminID and adminKey.
-func credentialsOf(secrets map[string]string) (ceph.Credentials, error) {
-	for _, names := range [][2]string{{"userID", "userKey"}, {"adminID", "adminKey"}} {
-		if secrets[names[0]] != "" && secrets[names[1]] != "" {
-			return ceph.Credentials{User: secrets[names[0]], Key: storage.NewSecret(secrets[names[1]])}, nil
-		}
-	}
-	return ceph.Credentials{}, fault.New(fault.Denied, "the secret contains neither userID and userKey nor adminID and adminKey")
-}
-
 // store returns the store for this driver's volume records on the site. The snapshots and groups methods return the stores for the other
 // kinds of record. Each RADOS namespace of a shared cluster has its own set of records.
 func (s *Server) store(site clustermap.Site) *record.Store {
@@ -169,7 +159,7 @@ func (s *Server) store(site clustermap.Site) *record.Store {
 }
 
 func (s *Server) snapshots(site clustermap.Site) *record.Store {
-	return s.evicting(site, record.NewStore(s.objects(site, ":snapshots"), s.Owner))
+	return s.evicting(site, record.NewStore(s.objects(site, record.SnapshotSuffix), s.Owner))
 }
 
 func (s *Server) groups(site clustermap.Site) *record.Store {
@@ -197,17 +187,8 @@ func (s *Server) evicting(site clustermap.Site, store *record.Store) *record.Sto
 	})
 }
 
-func (s *Server) namespace(site clustermap.Site) string { return namespaceOf(s.Backend.Driver(), site) }
-
-func namespaceOf(driver storage.Driver, site clustermap.Site) string {
-	namespace := "rbd"
-	if driver == storage.CephFS {
-		namespace = "cephfs"
-	}
-	if site.Entry.RadosNamespace != "" {
-		namespace += "." + site.Entry.RadosNamespace
-	}
-	return namespace
+func (s *Server) namespace(site clustermap.Site) string {
+	return record.Namespace(s.Backend.Driver(), site.Entry.RadosNamespace)
 }
 
 // handle parses the ID of a volume or snapshot of this driver. The error is fault.Invalid for an empty ID, and fault.NotFound for an ID

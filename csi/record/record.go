@@ -25,6 +25,21 @@ import (
 // Pool is the pool that holds the records.
 const Pool = ".holdfast"
 
+// Namespace returns the RADOS namespace of a driver's volume records, for the radosNamespace of the cluster map's entry.
+func Namespace(driver storage.Driver, radosNamespace string) string {
+	namespace := "rbd"
+	if driver == storage.CephFS {
+		namespace = "cephfs"
+	}
+	if radosNamespace != "" {
+		namespace += "." + radosNamespace
+	}
+	return namespace
+}
+
+// SnapshotSuffix follows Namespace in the namespace of the snapshot records.
+const SnapshotSuffix = ":snapshots"
+
 // State is the lifecycle state of a volume or snapshot.
 type State string
 

@@ -112,9 +112,16 @@ func backupRun() *cobra.Command {
 
 func printBackupWarnings(cmd *cobra.Command, s backupapi.Saved) {
 	printWarningLines(cmd, s.AllWarnings(self(cmd)))
+	if s.ReadAll != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), "note:", readAllNote(s.Volume.Name, s.Target, s.ReadAll))
+	}
 	if s.AppendOnly {
 		fmt.Fprintln(cmd.ErrOrStderr(), "note:", appendOnlyNote(s.Target))
 	}
+}
+
+func readAllNote(volume, target, reason string) string {
+	return "the last backup of " + volume + " to " + target + " read all files: " + reason
 }
 
 func appendOnlyNote(target string) string {

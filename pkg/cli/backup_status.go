@@ -62,6 +62,9 @@ func emitProtected(cmd *cobra.Command, list []localapi.Protected) error {
 		if p.Options != nil {
 			notes = append(notes, "backups of "+p.Volume+": "+describeOptions(*p.Options))
 		}
+		if p.ReadAll != "" {
+			notes = append(notes, readAllNote(p.Volume, p.Target, p.ReadAll))
+		}
 		if p.CommandsLost {
 			problems = append(problems, fmt.Sprintf("the backups of %s have lost their commands: set them with `%s volume protect %s --before "+
 				"COMMAND --after COMMAND`, or pass '' for both", p.Volume, self(cmd), shell.Quote(p.Volume)))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupjob"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimdiff"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
@@ -28,6 +29,7 @@ func RunBackupJob(ctx context.Context, request string, log *slog.Logger) error {
 func setUpBackups(manager ctrl.Manager, api client.Client, c Config) (*claimbackup.Controller, error) {
 	backups := &claimbackup.Controller{
 		Client: api, Image: c.Image, CephNamespace: c.Namespace, Log: c.Log, Now: time.Now,
+		Ceph: claimdiff.Ceph{Client: api, Namespace: c.Namespace, Dialer: c.Dialer},
 		Emit: func(ctx context.Context, regarding corev1.ObjectReference, eventType, reason, text string) {
 			event := workloads.NewEvent(regarding.Namespace, regarding, "Reconcile", workloads.Event{Type: eventType, Reason: reason, Text: text},
 				time.Now())

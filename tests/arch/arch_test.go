@@ -39,7 +39,8 @@ var layers = [][]string{
 		"pkg/internal/supervisor/mounts", "pkg/internal/supervisor/page", "pkg/internal/machines/sizing", "pkg/internal/machines/bench",
 		"pkg/internal/supervisor/rotation", "pkg/internal/supervisor/settings", "pkg/internal/kube/cephclaims", "pkg/internal/kube/crushlabels",
 		"pkg/internal/supervisor/shares", "pkg/internal/shares/shareserver", "pkg/internal/shares/sharestore", "pkg/internal/shares/claimshare",
-		"pkg/internal/backups/browse", "pkg/internal/machines/volumeops", "pkg/internal/webui/uitasks"},
+		"pkg/internal/backups/browse", "pkg/internal/machines/volumeops", "pkg/internal/webui/uitasks",
+		"pkg/internal/backups/snapdiff", "pkg/internal/backups/claimdiff"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
@@ -62,7 +63,7 @@ var layers = [][]string{
 		"pkg/executor", "pkg/fleet", "pkg/flight", "pkg/health", "pkg/keylock", "pkg/layout", "pkg/obs/alerts", "pkg/obs/codes", "pkg/partition",
 		"pkg/placement", "pkg/placement/osdmap", "pkg/plan", "pkg/poll", "pkg/stack", "pkg/vdisk/content", "pkg/internal/admin/cephjson",
 		"pkg/internal/text/sizes", "pkg/internal/backups/retention", "pkg/internal/admin/cephconf", "pkg/internal/shares/share",
-		"pkg/internal/admin/crushtypes"},
+		"pkg/internal/admin/crushtypes", "pkg/internal/backups/changes"},
 	// The domain.
 	{"pkg/fault", "pkg/internal/admin/pgstate", "pkg/internal/text/plural", "pkg/internal/text/shell", "pkg/storage"},
 }
@@ -88,7 +89,9 @@ var neighbours = map[string][]string{
 	"pkg/internal/admin/cephjson": {"pkg/crush", "pkg/placement", "pkg/placement/osdmap"},
 
 	"pkg/internal/backups/backup": {"pkg/internal/backups/backupapi", "pkg/internal/backups/backupjob",
-		"pkg/internal/backups/claimbackup", "pkg/internal/backups/protect", "pkg/internal/backups/browse", "pkg/internal/webui/uitasks"},
+		"pkg/internal/backups/claimbackup", "pkg/internal/backups/protect", "pkg/internal/backups/browse", "pkg/internal/webui/uitasks",
+		"pkg/internal/backups/claimdiff"},
+	"pkg/internal/backups/snapdiff":  {"pkg/internal/backups/protect", "pkg/internal/backups/claimdiff"},
 	"pkg/internal/backups/backupapi": {"pkg/internal/backups/protect", "pkg/internal/supervisor/page", "pkg/internal/webui/uitasks"},
 	"pkg/internal/backups/backupjob": {"pkg/internal/backups/claimbackup"},
 
@@ -154,7 +157,8 @@ var neighbours = map[string][]string{
 
 	"pkg/internal/machines/sizing": {"pkg/cephd", "pkg/osd", "pkg/preflight", "pkg/internal/supervisor/child"},
 
-	"pkg/kubejoin": {"pkg/internal/machines/clientfile"},
+	"pkg/kubejoin": {"pkg/internal/machines/clientfile", "pkg/internal/backups/claimdiff"},
+	"csi/rbd":      {"pkg/internal/backups/snapdiff"},
 	"pkg/ledger":   {"pkg/cephd", "pkg/internal/admin/support", "pkg/machine"},
 	"pkg/osd": {"pkg/internal/admin/cluster", "pkg/internal/webui/uibackend", "pkg/machine",
 		"pkg/rescue", "pkg/internal/kube/cephclaims"},
@@ -199,7 +203,8 @@ var outside = map[string][]string{
 	"os/exec":                             {"pkg/command", "csi/attach/keeper", "pkg/preflight", "pkg/cli"},
 	"sigs.k8s.io/controller-runtime": {
 		"cmd/holdfast-operator", "pkg/operator", "pkg/internal/backups/claimbackup", "pkg/internal/kube/cephclaims",
-		"pkg/internal/shares/claimshare", "pkg/internal/kube/evictions",
+		"pkg/internal/shares/claimshare", "pkg/internal/backups/claimdiff",
+		"pkg/internal/kube/evictions",
 	},
 	"k8s.io/client-go":                 {"pkg/operator", "pkg/internal/backups/claimbackup"},
 	"github.com/nicksnyder/go-i18n":    {"pkg/internal/webui/web"},

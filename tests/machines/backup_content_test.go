@@ -3,6 +3,7 @@ package machines
 import (
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -22,7 +23,8 @@ const (
 )
 
 // overwriteFiles is a process that overwrites random files in place until it is killed, in the ways of databases: buffered while only a log
-// is synced, with fdatasync, which commits no times, and twice through one mapping, which sets them only the first time.
+// is synced, with fdatasync or O_DIRECT, which commit no times, and twice through one mapping, which sets them only the first time. It
+// also resets the time of a file that it has overwritten.
 func overwriteFiles(dir, seedText string) error {
 	seed, err := strconv.ParseUint(seedText, 10, 64)
 	if err != nil {
@@ -39,7 +41,7 @@ func overwriteFiles(dir, seedText string) error {
 		if err != nil {
 			return err
 		}
-		switch random.IntN(8) {
+		switch random.IntN(10) {
 		case 0:
 			if _, err = file.Write(data); err == nil {
 				_, _ = log.Write(data)
@@ -58,6 +60,10 @@ func overwriteFiles(dir, seedText string) error {
 					err, mapped = unix.Munmap(mapped[0]), mapped[1:]
 				}
 			}
+		case 5:
+			err = writeDirectly(file.Name(), data)
+		case 6:
+			err = writeAndResetTime(file, data)
 		default:
 			_, err = file.Write(data)
 		}
@@ -69,12 +75,36 @@ func overwriteFiles(dir, seedText string) error {
 	return nil
 }
 
+func writeDirectly(name string, data []byte) error {
+	page, err := unix.Mmap(-1, 0, 4096, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS) // aligned
+	if err != nil {
+		return err
+	}
+	file, err := os.OpenFile(name, os.O_WRONLY|unix.O_DIRECT, 0)
+	if err == nil {
+		copy(page, data)
+		_, err = file.Write(page)
+		err = errors.Join(err, file.Close())
+	}
+	return errors.Join(err, unix.Munmap(page))
+}
+
+func writeAndResetTime(file *os.File, data []byte) error {
+	before, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(data)
+	return errors.Join(err, os.Chtimes(file.Name(), before.ModTime(), before.ModTime()))
+}
+
 // sumScript prints the checksums of the files in the current directory.
 const sumScript = `find . -type f -print0 | LC_ALL=C sort -z | xargs -0 sha256sum`
 
 type savedBackup struct {
 	ID               string
 	Files, Unchanged int
+	ReadAll          string `json:"read_all"`
 }
 
 func (m *machine) backUp(args ...string) savedBackup {
@@ -106,6 +136,16 @@ func (m *machine) compareBackup(volume, sums string) savedBackup {
 	return saved
 }
 
+// compareLaterBackup is compareBackup for a backup that must skip files.
+func (m *machine) compareLaterBackup(volume, sums string) savedBackup {
+	m.lab.t.Helper()
+	saved := m.compareBackup(volume, sums)
+	if saved.Unchanged == 0 || saved.ReadAll != "" {
+		m.lab.t.Errorf("%s on %s: no file was skipped: %s", volume, m.name, saved.ReadAll)
+	}
+	return saved
+}
+
 // TestBackupsEqualTheirSnapshots backs volumes up under constant overwriting: on the writer's machine, on another one, and after the
 // writer's machine has lost its power.
 func TestBackupsEqualTheirSnapshots(t *testing.T) {
@@ -129,20 +169,20 @@ func TestBackupsEqualTheirSnapshots(t *testing.T) {
 		_, _, _ = writer.wait() // it was killed
 	}
 	volumes := map[string][]string{"ext4": {"--fs", "ext4"}, "xfs": {"--fs", "xfs"}, "cephfs": {"--type", "cephfs"}}
+	for _, fs := range []string{"ext4", "xfs"} {
+		volumes["encrypted-"+fs] = []string{"--fs", fs, "--parameter", "encrypted=true"}
+	}
 	for name, flags := range volumes {
 		m1.holdfast(append([]string{"volume", "create", name, "--size", "320MiB"}, flags...)...)
 		m1.must("sh", "-c", `cd "$0" && head -c "$1" /dev/urandom | split -b "$2" -a 4 -d - ""`,
 			m1.mount(name, ""), fmt.Sprint(overwrittenFiles*overwrittenSize), fmt.Sprint(overwrittenSize))
 		m1.compareBackup(name, sums)
 		writer := overwrite(name)
-		for range 2 {
-			if saved := m1.compareBackup(name, sums); saved.Unchanged == 0 {
-				t.Errorf("%s: no file was skipped", name)
-			}
+		for _, m := range []*machine{m1, m2, m2} {
+			m.compareLaterBackup(name, sums)
 		}
-		m2.compareBackup(name, sums)
 		stop(writer)
-		m1.compareBackup(name, sums)
+		m1.compareLaterBackup(name, sums)
 		running := m1.start("", "holdfast", "backup", "run", name)
 		for !running.hasExited() { // the backup's accesses must not make an unmount fail
 			m1.holdfast("volume", "umount", name)
@@ -168,8 +208,6 @@ func TestBackupsEqualTheirSnapshots(t *testing.T) {
 	m1.up()
 	for name := range volumes {
 		m1.awaitShell("test -e /mnt/" + name + "/0000")
-		if saved := m1.compareBackup(name, sums); saved.Unchanged > 0 {
-			t.Errorf("%s: files were skipped after a power cut", name)
-		}
+		m1.compareLaterBackup(name, sums)
 	}
 }

@@ -68,12 +68,20 @@ func (m *machine) withToken(args ...string) string {
 	return m.holdfast(append(slices.Clone(args), "--token", token)...)
 }
 
-// awaitNoRemains waits until no temporary volume, snapshot or mount of a backup exists.
+// awaitNoRemains waits until no temporary volume, snapshot or mount of a backup exists, apart from the snapshots that the status lists.
 func (m *machine) awaitNoRemains() {
 	m.lab.t.Helper()
 	m.lab.eventually(settleLimit, "nothing is left of the backups on "+m.name, func() (bool, string) {
 		all, _, err := m.run("sh", "-c", `holdfast volume list && holdfast volume snapshot list && cat /proc/mounts &&
 			{ find "$0"/backup-work/mounts -mindepth 1 -maxdepth 1 || true; }`, m.dir)
+		var list []localapi.Protected
+		status, _, _ := m.run("holdfast", "backup", "status", "-o", "json")
+		_ = json.Unmarshal([]byte(status), &list) // no output means no entries
+		for _, p := range list {
+			if p.KeptSnapshot != "" {
+				all = strings.ReplaceAll(all, p.KeptSnapshot, "kept")
+			}
+		}
 		return err == nil && !strings.Contains(all, "holdfast-backup-") && !strings.Contains(all, "/backup-work/mounts/"), all
 	})
 }

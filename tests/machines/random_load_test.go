@@ -135,6 +135,9 @@ func (s loadSpec) writeFile(name string, data []byte, offset int64, key string) 
 	if err == nil && strings.HasPrefix(name, "new-") {
 		err = root.Rename(name, key)
 	}
+	if err == nil && name == blocksFile { // a backup must not rely on the time of a file that is overwritten in place
+		err = root.Chtimes(name, time.Unix(1e9, 0), time.Unix(1e9, 0))
+	}
 	return info, errors.Join(err, dir.Sync())
 }
 

@@ -191,7 +191,9 @@ func (r *randomRun) deleteEverything() {
 		r.deleteVolume(v, first, 0)
 	}
 	for name := range strings.FieldsSeq(r.do(holdfastOn(first, "volume", "snapshot", "list", "-o", "name"))) {
-		r.do(holdfastOn(first, "volume", "snapshot", "delete", name).confirmed())
+		if !strings.HasPrefix(name, "holdfast-backup-") { // these must go with their volumes
+			r.do(holdfastOn(first, "volume", "snapshot", "delete", name).confirmed())
+		}
 	}
 	r.searchLeftovers(first, imageScript)
 	for _, m := range r.all() {

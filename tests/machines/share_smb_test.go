@@ -133,9 +133,19 @@ func checkShareBackup(nas, laptop *machine) {
 	laptop.smb(nas.address, "photos", "ann").put("kept:com.apple.metadata", "red-tag")
 	nas.addTarget("usb", filepath.Join(nas.lab.dir, "usb"))
 	nas.holdfast("backup", "run", "photos", "--to", "usb")
+	const oldTime = "utimes dated -1 -1 2001:02:03-04:05:06 2001:02:03-04:05:06"
+	for _, text := range []string{"first", "later"} {
+		ann := laptop.smb(nas.address, "photos", "ann")
+		ann.put("dated", text)
+		ann.prints(oldTime+"; allinfo dated", "2001")
+		if saved := nas.backUp("photos", "--to", "usb"); saved.Unchanged == 0 || saved.ReadAll != "" {
+			nas.lab.t.Errorf("the backup of a shared volume skipped no file: %s", saved.ReadAll)
+		}
+	}
 	nas.holdfast("backup", "restore", "photos", "--as", "restored")
 	nas.holdfast("share", "add", "복원", "--volume", "restored", "--smb", "--read", "bob")
 	laptop.smb(nas.address, "복원", "bob").prints("get kept:com.apple.metadata -", "red-tag")
+	laptop.smb(nas.address, "복원", "bob").prints("get dated -", "later")
 	if owner := nas.must("stat", "-c", "%u:%g", nas.mount("restored", "")+"/kept"); owner != "20001:20000\n" {
 		nas.lab.t.Errorf("the restored file belongs to %s", owner)
 	}

@@ -190,6 +190,19 @@ type ProtectedClaim struct {
 	//
 	// +optional
 	LastBackupID string `json:"lastBackupID,omitempty"`
+	// KeptSnapshot is the VolumeSnapshot of that backup, with which the next backup finds the changed files. It may be deleted; the next
+	// backup then reads all files.
+	//
+	// +optional
+	KeptSnapshot string `json:"keptSnapshot,omitempty"`
+	// KeptSnapshotReleased is the reason why the operator has deleted that VolumeSnapshot.
+	//
+	// +optional
+	KeptSnapshotReleased string `json:"keptSnapshotReleased,omitempty"`
+	// ReadAll is the reason why the last good backup skipped no file. It is empty for a first backup, and for a block volume.
+	//
+	// +optional
+	ReadAll string `json:"readAll,omitempty"`
 	// LastScheduledBackup is like LastBackup, but ignores the backups on request.
 	//
 	// +optional

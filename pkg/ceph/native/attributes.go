@@ -48,7 +48,7 @@ func (c *attributeCopy) Continue(ctx context.Context) (int, error) {
 	return call(ctx, c.group.cluster, "copy the attributes of a snapshot's files", func() (int, error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		fs, err := c.group.mountAt(c.group.directory())
+		fs, err := c.group.mountAt(c.group.directory(), smallCache)
 		if err != nil {
 			return 0, err
 		}

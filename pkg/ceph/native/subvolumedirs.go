@@ -52,10 +52,13 @@ func (s *subvolumes) groupMount() *groupMount {
 	return c.groups[key]
 }
 
-func (s *subvolumes) mount() (*cephfs.MountInfo, error) { return s.mountAt(subvolumeRoot) }
+// smallCache is the number of entries that a mount caches. It is enough for 16 creations; see mountIdle.
+const smallCache = 64
+
+func (s *subvolumes) mount() (*cephfs.MountInfo, error) { return s.mountAt(subvolumeRoot, smallCache) }
 
 // mountAt mounts a directory as the root user.
-func (s *subvolumes) mountAt(dir string) (*cephfs.MountInfo, error) {
+func (s *subvolumes) mountAt(dir string, cache int) (*cephfs.MountInfo, error) {
 	fs, err := cephfs.CreateFromRados(s.cluster.conn)
 	if err != nil {
 		return nil, err
@@ -63,7 +66,7 @@ func (s *subvolumes) mountAt(dir string) (*cephfs.MountInfo, error) {
 	root := cephfs.NewUserPerm(0, 0, nil)
 	defer root.Destroy()
 	for _, step := range []func() error{
-		func() error { return fs.SetConfigOption("client_cache_size", "64") }, // counted in entries; enough for 16 creations (see mountIdle)
+		func() error { return fs.SetConfigOption("client_cache_size", strconv.Itoa(cache)) },
 		func() error { return fs.SelectFilesystem(s.filesystem) },
 		fs.Init,
 		func() error { return fs.SetMountPerms(root) },

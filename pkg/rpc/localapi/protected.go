@@ -29,6 +29,10 @@ type Protected struct {
 	CommandsLost bool `json:"commands_lost,omitempty"`
 	// Removable is set if the target is only connected now and then.
 	Removable bool `json:"removable,omitempty"`
+	// KeptSnapshot is the name of the last backup's snapshot, with which the next backup finds the changed files.
+	KeptSnapshot string `json:"kept_snapshot,omitempty"`
+	// ReadAll is the reason why the last backup skipped no file. It is empty for a first backup, and for a raw volume.
+	ReadAll string `json:"read_all,omitempty"`
 	// Warning has the warnings of the last backup.
 	Warning string         `json:"warning,omitempty"`
 	Options *BackupOptions `json:"options,omitempty"`

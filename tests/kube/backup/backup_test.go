@@ -57,6 +57,7 @@ func TestBackupsOfClaims(t *testing.T) {
 		{"a machine's backup is restored into a claim", testMachineBackup},
 		{"a wrong password is reported as a failure", testWrongPassword},
 		{"a restricted namespace works with a named user", testRestricted},
+		{"only changed files are read", testChangedFiles},
 		{"nothing is left behind", testNothingIsLeft},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(t, b) })
@@ -150,9 +151,10 @@ selector: {matchLabels: {backup: "yes"}}, snapshots: {yearly: 2}, backups: {year
 	t.Log(n.kubectl(t, "get", "events", "--field-selector=involvedObject.kind=VolumeProtection"))
 
 	n.kubectl(t, "delete", "volumeprotection/all", "pod/app")
-	if kept := strings.Fields(n.kubectl(t, "get", "volumesnapshots", "--output=name")); len(kept) != len(names) {
-		t.Errorf("these snapshots remain: %v; want one for each claim", kept)
-	}
+	eventually(t, "only the scheduled snapshot of each claim", func() (bool, string) {
+		kept := n.kubectl(t, "get", "volumesnapshots", "--output=name")
+		return len(strings.Fields(kept)) == len(names) && !strings.Contains(kept, "holdfast-run-"), kept
+	})
 	n.kubectl(t, "delete", "volumesnapshots,persistentvolumeclaims", "--all")
 	for _, name := range names {
 		n.restore(t, name, classes[name], "repository: {secretName: restic}")
@@ -320,6 +322,7 @@ selector: {matchLabels: {backup: "yes"}}, backups: {yearly: 2}, repository: {sec
 }
 
 func testNothingIsLeft(t *testing.T, b bed) {
+	b.system.kubectl(t, "delete", "volumeprotections", "--all", "--all-namespaces") // with the snapshots that they keep
 	eventually(t, "the deletion of all temporary objects", func() (bool, string) {
 		all := b.system.kubectl(t, "get", "jobs,pods,persistentvolumeclaims,persistentvolumes,volumesnapshots,volumesnapshotcontents",
 			"--all-namespaces")
@@ -327,7 +330,7 @@ func testNothingIsLeft(t *testing.T, b bed) {
 	})
 	policies := b.system.kubectl(t, "get", "persistentvolumes", "--output",
 		`jsonpath={.items[?(@.spec.storageClassName=="`+sealedClass+`")].spec.persistentVolumeReclaimPolicy}`)
-	if policies != "Retain Retain Retain" {
-		t.Errorf("the volumes of a class that retains them have the policies %q; want the original and two restored ones", policies)
+	if policies != strings.TrimSpace(strings.Repeat("Retain ", 5)) {
+		t.Errorf("the volumes of a class that retains them have the policies %q; want two originals and three restored ones", policies)
 	}
 }

@@ -21,6 +21,8 @@ import (
 const (
 	DataDir = "data"
 	RawFile = "disk.raw"
+	// IndexFile describes the files for the next backup. A restore does not need it.
+	IndexFile = "holdfast.index"
 )
 
 // The values of Volume.Type.
@@ -96,7 +98,7 @@ type Backup struct {
 
 	original string   // the ID before the tags were changed
 	related  []string // the other snapshots that belong to the backup
-	flush    flushed
+	snapshot string   // see Request.Snapshot; set if the backup has an index
 	traits   traits
 	samples  []sample
 }

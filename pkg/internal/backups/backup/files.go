@@ -32,14 +32,22 @@ func (s *saver) saveFiles(ctx context.Context, earlier []Backup) error {
 	if err = cmp.Or(err, checkReplayed(root)); err != nil {
 		return err
 	}
-	parent := s.chooseParent(earlier)
-	found, scanErr := s.scanFiles(ctx, root, parent) // restic's report of unreadable files is more complete
-	if s.Flush != nil && scanErr == nil && s.Flush.writer.Epoch() == s.Flush.epoch {
-		s.result.flush = s.Flush.flushed
-	} else {
+	parent, reason := s.findParent(ctx, root, earlier)
+	if reason != nil {
+		s.result.ReadAll = strings.ReplaceAll(reason.Error(), "\n", "; ")
+	}
+	from, decider := restic.Source{Dir: dir, Name: DataDir, Exclude: s.Backup.Volume.Options.patterns(root)}, judge{parent: parent}
+	if s.Snapshot != "" {
+		if decider.index, err = createIndex(filepath.Join(dir, IndexFile)); err != nil {
+			return fmt.Errorf("create the index of the files: %w", err)
+		}
+		defer os.Remove(filepath.Join(dir, IndexFile))
+		from.Also, s.result.snapshot = []string{IndexFile}, s.Snapshot
+	}
+	found, scanErr := s.scanFiles(ctx, root, decider) // restic's report of unreadable files is more complete
+	if scanErr != nil {
 		parent = nil
 	}
-	from := restic.Source{Dir: dir, Name: DataDir, Exclude: s.Backup.Volume.Options.patterns(root)}
 	if err := cmp.Or(s.writeFiles(ctx, from, parent, &found), scanErr); err != nil {
 		return err
 	}
@@ -58,47 +66,49 @@ func (s *saver) saveFiles(ctx context.Context, earlier []Backup) error {
 	return nil
 }
 
-// chooseParent returns the newest backup since which every write has changed a file's times, or nil.
-func (s *saver) chooseParent(earlier []Backup) *Backup {
-	if s.Flush == nil || s.isDamaged() {
-		return nil
-	}
-	for _, b := range slices.Backward(earlier) {
-		if b.flush.epoch == s.Flush.epoch {
-			return &b
+// writeFiles skips the unchanged files of the parent, which may be nil. It reads all files if restic may have skipped a wrong one.
+func (s *saver) writeFiles(ctx context.Context, from restic.Source, parent *parent, found *scan) (err error) {
+	if parent != nil {
+		if s.result.ReadAll, err = s.writeChangedFiles(ctx, from, parent.id, found); err != nil || s.result.ReadAll == "" {
+			return err
 		}
 	}
-	return nil
+	_, err = s.write(ctx, from, 0)
+	return err
 }
 
-// writeFiles reads the files that have changed since the parent, and the doubtful ones. restic has no list of files to read in any case,
-// so a first snapshot leaves these out, and is the parent of a second one.
-func (s *saver) writeFiles(ctx context.Context, from restic.Source, parent *Backup, found *scan) error {
-	doubtful, again := found.doubtful, cover(found.doubtful, found.patternLimit())
-	if parent != nil && len(doubtful) == 0 {
-		from.Parent = parent.ID
-	}
-	if parent == nil || len(again) == 0 {
-		_, err := s.write(ctx, from, 0)
-		return err
+// writeChangedFiles returns a reason if all files must be read after all. restic has no list of files to read in any case, so a first
+// snapshot leaves the doubtful ones out, and is the parent of a second one.
+func (s *saver) writeChangedFiles(ctx context.Context, from restic.Source, parent string, found *scan) (reason string, err error) {
+	const unexpected = "restic skipped a file that has changed"
+	again := cover(found.doubtful, found.patternLimit())
+	if len(again) == 0 && len(found.doubtful) > 0 {
+		return fmt.Sprintf("%d files may have changed although their times have not", len(found.doubtful)), nil
 	}
 	without := from
-	without.Parent, without.Exclude = parent.ID, slices.Clone(from.Exclude)
+	without.Parent, without.Exclude = parent, slices.Clone(from.Exclude)
 	for _, name := range again {
 		without.Exclude = append(without.Exclude, restic.Literal(filepath.Join(from.Dir, DataDir, name)))
 	}
 	first, err := s.write(ctx, without, 0)
-	if err != nil {
-		return err
+	switch {
+	case err != nil:
+		return "", err
+	case first.FilesUnmodified > found.unchanged:
+		return unexpected, nil
+	case first.FilesUnmodified == 0 && found.unchanged > 0 && len(again) == 0:
+		s.warn("restic read all files, because the mount shows other inode numbers than that of the last backup")
+	}
+	if len(again) == 0 {
+		return "", nil
 	}
 	from.Parent = first.Snapshot
 	second, err := s.write(ctx, from, 0)
 	s.result.Unchanged = first.FilesUnmodified
-	if err == nil && second.Files-first.Files < int64(len(doubtful)) {
-		from.Parent = "" // restic has not understood a pattern
-		_, err = s.write(ctx, from, 0)
+	if err == nil && second.Files-first.Files < int64(len(found.doubtful)) { // restic has not understood a pattern
+		return unexpected, nil
 	}
-	return err
+	return "", err
 }
 
 // checkReplayed refuses a file system that was mounted without replaying its journal, because it lacks the latest files.

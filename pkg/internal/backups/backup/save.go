@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/changes"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -22,11 +23,13 @@ const host = "holdfast"
 type Request struct {
 	// Backup needs its Time, in the schedule's time zone, its Volume, and Scheduled.
 	Backup Backup
-	// Source is a block device for a raw volume, and otherwise a directory that has the volume's snapshot mounted at DataDir. It must not
-	// change.
+	// Source is a block device for a raw volume, and otherwise a directory that has the volume's snapshot mounted at DataDir. The volume
+	// must not change. With a Snapshot, Save also creates IndexFile in the directory, and removes it.
 	Source string
-	// Flush is the evidence that lets the backup skip unchanged files. If it is nil, all files are read.
-	Flush *Flush
+	// Snapshot identifies the volume's snapshot, if the caller keeps it for the next backup. No other snapshot may ever have this text.
+	Snapshot string
+	// Changes returns what was written since the Snapshot of an earlier backup. If it is nil or fails, all files are read.
+	Changes changes.Source
 	// Policy is called before and after the backup, which may take hours. If it is nil, the volume's rule applies.
 	Policy   func() Policy
 	Progress func(Progress) // may be nil
@@ -49,6 +52,7 @@ const (
 	Saving
 	Checking
 	ReadingBack
+	Comparing // reported by the caller's Changes; Done counts objects or extents
 )
 
 // Progress is the state of a running backup.
@@ -61,6 +65,7 @@ func (p Progress) String() string {
 	return map[Step]string{
 		Scanning:    fmt.Sprintf("listing the files: %d so far", int64(p.Done)),
 		Saving:      fmt.Sprintf("%s of %s", p.Done, max(p.Done, p.Total)),
+		Comparing:   fmt.Sprintf("asking Ceph what has changed: %d parts so far", int64(p.Done)),
 		Checking:    "checking that the repository has all data",
 		ReadingBack: fmt.Sprintf("reading the backup back, because the repository is damaged: %s so far", p.Done),
 	}[p.Step]
@@ -74,6 +79,8 @@ type Result struct {
 	Unchanged int64         `json:"unchanged"` // files that were not read again
 	Size      storage.Bytes `json:"size"`      // of the files
 	Added     storage.Bytes `json:"added"`     // before compression
+	// ReadAll is the reason why no file was skipped. It is empty for a volume's first backup, and for a raw volume.
+	ReadAll string `json:"read_all,omitempty"`
 	// Removed is the number of snapshots that were removed because they expired or were incomplete. Repository.Prune frees their space.
 	Removed int `json:"removed"`
 	// Emptied is set if the backup has no files, although an earlier one has. Wiped is set too, until the user has confirmed that by a
@@ -94,7 +101,8 @@ type saver struct {
 	repo   restic.Repository
 	result Result
 	// written are the snapshots of this run. The last one is the backup.
-	written []string
+	written   []string
+	indexSize storage.Bytes
 }
 
 // Save backs up a volume, and then removes the scheduled backups that the rule does not keep, and the remains of failed runs. Only one Save
@@ -173,6 +181,9 @@ func (s *saver) write(ctx context.Context, from restic.Source, total storage.Byt
 	from.Host, from.Time, from.Limit = host, s.Backup.Time, s.Backup.Volume.Options.BandwidthLimit
 	from.Tags = append([]string{tagPending}, s.Backup.tags()...)
 	summary, err := s.repo.Backup(ctx, from, func(p restic.Progress) { s.Progress(Progress{Saving, p.Bytes, max(total, p.TotalBytes)}) })
+	if len(from.Also) > 0 { // the index is not one of the volume's files
+		summary.Files, summary.Bytes = max(0, summary.Files-1), max(0, summary.Bytes-s.indexSize)
+	}
 	if summary.Snapshot != "" {
 		s.written = append(s.written, summary.Snapshot)
 	}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -20,11 +21,12 @@ import (
 
 // scan is the result of listing a snapshot's files.
 type scan struct {
-	// doubtful are the files that must be read although their times may equal those in the parent. Paths are relative to the root.
-	doubtful []string
-	picks    picker
-	traits   traits
-	link     string // one of the links that traits counts
+	// doubtful are the files that must be read although their times equal those in the parent. Paths are relative to the root.
+	doubtful  []string
+	unchanged int64 // the number of files that may be skipped
+	picks     picker
+	traits    traits
+	link      string // one of the links that traits counts
 }
 
 // traits are the properties of a backup that not every version of restic preserves.
@@ -42,8 +44,11 @@ const (
 	minHole = storage.MiB
 )
 
-// scanFiles lists the files below root that are not excluded. parent is nil if all files are read.
-func (s *saver) scanFiles(ctx context.Context, root string, parent *Backup) (result scan, err error) {
+// scanFiles lists the files below root that are not excluded, and closes the judge's index.
+func (s *saver) scanFiles(ctx context.Context, root string, j judge) (result scan, err error) {
+	if s.Backup.Volume.Type == TypeRBD {
+		j.extents = &extentReader{}
+	}
 	var entries storage.Bytes
 	err = filepath.WalkDir(root, func(file string, entry fs.DirEntry, err error) error {
 		if entries++; entries%scanReport == 0 {
@@ -62,25 +67,33 @@ func (s *saver) scanFiles(ctx context.Context, root string, parent *Backup) (res
 			if err := unix.Lstat(file, &stat); err != nil {
 				return &fs.PathError{Op: "lstat", Path: file, Err: err}
 			}
-			result.add(name, &stat, s.Flush, parent)
+			verdict, err := j.decide(file, name, &stat)
+			if err != nil {
+				return err
+			}
+			result.add(name, &stat, verdict)
 		}
 		return ctx.Err()
 	})
+	if j.index != nil {
+		s.indexSize, err = storage.Bytes(len(indexHeader)+result.picks.seen*indexEntrySize), cmp.Or(err, j.index.close())
+	}
 	return result, err
 }
 
-func (r *scan) add(name string, stat *unix.Stat_t, flush *Flush, parent *Backup) {
+func (r *scan) add(name string, stat *unix.Stat_t, v verdict) {
 	const sector = 512 // the unit of Blocks
 	if hole := storage.Bytes(stat.Size - stat.Blocks*sector); hole >= minHole {
 		r.traits.holes += hole
 	}
 	file := candidate{name: name, size: storage.Bytes(stat.Size), changed: time.Unix(stat.Ctim.Unix())}
 	r.picks.offer(file)
-	switch {
-	case parent == nil:
-	case parent.flush.contains(file.changed) || flush.isStale(name, stat):
+	switch v {
+	case modified:
+	case doubtful:
 		r.doubtful = append(r.doubtful, name)
-	case file.changed.Before(parent.flush.from):
+	case unchanged:
+		r.unchanged++
 		r.picks.offerSkipped(file)
 	}
 }

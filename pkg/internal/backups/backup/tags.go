@@ -2,13 +2,11 @@ package backup
 
 import (
 	"encoding/json"
-	"fmt"
 	"maps"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
@@ -90,7 +88,7 @@ func (b Backup) tags() []string {
 func (b Backup) resultTags() []string {
 	tags := tagList{numberTag("files", *b.FileCount), numberTag("size", *b.FileBytes)}
 	tags.add(b.Empty, tagEmpty)
-	tags.add(b.flush.epoch != "", tag("flushed", fmt.Sprintf("%d %d %s", b.flush.from.UnixNano(), b.flush.to.UnixNano(), b.flush.epoch)))
+	tags.add(b.snapshot != "", tag("snapshot", b.snapshot))
 	tags.add(b.traits.holes > 0, numberTag("holes", b.traits.holes))
 	tags.add(b.traits.links > 0, numberTag("links.special", b.traits.links))
 	tags.add(b.traits.lostLinks > 0, numberTag("links.changed", b.traits.lostLinks))
@@ -130,10 +128,8 @@ func (b *Backup) readTag(name, value string) {
 		b.FileCount = new(number[int64](value))
 	case "size":
 		b.FileBytes = new(number[storage.Bytes](value))
-	case "flushed":
-		if parts := strings.SplitN(value, " ", 3); len(parts) == 3 {
-			b.flush = flushed{from: time.Unix(0, number[int64](parts[0])), to: time.Unix(0, number[int64](parts[1])), epoch: parts[2]}
-		}
+	case "snapshot":
+		b.snapshot = value
 	case "holes":
 		b.traits.holes = number[storage.Bytes](value)
 	case "links.special":

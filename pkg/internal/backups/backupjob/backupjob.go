@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/changes"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -55,9 +56,31 @@ type Request struct {
 	Full      bool              `json:"full,omitempty"`      // the test reads all data
 	Selector  backup.Selector   `json:"selector,omitzero"`   // of the backup to find or restore
 	Namespace string            `json:"namespace,omitempty"` // whose backups Find prefers
+	// Snapshot is set if the volume's snapshot will be kept; see backup.Request. Changes is nil if they are unknown, and NoChanges may then
+	// have the reason.
+	Snapshot  string       `json:"snapshot,omitempty"`
+	Changes   *changes.Set `json:"changes,omitempty"`
+	NoChanges string       `json:"noChanges,omitempty"`
 	// MayBePlaceholder is true if the claim has no backup yet, and neither a restore nor the user has confirmed its content.
 	MayBePlaceholder bool `json:"mayBePlaceholder,omitempty"`
 	Dense            bool `json:"dense,omitempty"` // see backup.RestoreDevice
+}
+
+// maxArgument is a little less than Linux's limit for one argument of a program, in bytes.
+const maxArgument = 120 << 10
+
+// Encode returns the argument of Main. If the changes do not fit, it names more than has changed.
+func (r Request) Encode() ([]byte, error) {
+	if r.Changes != nil {
+		all, short := r.Changes.Ranges, changes.Set{Since: r.Changes.Since, Root: r.Changes.Root}
+		r.Changes = &short
+		rest, err := json.Marshal(r)
+		if err != nil {
+			return nil, err
+		}
+		short.Ranges = all.Fit(maxArgument - len(rest))
+	}
+	return json.Marshal(r)
 }
 
 // Report is the result of a Job.
@@ -87,9 +110,13 @@ type Report struct {
 
 	Files int64 `json:"files,omitempty"`
 	// For these, see backup.Result.
-	Emptied    bool `json:"emptied,omitempty"`
-	Wiped      bool `json:"wiped,omitempty"`
-	AppendOnly bool `json:"appendOnly,omitempty"`
+	Emptied    bool   `json:"emptied,omitempty"`
+	Wiped      bool   `json:"wiped,omitempty"`
+	AppendOnly bool   `json:"appendOnly,omitempty"`
+	Unchanged  int64  `json:"unchanged,omitempty"`
+	ReadAll    string `json:"readAll,omitempty"`
+	// Indexed is true if the next backup can skip files with the help of this one's snapshot.
+	Indexed bool `json:"indexed,omitempty"`
 	// Warning is about the backup's content, and Message about the expiry or the choice of backups.
 	Warning string `json:"warning,omitempty"`
 }
@@ -108,11 +135,12 @@ func (r Report) encode() ([]byte, error) {
 	}
 	for {
 		data, err := json.Marshal(r)
-		if err != nil || len(data) <= maxReport || r.Message+r.Warning == "" {
+		if err != nil || len(data) <= maxReport || r.Message+r.Warning+r.ReadAll == "" {
 			return data, err
 		}
 		r.Message = strings.ToValidUTF8(r.Message[:len(r.Message)/2], "")
 		r.Warning = strings.ToValidUTF8(r.Warning[:len(r.Warning)/2], "")
+		r.ReadAll = strings.ToValidUTF8(r.ReadAll[:len(r.ReadAll)/2], "")
 	}
 }
 

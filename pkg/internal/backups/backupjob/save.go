@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/changes"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
 )
 
@@ -36,7 +37,7 @@ func (j *job) save(ctx context.Context) (err error) {
 		b.Volume.Filesystem = backup.FilesystemOf(j.path(VolumeDir, backup.DataDir))
 	}
 	result, err := backup.Save(ctx, j.repo, backup.Request{
-		Backup: b, Source: source, Progress: j.logProgress,
+		Backup: b, Source: source, Progress: j.logProgress, Snapshot: j.Snapshot, Changes: j.changes,
 		Policy: func() backup.Policy { return backup.Policy{Keep: b.Volume.Backups, Damaged: j.KeepAll} },
 	})
 	if errors.Is(err, restic.ErrUnreadable) && os.Geteuid() != 0 {
@@ -52,8 +53,17 @@ func (j *job) save(ctx context.Context) (err error) {
 	j.noteDamage(err)
 	r.ID, r.Files, r.Warning = result.ID, result.Files, strings.Join(result.Warnings, "; ")
 	r.Emptied, r.Wiped, r.AppendOnly = result.Emptied, result.Wiped, result.AppendOnly
-	j.log.Info("backup is complete", "id", result.ShortID(), "files", result.Files, "added", result.Added.String())
+	r.Unchanged, r.ReadAll, r.Indexed = result.Unchanged, result.ReadAll, j.Snapshot != ""
+	j.log.Info("backup is complete", "id", result.ShortID(), "files", result.Files, "unchanged", result.Unchanged,
+		"added", result.Added.String())
 	return nil
+}
+
+func (j *job) changes(context.Context) (changes.Set, error) {
+	if j.Changes == nil {
+		return changes.Set{}, errors.New(cmp.Or(j.NoChanges, changes.NotKept))
+	}
+	return *j.Changes, nil
 }
 
 // AnnotationNewData confirms, on a claim or its VolumeProtection, that the claim's backups may follow those of an earlier cluster.

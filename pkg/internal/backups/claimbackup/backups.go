@@ -8,9 +8,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
@@ -37,7 +39,8 @@ func (p *protection) reconcileBackups(ctx context.Context) error {
 			}
 			return err
 		}
-		r.Finished = true
+		r.Finished, r.keepsSnapshot = true, p.isKept(r.Name)
+		p.comparisons.forget(client.ObjectKeyFromObject(p.VolumeProtection))
 		if gone, err := r.cleanUp(ctx); !gone {
 			return err
 		}
@@ -54,7 +57,7 @@ func (p *protection) forgetRepository() {
 	for i := range p.Status.Claims {
 		c := &p.Status.Claims[i]
 		c.LastBackup, c.LastBackupID, c.LastScheduledBackup, c.ScheduledSince, c.BackupFailure, c.LastTest = nil, "", nil, nil, nil, nil
-		c.Wiped = false
+		c.Wiped, c.KeptSnapshot, c.KeptSnapshotReleased, c.ReadAll = false, "", "", ""
 	}
 	if p.Status.Run != nil {
 		p.Status.Run.Finished = true
@@ -100,6 +103,9 @@ func (p *protection) step(ctx context.Context, r run) (*backupjob.Report, error)
 	if err != nil {
 		return nil, err
 	}
+	if done, err := p.addChanges(ctx, r, status, snapshot, &request); !done || err != nil {
+		return nil, err
+	}
 	return nil, r.startJob(ctx, request, claim)
 }
 
@@ -113,7 +119,12 @@ func (p *protection) awaitSnapshot(ctx context.Context, r run, status *v1alpha1.
 		return nil, err
 	case !found:
 		r.Started = metav1.NewTime(p.now()) // the operator may have been down since it recorded the run
-		return nil, p.createSnapshot(ctx, r.objectMeta(), status)
+		err := p.createSnapshot(ctx, r.objectMeta(), status)
+		if apierrors.IsForbidden(err) && status.KeptSnapshot != "" { // it must not use up a quota that the backups had enough of
+			release(status, "the snapshot of the last backup was deleted, because a new one was refused")
+			return nil, nil
+		}
+		return nil, err
 	case isReady(snapshot):
 		return snapshot, nil
 	case p.now().Sub(r.Started.Time).Abs() > snapshotTimeout:
@@ -215,11 +226,18 @@ func (p *protection) recordBackup(r run, report *backupjob.Report) {
 		return
 	}
 	claim.LastBackup, claim.LastBackupID, claim.BackupFailure, claim.Wiped = new(r.Started), shorten(report.ID), nil, report.Wiped
+	claim.KeptSnapshot, claim.KeptSnapshotReleased, claim.ReadAll = "", "", shorten(report.ReadAll)
+	if report.Indexed {
+		claim.KeptSnapshot = r.Name
+	}
+	if report.ReadAll != "" {
+		p.events = append(p.events, event{corev1.EventTypeNormal, "AllFilesRead", subject + "the backup read all files: " + report.ReadAll})
+	}
 	if r.Scheduled {
 		claim.LastScheduledBackup = claim.LastBackup
 	}
 	p.events = append(p.events, event{corev1.EventTypeNormal, "BackedUp",
-		fmt.Sprintf("%sbackup %.8s has %s", subject, report.ID, plural.Count(int(report.Files), "file"))})
+		fmt.Sprintf("%sbackup %.8s has %s, %d unchanged", subject, report.ID, plural.Count(int(report.Files), "file"), report.Unchanged)})
 	if report.AppendOnly && !repository.AppendOnly {
 		p.events = append(p.events, event{corev1.EventTypeNormal, "AppendOnly",
 			"the repository is append-only, so no backup expires: remove old ones on the server"})

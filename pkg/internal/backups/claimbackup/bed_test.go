@@ -119,7 +119,7 @@ func message(r backupjob.Report) string {
 func succeed(r backupjob.Request) (string, int32) {
 	return message(backupjob.Report{
 		Done: true, RepositoryID: "repository", ID: "0123456789", Time: time.Unix(1e9, 0), Volume: r.Selector.Name, Bytes: 1 << 30,
-		Passed: r.Action == backupjob.Test, Full: r.Full,
+		Passed: r.Action == backupjob.Test, Full: r.Full, Indexed: r.Snapshot != "",
 	}), 0
 }
 

@@ -1,5 +1,6 @@
 // Package claimbackup is the part of the operator that reconciles VolumeProtections and VolumeRestores, in all namespaces. It creates
-// VolumeSnapshots, temporary claims, and Jobs that run package backupjob. It never reads a Secret, and does not talk to Ceph.
+// VolumeSnapshots, temporary claims, and Jobs that run package backupjob. It never reads a Secret, and reaches Ceph only through
+// the interface Ceph.
 //
 // A run is recorded in its object's status before its temporary objects are created, and the record is removed after them. Another operator
 // can therefore continue at any point. The temporary objects also have an owner, so Kubernetes deletes them with it.
@@ -52,13 +53,18 @@ type Controller struct {
 	Image  string // of the Jobs
 	// CephNamespace is the operator's namespace, which has the Ceph cluster.
 	CephNamespace string
-	Log           *slog.Logger
-	Now           func() time.Time
+	// Ceph lets backups skip the unchanged files. It may be nil.
+	Ceph Ceph
+	Log  *slog.Logger
+	Now  func() time.Time
 	// Emit creates an Event. eventType is Normal or Warning.
 	Emit func(ctx context.Context, regarding corev1.ObjectReference, eventType, reason, text string)
 
 	watched atomic.Pointer[cache.Cache]
 	whyOff  atomic.Pointer[string]
+
+	comparisons comparisons
+	fullPools   fullPools
 }
 
 // Run waits until the cluster has the CRDs and the operator may read them, and then reconciles until ctx is done. After an upgrade of only
@@ -93,6 +99,7 @@ func (c *Controller) Run(ctx context.Context, manager ctrl.Manager) error {
 		}
 	}
 	c.watched.Store(&watched)
+	defer c.comparisons.stop()
 	return watched.Start(ctx)
 }
 

@@ -36,6 +36,7 @@ func TestOnAnAPIServer(t *testing.T) {
 		{"snapshots-expire", "baseline", testSnapshotsExpire},
 		{"a-stuck-snapshot-expires-nothing", "baseline", testStuckSnapshot},
 		{"backups-survive-kills", "baseline", testBackups},
+		{"the-last-snapshot-is-kept", "baseline", testKeptSnapshot},
 		{"failures-are-no-backups", "baseline", testFailures},
 		{"requests-run-while-suspended", "baseline", testRequests},
 		{"a-new-claim-gets-no-old-result", "baseline", testRecreatedClaim},

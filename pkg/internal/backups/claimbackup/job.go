@@ -2,7 +2,6 @@ package claimbackup
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"path"
 	"strings"
@@ -27,7 +26,7 @@ func timeoutHours(spec v1alpha1.BackupJobSpec) int { return cmp.Or(spec.TimeoutH
 // buildJob returns the run's Job. volume is the temporary claim, or nil. The Job does not retry, so that it never has two pods.
 func (r run) buildJob(request backupjob.Request, volume *corev1.PersistentVolumeClaim) (*batchv1.Job, error) {
 	request.Action, request.RepositoryName, request.HasDirectory = r.Action, r.repository.SecretName, r.repository.ClaimName != ""
-	argument, err := json.Marshal(request)
+	argument, err := request.Encode()
 	if err != nil {
 		return nil, fmt.Errorf("encode the Job's request: %w", err)
 	}
@@ -80,6 +79,9 @@ func (r run) addVolumes(pod *corev1.PodSpec, volume *corev1.PersistentVolumeClai
 		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: "volume", VolumeSource: claim(volume.Name, false)})
 		container.VolumeDevices = []corev1.VolumeDevice{{Name: "volume", DevicePath: backupjob.Device}}
 	default: // the node mounts a clone writable, so that its file system can replay the journal
+		if r.Action == backupjob.Backup {
+			mount("index", backupjob.VolumeDir, false, corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}})
+		}
 		mount("volume", path.Join(backupjob.VolumeDir, backup.DataDir), r.Action == backupjob.Backup, claim(volume.Name, false))
 	}
 }

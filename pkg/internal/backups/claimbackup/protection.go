@@ -38,6 +38,9 @@ type protection struct {
 func (c *Controller) reconcileProtection(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
 	var object v1alpha1.VolumeProtection
 	if err := c.Client.Get(ctx, request.NamespacedName, &object); err != nil || object.DeletionTimestamp != nil {
+		if client.IgnoreNotFound(err) == nil {
+			c.comparisons.forget(request.NamespacedName)
+		}
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	before, p := object.DeepCopy(), &protection{Controller: c, VolumeProtection: &object}
@@ -71,10 +74,11 @@ func (p *protection) reconcile(ctx context.Context) error {
 	for i := range p.Status.Claims {
 		p.reconcileSnapshots(ctx, &p.Status.Claims[i], snapshots[string(p.Status.Claims[i].UID)])
 	}
+	released := p.releaseSnapshots(ctx)
 	if err := optionsOf(p.Spec).Check(ruleOf(p.Spec.Backups)); err != nil {
 		return fmt.Errorf("spec.backupOptions: %w", err)
 	}
-	return p.reconcileBackups(ctx)
+	return errors.Join(p.reconcileBackups(ctx), released)
 }
 
 // selectClaims updates the list of claims in the status. It skips claims that have no volume, temporary claims, and the repository.

@@ -45,6 +45,8 @@ type run struct {
 	owner      client.Object
 	repository v1alpha1.BackupRepository
 	spec       v1alpha1.BackupJobSpec
+	// keepsSnapshot is set once the backup has succeeded, if the next one needs its snapshot.
+	keepsSnapshot bool
 }
 
 // begin gives a new run its name and its time.

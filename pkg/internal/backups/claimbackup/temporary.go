@@ -66,7 +66,7 @@ func (r run) cleanUp(ctx context.Context) (gone bool, err error) {
 		return false, err
 	}
 	r.Waits = "the deletion of the claim " + r.Name
-	if gone, err := r.remove(ctx, &corev1.PersistentVolumeClaim{}); !gone || r.Action != backupjob.Backup {
+	if gone, err := r.remove(ctx, &corev1.PersistentVolumeClaim{}); !gone || r.Action != backupjob.Backup || r.keepsSnapshot {
 		return gone, err
 	}
 	r.Waits = "the deletion of the VolumeSnapshot " + r.Name

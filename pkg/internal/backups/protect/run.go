@@ -97,7 +97,7 @@ func (x *session) tendTarget(ctx context.Context, t target, v view) error {
 	})
 }
 
-// headStart is how long the other machines leave a backup to the one that has mounted the volume, which can skip its unchanged files.
+// headStart is how long the other machines leave a backup to the one that has mounted the volume, because only that one can sync it first.
 const headStart = 10 * time.Minute
 
 // shouldRun reports whether this machine should make a backup that is due. A volume with commands is backed up only where they are.

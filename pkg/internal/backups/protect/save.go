@@ -21,9 +21,9 @@ import (
 
 // backUp backs up a volume, and records the outcome. An interruption is not a failure, because the backup is still due.
 func (x *session) backUp(ctx context.Context, t target, v volumeState, scheduled bool) (result backup.Result, err error) {
-	var blank bool
+	var taken snapshotUse
 	err = x.useHeld(ctx, t, func(repo restic.Repository) (err error) {
-		result, blank, err = x.save(ctx, t, repo, v, scheduled)
+		result, taken, err = x.save(ctx, t, repo, v, scheduled)
 		return err
 	})
 	if result.ID == "" && ctx.Err() != nil {
@@ -33,7 +33,9 @@ func (x *session) backUp(ctx context.Context, t target, v volumeState, scheduled
 	recorded := x.editVolume(ending, v, func(v *volumeState) {
 		v.record(t.Name, func(h *history) {
 			if result.ID != "" {
-				h.Last, h.Formatted = result.Time, !blank
+				h.Last, h.Formatted = result.Time, !taken.blank
+				h.Kept, h.ReadAll = taken.kept, result.ReadAll
+				h.Kept.Scheduled = h.Kept.ID != "" && v.isScheduledTo(t)
 				h.Emptied, h.Wiped, h.Warning = result.Emptied, result.Wiped, strings.Join(result.Warnings, "; ")
 			}
 			h.Error, h.Failed, h.Damaged = "", (time.Time{}), errors.Is(err, restic.ErrDamaged)
@@ -66,42 +68,52 @@ func (s *targetState) recordBackup(result backup.Result, err error, now time.Tim
 	}
 }
 
+// snapshotUse describes the snapshot that a backup has read.
+type snapshotUse struct {
+	blank bool // it has no file system
+	kept  keptSnapshot
+}
+
 func (x *session) save(
 	ctx context.Context, t target, repo restic.Repository, v volumeState, scheduled bool,
-) (result backup.Result, blank bool, err error) {
+) (result backup.Result, taken snapshotUse, err error) {
 	r, err := x.findVolume(ctx, v.Name, v.Type)
 	if err != nil {
-		return result, false, err
+		return result, taken, err
 	}
 	if v.ID != lineageOf(r) {
-		return result, false, fault.New(fault.NotFound, "the volume was deleted")
+		return result, taken, fault.New(fault.NotFound, "the volume was deleted")
 	}
 	if err := errors.Join(x.removeScratch(ctx, t), x.editTarget(ctx, t.Name, func(s *targetState) {
 		if s.Running != nil {
 			s.Running.Volume = v.key()
 		}
 	})); err != nil {
-		return result, false, err
+		return result, taken, err
 	}
-	all, _ := x.refresh(ctx) // without it, the backup only lacks the ID of the rule's repository
+	all, _ := x.refresh(ctx) // without it, the backup only lacks the ID of the rule's repository, and may read all files
+	if i := slices.IndexFunc(all.volumes, func(now volumeState) bool { return now.key() == v.key() && now.ID == v.ID }); i >= 0 {
+		v.History = all.volumes[i].History // another backup may have run while this one waited for the target
+	}
 	request := backup.Request{
 		Backup: backup.Backup{Scheduled: scheduled, Volume: x.describeVolume(r, v, all.targets)},
 		Policy: func() backup.Policy { return x.currentPolicy(ctx, t, v) },
 	}
 	request.Backup.Volume.Share = x.shareOf(ctx, r)
 	var snapshot csiclient.Snapshot
+	var name string
 	err = x.betweenCommands(ctx, v, func() (err error) {
 		x.say("%s: taking a snapshot", v.Name)
 		request.Backup.Time = v.local(x.Now()).Truncate(time.Second)
-		snapshot, request.Flush, err = x.takeScratch(ctx, t, r)
+		snapshot, name, err = x.takeSnapshot(ctx, t, r)
 		return err
 	})
 	if err != nil {
-		return result, false, err
+		return result, taken, err
 	}
 	formatted := slices.ContainsFunc(slices.Collect(maps.Values(v.History)), func(h history) bool { return h.Formatted })
 	err = x.withMountPoint(ctx, func(m mountPoint) (err error) {
-		if blank, err = x.mountScratch(ctx, t, r, snapshot, m, !formatted); err != nil {
+		if taken.blank, err = x.mountScratch(ctx, t, r, snapshot, m, !formatted); err != nil {
 			return err
 		}
 		request.Source = m.path()
@@ -114,10 +126,14 @@ func (x *session) save(
 			advance(p)
 			x.say("%s: %s", v.Name, p)
 		}
+		if !r.Block && !taken.blank {
+			taken.kept, request.Snapshot = keptSnapshot{Name: name, ID: snapshot.ID, Volume: r.ID}, snapshot.ID
+			request.Changes = x.changesSince(v.History[t.Name].Kept, r, name, request.Progress)
+		}
 		result, err = backup.Save(saving, repo, request)
 		return err
 	})
-	return result, blank, err
+	return result, taken, err
 }
 
 func (s *Service) describeVolume(r *volumeapi.Record, v volumeState, targets []target) backup.Volume {

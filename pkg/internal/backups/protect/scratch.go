@@ -1,11 +1,8 @@
 package protect
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -24,7 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// A backup reads a temporary volume that shows a temporary snapshot. Both are named after the target, whose lease protects them.
+// A backup reads a temporary volume that shows a snapshot. Both are named after the target, whose lease protects them.
 
 const (
 	backingSnapshot = "backingSnapshot"
@@ -38,52 +35,16 @@ func (t target) scratchName() string {
 
 var scratchNames = regexp.MustCompile(`^holdfast-backup-[a-z0-9-]+-[0-9a-f]{12}$`)
 
-// IsScratchName reports whether a snapshot belongs to a running backup.
+// IsScratchName reports whether a snapshot belongs to a running backup, and will not be kept.
 func IsScratchName(name string) bool { return scratchNames.MatchString(name) }
 
-// takeScratch takes a backup's snapshot. The evidence is nil unless the backup may skip unchanged files.
-func (x *session) takeScratch(ctx context.Context, t target, r *volumeapi.Record) (csiclient.Snapshot, *backup.Flush, error) {
-	var flush *backup.Flush
-	first := x.writerOf(ctx, r)
-	if first.epoch != "" {
-		flush = backup.BeginFlush(backup.Writer{
-			Epoch: func() string { return x.writerOf(ctx, r).epoch }, Mount: first.mount,
-			Keep: func() (func(), error) { return x.csi.KeepMounts(ctx, r.ID) },
-		})
-	}
-	step, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
-	snapshot, err := x.csi.Snapshot(step, volumeOf(r), t.scratchName()) // it syncs a volume that is mounted here
-	if flush = flush.End(); flush != nil && x.writerOf(ctx, r) != first {
-		flush = nil
-	}
-	return snapshot, flush, err
-}
-
-// writer describes this machine's use of a volume. It is zero unless this machine is known to be the volume's only writer.
-type writer struct {
-	epoch   string // see backup.BeginFlush
-	mount   string
-	changed int64 // when the volume was last attached or released
-}
-
-func (x *session) writerOf(ctx context.Context, volume *volumeapi.Record) writer {
+// takeSnapshot takes a backup's snapshot. It first syncs a volume that is mounted here.
+func (x *session) takeSnapshot(ctx context.Context, t target, r *volumeapi.Record) (csiclient.Snapshot, string, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	r, err := x.lookUp(ctx, record.KindVolume, volume.Driver, volume.ID)
-	if err != nil || r == nil || r.Block || r.Tenure == nil {
-		return writer{}
-	}
-	node, err := x.csi.NodeID(ctx)
-	if err != nil || node != r.Tenure.Node {
-		return writer{}
-	}
-	interruption, mounts, err := x.csi.LastInterruption(ctx, volumeOf(r))
-	if err != nil || len(mounts) == 0 && len(r.Nodes) > 0 { // another program of this machine has attached the volume
-		return writer{}
-	}
-	sum := sha256.Sum256(fmt.Appendln(nil, r.ID, node, r.Tenure.Since.UnixNano(), interruption))
-	return writer{epoch: hex.EncodeToString(sum[:12]), mount: cmp.Or(mounts...), changed: r.Tenure.Latest.UnixNano()}
+	name := t.snapshotName(r)
+	snapshot, err := x.csi.Snapshot(ctx, volumeOf(r), name)
+	return snapshot, name, err
 }
 
 // mountScratch mounts a volume's snapshot read-only. A volume that was never mounted has no file system yet. It counts as empty only if
@@ -119,7 +80,7 @@ func temporary(request csiclient.Request) csiclient.Request {
 	return request
 }
 
-// removeScratch removes a target's temporary volume and snapshot, wherever they were in use.
+// removeScratch removes a target's temporary volume, wherever it was in use, and its snapshots that are not kept.
 func (x *session) removeScratch(ctx context.Context, t target) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -142,7 +103,7 @@ func (x *session) removeScratch(ctx context.Context, t target) error {
 			return err
 		}
 	}
-	return nil
+	return x.freeSnapshots(ctx, t)
 }
 
 // deleteVolume first takes the volume away from the nodes that had it for work that has ended.
@@ -207,6 +168,7 @@ func (x *session) removeMountPoint(ctx context.Context, m mountPoint) error {
 	if err := os.Remove(m.path()); err != nil && !errors.Is(err, fs.ErrNotExist) { // never recursively: it may be a volume
 		return err
 	}
+	_ = os.Remove(filepath.Join(m.dir, backup.IndexFile)) // only a killed backup leaves it
 	return os.Remove(m.dir)
 }
 

@@ -35,15 +35,28 @@ func (x *session) tendVolume(ctx context.Context, v volumeState) error {
 	switch {
 	case err != nil:
 		return err
-	case r == nil || v.ID != lineageOf(r): // its snapshots and backups stay
-		x.Log.Info("a volume was deleted, so its schedule was removed", obs.KeyName, v.Name)
-		return x.updateVolume(ctx, v.Type, v.Name, func(now *volumeState) error {
-			if now.ID == v.ID && now.Restoring == nil {
-				return errRemove
-			}
-			return nil
-		})
-	case !v.snapshotsNeedWork(x.Now()):
+	case r == nil || v.ID != lineageOf(r):
+		return x.forgetVolume(ctx, v)
+	}
+	return errors.Join(x.releaseKept(ctx, v, r), x.takeSnapshots(ctx, v, r))
+}
+
+// forgetVolume removes the state of a deleted volume. Its backups and its scheduled snapshots stay.
+func (x *session) forgetVolume(ctx context.Context, v volumeState) error {
+	if err := x.releaseKept(ctx, v, nil); err != nil {
+		return err
+	}
+	x.Log.Info("a volume was deleted, so its schedule was removed", obs.KeyName, v.Name)
+	return x.updateVolume(ctx, v.Type, v.Name, func(now *volumeState) error {
+		if now.ID == v.ID && now.Restoring == nil && !now.keepsSnapshots() {
+			return errRemove
+		}
+		return nil
+	})
+}
+
+func (x *session) takeSnapshots(ctx context.Context, v volumeState, r *volumeapi.Record) error {
+	if !v.snapshotsNeedWork(x.Now()) {
 		return nil
 	}
 	return x.hold(ctx, v.key(), nil, func(ctx context.Context) error {

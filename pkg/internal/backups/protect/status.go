@@ -54,6 +54,7 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []localapi.Protected) {
 		row := localapi.Protected{
 			Volume: s.Name, Type: s.Type, Snapshots: none, Backups: none, Target: name, LastBackup: h.Last, Error: h.Error, LastTest: h.Tested,
 			TestError: state.TestError, Emptied: h.Emptied, Wiped: h.Wiped, Warning: h.Warning, AppendOnly: state.AppendOnly,
+			ReadAll: h.ReadAll, KeptSnapshot: h.Kept.Name,
 		}
 		t := v.target(name)
 		row.Removable = t.Removable

@@ -79,6 +79,9 @@ type history struct {
 	Emptied bool   `json:"emptied,omitempty"`
 	Wiped   bool   `json:"wiped,omitempty"`
 	Warning string `json:"warning,omitempty"`
+	ReadAll string `json:"read_all,omitempty"`
+
+	Kept keptSnapshot `json:"kept,omitzero"`
 }
 
 // restoring marks a volume that is incomplete.

@@ -266,13 +266,17 @@ func (x *session) removeTarget(ctx context.Context, name string) (backupapi.Targ
 			users[0].Name, t.Name, x.Command("volume", "protect", users[0].Name, "--type", users[0].Type, "--backups", "none"))
 	}
 	return t.Target, x.hold(ctx, targetKey(t.Name), func() {}, func(ctx context.Context) error {
-		if err := x.removeScratch(ctx, t); err != nil {
+		all, err := x.view(ctx) // a backup may have run meanwhile
+		if err != nil {
 			return err
 		}
 		for _, v := range all.volumes {
 			if err := x.editVolume(ctx, v, func(v *volumeState) { delete(v.History, t.Name) }); err != nil {
 				return err
 			}
+		}
+		if err := x.removeScratch(ctx, t); err != nil { // no snapshot is kept any longer
+			return err
 		}
 		if err := cmp.Or(os.RemoveAll(x.path(ownCaches, t.Name)), cephadmin.ConfigKeyRemove(ctx, x.ceph, TargetPrefix+t.Name)); err != nil {
 			return err

@@ -22,6 +22,8 @@ type Source struct {
 	Name   string
 	Dir    string
 	Stream io.Reader
+	// Also has more entries of Dir.
+	Also []string
 	// Exclude has patterns for the absolute paths that are left out; see Literal.
 	Exclude []string
 
@@ -72,7 +74,7 @@ func (r Repository) Backup(ctx context.Context, s Source, progress func(Progress
 	default:
 		args = append(args, "--force", s.Name)
 	}
-	cmd := command.Cmd{Args: args, Dir: s.Dir, Stdin: s.Stream, Files: files, Stdout: backupEvents(&summary, progress)}
+	cmd := command.Cmd{Args: append(args, s.Also...), Dir: s.Dir, Stdin: s.Stream, Files: files, Stdout: backupEvents(&summary, progress)}
 	if _, seeks := s.Stream.(io.Seeker); s.Stream == nil || seeks {
 		err = r.run(ctx, cmd)
 	} else if err = r.awaitDeletions(ctx); err == nil { // the command cannot be repeated, because part of the stream is already in its pipe

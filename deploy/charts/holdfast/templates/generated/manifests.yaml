@@ -11148,6 +11148,14 @@ spec:
                     backupRequest:
                       description: BackupRequest is the last value of the annotation holdfast.io/backup-now for which a backup has finished or failed.
                       type: string
+                    keptSnapshot:
+                      description: |-
+                        KeptSnapshot is the VolumeSnapshot of that backup, with which the next backup finds the changed files. It may be deleted; the next
+                        backup then reads all files.
+                      type: string
+                    keptSnapshotReleased:
+                      description: KeptSnapshotReleased is the reason why the operator has deleted that VolumeSnapshot.
+                      type: string
                     lastBackup:
                       description: LastBackup is the time of the snapshot in the last good backup.
                       format: date-time
@@ -11167,6 +11175,9 @@ spec:
                       format: date-time
                       type: string
                     name:
+                      type: string
+                    readAll:
+                      description: ReadAll is the reason why the last good backup skipped no file. It is empty for a first backup, and for a block volume.
                       type: string
                     scheduledSince:
                       description: ScheduledSince is the time since which the claim has a rule for backups.

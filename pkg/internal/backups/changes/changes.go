@@ -1,0 +1,34 @@
+// Package changes describes what was written to a volume between two snapshots. A description may name too much, but never too little.
+// The package does no I/O: snapdiff gets the answer from Ceph.
+package changes
+
+import (
+	"context"
+	"time"
+)
+
+// Set is what was written since a snapshot.
+type Set struct {
+	// Since identifies the earlier snapshot.
+	Since string `json:"since"`
+	// Root is the inode number of a CephFS volume's root, and 0 for an RBD volume.
+	Root uint64 `json:"root,omitempty"`
+	// Ranges are the inode numbers of a CephFS volume's files, or the bytes of an RBD volume's block device after decryption.
+	Ranges Ranges `json:"ranges,omitempty"`
+}
+
+// Source returns the changes of one volume. Its error tells a user why they are unknown.
+type Source func(context.Context) (Set, error)
+
+// UnscheduledAge is how long the snapshot of the last backup is kept while no schedule will take the next backup.
+const UnscheduledAge = 31 * 24 * time.Hour
+
+// The reasons for which the snapshot of the last backup is not available.
+const (
+	NotKept    = "the snapshot of the last backup was not kept"
+	Deleted    = "the snapshot of the last backup was deleted"
+	RolledBack = "the volume was rolled back"
+	PoolFull   = "the snapshot of the last backup was deleted when the pool was full"
+	RuleGone   = "the snapshot of the last backup was deleted with the rule"
+	TooOld     = "without a schedule, the snapshot of the last backup is deleted after 31 days"
+)

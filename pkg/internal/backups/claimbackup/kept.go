@@ -1,0 +1,105 @@
+package claimbackup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/changes"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
+)
+
+// The VolumeSnapshot of a claim's last good backup is kept, so that the next backup can ask Ceph what has changed. It belongs to the
+// VolumeProtection like every object of a run, and is deleted as soon as the status no longer names it.
+
+func release(claim *v1alpha1.ProtectedClaim, why string) {
+	if claim.KeptSnapshot != "" {
+		claim.KeptSnapshot, claim.KeptSnapshotReleased = "", why
+	}
+}
+
+func (p *protection) isKept(snapshot string) bool {
+	return slices.ContainsFunc(p.Status.Claims, func(c v1alpha1.ProtectedClaim) bool { return c.KeptSnapshot == snapshot })
+}
+
+// releaseSnapshots stops keeping the snapshots that are useless or in the way, and deletes all that are not kept.
+func (p *protection) releaseSnapshots(ctx context.Context) error {
+	unscheduled := ruleOf(p.Spec.Backups).IsZero()
+	for i := range p.Status.Claims {
+		switch claim := &p.Status.Claims[i]; {
+		case claim.KeptSnapshot == "":
+		case unscheduled && claim.ScheduledSince != nil:
+			release(claim, changes.RuleGone)
+		case (unscheduled || p.Spec.Suspend) && p.now().Sub(timeOf(claim.LastBackup)) > changes.UnscheduledAge:
+			release(claim, changes.TooOld)
+		case p.isPoolFull(ctx, p.claims[claim.Name]):
+			release(claim, changes.PoolFull)
+		}
+	}
+	var list unstructured.UnstructuredList
+	list.SetGroupVersionKind(snapshotVersion.WithKind("VolumeSnapshotList"))
+	if err := p.Client.List(ctx, &list, client.InNamespace(p.Namespace), client.HasLabels{labelRun}); err != nil {
+		return fmt.Errorf("list the VolumeSnapshots of backups: %w", err)
+	}
+	var errs []error
+	for _, snapshot := range list.Items {
+		name := snapshot.GetName()
+		if metav1.IsControlledBy(&snapshot, p.VolumeProtection) && snapshot.GetDeletionTimestamp() == nil && !p.isKept(name) &&
+			(p.Status.Run == nil || p.Status.Run.Name != name) {
+			errs = append(errs, p.deleteSnapshot(ctx, &snapshot))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// fullPools remembers for idleInterval whether the pool of each StorageClass is full.
+type fullPools struct {
+	mu      sync.Mutex
+	byClass map[string]fullness
+}
+
+type fullness struct {
+	checked time.Time
+	full    bool
+}
+
+// fullTimeout keeps a cluster that does not respond from delaying the reconciles.
+const fullTimeout = 5 * time.Second
+
+// isPoolFull reports false if the answer is unknown.
+func (c *Controller) isPoolFull(ctx context.Context, claim *corev1.PersistentVolumeClaim) bool {
+	c.fullPools.mu.Lock()
+	defer c.fullPools.mu.Unlock()
+	name := classNameOf(claim)
+	if known := c.fullPools.byClass[name]; c.Ceph == nil || c.now().Sub(known.checked).Abs() < idleInterval {
+		return known.full
+	}
+	ctx, cancel := context.WithTimeout(ctx, fullTimeout)
+	defer cancel()
+	var volume corev1.PersistentVolume
+	var full bool
+	class, err := c.storageClass(ctx, name)
+	if err == nil {
+		err = c.Client.Get(ctx, client.ObjectKey{Name: claim.Spec.VolumeName}, &volume)
+	}
+	if err == nil && volume.Spec.CSI != nil {
+		full, err = c.Ceph.IsFull(ctx, &volume, class.Parameters)
+	}
+	if err != nil {
+		c.Log.Debug("cannot tell whether a pool is full", obs.KeyName, name, obs.KeyError, err)
+	}
+	if c.fullPools.byClass == nil {
+		c.fullPools.byClass = map[string]fullness{}
+	}
+	c.fullPools.byClass[name] = fullness{c.now(), full}
+	return full
+}

@@ -1,0 +1,180 @@
+package protect
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/changes"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/snapdiff"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// The snapshot of a volume's last good backup on a target is kept, so that the next backup can ask Ceph what has changed. It may be deleted
+// at any time, also during that backup, which then reads all files.
+
+// keptSnapshot is such a snapshot. Older versions drop this record, and freeSnapshots then deletes the snapshot.
+type keptSnapshot struct {
+	Name   string `json:"name,omitempty"`
+	ID     string `json:"id,omitempty"`
+	Volume string `json:"volume,omitempty"` // the volume's ID, which a rollback changes
+	// Scheduled is set if the volume's rule had this target.
+	Scheduled bool `json:"scheduled,omitempty"`
+	// Released is the reason why the snapshot was deleted. The other fields are then empty.
+	Released string `json:"released,omitempty"`
+}
+
+func (t target) keptPrefix() string { return t.scratchName() + "-last-" }
+
+// snapshotName returns the name for the snapshot of a volume's next backup. That of a raw volume is not kept.
+func (t target) snapshotName(r *volumeapi.Record) string {
+	if r.Block {
+		return t.scratchName()
+	}
+	return t.keptPrefix() + strings.ToLower(rand.Text()[:8])
+}
+
+// changesSince compares the kept snapshot with a new one.
+func (x *session) changesSince(kept keptSnapshot, r *volumeapi.Record, snapshot string, progress func(backup.Progress)) changes.Source {
+	return func(ctx context.Context) (changes.Set, error) {
+		switch {
+		case kept.ID == "":
+			return changes.Set{}, errors.New(cmp.Or(kept.Released, changes.NotKept))
+		case kept.Volume != r.ID:
+			return changes.Set{}, errors.New(changes.RolledBack)
+		}
+		since, err := x.lookUp(ctx, record.KindSnapshot, r.Driver, kept.ID) // a user may have reused its name
+		if err != nil || since == nil {
+			return changes.Set{}, cmp.Or(err, errors.New(changes.Deleted))
+		}
+		done, stop := reportComparison(progress)
+		defer stop()
+		set, err := snapdiff.Cluster{Records: x.ceph, Data: x.ceph}.Compare(ctx, snapdiff.Request{
+			Driver: r.Driver, Volume: r.ID, Since: kept.Name, Snapshot: snapshot, Progress: done,
+		})
+		if err != nil {
+			err = fmt.Errorf("the changes are unknown: %w", err)
+		}
+		set.Since = kept.ID
+		return set, err
+	}
+}
+
+// reportComparison reports a counter every second until stop returns.
+func reportComparison(progress func(backup.Progress)) (done *atomic.Int64, stop func()) {
+	done = &atomic.Int64{}
+	stopping := make(chan struct{})
+	var reporter sync.WaitGroup
+	reporter.Go(func() {
+		for {
+			progress(backup.Progress{Step: backup.Comparing, Done: storage.Bytes(done.Load())})
+			select {
+			case <-stopping:
+				return
+			case <-time.After(time.Second):
+			}
+		}
+	})
+	return done, func() { close(stopping); reporter.Wait() }
+}
+
+// whyRelease returns "" while a kept snapshot is useful. r is nil if the volume was deleted.
+func (v volumeState) whyRelease(target string, r *volumeapi.Record, poolFull bool, now time.Time) string {
+	h, scheduled := v.History[target], !v.Backups.IsZero() && v.Target == target
+	switch {
+	case h.Kept.ID == "" || r != nil && r.RollbackTo == h.Kept.ID:
+		return ""
+	case r == nil:
+		return changes.Deleted
+	case r.ID != h.Kept.Volume:
+		return changes.RolledBack
+	case poolFull:
+		return changes.PoolFull
+	case !scheduled && h.Kept.Scheduled:
+		return changes.RuleGone
+	case !scheduled && now.Sub(h.Last) > changes.UnscheduledAge:
+		return changes.TooOld
+	}
+	return ""
+}
+
+func (v volumeState) keepsSnapshots() bool {
+	for _, h := range v.History {
+		if h.Kept.ID != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// releaseKept deletes those of a volume's kept snapshots that are useless or in the way. r is nil if the volume was deleted.
+func (x *session) releaseKept(ctx context.Context, v volumeState, r *volumeapi.Record) (err error) {
+	if !v.keepsSnapshots() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	var full bool
+	if r != nil {
+		full, err = snapdiff.IsFull(ctx, x.ceph, r.Context, r.Parameters)
+	}
+	for target, h := range v.History {
+		why := v.whyRelease(target, r, full, x.Now())
+		if why == "" {
+			continue
+		}
+		if failed := x.csi.DeleteSnapshot(ctx, csiclient.Snapshot{ID: h.Kept.ID, Driver: v.driver()}); failed != nil {
+			err = errors.Join(err, failed)
+			continue
+		}
+		x.Log.Info("deleted the snapshot of the last backup", obs.KeyName, v.Name, "target", target, "reason", why)
+		err = errors.Join(err, x.editVolume(ctx, v, func(v *volumeState) {
+			if v.History[target].Kept.ID == h.Kept.ID {
+				v.record(target, func(h *history) { h.Kept = keptSnapshot{Released: why} })
+			}
+		}))
+	}
+	return err
+}
+
+// freeSnapshots deletes the snapshots of a target's earlier and failed backups. The caller must have the target's lease.
+func (x *session) freeSnapshots(ctx context.Context, t target) error {
+	inventory, err := x.csi.Admin().Records(ctx)
+	if err != nil {
+		return err
+	}
+	all, err := x.view(ctx)
+	if err != nil {
+		return err
+	}
+	for _, r := range inventory.Records {
+		if r.Kind != record.KindSnapshot || !strings.HasPrefix(r.Name, t.keptPrefix()) ||
+			slices.ContainsFunc(all.volumes, func(v volumeState) bool { return v.History[t.Name].Kept.ID == r.ID }) ||
+			slices.ContainsFunc(inventory.Records, func(volume volumeapi.Record) bool { return volume.RollbackTo == r.ID }) {
+			continue
+		}
+		// The target's next backup or test deletes a snapshot that is in use.
+		if failed := x.csi.DeleteSnapshot(ctx, csiclient.Snapshot{ID: r.ID, Driver: r.Driver}); !isInUse(failed) {
+			err = errors.Join(err, failed)
+		}
+	}
+	return err
+}
+
+// isInUse reports whether a snapshot cannot be deleted yet, because a user clones or browses it.
+func isInUse(err error) bool {
+	return errors.Is(err, fault.Busy) || errors.Is(err, fault.Precondition) || errors.Is(err, fault.Aborted)
+}
