@@ -37,6 +37,9 @@ const (
 	comparingCache = 16384
 	// maxInline is the largest file that may have its data in its inode. Ceph's default is 4 KiB, if inline_data is on at all.
 	maxInline = 1 << 20
+	// A volume's users decide about its files, so a comparison gives up beyond about 32 MiB for each of these.
+	maxChangedFiles = 4 << 20
+	maxPendingBytes = 32 << 20
 )
 
 // fileComparison is one call of ChangedFiles.
@@ -46,6 +49,9 @@ type fileComparison struct {
 	ids      [2]rados.SnapID // of the earlier and the later snapshot
 	tasks    chan objectTask
 	progress *atomic.Int64
+
+	pending      []string // the directories that are not listed yet
+	pendingBytes int
 
 	mu      sync.Mutex
 	changed []uint64
@@ -111,39 +117,51 @@ func (c *fileComparison) run(ctx context.Context, root string) error {
 	}
 	group.Go(func() error {
 		defer close(c.tasks)
-		for pending := []string{root}; len(pending) > 0; {
-			last := len(pending) - 1
-			more, err := c.list(ctx, pending[last])
-			if err != nil {
-				return err
-			}
-			pending = append(pending[:last], more...)
+		err := c.push(root)
+		for err == nil && len(c.pending) > 0 {
+			err = c.list(ctx, c.pop())
 		}
-		return nil
+		return err
 	})
 	return group.Wait()
 }
 
-// list passes a directory's files to the workers, and returns its subdirectories.
-func (c *fileComparison) list(ctx context.Context, dir string) (subdirectories []string, err error) {
+func (c *fileComparison) push(dir string) error {
+	c.pending, c.pendingBytes = append(c.pending, dir), c.pendingBytes+len(dir)
+	if c.pendingBytes > maxPendingBytes {
+		return fault.New(fault.Exhausted, "a directory has too many subdirectories")
+	}
+	return nil
+}
+
+func (c *fileComparison) pop() string {
+	last := len(c.pending) - 1
+	dir := c.pending[last]
+	c.pending, c.pendingBytes = c.pending[:last], c.pendingBytes-len(dir)
+	return dir
+}
+
+// list passes a directory's files to the workers, and pushes its subdirectories.
+func (c *fileComparison) list(ctx context.Context, dir string) (err error) {
 	d, err := c.fs.OpenDir(dir)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
 	for {
 		entry, err := d.ReadDirPlus(cephfs.StatxBasicStats, cephfs.AtSymlinkNofollow)
 		if err = cmp.Or(err, ctx.Err()); entry == nil || err != nil {
-			return subdirectories, err
+			return err
 		}
 		stat, name := entry.Statx(), entry.Name()
 		switch kind := stat.Mode & syscall.S_IFMT; {
 		case kind == syscall.S_IFDIR && name != "." && name != "..":
-			subdirectories = append(subdirectories, path.Join(dir, name))
+			err = c.push(path.Join(dir, name))
 		case kind == syscall.S_IFREG && stat.Size > 0:
-			if err := c.addFile(ctx, path.Join(dir, name), stat); err != nil {
-				return nil, err
-			}
+			err = c.addFile(ctx, path.Join(dir, name), stat)
+		}
+		if err != nil {
+			return err
 		}
 	}
 }
@@ -199,15 +217,22 @@ func (c *fileComparison) work(ctx context.Context) error {
 		}
 		for i := task.first; i < task.end && !task.found.Load(); i++ {
 			changed, err := c.hasChanged(pools[task.place], task, i)
+			if err == nil && changed && !task.found.Swap(true) {
+				err = c.addChanged(task.inode)
+			}
 			if err = cmp.Or(err, ctx.Err()); err != nil {
 				return err
 			}
-			if changed && !task.found.Swap(true) {
-				c.mu.Lock()
-				c.changed = append(c.changed, task.inode)
-				c.mu.Unlock()
-			}
 		}
+	}
+	return nil
+}
+
+func (c *fileComparison) addChanged(inode uint64) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.changed = append(c.changed, inode); len(c.changed) > maxChangedFiles {
+		return fault.New(fault.Exhausted, "more than %d files have changed", maxChangedFiles)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ type Set struct {
 // Source returns the changes of one volume. Its error tells a user why they are unknown.
 type Source func(context.Context) (Set, error)
 
-// UnscheduledAge is how long the snapshot of the last backup is kept while no schedule will take the next backup.
+// UnscheduledAge is how long the snapshot of the last backup is kept if the next backup may never come.
 const UnscheduledAge = 31 * 24 * time.Hour
 
 // The reasons for which the snapshot of the last backup is not available.
@@ -30,5 +30,6 @@ const (
 	RolledBack = "the volume was rolled back"
 	PoolFull   = "the snapshot of the last backup was deleted when the pool was full"
 	RuleGone   = "the snapshot of the last backup was deleted with the rule"
-	TooOld     = "without a schedule, the snapshot of the last backup is deleted after 31 days"
+	OverQuota  = "the snapshot of the last backup was deleted, because the namespace's quota had no room for a new one"
+	TooOld     = "the snapshot of the last backup was deleted after 31 days"
 )

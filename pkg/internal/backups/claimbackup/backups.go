@@ -8,13 +8,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupjob"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
@@ -118,19 +118,36 @@ func (p *protection) awaitSnapshot(ctx context.Context, r run, status *v1alpha1.
 	case err != nil:
 		return nil, err
 	case !found:
-		r.Started = metav1.NewTime(p.now()) // the operator may have been down since it recorded the run
-		err := p.createSnapshot(ctx, r.objectMeta(), status)
-		if apierrors.IsForbidden(err) && status.KeptSnapshot != "" { // it must not use up a quota that the backups had enough of
-			release(status, "the snapshot of the last backup was deleted, because a new one was refused")
-			return nil, nil
-		}
-		return nil, err
+		return nil, p.takeSnapshot(ctx, r, status)
 	case isReady(snapshot):
 		return snapshot, nil
 	case p.now().Sub(r.Started.Time).Abs() > snapshotTimeout:
 		return nil, errNotReady(snapshot)
 	}
 	return nil, nil
+}
+
+// quotaTimeout is how long a run waits for deleted snapshots to leave the namespace's quota.
+const quotaTimeout = 2 * time.Minute
+
+func (p *protection) takeSnapshot(ctx context.Context, r run, status *v1alpha1.ProtectedClaim) error {
+	if claim, err := r.temporaryClaim(ctx); err != nil || claim != nil { // the claim has the content of the first snapshot
+		return cmp.Or(err, fault.New(fault.Precondition, "the VolumeSnapshot %s was deleted during the backup", r.Name))
+	}
+	err := p.createSnapshot(ctx, r.objectMeta(), status)
+	if !isOverQuota(err) {
+		r.Started = metav1.NewTime(p.now()) // the operator may have been down since it recorded the run
+		return err
+	}
+	freed, failed := p.makeRoom(ctx)
+	if freed {
+		r.Started = metav1.NewTime(p.now())
+	}
+	if failed == nil && p.now().Sub(r.Started.Time).Abs() > quotaTimeout {
+		return err
+	}
+	r.Waits = "room in the namespace's quota for the VolumeSnapshot " + r.Name
+	return failed
 }
 
 // claimSnapshot creates the temporary claim of the snapshot, and completes the volume's description. On RBD the claim is a clone that

@@ -37,6 +37,7 @@ func TestOnAnAPIServer(t *testing.T) {
 		{"a-stuck-snapshot-expires-nothing", "baseline", testStuckSnapshot},
 		{"backups-survive-kills", "baseline", testBackups},
 		{"the-last-snapshot-is-kept", "baseline", testKeptSnapshot},
+		{"a-deleted-snapshot-fails-its-backup", "baseline", testSnapshotDeletedDuringTheComparison},
 		{"failures-are-no-backups", "baseline", testFailures},
 		{"requests-run-while-suspended", "baseline", testRequests},
 		{"a-new-claim-gets-no-old-result", "baseline", testRecreatedClaim},

@@ -26,57 +26,72 @@ type Ceph interface {
 	IsFull(ctx context.Context, volume *corev1.PersistentVolume, parameters map[string]string) (bool, error)
 }
 
-// maxComparisons limits the load on Ceph and the operator's memory.
-const maxComparisons = 2
+// These limit the load on Ceph and the operator's memory, without letting one namespace delay the backups of the others.
+const (
+	maxComparisons, maxComparisonsInNamespace = 8, 2
+	// turnTimeout is how long after its snapshot a backup waits for its turn. It then reads all files.
+	turnTimeout = 15 * time.Minute
+	// keptRanges is more than a Job's argument can hold.
+	keptRanges = 1 << 16
+)
 
 // comparisons runs each VolumeProtection's comparison in the background. After a restart of the operator, a comparison starts again.
 type comparisons struct {
 	mu      sync.Mutex
 	byOwner map[client.ObjectKey]*comparison
-	turns   chan struct{}
 	running sync.WaitGroup
 }
 
 type comparison struct {
-	run    string
-	cancel func()
-	done   chan struct{}
-	set    changes.Set
-	err    error
+	snapshots [2]types.UID
+	cancel    func()
+	done      chan struct{}
+	set       changes.Set
+	err       error
 }
 
-// poll starts a run's comparison if necessary, and returns it once it has finished.
-func (c *comparisons) poll(ctx context.Context, r run, source changes.Source) *comparison {
+func (c *comparison) isDone() bool {
+	select {
+	case <-c.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// start returns an object's comparison of two snapshots, and starts it if necessary. It returns nil if too many others are running.
+func (c *comparisons) start(ctx context.Context, owner client.ObjectKey, snapshots [2]types.UID, source changes.Source) *comparison {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.byOwner == nil {
-		c.byOwner, c.turns = map[client.ObjectKey]*comparison{}, make(chan struct{}, maxComparisons)
-	}
-	owner := client.ObjectKeyFromObject(r.owner)
-	if known := c.byOwner[owner]; known != nil && known.run == r.Name {
-		select {
-		case <-known.done:
+	var all, neighbours int
+	for key, known := range c.byOwner {
+		switch {
+		case key == owner && known.snapshots == snapshots:
 			return known
+		case key == owner:
+			known.cancel()
+		case known.isDone():
+		case key.Namespace == owner.Namespace:
+			all, neighbours = all+1, neighbours+1
 		default:
-			return nil
+			all++
 		}
-	} else if known != nil {
-		known.cancel()
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Duration(timeoutHours(r.spec))*time.Hour)
-	started := &comparison{run: r.Name, cancel: cancel, done: make(chan struct{})}
+	if all >= maxComparisons || neighbours >= maxComparisonsInNamespace {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	started := &comparison{snapshots: snapshots, cancel: cancel, done: make(chan struct{})}
+	if c.byOwner == nil {
+		c.byOwner = map[client.ObjectKey]*comparison{}
+	}
 	c.byOwner[owner] = started
 	c.running.Go(func() {
 		defer close(started.done)
-		select {
-		case c.turns <- struct{}{}:
-			started.set, started.err = source(ctx)
-			<-c.turns
-		case <-ctx.Done():
-			started.err = ctx.Err()
-		}
+		started.set, started.err = source(ctx)
+		started.set.Ranges = started.set.Ranges.Limit(keptRanges)
 	})
-	return nil
+	return started
 }
 
 // forget stops an object's comparison, and drops its result.
@@ -118,13 +133,16 @@ func (p *protection) addChanges(
 	if err := p.Client.Get(ctx, client.ObjectKey{Name: p.claims[status.Name].Spec.VolumeName}, volume); err != nil {
 		return false, fmt.Errorf("read the volume of the claim %s: %w", status.Name, err)
 	}
-	ceph := p.Ceph
-	result := p.comparisons.poll(ctx, r, func(ctx context.Context) (changes.Set, error) {
-		return ceph.Compare(ctx, volume, kept.GetUID(), snapshot.GetUID())
+	ceph, uids := p.Ceph, [2]types.UID{kept.GetUID(), snapshot.GetUID()}
+	result := p.comparisons.start(ctx, client.ObjectKeyFromObject(p.VolumeProtection), uids, func(ctx context.Context) (changes.Set, error) {
+		return ceph.Compare(ctx, volume, uids[0], uids[1])
 	})
 	switch {
-	case result == nil:
+	case result == nil && p.now().Sub(r.Started.Time).Abs() > turnTimeout:
+		request.NoChanges = "the operator was busy with the changes of other claims"
+	case result == nil || !result.isDone():
 		r.Waits = "Ceph's list of the changes since the last backup"
+		return false, nil
 	case errors.Is(result.err, context.Canceled): // the operator is stopping
 		return false, result.err
 	case result.err != nil:
@@ -132,5 +150,5 @@ func (p *protection) addChanges(
 	default:
 		request.Changes = &result.set
 	}
-	return result != nil, nil
+	return true, nil
 }

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -61,6 +63,34 @@ func (p *protection) releaseSnapshots(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
+func isOverQuota(err error) bool {
+	return apierrors.IsForbidden(err) && strings.Contains(err.Error(), "exceeded quota")
+}
+
+// makeRoom deletes the kept snapshots of all VolumeProtections in the namespace, and reports whether there were any.
+func (p *protection) makeRoom(ctx context.Context) (freed bool, err error) {
+	list := untypedList("VolumeProtection")
+	if err := p.Client.List(ctx, list, client.InNamespace(p.Namespace)); err != nil {
+		return false, fmt.Errorf("list the VolumeProtections: %w", err)
+	}
+	for _, owner := range list.Items {
+		claims, _, _ := unstructured.NestedSlice(owner.Object, "status", "claims")
+		for _, claim := range claims {
+			fields, _ := claim.(map[string]any)
+			name, _ := fields["keptSnapshot"].(string)
+			snapshot := newSnapshot()
+			if name != "" && p.Client.Get(ctx, client.ObjectKey{Namespace: p.Namespace, Name: name}, snapshot) == nil &&
+				metav1.IsControlledBy(snapshot, &owner) && snapshot.GetDeletionTimestamp() == nil {
+				freed, err = true, errors.Join(err, p.deleteSnapshot(ctx, snapshot))
+			}
+		}
+	}
+	for i := range p.Status.Claims {
+		release(&p.Status.Claims[i], changes.OverQuota)
+	}
+	return freed, err
+}
+
 // fullPools remembers for idleInterval whether the pool of each StorageClass is full.
 type fullPools struct {
 	mu      sync.Mutex
@@ -86,14 +116,14 @@ func (c *Controller) isPoolFull(ctx context.Context, claim *corev1.PersistentVol
 	ctx, cancel := context.WithTimeout(ctx, fullTimeout)
 	defer cancel()
 	var volume corev1.PersistentVolume
-	var full bool
-	class, err := c.storageClass(ctx, name)
-	if err == nil {
-		err = c.Client.Get(ctx, client.ObjectKey{Name: claim.Spec.VolumeName}, &volume)
+	if c.Client.Get(ctx, client.ObjectKey{Name: claim.Spec.VolumeName}, &volume) != nil { // the class's other claims may know
+		return false
 	}
-	if err == nil && volume.Spec.CSI != nil {
-		full, err = c.Ceph.IsFull(ctx, &volume, class.Parameters)
+	var parameters map[string]string
+	if class, err := c.storageClass(ctx, name); err == nil {
+		parameters = class.Parameters
 	}
+	full, err := c.Ceph.IsFull(ctx, &volume, parameters)
 	if err != nil {
 		c.Log.Debug("cannot tell whether a pool is full", obs.KeyName, name, obs.KeyError, err)
 	}

@@ -8,7 +8,10 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupjob"
@@ -17,13 +20,17 @@ import (
 
 // scatteredWrites reports more changes than a Job's argument can hold.
 type scatteredWrites struct {
-	failure error
-	full    bool
+	failure     error
+	full, hangs bool
 }
 
 const scatteredCount = 200_000
 
-func (c *scatteredWrites) Compare(_ context.Context, _ *corev1.PersistentVolume, since, _ types.UID) (set changes.Set, err error) {
+func (c *scatteredWrites) Compare(ctx context.Context, _ *corev1.PersistentVolume, since, _ types.UID) (set changes.Set, err error) {
+	if c.hangs {
+		<-ctx.Done()
+		return set, ctx.Err()
+	}
 	for i := range uint64(scatteredCount) {
 		set.Ranges = set.Ranges.Add(i*i<<12, i*i<<12+512)
 	}
@@ -33,6 +40,44 @@ func (c *scatteredWrites) Compare(_ context.Context, _ *corev1.PersistentVolume,
 
 func (c *scatteredWrites) IsFull(context.Context, *corev1.PersistentVolume, map[string]string) (bool, error) {
 	return c.full, nil
+}
+
+// oneSnapshot refuses a second VolumeSnapshot, as a ResourceQuota does.
+type oneSnapshot struct {
+	client.Client
+
+	bed *bed
+}
+
+func (c oneSnapshot) Create(ctx context.Context, object client.Object, options ...client.CreateOption) error {
+	if object.GetObjectKind().GroupVersionKind().Kind == "VolumeSnapshot" && len(c.bed.snapshots()) > 0 {
+		return apierrors.NewForbidden(schema.GroupResource{}, object.GetName(), errors.New("exceeded quota: snapshots"))
+	}
+	return c.Client.Create(ctx, object, options...)
+}
+
+// A second snapshot of the run's name would be kept, although the backup has the content of the first.
+func testSnapshotDeletedDuringTheComparison(b *bed) {
+	b.claim("data", rbdClass)
+	p, c := b.protect(daily), b.controller()
+	c.Ceph = &scatteredWrites{}
+	defer c.comparisons.stop()
+	stepUntil := func(what string, done func() bool) {
+		eventually(b.t, what, func() bool {
+			_, err := b.step(c, p)
+			must(b.t, err)
+			return done()
+		})
+	}
+	stepUntil("the first backup", func() bool { return p.Status.Run == nil && p.Status.Claims[0].LastTest != nil })
+	b.now, c.Ceph = b.now.Add(24*time.Hour), &scatteredWrites{hangs: true}
+	stepUntil("the comparison", func() bool { return p.Status.Run != nil && strings.Contains(p.Status.Run.Waits, "changes") })
+	snapshot := newSnapshot()
+	snapshot.SetNamespace(b.namespace)
+	snapshot.SetName(p.Status.Run.Name)
+	must(b.t, b.admin.Delete(b.t.Context(), snapshot))
+	stepUntil("the end of the run", func() bool { return p.Status.Run == nil })
+	b.wantReady(p.Status.Conditions, v1alpha1.ReasonBackupFailed, "was deleted during the backup")
 }
 
 func testKeptSnapshot(b *bed) {
@@ -85,6 +130,10 @@ func testKeptSnapshot(b *bed) {
 	pass(idleInterval, 0)
 	ceph.full = false
 	wantReason(pass(day, 1), changes.PoolFull)
+
+	c.Client = oneSnapshot{c.Client, b}
+	wantReason(pass(day, 1), changes.OverQuota)
+	c.Client = b.operator
 
 	b.patch(p, "spec: {suspend: true}")
 	pass(day, 1)

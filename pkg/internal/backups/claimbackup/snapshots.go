@@ -142,6 +142,10 @@ func (p *protection) reconcileSnapshots(ctx context.Context, status *v1alpha1.Pr
 	}
 	if due && !blocked {
 		err := p.createSnapshot(ctx, p.scheduledSnapshot(status, now), status)
+		if isOverQuota(err) {
+			_, failed := p.makeRoom(ctx)
+			err = errors.Join(err, failed)
+		}
 		errs, p.busy = append(errs, err), p.busy || err == nil
 	}
 	if err := errors.Join(errs...); err != nil {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -33,7 +34,8 @@ type Ceph struct {
 // Compare returns the changes between two VolumeSnapshots of a volume, which are given by their UIDs.
 func (c Ceph) Compare(ctx context.Context, volume *corev1.PersistentVolume, since, snapshot types.UID) (changes.Set, error) {
 	source := volume.Spec.CSI
-	if slices.Contains(volume.Spec.MountOptions, backup.JournalsDataOption) { // the class and the Job's mount may lack the option
+	options := strings.Split(strings.Join(volume.Spec.MountOptions, ","), ",")
+	if slices.Contains(options, backup.JournalsDataOption) { // the class and the Job's mount may lack the option
 		return changes.Set{}, fault.New(fault.Unsupported, "the volume is mounted with %s", backup.JournalsDataOption)
 	}
 	entry, err := c.entryOf(ctx, source)
@@ -69,6 +71,9 @@ func (c Ceph) IsFull(ctx context.Context, volume *corev1.PersistentVolume, param
 }
 
 func (c Ceph) entryOf(ctx context.Context, source *corev1.CSIPersistentVolumeSource) (clustermap.Cluster, error) {
+	if source == nil {
+		return clustermap.Cluster{}, fault.New(fault.Unsupported, "the volume has no CSI driver")
+	}
 	var config corev1.ConfigMap
 	if err := c.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: kubejoin.ConfigMap}, &config); err != nil {
 		return clustermap.Cluster{}, fmt.Errorf("read the cluster map: %w", err)

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/changes"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/snapdiff"
@@ -26,7 +24,7 @@ import (
 // The snapshot of a volume's last good backup on a target is kept, so that the next backup can ask Ceph what has changed. It may be deleted
 // at any time, also during that backup, which then reads all files.
 
-// keptSnapshot is such a snapshot. Older versions drop this record, and freeSnapshots then deletes the snapshot.
+// keptSnapshot is such a snapshot. Older versions drop this record, and sweepSnapshots then deletes the snapshot.
 type keptSnapshot struct {
 	Name   string `json:"name,omitempty"`
 	ID     string `json:"id,omitempty"`
@@ -92,8 +90,8 @@ func reportComparison(progress func(backup.Progress)) (done *atomic.Int64, stop 
 }
 
 // whyRelease returns "" while a kept snapshot is useful. r is nil if the volume was deleted.
-func (v volumeState) whyRelease(target string, r *volumeapi.Record, poolFull bool, now time.Time) string {
-	h, scheduled := v.History[target], !v.Backups.IsZero() && v.Target == target
+func (v volumeState) whyRelease(t target, r *volumeapi.Record, poolFull bool, now time.Time) string {
+	h, scheduled := v.History[t.Name], v.isScheduledTo(t)
 	switch {
 	case h.Kept.ID == "" || r != nil && r.RollbackTo == h.Kept.ID:
 		return ""
@@ -105,7 +103,7 @@ func (v volumeState) whyRelease(target string, r *volumeapi.Record, poolFull boo
 		return changes.PoolFull
 	case !scheduled && h.Kept.Scheduled:
 		return changes.RuleGone
-	case !scheduled && now.Sub(h.Last) > changes.UnscheduledAge:
+	case (!scheduled || v.Target != t.Name) && now.Sub(h.Last) > changes.UnscheduledAge: // an exchanged disk may never return
 		return changes.TooOld
 	}
 	return ""
@@ -121,7 +119,7 @@ func (v volumeState) keepsSnapshots() bool {
 }
 
 // releaseKept deletes those of a volume's kept snapshots that are useless or in the way. r is nil if the volume was deleted.
-func (x *session) releaseKept(ctx context.Context, v volumeState, r *volumeapi.Record) (err error) {
+func (x *session) releaseKept(ctx context.Context, all view, v volumeState, r *volumeapi.Record) (err error) {
 	if !v.keepsSnapshots() {
 		return nil
 	}
@@ -132,7 +130,7 @@ func (x *session) releaseKept(ctx context.Context, v volumeState, r *volumeapi.R
 		full, err = snapdiff.IsFull(ctx, x.ceph, r.Context, r.Parameters)
 	}
 	for target, h := range v.History {
-		why := v.whyRelease(target, r, full, x.Now())
+		why := v.whyRelease(all.target(target), r, full, x.Now())
 		if why == "" {
 			continue
 		}
@@ -150,31 +148,10 @@ func (x *session) releaseKept(ctx context.Context, v volumeState, r *volumeapi.R
 	return err
 }
 
-// freeSnapshots deletes the snapshots of a target's earlier and failed backups. The caller must have the target's lease.
-func (x *session) freeSnapshots(ctx context.Context, t target) error {
-	inventory, err := x.csi.Admin().Records(ctx)
-	if err != nil {
-		return err
+// deletePrevious deletes the kept snapshot that a new backup replaces.
+func (x *session) deletePrevious(ctx context.Context, previous keptSnapshot, v volumeState) error {
+	if previous.ID == "" {
+		return nil
 	}
-	all, err := x.view(ctx)
-	if err != nil {
-		return err
-	}
-	for _, r := range inventory.Records {
-		if r.Kind != record.KindSnapshot || !strings.HasPrefix(r.Name, t.keptPrefix()) ||
-			slices.ContainsFunc(all.volumes, func(v volumeState) bool { return v.History[t.Name].Kept.ID == r.ID }) ||
-			slices.ContainsFunc(inventory.Records, func(volume volumeapi.Record) bool { return volume.RollbackTo == r.ID }) {
-			continue
-		}
-		// The target's next backup or test deletes a snapshot that is in use.
-		if failed := x.csi.DeleteSnapshot(ctx, csiclient.Snapshot{ID: r.ID, Driver: r.Driver}); !isInUse(failed) {
-			err = errors.Join(err, failed)
-		}
-	}
-	return err
-}
-
-// isInUse reports whether a snapshot cannot be deleted yet, because a user clones or browses it.
-func isInUse(err error) bool {
-	return errors.Is(err, fault.Busy) || errors.Is(err, fault.Precondition) || errors.Is(err, fault.Aborted)
+	return x.deleteSnapshot(ctx, volumeapi.Record{ID: previous.ID, Driver: v.driver(), Origin: &volumeapi.Origin{Name: v.Name}})
 }

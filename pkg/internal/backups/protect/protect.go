@@ -87,6 +87,8 @@ type Service struct {
 	wasRead  bool
 	failing  time.Time // since when the state cannot be read
 	lastFail error
+	swept    time.Time // see sweepDue
+	noStrays bool
 }
 
 // New returns a service that does nothing until it is called.
@@ -190,7 +192,10 @@ func (s *Service) pass(ctx context.Context, jobs *sync.WaitGroup) {
 		})
 	}
 	if mounts, _ := os.ReadDir(s.path("mounts")); len(v.volumes)+len(mounts)+len(s.commandFiles()) > 0 {
-		start("volumes", func(ctx context.Context, x *session) error { return x.tendVolumes(ctx, v.volumes) })
+		start("volumes", func(ctx context.Context, x *session) error { return x.tendVolumes(ctx, v) })
+	}
+	if s.sweepDue(v) {
+		start("stray snapshots", func(ctx context.Context, x *session) error { return x.sweepSnapshots(ctx) })
 	}
 	if len(s.browsedVolumes()) > 0 {
 		start("browsed snapshots", func(ctx context.Context, x *session) error { return x.closeSnapshots(ctx, browseIdle) })

@@ -30,6 +30,11 @@ func (x *session) backUp(ctx context.Context, t target, v volumeState, scheduled
 		return result, err
 	}
 	ending := context.WithoutCancel(ctx)
+	if result.ID != "" {
+		if failed := x.deletePrevious(ending, taken.previous, v); failed != nil {
+			result.Warnings = append(result.Warnings, "the snapshot of the previous backup could not be deleted yet: "+errorText(failed))
+		}
+	}
 	recorded := x.editVolume(ending, v, func(v *volumeState) {
 		v.record(t.Name, func(h *history) {
 			if result.ID != "" {
@@ -70,8 +75,8 @@ func (s *targetState) recordBackup(result backup.Result, err error, now time.Tim
 
 // snapshotUse describes the snapshot that a backup has read.
 type snapshotUse struct {
-	blank bool // it has no file system
-	kept  keptSnapshot
+	blank          bool // it has no file system
+	kept, previous keptSnapshot
 }
 
 func (x *session) save(
@@ -128,7 +133,8 @@ func (x *session) save(
 		}
 		if !r.Block && !taken.blank {
 			taken.kept, request.Snapshot = keptSnapshot{Name: name, ID: snapshot.ID, Volume: r.ID}, snapshot.ID
-			request.Changes = x.changesSince(v.History[t.Name].Kept, r, name, request.Progress)
+			taken.previous = v.History[t.Name].Kept
+			request.Changes = x.changesSince(taken.previous, r, name, request.Progress)
 		}
 		result, err = backup.Save(saving, repo, request)
 		return err
@@ -176,7 +182,7 @@ func watchProgress(ctx context.Context) (work context.Context, advance func(back
 	timer := time.AfterFunc(stallTimeout, func() { cancel(fault.New(fault.Unavailable, "no progress for at least %s", stallTimeout)) })
 	var last backup.Progress
 	advance = func(p backup.Progress) {
-		if p.Step == backup.Checking {
+		if p.Step == backup.Checking || p.Step == backup.Comparing {
 			timer.Reset(maintenanceTimeout)
 		} else if p != last {
 			timer.Reset(stallTimeout)

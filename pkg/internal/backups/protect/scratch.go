@@ -80,7 +80,7 @@ func temporary(request csiclient.Request) csiclient.Request {
 	return request
 }
 
-// removeScratch removes a target's temporary volume, wherever it was in use, and its snapshots that are not kept.
+// removeScratch removes a target's temporary volume and a raw volume's snapshot, wherever they were in use.
 func (x *session) removeScratch(ctx context.Context, t target) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -103,7 +103,7 @@ func (x *session) removeScratch(ctx context.Context, t target) error {
 			return err
 		}
 	}
-	return x.freeSnapshots(ctx, t)
+	return nil
 }
 
 // deleteVolume first takes the volume away from the nodes that had it for work that has ended.

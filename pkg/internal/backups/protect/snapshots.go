@@ -17,17 +17,17 @@ import (
 )
 
 // tendVolumes takes and expires the scheduled snapshots, and cleans up after deleted volumes and killed work.
-func (x *session) tendVolumes(ctx context.Context, volumes []volumeState) error {
+func (x *session) tendVolumes(ctx context.Context, all view) error {
 	errs := []error{x.removeStaleMounts(ctx), x.cleanUpCommands(ctx)}
-	for _, v := range volumes {
-		if err := errors.Join(x.tendVolume(ctx, v), x.noteLostCommands(ctx, v)); err != nil && ctx.Err() == nil {
+	for _, v := range all.volumes {
+		if err := errors.Join(x.tendVolume(ctx, all, v), x.noteLostCommands(ctx, v)); err != nil && ctx.Err() == nil {
 			errs = append(errs, fmt.Errorf("volume %s: %w", v.Name, err))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (x *session) tendVolume(ctx context.Context, v volumeState) error {
+func (x *session) tendVolume(ctx context.Context, all view, v volumeState) error {
 	if v.Restoring != nil {
 		return x.hold(ctx, v.key(), nil, func(ctx context.Context) error { return x.undoRestore(ctx, v.Type, v.Name) })
 	}
@@ -38,12 +38,12 @@ func (x *session) tendVolume(ctx context.Context, v volumeState) error {
 	case r == nil || v.ID != lineageOf(r):
 		return x.forgetVolume(ctx, v)
 	}
-	return errors.Join(x.releaseKept(ctx, v, r), x.takeSnapshots(ctx, v, r))
+	return errors.Join(x.releaseKept(ctx, all, v, r), x.takeSnapshots(ctx, v, r))
 }
 
 // forgetVolume removes the state of a deleted volume. Its backups and its scheduled snapshots stay.
 func (x *session) forgetVolume(ctx context.Context, v volumeState) error {
-	if err := x.releaseKept(ctx, v, nil); err != nil {
+	if err := x.releaseKept(ctx, view{}, v, nil); err != nil {
 		return err
 	}
 	x.Log.Info("a volume was deleted, so its schedule was removed", obs.KeyName, v.Name)

@@ -267,7 +267,7 @@ func (x *session) removeTarget(ctx context.Context, name string) (backupapi.Targ
 	}
 	return t.Target, x.hold(ctx, targetKey(t.Name), func() {}, func(ctx context.Context) error {
 		all, err := x.view(ctx) // a backup may have run meanwhile
-		if err != nil {
+		if err = cmp.Or(err, x.removeScratch(ctx, t)); err != nil {
 			return err
 		}
 		for _, v := range all.volumes {
@@ -275,9 +275,7 @@ func (x *session) removeTarget(ctx context.Context, name string) (backupapi.Targ
 				return err
 			}
 		}
-		if err := x.removeScratch(ctx, t); err != nil { // no snapshot is kept any longer
-			return err
-		}
+		x.freeSnapshots(ctx, t)
 		if err := cmp.Or(os.RemoveAll(x.path(ownCaches, t.Name)), cephadmin.ConfigKeyRemove(ctx, x.ceph, TargetPrefix+t.Name)); err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/rbd"
@@ -34,11 +35,17 @@ type Request struct {
 	Progress *atomic.Int64
 }
 
-// maxRanges limits the memory of a comparison to about 50 MiB.
-const maxRanges = 1 << 20
+const (
+	// maxRanges limits the memory of a result to 16 MiB.
+	maxRanges = 1 << 20
+	// timeout ends a comparison that hangs, so that the backup can read all files instead.
+	timeout = 6 * time.Hour
+)
 
 // Compare returns the changes, with the name of the earlier snapshot. It refuses the snapshots of another volume.
 func (c Cluster) Compare(ctx context.Context, r Request) (changes.Set, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	if r.Progress == nil {
 		r.Progress = &atomic.Int64{}
 	}
@@ -98,7 +105,7 @@ func (c Cluster) compareFiles(
 	for _, inode := range found.Inodes {
 		r = r.Add(inode, inode+1)
 	}
-	return found.Root, r, err
+	return found.Root, r.Limit(maxRanges), err
 }
 
 // IsFull reports whether a pool with a volume's data refuses writes. Deleting the volume's files then frees no space while a snapshot has
