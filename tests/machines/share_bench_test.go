@@ -3,6 +3,8 @@ package machines
 import (
 	"fmt"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -49,5 +51,71 @@ func BenchmarkShares(b *testing.B) {
 	for _, name := range []string{"smb-write", "smb-read", "nfs-write", "nfs-read"} {
 		b.ReportMetric(median.Of(speeds[name]), name+"-MiB/s")
 		b.ReportMetric(median.Of(speeds[name])/median.Of(speeds["peer-"+name]), name+"/mount")
+	}
+}
+
+// plainSamba is Samba with its defaults, apart from the encryption. The second share also stores each write before it confirms it.
+const plainSamba = `[global]
+smb ports = 4450
+disable netbios = yes
+server smb encrypt = required
+load printers = no
+private dir = /run/plain
+lock directory = /run/plain
+state directory = /run/plain
+cache directory = /run/plain
+pid directory = /run/plain
+ncalrpc dir = /run/plain/ncalrpc
+log file = /run/plain/log
+[plain]
+path = /mnt/local
+read only = no
+[synced]
+path = /mnt/local
+read only = no
+sync always = yes
+`
+
+// BenchmarkSharesBesideSamba separates the cost of Holdfast's settings from that of Samba, which serves the mount that all are compared
+// with. Each file is read once, after a new mount or after the other files have displaced it from the caches.
+func BenchmarkSharesBesideSamba(b *testing.B) {
+	const rounds, mib = 5, 128
+	l := newLab(b, 1)
+	nas := l.m(1)
+	nas.up("--osds", "1", "--osd-size", "6GiB", "--ceph-addr", nas.address)
+	nas.setSharePassword("add", "ann", sharePassword)
+	nas.holdfast("share", "add", "smb", "--smb", "--write", "ann", "--size", "3GiB")
+	nas.holdfast("volume", "create", "local", "--type", "cephfs", "--size", "3GiB")
+	nas.must("sh", "-c", `mkdir /run/plain && printf %s "$0" > /run/plain/conf && truncate -s "$2"M /run/large &&
+		printf '%s\n' "$1" "$1" | pdbedit --configfile=/run/plain/conf -a -t -u root`, plainSamba, sharePassword, fmt.Sprint(mib))
+	nas.start("", "smbd", "--foreground", "--no-process-group", "--configfile=/run/plain/conf")
+	nas.awaitShell("ss -Hltn sport = :4450 | grep -q .")
+	clients := map[string][]string{"holdfast": nas.smb(nas.address, "smb", "ann").args("smbclient", "-t", "120", "-c")}
+	for _, name := range []string{"plain", "synced"} {
+		clients[name] = nas.smb(nas.address, name, "root").args("smbclient", "-p", "4450", "-t", "120", "-c")
+	}
+	for _, way := range []struct{ name, dd, smb string }{
+		{"write", "dd if=/run/large bs=1M conv=fsync of=/mnt/local/%s", "put /run/large %s"},
+		{"read", "dd of=/dev/null bs=1M if=/mnt/local/%s", "get %s /dev/null"},
+	} {
+		nas.mount("local", "")
+		seconds := map[string][]float64{}
+		for i := range rounds {
+			for _, name := range []string{"mount", "plain", "synced", "holdfast"} {
+				file := fmt.Sprint(name, i)
+				args := append(slices.Clone(clients[name]), fmt.Sprintf(way.smb, file))
+				if name == "mount" {
+					args = strings.Fields(fmt.Sprintf(way.dd, file))
+				}
+				started := time.Now()
+				nas.must(args...)
+				seconds[name] = append(seconds[name], time.Since(started).Seconds())
+			}
+		}
+		b.ReportMetric(mib/median.Of(seconds["mount"]), "mount-"+way.name+"-MiB/s")
+		for name := range clients {
+			b.ReportMetric(median.Of(seconds["mount"])/median.Of(seconds[name]), name+"-"+way.name+"/mount")
+		}
+		nas.awaitShell("holdfast volume umount local") // smbd leaves the mount a moment after its client
 	}
 }

@@ -134,6 +134,7 @@ func (x *session) forgetBackup(ctx context.Context, t target, doomed backup.Back
 		return x.editVolume(ctx, v, func(v *volumeState) { v.record(t.Name, func(h *history) { *h = next }) })
 	}
 	after := history{Error: before.Error, Failed: before.Failed, Formatted: before.Formatted}
+	after.Kept.Released = "the last backup was deleted" // its snapshot is freed with the target's lease
 	others = slices.DeleteFunc(others, func(b backup.Backup) bool { return !x.wrote(b, v) || b.Volume.Lineage != v.ID })
 	for _, b := range (backup.Selector{}).Newest(others, x.Now()) {
 		after.Last, after.Emptied = b.Time, b.LastWithFiles(others) != nil
