@@ -21,6 +21,9 @@ const sweepInterval = 10 * time.Minute
 
 var keptNames = regexp.MustCompile(`^holdfast-backup-[a-z0-9-]+-[0-9a-f]{12}-last-[a-z2-7]{8}$`)
 
+// IsKeptName reports whether a snapshot belongs to a backup, and is kept for the next one if that succeeds.
+func IsKeptName(name string) bool { return keptNames.MatchString(name) }
+
 // straySnapshots also lists the snapshot of a running backup.
 func (x *session) straySnapshots(ctx context.Context) (stray []volumeapi.Record, all view, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
@@ -39,7 +42,7 @@ func (x *session) straySnapshots(ctx context.Context) (stray []volumeapi.Record,
 		}
 	}
 	stray = slices.DeleteFunc(inventory.Records, func(r volumeapi.Record) bool {
-		return r.Kind != record.KindSnapshot || !keptNames.MatchString(r.Name) || kept[r.ID]
+		return r.Kind != record.KindSnapshot || !IsKeptName(r.Name) || kept[r.ID]
 	})
 	return stray, all, volumeapi.Incomplete(inventory.Problems)
 }

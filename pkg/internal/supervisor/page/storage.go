@@ -64,6 +64,7 @@ func (p *Page) listVolumes(ctx context.Context) (all overview.Storage, err error
 		if r.Kind == "snapshot" && r.State == "ready" && r.Origin != nil && !protect.IsScratchName(r.Name) {
 			all.Snapshots = append(all.Snapshots, overview.Snapshot{
 				ID: r.ID, Shared: r.Driver == storage.CephFS, Name: r.Name, Volume: r.Origin.Name, Size: r.Bytes, Created: r.Created,
+				ForBackups: protect.IsKeptName(r.Name),
 			})
 		}
 	}

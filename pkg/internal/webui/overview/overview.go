@@ -207,6 +207,8 @@ type Snapshot struct {
 	Volume  string        `json:"volume"` // the name or claim of the source volume
 	Size    storage.Bytes `json:"size_bytes"`
 	Created time.Time     `json:"created"`
+	// ForBackups is set if the snapshot exists only so that the next backup can skip unchanged files.
+	ForBackups bool `json:"for_backups,omitempty"`
 }
 
 // Bucket is an S3 bucket. Objects is -1 if its usage is unknown.

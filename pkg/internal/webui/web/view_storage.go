@@ -165,7 +165,7 @@ func (*view) UnitOf(size storage.Bytes) string {
 	return "TiB"
 }
 
-// Snapshots lists the newest snapshots first. On a volume's page, it lists only that volume's.
+// Snapshots lists the newest snapshots first, and those of backups last. On a volume's page, it lists only that volume's.
 func (v *view) Snapshots() listOf[overview.Snapshot] {
 	list := slices.Clone(matching(v, v.Storage.Snapshots, func(s overview.Snapshot) string { return s.Name + " " + s.Volume }))
 	if of := v.Volume(); of != nil {
@@ -173,9 +173,12 @@ func (v *view) Snapshots() listOf[overview.Snapshot] {
 			return s.Volume != of.Name && s.Volume != volumeTitle(*of) || s.ID != "" && s.Shared != of.Shared
 		})
 	}
-	slices.SortStableFunc(list, func(a, b overview.Snapshot) int { return b.Created.Compare(a.Created) })
+	rank := map[bool]int{true: 1}
+	slices.SortStableFunc(list, func(a, b overview.Snapshot) int {
+		return cmp.Or(rank[a.ForBackups]-rank[b.ForBackups], b.Created.Compare(a.Created))
+	})
 	return pageOf(v, "snapshots", list, listBytes/2, func(s overview.Snapshot) int {
-		return 350 + 3*len(url.QueryEscape(s.ID)) + escapedLength(s.Name+s.Volume)
+		return 350 + 100*rank[s.ForBackups] + 3*len(url.QueryEscape(s.ID)) + escapedLength(s.Name+s.Volume)
 	})
 }
 
