@@ -126,6 +126,7 @@ for way, i in enumerate(changed if verb == "change" else []):
     if way % 4 != 1: os.write(fd, page)
     if way % 4 == 2: os.fdatasync(fd)
     os.utime(str(i), ns=(before.st_atime_ns, before.st_mtime_ns))
-for i in changed if verb == "changed" else []:
-    with open(str(i), "rb") as file: print(i, hashlib.sha256(file.read()).hexdigest())
+for i in changed if verb == "changed" else []: # not from the page cache, which ceph-fuse does not update after a direct write
+    data = mmap.mmap(-1, 1 << 20)
+    print(i, os.readv(os.open(str(i), os.O_RDONLY | os.O_DIRECT), [data]), hashlib.sha256(data).hexdigest())
 `
