@@ -57,7 +57,8 @@ func (r *extentReader) read(name string, each func(fiemapExtent)) (complete bool
 	for start := uint64(0); ; {
 		q := &r.request
 		q.start, q.length, q.mapped, q.wanted = start, math.MaxUint64-start, 0, uint32(len(q.extents))
-		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), ioctlFiemap, uintptr(unsafe.Pointer(q))); errno != 0 {
+		_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), ioctlFiemap, uintptr(unsafe.Pointer(q))) //nolint:gosec // no wrapper exists
+		if errno != 0 {
 			return false, nil
 		}
 		for _, e := range q.extents[:q.mapped] {

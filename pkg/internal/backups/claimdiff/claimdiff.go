@@ -118,7 +118,7 @@ func (c Ceph) dial(ctx context.Context, entry clustermap.Cluster, name string) (
 	}
 	credentials, err := clustermap.CredentialsOf(clustermap.SecretsFor(entry.ID, values))
 	if err != nil {
-		return nil, fmt.Errorf("Secret %s: %w", name, err)
+		return nil, fmt.Errorf("read the Secret %s: %w", name, err)
 	}
 	return c.Dialer.Dial(ctx, entry.Endpoint(), credentials)
 }
