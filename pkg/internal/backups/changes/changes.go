@@ -1,5 +1,5 @@
 // Package changes describes what was written to a volume between two snapshots. A description may name too much, but never too little.
-// The package does no I/O: snapdiff gets the answer from Ceph.
+// The package does no I/O: snapdiff gets the changes from Ceph.
 package changes
 
 import (
@@ -17,7 +17,7 @@ type Set struct {
 	Ranges Ranges `json:"ranges,omitempty"`
 }
 
-// Source returns the changes of one volume. Its error tells a user why they are unknown.
+// Source returns the changes of one volume. Its error explains to a user why they are unknown.
 type Source func(context.Context) (Set, error)
 
 // UnscheduledAge is how long the snapshot of the last backup is kept if the next backup may never come.
@@ -30,6 +30,6 @@ const (
 	RolledBack = "the volume was rolled back"
 	PoolFull   = "the snapshot of the last backup was deleted when the pool was full"
 	RuleGone   = "the snapshot of the last backup was deleted with the rule"
-	OverQuota  = "the snapshot of the last backup was deleted, because the namespace's quota had no room for a new one"
+	OverQuota  = "the snapshot of the last backup was deleted, because a new one exceeded the namespace's quota"
 	TooOld     = "the snapshot of the last backup was deleted after 31 days"
 )

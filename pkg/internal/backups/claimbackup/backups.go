@@ -139,14 +139,14 @@ func (p *protection) takeSnapshot(ctx context.Context, r run, status *v1alpha1.P
 		r.Started = metav1.NewTime(p.now()) // the operator may have been down since it recorded the run
 		return err
 	}
-	freed, failed := p.makeRoom(ctx)
+	freed, failed := p.freeQuota(ctx)
 	if freed {
 		r.Started = metav1.NewTime(p.now())
 	}
 	if failed == nil && p.now().Sub(r.Started.Time).Abs() > quotaTimeout {
 		return err
 	}
-	r.Waits = "room in the namespace's quota for the VolumeSnapshot " + r.Name
+	r.Waits = "free quota in the namespace for the VolumeSnapshot " + r.Name
 	return failed
 }
 

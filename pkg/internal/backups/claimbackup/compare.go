@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/changes"
 )
 
-// Ceph answers questions about the volumes of Holdfast's drivers.
+// Ceph inspects the volumes of Holdfast's drivers.
 type Ceph interface {
 	// Compare returns the changes between two VolumeSnapshots, with the UID of the first. It refuses those of another volume, and may take
 	// hours.
@@ -113,7 +113,7 @@ func (c *comparisons) stop() {
 	c.running.Wait()
 }
 
-// addChanges tells a backup's Job what has changed since the kept snapshot, or why that is unknown. It reports false while it has to wait.
+// addChanges adds to a Job's request what has changed since the kept snapshot, or why that is unknown. It reports false while it has to wait.
 func (p *protection) addChanges(
 	ctx context.Context, r run, status *v1alpha1.ProtectedClaim, snapshot *unstructured.Unstructured, request *backupjob.Request,
 ) (done bool, err error) {

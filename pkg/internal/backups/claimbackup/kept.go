@@ -67,8 +67,8 @@ func isOverQuota(err error) bool {
 	return apierrors.IsForbidden(err) && strings.Contains(err.Error(), "exceeded quota")
 }
 
-// makeRoom deletes the kept snapshots of all VolumeProtections in the namespace, and reports whether there were any.
-func (p *protection) makeRoom(ctx context.Context) (freed bool, err error) {
+// freeQuota deletes the kept snapshots of all VolumeProtections in the namespace, and reports whether there were any.
+func (p *protection) freeQuota(ctx context.Context) (freed bool, err error) {
 	list := untypedList("VolumeProtection")
 	if err := p.Client.List(ctx, list, client.InNamespace(p.Namespace)); err != nil {
 		return false, fmt.Errorf("list the VolumeProtections: %w", err)
@@ -105,7 +105,7 @@ type fullness struct {
 // fullTimeout keeps a cluster that does not respond from delaying the reconciles.
 const fullTimeout = 5 * time.Second
 
-// isPoolFull reports false if the answer is unknown.
+// isPoolFull reports false if that is unknown.
 func (c *Controller) isPoolFull(ctx context.Context, claim *corev1.PersistentVolumeClaim) bool {
 	c.fullPools.mu.Lock()
 	defer c.fullPools.mu.Unlock()
@@ -125,7 +125,7 @@ func (c *Controller) isPoolFull(ctx context.Context, claim *corev1.PersistentVol
 	}
 	full, err := c.Ceph.IsFull(ctx, &volume, parameters)
 	if err != nil {
-		c.Log.Debug("cannot tell whether a pool is full", obs.KeyName, name, obs.KeyError, err)
+		c.Log.Debug("cannot check whether a pool is full", obs.KeyName, name, obs.KeyError, err)
 	}
 	if c.fullPools.byClass == nil {
 		c.fullPools.byClass = map[string]fullness{}

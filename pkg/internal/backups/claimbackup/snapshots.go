@@ -143,7 +143,7 @@ func (p *protection) reconcileSnapshots(ctx context.Context, status *v1alpha1.Pr
 	if due && !blocked {
 		err := p.createSnapshot(ctx, p.scheduledSnapshot(status, now), status)
 		if isOverQuota(err) {
-			_, failed := p.makeRoom(ctx)
+			_, failed := p.freeQuota(ctx)
 			err = errors.Join(err, failed)
 		}
 		errs, p.busy = append(errs, err), p.busy || err == nil

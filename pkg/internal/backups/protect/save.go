@@ -89,11 +89,7 @@ func (x *session) save(
 	if v.ID != lineageOf(r) {
 		return result, taken, fault.New(fault.NotFound, "the volume was deleted")
 	}
-	if err := errors.Join(x.removeScratch(ctx, t), x.editTarget(ctx, t.Name, func(s *targetState) {
-		if s.Running != nil {
-			s.Running.Volume = v.key()
-		}
-	})); err != nil {
+	if err := errors.Join(x.removeScratch(ctx, t), x.recordRunningVolume(ctx, t, v)); err != nil {
 		return result, taken, err
 	}
 	all, _ := x.refresh(ctx) // without it, the backup only lacks the ID of the rule's repository, and may read all files
@@ -140,6 +136,14 @@ func (x *session) save(
 		return err
 	})
 	return result, taken, err
+}
+
+func (x *session) recordRunningVolume(ctx context.Context, t target, v volumeState) error {
+	return x.editTarget(ctx, t.Name, func(s *targetState) {
+		if s.Running != nil {
+			s.Running.Volume = v.key()
+		}
+	})
 }
 
 func (s *Service) describeVolume(r *volumeapi.Record, v volumeState, targets []target) backup.Volume {
