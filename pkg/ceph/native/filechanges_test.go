@@ -86,7 +86,8 @@ func TestChangedFilesAreExactlyThoseThatWereWrittenBetweenTheSnapshots(t *testin
 	for _, inode := range changes.Inodes {
 		got = append(got, names[inode])
 	}
-	if slices.Sort(got); !slices.Equal(got, []string{"deleted", "far", "first", "new", "punched", "striped/third"}) {
+	slices.Sort(got)
+	if !slices.Equal(got, []string{"deleted", "far", "first", "new", "punched", "striped/third"}) {
 		t.Errorf("the changed files are %q", got)
 	}
 	if _, err := comparer.ChangedFiles(t.Context(), until, since, &atomic.Int64{}); !errors.Is(err, fault.Invalid) {

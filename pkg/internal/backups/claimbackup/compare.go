@@ -113,7 +113,7 @@ func (c *comparisons) stop() {
 	c.running.Wait()
 }
 
-// addChanges adds to a Job's request what has changed since the kept snapshot, or why that is unknown. It reports false while it has to wait.
+// addChanges adds to a Job's request the changes since the kept snapshot, or why that is unknown. It reports false while it has to wait.
 func (p *protection) addChanges(
 	ctx context.Context, r run, status *v1alpha1.ProtectedClaim, snapshot *unstructured.Unstructured, request *backupjob.Request,
 ) (done bool, err error) {
