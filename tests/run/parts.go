@@ -100,6 +100,7 @@ var computing = []string{
 	"./pkg/operator/...", "./pkg/internal/operator/...",
 	"./pkg/partition/...", "./pkg/plan", "./pkg/preflight", "./pkg/stack", "./pkg/storage",
 	"./pkg/internal/backups/backup", "./pkg/internal/backups/protect", "./pkg/internal/backups/retention", "./pkg/internal/supervisor/...",
+	"./pkg/internal/backups/changes",
 	"./pkg/internal/backups/backupjob/...", "./tests/bench/start", "./tests/charts", "./tests/kube/backup", "./tests/model",
 	"./pkg/internal/disks/diskgrow", "./pkg/internal/disks/osdhold", "./tests/arch", "./tests/dist", "./tests/image", "./tests/kept/...",
 	"./tests/run", "./tests/bench/settings", "./pkg/internal/certificates/revoked", "./pkg/internal/shares/...",
