@@ -96,6 +96,10 @@ func secretOf(name string, data map[string]string) Object {
 	return Object{APIVersion: "v1", Kind: "Secret", Metadata: metaOf(name), Type: "Opaque", StringData: data}
 }
 
+// SecretOfClass returns the name of the Secret that StorageClasses refer to. The type is "rbd" or "cephfs", and the role "provisioner" or
+// "node".
+func SecretOfClass(volumeType, role string) string { return "holdfast-csi-" + volumeType + "-" + role }
+
 // SecretsOfClasses returns the Secrets that StorageClasses refer to. They contain the users' keys.
 func SecretsOfClasses(users Users) []Object {
 	// RBD volumes can be encrypted, so both the provisioner and the node need the passphrase.
@@ -105,10 +109,10 @@ func SecretsOfClasses(users Users) []Object {
 		return data
 	}
 	return []Object{
-		secretOf("holdfast-csi-rbd-provisioner", opening(daemon.Provisioner)),
-		secretOf("holdfast-csi-rbd-node", opening(daemon.Node)),
-		secretOf("holdfast-csi-cephfs-provisioner", Credentials(users.Entities[daemon.Provisioner])),
-		secretOf("holdfast-csi-cephfs-node", Credentials(users.Entities[daemon.Node])),
+		secretOf(SecretOfClass("rbd", "provisioner"), opening(daemon.Provisioner)),
+		secretOf(SecretOfClass("rbd", "node"), opening(daemon.Node)),
+		secretOf(SecretOfClass("cephfs", "provisioner"), Credentials(users.Entities[daemon.Provisioner])),
+		secretOf(SecretOfClass("cephfs", "node"), Credentials(users.Entities[daemon.Node])),
 	}
 }
 

@@ -67,13 +67,15 @@ func (s *saver) saveFiles(ctx context.Context, earlier []Backup) error {
 }
 
 // writeFiles skips the unchanged files of the parent, which may be nil. It reads all files if restic may have skipped a wrong one.
-func (s *saver) writeFiles(ctx context.Context, from restic.Source, parent *parent, found *scan) (err error) {
+func (s *saver) writeFiles(ctx context.Context, from restic.Source, parent *parent, found *scan) error {
 	if parent != nil {
-		if s.result.ReadAll, err = s.writeChangedFiles(ctx, from, parent.id, found); err != nil || s.result.ReadAll == "" {
+		reason, err := s.writeChangedFiles(ctx, from, parent.id, found)
+		if err != nil || reason == "" {
 			return err
 		}
+		s.result.ReadAll = reason
 	}
-	_, err = s.write(ctx, from, 0)
+	_, err := s.write(ctx, from, 0)
 	return err
 }
 
@@ -97,7 +99,7 @@ func (s *saver) writeChangedFiles(ctx context.Context, from restic.Source, paren
 	case first.FilesUnmodified > found.unchanged:
 		return unexpected, nil
 	case first.FilesUnmodified == 0 && found.unchanged > 0 && len(again) == 0:
-		s.warn("restic read all files, because the mount shows other inode numbers than that of the last backup")
+		s.result.ReadAll = "the mount shows other inode numbers than that of the last backup"
 	}
 	if len(again) == 0 {
 		return "", nil

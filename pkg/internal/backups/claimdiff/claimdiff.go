@@ -104,7 +104,7 @@ func (c Ceph) secretName(source *corev1.CSIPersistentVolumeSource, own *corev1.S
 	if own != nil && own.Name != "" && own.Namespace == c.Namespace {
 		return own.Name
 	}
-	return "holdfast-csi-" + backup.TypeOf(storage.Driver(source.Driver)) + "-" + role
+	return kubejoin.SecretOfClass(backup.TypeOf(storage.Driver(source.Driver)), role)
 }
 
 func (c Ceph) dial(ctx context.Context, entry clustermap.Cluster, name string) (ceph.Cluster, error) {

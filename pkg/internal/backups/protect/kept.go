@@ -89,11 +89,16 @@ func reportComparison(progress func(backup.Progress)) (done *atomic.Int64, stop 
 	return done, func() { close(stopping); reporter.Wait() }
 }
 
+// isRollingBackTo reports whether an unfinished rollback needs a snapshot. The volume may be nil.
+func isRollingBackTo(volume *volumeapi.Record, snapshot string) bool {
+	return volume != nil && volume.RollbackTo == snapshot
+}
+
 // whyRelease returns "" while a kept snapshot is useful. r is nil if the volume was deleted.
 func (v volumeState) whyRelease(t target, r *volumeapi.Record, poolFull bool, now time.Time) string {
 	h, scheduled := v.History[t.Name], v.isScheduledTo(t)
 	switch {
-	case h.Kept.ID == "" || r != nil && r.RollbackTo == h.Kept.ID:
+	case h.Kept.ID == "" || isRollingBackTo(r, h.Kept.ID):
 		return ""
 	case r == nil:
 		return changes.Deleted
@@ -148,7 +153,7 @@ func (x *session) releaseKept(ctx context.Context, all view, v volumeState, r *v
 	return err
 }
 
-// deletePrevious deletes the kept snapshot that a new backup replaces.
+// deletePrevious deletes the kept snapshot that a new backup replaces. freeSnapshots would do that only after the target's last volume.
 func (x *session) deletePrevious(ctx context.Context, previous keptSnapshot, v volumeState) error {
 	if previous.ID == "" {
 		return nil

@@ -148,8 +148,10 @@ func (x *session) holdTarget(ctx context.Context, t target, waiting func(), work
 		if failed := x.removeScratch(ending, t); failed != nil {
 			return errors.Join(err, fmt.Errorf("remove the backup's temporary volume: %w", failed))
 		}
-		x.freeSnapshots(ending, t)
-		return errors.Join(err, x.editTarget(ending, t.Name, func(s *targetState) { s.Running, s.CleanupError = nil, "" }))
+		failure := x.freeSnapshots(ending, t)
+		return errors.Join(err, x.editTarget(ending, t.Name, func(s *targetState) {
+			s.Running, s.CleanupError, s.SnapshotError = nil, "", failure
+		}))
 	})
 }
 

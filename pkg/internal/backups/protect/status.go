@@ -76,6 +76,9 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []localapi.Protected) {
 			if row.Error = cmp.Or(state.CleanupError, row.Error); row.Error == "" && state.PruneError != "" && !state.Damaged {
 				row.Error = "unused space could not be freed (retried daily, and after `holdfast backup run`): " + state.PruneError
 			}
+			if row.Error == "" && state.SnapshotError != "" {
+				row.Error = "the snapshot of an earlier backup could not be deleted (retried every 10 minutes): " + state.SnapshotError
+			}
 			if !slices.ContainsFunc(v.targets, func(t target) bool { return t.Name == name }) {
 				row.Error = "the target is missing: add it again"
 			}

@@ -126,6 +126,8 @@ type targetState struct {
 	Pruned       time.Time            `json:"pruned,omitzero"`
 	NeedsPrune   bool                 `json:"needs_prune,omitempty"`
 	AppendOnly   bool                 `json:"append_only,omitempty"` // it refused deletions during the last backup
+	// SnapshotError names a snapshot of an earlier backup that could not be deleted, and why.
+	SnapshotError string `json:"snapshot_error,omitempty"`
 	// OnSystemDisk is measured at each backup, because older versions did not record it with the target.
 	OnSystemDisk bool `json:"on_system_disk,omitempty"`
 }

@@ -52,7 +52,7 @@ func (x *session) deleteSnapshot(ctx context.Context, r volumeapi.Record) error 
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if r.Origin != nil && r.Origin.Name != "" {
-		if volume, err := x.lookUp(ctx, record.KindVolume, r.Driver, r.Origin.Name); err != nil || volume != nil && volume.RollbackTo == r.ID {
+		if volume, err := x.lookUp(ctx, record.KindVolume, r.Driver, r.Origin.Name); err != nil || isRollingBackTo(volume, r.ID) {
 			return err
 		}
 	}
@@ -63,17 +63,22 @@ func (x *session) deleteSnapshot(ctx context.Context, r volumeapi.Record) error 
 	return err
 }
 
-// freeSnapshots deletes a target's stray snapshots. The caller must have the target's lease. A failure must not stop the backups.
-func (x *session) freeSnapshots(ctx context.Context, t target) {
+// freeSnapshots deletes a target's stray snapshots. The caller must have the target's lease. A failure must not stop the backups, so it is
+// returned as a text for the status.
+func (x *session) freeSnapshots(ctx context.Context, t target) (failure string) {
 	stray, _, err := x.straySnapshots(ctx)
 	for _, r := range stray {
-		if strings.HasPrefix(r.Name, t.keptPrefix()) {
-			err = errors.Join(err, x.deleteSnapshot(ctx, r))
+		if !strings.HasPrefix(r.Name, t.keptPrefix()) {
+			continue
+		}
+		if failed := x.deleteSnapshot(ctx, r); failed != nil {
+			failure, err = r.Name+": "+errorText(failed), errors.Join(err, failed)
 		}
 	}
 	if err != nil {
 		x.Log.Warn("could not delete the snapshots of earlier backups; will retry", "target", t.Name, obs.KeyError, err)
 	}
+	return failure
 }
 
 // sweepDue is false once a cluster without targets is known to have no stray snapshot.
@@ -92,10 +97,10 @@ func (x *session) sweepSnapshots(ctx context.Context) error {
 	x.mu.Unlock()
 	for _, t := range all.targets {
 		others := slices.DeleteFunc(slices.Clone(stray), func(r volumeapi.Record) bool { return strings.HasPrefix(r.Name, t.keptPrefix()) })
-		if len(others) < len(stray) && all.states[t.Name].Running == nil {
+		if state := all.states[t.Name]; state.Running == nil && (len(others) < len(stray) || state.SnapshotError != "") {
 			err = errors.Join(err, x.hold(ctx, targetKey(t.Name), nil, func(ctx context.Context) error {
-				x.freeSnapshots(ctx, t)
-				return nil
+				failure := x.freeSnapshots(ctx, t)
+				return x.editTarget(ctx, t.Name, func(s *targetState) { s.SnapshotError = failure })
 			}))
 		}
 		stray = others
