@@ -12,7 +12,7 @@ import (
 func StoreArguments(p daemon.Paths, r daemon.Ref) (args []string) {
 	_, noDB := os.Lstat(filepath.Join(p.Data(r), daemon.DBLink))
 	for _, o := range sizing.DeferredWriteDefaults(noDB == nil) {
-		args = append(args, "--default-"+o.Name+"="+o.Value)
+		args = append(args, o.DefaultArgument())
 	}
 	return args
 }

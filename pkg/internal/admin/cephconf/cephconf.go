@@ -11,6 +11,9 @@ type Option struct {
 	Value   string
 }
 
+// DefaultArgument returns the argument that makes the value a daemon's default. A value in the central configuration takes precedence.
+func (o Option) DefaultArgument() string { return "--default-" + o.Name + "=" + o.Value }
+
 // Parse returns the options of a text in their order.
 func Parse(text string) (list []Option) {
 	section := ""

@@ -122,7 +122,7 @@ func WithDefaults(cmd command.Cmd, paths daemon.Paths, r daemon.Ref) command.Cmd
 	m := Read(paths)
 	m.LacksTcmalloc = r.Kind == daemon.OSD && lacksTcmalloc("ceph-osd")
 	for _, o := range m.Defaults(r) {
-		args = append(args, "--default-"+o.Name+"="+o.Value)
+		args = append(args, o.DefaultArgument())
 	}
 	cmd.Env = append(slices.Clone(cmd.Env), "CEPH_ARGS="+strings.Join(args, " "))
 	return cmd
