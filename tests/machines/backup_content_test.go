@@ -178,7 +178,7 @@ func TestBackupsEqualTheirSnapshots(t *testing.T) {
 			m1.mount(name, ""), fmt.Sprint(overwrittenFiles*overwrittenSize), fmt.Sprint(overwrittenSize))
 		m1.compareBackup(name, sums)
 		writer := overwrite(name)
-		for _, m := range []*machine{m1, m2, m2} {
+		for _, m := range []*machine{m1, m1, m2, m2} {
 			m.compareLaterBackup(name, sums)
 		}
 		stop(writer)

@@ -322,10 +322,19 @@ selector: {matchLabels: {backup: "yes"}}, backups: {yearly: 2}, repository: {sec
 }
 
 func testNothingIsLeft(t *testing.T, b bed) {
-	b.system.kubectl(t, "delete", "volumeprotections", "--all", "--all-namespaces") // with the snapshots that they keep
-	eventually(t, "the deletion of all temporary objects", func() (bool, string) {
-		all := b.system.kubectl(t, "get", "jobs,pods,persistentvolumeclaims,persistentvolumes,volumesnapshots,volumesnapshotcontents",
-			"--all-namespaces")
+	list := func(kinds string) string { return b.system.kubectl(t, "get", kinds, "--all-namespaces") }
+	eventually(t, "the deletion of all temporary objects but the kept snapshots", func() (bool, string) {
+		kept := b.system.kubectl(t, "get", "volumeprotections", "--all-namespaces", "--output=jsonpath={..keptSnapshot}")
+		snapshots := list("volumesnapshots,volumesnapshotcontents")
+		for name := range strings.FieldsSeq(kept) {
+			snapshots = strings.ReplaceAll(snapshots, name, "kept")
+		}
+		all := list("jobs,pods,persistentvolumeclaims,persistentvolumes") + "\n" + snapshots
+		return !strings.Contains(all, "holdfast-run-"), all
+	})
+	b.system.kubectl(t, "delete", "volumeprotections", "--all", "--all-namespaces")
+	eventually(t, "the deletion of the kept snapshots", func() (bool, string) {
+		all := list("volumesnapshots,volumesnapshotcontents")
 		return !strings.Contains(all, "holdfast-run-"), all
 	})
 	policies := b.system.kubectl(t, "get", "persistentvolumes", "--output",

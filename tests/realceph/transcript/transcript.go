@@ -19,6 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 )
 
 // Recorder collects the commands of any number of connections. The zero value is ready for use.
@@ -36,6 +37,9 @@ var masked = []string{"uuid", "prior_version"}
 
 // keyringSection matches the name of an entity in a keyring.
 var keyringSection = regexp.MustCompile(`(?m)^\[(.*)\]$`)
+
+// keyringKey matches a key in a keyring.
+var keyringKey = regexp.MustCompile(`(?m)^\s*key = (\S+)$`)
 
 func (r *Recorder) add(cmd map[string]any, input []byte) {
 	line := fmt.Sprint(cmd["prefix"])
@@ -55,6 +59,10 @@ func (r *Recorder) add(cmd map[string]any, input []byte) {
 	if cmd["prefix"] == "auth import" {
 		for _, section := range keyringSection.FindAllSubmatch(input, -1) {
 			line += " entity=" + string(section[1])
+		}
+		for _, key := range keyringKey.FindAllSubmatch(input, -1) {
+			keyType, _ := daemon.TypeOfKey(string(key[1])) // the golden file shows a key of no known type
+			line += " key_type=" + keyType.String()
 		}
 	}
 	r.mu.Lock()
