@@ -279,11 +279,28 @@ func removeOSDStep(r *randomRun, c *choices) func() {
 		if id == "" {
 			r.t.Fatalf("%s does not list the OSD that was added", m)
 		}
+		if r.needsAllOSDs(m) { // the user has followed the advice to raise the pools' copies
+			if _, stderr, err := m.run("holdfast", "osd", "remove", id, "--yes"); err == nil || r.addedOSD(m) != id {
+				r.t.Errorf("osd.%s was removed, although a pool needs it: %s", id, stderr)
+			}
+			return
+		}
 		remove := holdfastOn(m, "osd", "remove", id).killedAfter(kill).unless(func() bool { return r.addedOSD(m) == "" })
 		remove.preview = []string{}
 		r.do(remove)
 		r.spareDisks[m].hasOSD = false
 	})
+}
+
+// needsAllOSDs reports whether a pool has as many copies as the cluster has OSDs.
+func (r *randomRun) needsAllOSDs(m *machine) bool {
+	type pool struct{ Size int }
+	var osdMap struct {
+		Pools []pool
+		OSDs  []struct{}
+	}
+	r.must(json.Unmarshal([]byte(m.ceph("osd", "dump", "--format=json")), &osdMap))
+	return slices.ContainsFunc(osdMap.Pools, func(p pool) bool { return p.Size >= len(osdMap.OSDs) })
 }
 
 // addedOSD returns the ID of the OSD on the machine's added disk, or "".
