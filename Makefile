@@ -89,7 +89,7 @@ image-index: build ## write that image for amd64 and arm64, with one index, to .
 	go run ./images/build $(IMAGE_FLAGS) -index -out .work/holdfast-index.tar
 
 ##@ Check
-SHOTS := ^(fine-start-en-light|failing-start-en-light|proposed-plan-en-light|fine-what-if-en-dark)-1280$$
+SHOTS := ^(fine-start-en-light|failing-start-en-light|proposed-plan-en-light|dead-disk-en-light|protected-volume-schedule-en-light|fine-what-if-en-dark)-1280$$
 screenshots: ## take the pictures of the web page in docs/pictures; SHOTS=. INTO=DIR takes all pages in all states
 	@tests/deps.sh test
 	go test -count=1 -timeout 1h -run TestScreenshots ./pkg/internal/webui/web -screenshots $(abspath $(or $(INTO),docs/pictures)) -shots '$(SHOTS)'

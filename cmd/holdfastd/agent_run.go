@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"maps"
 	"net"
 	"path/filepath"
 	"strings"
@@ -140,8 +141,10 @@ func (p *agentProcess) assemble(ctx context.Context, limits machine.Limits) (err
 	} else {
 		p.osds.Generation = func() uint64 { return p.watcher.Inventory().Generation }
 	}
+	steps := p.osds.Registry()
+	maps.Copy(steps, formatterOf(p.osds).Registry())
 	worker := &machine.Machine{
-		Ledger: p.records, Devices: machine.NewDisks(p.disks), Limits: limits, More: p.osds.Registry(),
+		Ledger: p.records, Devices: machine.NewDisks(p.disks), Limits: limits, More: steps,
 		Warn: func(err error) { p.log.Warn("cannot write the stack's metadata to a disk", obs.KeyError, err) },
 	}
 	p.health = p.monitor(p.records, p.watcher, p.log)
@@ -155,7 +158,7 @@ func (p *agentProcess) assemble(ctx context.Context, limits machine.Limits) (err
 			return p.health.Sight().Against(id)
 		},
 	})
-	p.health.Looked = p.agent.Propose
+	p.health.Looked, p.agent.PlanFormat = p.agent.Propose, formatterOf(p.osds).Plan
 	if p.osdRequestDir != "" {
 		p.agent.TellLeft = p.osds.TellLeft
 	}
@@ -235,16 +238,22 @@ func journalReader(records ledger.Ledger) func(plan.ID) ([]executor.Record, erro
 	}
 }
 
+// formatterOf returns a formatter for the disks that the OSDs can use.
+func formatterOf(osds *machine.OSDs) machine.Formatter { return machine.NewFormatter(osds.Disks) }
+
 // stateReader returns a function that reads the current state of a plan's subject.
 func stateReader(records ledger.Ledger, osds *machine.OSDs) func(context.Context, plan.Plan) (json.RawMessage, error) {
 	return func(ctx context.Context, p plan.Plan) (json.RawMessage, error) {
 		var now any
 		var err error
-		if kind, _ := ledger.Subject(p); kind == ledger.Stacks {
+		ctx, cancel := context.WithTimeout(ctx, clusterStateTimeout)
+		defer cancel()
+		switch kind, _ := ledger.Subject(p); kind {
+		case ledger.Stacks:
 			now, err = records.Now(p)
-		} else {
-			ctx, cancel := context.WithTimeout(ctx, clusterStateTimeout)
-			defer cancel()
+		case machine.BackupDisks:
+			now, err = formatterOf(osds).Now(ctx, p)
+		default:
 			now, err = osds.Now(ctx, p)
 		}
 		if err != nil {
@@ -263,6 +272,9 @@ func (f *agentFlags) ledger(ctx context.Context, osds *machine.OSDs) ledger.Ledg
 	records.Fresh = func(p plan.Plan) error {
 		ctx, cancel := context.WithTimeout(ctx, clusterStateTimeout)
 		defer cancel()
+		if kind, _ := ledger.Subject(p); kind == machine.BackupDisks {
+			return formatterOf(osds).Fresh(ctx, p)
+		}
 		return osds.Fresh(ctx, p)
 	}
 	return records

@@ -42,6 +42,13 @@ func (a *Agent) act(ctx context.Context, action overview.Action) (overview.Resul
 			return overview.Result{}, agentapi.ErrNoCluster
 		}
 		p, err = a.OSDs.Plan(ctx, agentapi.OSDRequest{Do: "prepare", Disk: string(action.Disks[0])})
+	case overview.PlanNewDisk:
+		p, err = a.planNewDisk(ctx, action.OSD, action.Disks[0])
+	case overview.PlanFormat:
+		if a.PlanFormat == nil {
+			return overview.Result{}, fault.New(fault.Unsupported, "this agent formats no disks")
+		}
+		p, err = a.PlanFormat(ctx, action.Disks[0])
 	case overview.PlanStack:
 		p, err = a.planNewStack(action)
 	case overview.PlanAdd, overview.PlanReplace:

@@ -76,6 +76,8 @@ type Config struct {
 	Observed func() Sight
 	// Fits returns an error if a stack's plan adds a disk that the stack cannot use. It may be nil.
 	Fits func(context.Context, plan.Plan) error
+	// PlanFormat plans a file system for backups on a USB disk. It may be nil.
+	PlanFormat func(context.Context, storage.DiskID) (plan.Plan, error)
 	// Root is the directory that contains sys and dev. The default is "/".
 	Root string
 	Log  *slog.Logger

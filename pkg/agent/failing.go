@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -50,6 +51,10 @@ type osdDisk struct {
 	Serial  string         `json:"serial,omitempty"`
 	Size    storage.Bytes  `json:"size_bytes"`
 	Encrypt bool           `json:"encrypted,omitempty"`
+	// ID is nil until the cluster has confirmed the OSD. Moved is set while it is down, and has last run on another node.
+	ID    *int   `json:"id,omitempty"`
+	Moved bool   `json:"moved,omitempty"`
+	Bay   string `json:"bay,omitempty"`
 	// Asked holds the plan that was proposed for each problem. A plan is not proposed again, because the administrator may have declined
 	// it.
 	Asked map[trouble]plan.ID `json:"asked,omitempty"`
@@ -170,6 +175,10 @@ func (a *Agent) proposeRemovals(ctx context.Context) (unplanned []osd.Left, err 
 	var errs []error
 	for _, s := range standings {
 		p := known[s.UUID]
+		p.ID, p.Moved = &s.ID, !s.Up && !s.Here
+		if present[s.UUID] {
+			p.Bay = a.bays().Slot(nameOf(p.Disk, disks))
+		}
 		what, how := troubleOf(s, present[s.UUID], a.Failing(p.Disk))
 		switch down := !s.Up && s.Here; {
 		case down && s.In && !present[s.UUID] && a.successor(p.Size, replaceable).ID != "":
@@ -187,9 +196,7 @@ func (a *Agent) proposeRemovals(ctx context.Context) (unplanned []osd.Left, err 
 			errs = append(errs, fmt.Errorf("plan the removal of osd.%d, whose disk %s %s: %w", s.ID, p.describe(), how, err))
 		}
 	}
-	if !maps.EqualFunc(before, known, func(a, b osdDisk) bool {
-		return a.Disk == b.Disk && a.Serial == b.Serial && a.Size == b.Size && a.Encrypt == b.Encrypt && maps.Equal(a.Asked, b.Asked)
-	}) {
+	if !reflect.DeepEqual(before, known) {
 		errs = append(errs, known.save(file))
 	}
 	return unplanned, errors.Join(errs...)

@@ -41,7 +41,7 @@ func (a *Agent) bays() bay.Machine { return bay.Machine{Root: cmp.Or(a.Root, "/"
 // failing disk fail completely.
 func (a *Agent) locate(id storage.DiskID) (overview.Result, error) {
 	sight, disks := a.Observed(), slices.DeleteFunc(slices.Clone(a.Inventory().Disks), func(d storage.Disk) bool { return !supportsHealth(d) })
-	dark := sight.failing()
+	dark := append(sight.failing(), a.deadOSDDisks()...)
 	for _, m := range sight.Missing {
 		dark = append(dark, m.Disk)
 	}

@@ -3,6 +3,7 @@ package agent
 import (
 	"cmp"
 	"context"
+	"errors"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -47,7 +48,11 @@ func (a *Agent) report(context.Context, struct{}) (overview.Node, error) {
 			node.Disks = append(node.Disks, a.describeDisk(d, inventory.Disks, sight))
 		}
 	}
-	return node, a.addStacks(&node, sight)
+	known, err := a.knownOSDDisks()
+	if inventory.Generation > 0 {
+		addDeadDisks(&node, known, inventory.Disks)
+	}
+	return node, errors.Join(err, a.addStacks(&node, sight))
 }
 
 func (a *Agent) describeDisk(d storage.Disk, all []storage.Disk, sight Sight) overview.Disk {

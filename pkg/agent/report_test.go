@@ -1,8 +1,11 @@
 package agent
 
 import (
+	"reflect"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/smart"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -23,5 +26,23 @@ func TestThePageOffersToWipeOnlyUnusedDisksWithKnownContents(t *testing.T) {
 		if got := a.describeDisk(d, nil, Sight{}).Wipeable; got != c.want {
 			t.Errorf("%s: got %v", name, got)
 		}
+	}
+}
+
+func TestTheDiskOfAnOSDIsShownWhenItIsDeadOrGone(t *testing.T) {
+	unreadable := []storage.Reason{{Code: storage.ReasonUnknown}}
+	inventory := []storage.Disk{{ID: "empty"}, {ID: "unreadable", Size: 1, Reasons: unreadable}, {ID: "well", Size: 1}}
+	node := overview.Node{Disks: []overview.Disk{{ID: "empty"}, {ID: "unreadable"}, {ID: "well"}}}
+	var known []osdDisk
+	for id, disk := range []storage.DiskID{"empty", "unreadable", "well", "gone"} {
+		known = append(known, osdDisk{Disk: disk, ID: &id, Size: 4, Bay: "Slot 7"})
+	}
+	addDeadDisks(&node, known, inventory)
+	want := []overview.Disk{
+		{ID: "empty", Dead: true, Size: 4, OSDs: []int{0}}, {ID: "unreadable", Dead: true, Size: 4, OSDs: []int{1}}, {ID: "well"},
+		{ID: "gone", Missing: true, Size: 4, OSDs: []int{3}, Bay: "Slot 7", Health: smart.Unknown},
+	}
+	if !reflect.DeepEqual(node.Disks, want) {
+		t.Errorf("got %+v", node.Disks)
 	}
 }

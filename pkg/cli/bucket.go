@@ -122,19 +122,9 @@ func bucketCreate() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				b, err := store.CreateBucket(ctx, owner, args[0], locks)
+				b, err := store.CreateBucketWith(ctx, owner, args[0], objectstore.BucketOptions{Versions: versions, Locks: locks, Quota: bounds})
 				if err != nil {
 					return err
-				}
-				if versions && !locks { // object lock already enables versioning
-					err = store.KeepVersions(ctx, b)
-				}
-				if err == nil && bounds != (objectstore.Quota{}) {
-					err = store.SetBucketQuota(ctx, b, bounds)
-					b.Quota = bounds
-				}
-				if err != nil { // undo the creation, so that the command can be repeated
-					return errors.Join(err, store.DeleteBucket(ctx, b.Name, false))
 				}
 				return emit(cmd, bucketOutputOf(store, b), nil, func(w io.Writer) {
 					fmt.Fprintf(w, "bucket %s of user %s: %s/%s\n", b.Name, b.Owner, store.Endpoint(), b.Name)

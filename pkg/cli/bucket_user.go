@@ -5,7 +5,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"strconv"
@@ -158,12 +157,7 @@ func bucketUserRotate() *cobra.Command {
 				if err := printKey(cmd, store, args[0], key); err != nil || keep {
 					return err
 				}
-				for _, old := range before.Keys {
-					if err := store.RemoveKey(ctx, args[0], old.ID); err != nil {
-						return fmt.Errorf("the old key %s still works: %w", old.ID, err)
-					}
-				}
-				return nil
+				return store.RemoveKeys(ctx, before)
 			})
 		},
 	}

@@ -89,6 +89,7 @@ func keptSecrets(holdfast string, plan machineapi.RotationPlan) (list []keptSecr
 		{"the passwords and logins of backup targets", "change the logins at the provider, and run `{} backup target add` for a new repository"},
 		{"the secrets of notification targets", "revoke them at the provider, and run `{} notify add` again"},
 		{"the logins of the web page", "run `{} ui logout --all`"},
+		{"the passwords and second factors of the web page's accounts", "run `{} ui account password NAME --reset-totp` for each"},
 		{"join tokens that an older Holdfast has created", "they expire within seven days"},
 	}
 	if !plan.ReplacesMemberKeys {

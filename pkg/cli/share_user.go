@@ -35,7 +35,7 @@ func shareUserCommand() *cobra.Command {
 
 func sharePasswordCommand(isNew bool, change string, cmd *cobra.Command) *cobra.Command {
 	request := shareapi.PasswordRequest{IsNew: isNew}
-	cmd.Long = "On a terminal, the command asks for the password. Otherwise it reads one line from standard input."
+	cmd.Long = passwordInput
 	cmd.Args, cmd.ValidArgsFunction = cobra.ExactArgs(1), cobra.NoFileCompletions
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		request.Name = args[0]
@@ -60,20 +60,29 @@ func sharePasswordCommand(isNew bool, change string, cmd *cobra.Command) *cobra.
 }
 
 // readSharePassword returns the password's hash.
-func readSharePassword(cmd *cobra.Command) (hash storage.Secret, err error) {
+func readSharePassword(cmd *cobra.Command) (hash storage.Secret, _ error) {
+	err := readNewPassword(cmd, func(password storage.Secret) (err error) {
+		hash, err = share.HashPassword(password)
+		return err
+	})
+	return hash, err
+}
+
+// readNewPassword passes a password to a function that checks it. On a terminal, it then asks for the password again.
+func readNewPassword(cmd *cobra.Command, accept func(storage.Secret) error) error {
 	typed, err := readHidden(cmd, cmd.InOrStdin(), "Password: ")
 	if err != nil {
-		return hash, fmt.Errorf("read the password: %w", err)
+		return fmt.Errorf("read the password: %w", err)
 	}
-	hash, err = share.HashPassword(storage.NewSecret(strings.TrimRight(string(typed), "\r\n")))
+	err = accept(storage.NewSecret(strings.TrimRight(string(typed), "\r\n")))
 	if file, ok := cmd.InOrStdin().(*os.File); err != nil || !ok || !term.IsTerminal(int(file.Fd())) {
-		return hash, err
+		return err
 	}
 	again, err := readHidden(cmd, cmd.InOrStdin(), "Repeat it: ")
 	if err == nil && !bytes.Equal(typed, again) {
 		err = fault.New(fault.Invalid, "the passwords do not match; nothing was changed")
 	}
-	return hash, err
+	return err
 }
 
 func shareUserList() *cobra.Command {

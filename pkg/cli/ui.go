@@ -44,7 +44,7 @@ func uiCommand() *cobra.Command {
 	f.StringSlice("trust-proxy", nil, "addresses or ranges of reverse proxies whose X-Forwarded-For header is trusted")
 	addOutputFlag(cmd)
 	cmd.AddCommand(withKubernetes(uiStopCommand(), stopKubernetesUI), withKubernetes(uiLogoutCommand(), logoutKubernetesUI),
-		uiCertificateCommand())
+		uiCertificateCommand(), uiAccountCommand())
 	return withKubernetes(cmd, runKubernetesUI)
 }
 
@@ -65,19 +65,23 @@ func uiUser(cmd *cobra.Command) (web.User, error) {
 
 // changeUI sends a change of the web page's settings to the supervisor.
 func changeUI(cmd *cobra.Command, change overview.SettingsChange) (overview.Address, error) {
+	return callUI[overview.Address](cmd, overview.PathSettings, change)
+}
+
+func callUI[Response any](cmd *cobra.Command, path string, request any) (response Response, _ error) {
 	dir, err := dataDir(cmd)
 	if err != nil {
-		return overview.Address{}, err
+		return response, err
 	}
 	supervisor := overview.Client{HTTP: unixhttp.NewClient(localapi.Socket(dir)), URL: "http://supervisor", Peer: "the supervisor"}
-	address, err := overview.Call[overview.Address](cmd.Context(), supervisor, overview.PathSettings, change)
+	response, err = overview.Call[Response](cmd.Context(), supervisor, path, request)
 	switch {
 	case errors.Is(err, os.ErrPermission):
-		return address, fault.New(fault.Denied, "only root can manage the web page of the cluster in %s: use sudo", dir)
+		return response, fault.New(fault.Denied, "only root can manage the web page of the cluster in %s: use sudo", dir)
 	case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
-		return address, fault.New(fault.NotFound, "no cluster is running in %s: `%s up` starts it", dir, self(cmd))
+		return response, fault.New(fault.NotFound, "no cluster is running in %s: `%s up` starts it", dir, self(cmd))
 	}
-	return address, err
+	return response, err
 }
 
 func runUI(cmd *cobra.Command, _ []string) error {
@@ -130,16 +134,20 @@ func printLogin(cmd *cobra.Command, address overview.Address, key []byte, user w
 		hints := cmd.ErrOrStderr()
 		fmt.Fprintf(hints, "Open this link within five minutes. It logs you in once, as %s (%s).\n\n", user.Name, user.Role)
 		fmt.Fprintln(out, link)
-		if _, port, _ := net.SplitHostPort(address.Listen); address.URL == "http://"+address.Listen+"/" {
-			host, _ := os.Hostname()
-			fmt.Fprintf(hints, "\nFrom another machine, forward the port first: ssh -L %s %s\n",
-				shell.Quote(port+":"+address.Listen), shell.Quote(cmp.Or(host, "HOST")))
-		}
-		if address.Fingerprint != "" {
-			fmt.Fprintf(hints, "\nThe cluster's own CA issued the certificate, so your browser will warn. Continue if it shows this SHA-256 "+
-				"fingerprint:\n%s\n", address.Fingerprint)
-		}
+		printAccessHints(hints, address)
 	})
+}
+
+func printAccessHints(hints io.Writer, address overview.Address) {
+	if _, port, _ := net.SplitHostPort(address.Listen); address.URL == "http://"+address.Listen+"/" {
+		host, _ := os.Hostname()
+		fmt.Fprintf(hints, "\nFrom another machine, forward the port first: ssh -L %s %s\n",
+			shell.Quote(port+":"+address.Listen), shell.Quote(cmp.Or(host, "HOST")))
+	}
+	if address.Fingerprint != "" {
+		fmt.Fprintf(hints, "\nThe cluster's own CA issued the certificate, so your browser will warn. Continue if it shows this SHA-256 "+
+			"fingerprint:\n%s\n", address.Fingerprint)
+	}
 }
 
 func uiStopCommand() *cobra.Command {

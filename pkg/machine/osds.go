@@ -218,6 +218,8 @@ func (o *OSDs) Plan(ctx context.Context, r agentapi.OSDRequest) (plan.Plan, erro
 		return n.GrowPlan(ctx, r.ID)
 	case "remove":
 		return n.RemovePlan(ctx, r.ID, r.Wipe, nil, r.Why)
+	case agentapi.NewDisk:
+		return n.NewDiskPlan(ctx, r.ID, request)
 	case "replace":
 		return n.RemovePlan(ctx, r.ID, r.Wipe, &request, r.Why)
 	default:

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/xml"
+	"errors"
 	"io"
 	"net/http"
 	"regexp"
@@ -113,6 +114,31 @@ func (s *Store) CreateBucket(ctx context.Context, owner, name string, locks bool
 		return Bucket{}, s.wrapError("create bucket "+name, err)
 	}
 	return s.Bucket(ctx, name)
+}
+
+// BucketOptions are the settings of a new bucket.
+type BucketOptions struct {
+	Versions, Locks bool
+	Quota           Quota
+}
+
+// CreateBucketWith is CreateBucket with more settings. If one fails, it deletes the bucket, so that the call can be repeated.
+func (s *Store) CreateBucketWith(ctx context.Context, owner, name string, o BucketOptions) (Bucket, error) {
+	b, err := s.CreateBucket(ctx, owner, name, o.Locks)
+	if err != nil {
+		return b, err
+	}
+	if o.Versions && !o.Locks { // object lock already enables versioning
+		err = s.KeepVersions(ctx, b)
+	}
+	if err == nil && o.Quota != (Quota{}) {
+		err = s.SetBucketQuota(ctx, b, o.Quota)
+		b.Quota = o.Quota
+	}
+	if err != nil {
+		return b, errors.Join(err, s.DeleteBucket(ctx, b.Name, false))
+	}
+	return b, nil
 }
 
 // KeepVersions enables versioning for a bucket.

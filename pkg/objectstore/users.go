@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/ceph/go-ceph/rgw/admin"
@@ -153,6 +154,16 @@ func (s *Store) RemoveKey(ctx context.Context, name, id string) error {
 		return nil
 	}
 	return err
+}
+
+// RemoveKeys revokes the keys that a user had when it was looked up.
+func (s *Store) RemoveKeys(ctx context.Context, before User) error {
+	for _, old := range before.Keys {
+		if err := s.RemoveKey(ctx, before.Name, old.ID); err != nil {
+			return fmt.Errorf("the old key %s still works: %w", old.ID, err)
+		}
+	}
+	return nil
 }
 
 // SetUserQuota sets the quota for all buckets of a user together.

@@ -178,6 +178,45 @@ func (n *Node) RemovePlan(ctx context.Context, id int, token string, successor *
 	return p.seal(ctx)
 }
 
+// NewDiskPlan plans to give an OSD's data a new disk, whatever the state of the old one. The OSD keeps its ID if it can be removed first.
+// Otherwise, as in a small cluster in which Ceph has marked a dead OSD out, the plan adds an OSD, and removes the old one after the
+// recovery.
+func (n *Node) NewDiskPlan(ctx context.Context, id int, successor Request) (plan.Plan, error) {
+	r, want, err := n.PlanRemoval(ctx, id, true)
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	lost, err := n.isLost(ctx, r)
+	if err == nil && !lost {
+		err = n.checkRoomElsewhere(ctx, id, &successor)
+	}
+	if !errors.Is(err, fault.Precondition) {
+		return n.RemovePlan(ctx, id, "", &successor, "")
+	}
+	found, err := n.Disks.Find(ctx, successor.Disk)
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	if !found.Free() {
+		return plan.Plan{}, fault.New(fault.Precondition, "disk %s (%s) is not free: %s", found.ID, found.Name, found.Why())
+	}
+	p := &draft{node: n, osds: []int{id}, Plan: plan.Plan{
+		Subject: fmt.Sprintf("%s %d", Subject, id), What: fmt.Sprintf("replace %s by a new OSD on %s", name(id), found.ID), After: found.Size,
+	}}
+	p.use(found, plan.Take)
+	p.add(Args{Prepare: &successor}, found.ID)
+	r.Keep = false
+	if err := p.recordOldDisk(ctx, &r, "", want); err != nil {
+		return plan.Plan{}, err
+	}
+	p.add(Args{Remove: &r}, slices.DeleteFunc([]storage.DiskID{r.Disk}, func(d storage.DiskID) bool { return d == "" })...)
+	p.Notes = append(p.Notes, name(id)+" is removed only when all data has its copies on the other OSDs")
+	if r.DB != "" {
+		p.Notes = append(p.Notes, fmt.Sprintf("the new OSD has no separate DB; the old one on %s is erased afterwards", r.DB))
+	}
+	return p.seal(ctx)
+}
+
 // checkRoomElsewhere returns an error if too few OSDs would remain for an OSD's data.
 func (n *Node) checkRoomElsewhere(ctx context.Context, id int, successor *Request) error {
 	m, err := cephadmin.OSDDump(ctx, n.Cluster)

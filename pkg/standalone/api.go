@@ -111,6 +111,7 @@ func (s *Supervisor) localHandler() http.Handler {
 	s.shares.Register(mux)
 	mux.HandleFunc("POST "+localapi.PathYieldAgent, s.processes.handleYieldAgent)
 	mux.Handle("POST "+overview.PathSettings, overview.Handle(s.ui.Change))
+	mux.Handle("POST "+overview.PathAccounts, overview.Handle(s.ui.ChangeAccount))
 	mux.Handle("POST "+localapi.PathGateway, s.s3)
 	mux.HandleFunc("POST "+localapi.HandOverPath("{id}"), s.processes.handleHandOver)
 	mux.HandleFunc("POST "+localapi.PathAdmitPools, func(w http.ResponseWriter, r *http.Request) {

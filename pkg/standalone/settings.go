@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/settings"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/shares"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/accounts"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 
@@ -51,7 +52,7 @@ func newSettingsSync(in *installation, access *cephAccess, life *lifecycle) *set
 	y.copy = &settings.Copy{
 		Dir: in.dir, FSID: in.state.FSID, Connect: access.connect, Log: in.tools.Log,
 		IsRotated: func(id string) bool { return in.secretFiles().HasSwitched(id) },
-		Prefixes:  []string{protect.TargetPrefix, shares.PasswordPrefix, notify.PublishedPrefix, savedPrefix},
+		Prefixes:  []string{protect.TargetPrefix, shares.PasswordPrefix, notify.PublishedPrefix, savedPrefix, accounts.Prefix},
 	}
 	site := notify.Site{Name: notify.MachineName(), Command: facts{dir: in.dir}.command}
 	y.targets = &notify.Shared{Directory: notify.Directory{DataDir: in.dir, Site: site}, Machine: in.state.NodeName, Down: y.downMembers}

@@ -40,7 +40,7 @@ var layers = [][]string{
 		"pkg/internal/supervisor/rotation", "pkg/internal/supervisor/settings", "pkg/internal/kube/cephclaims", "pkg/internal/kube/crushlabels",
 		"pkg/internal/supervisor/shares", "pkg/internal/shares/shareserver", "pkg/internal/shares/sharestore", "pkg/internal/shares/claimshare",
 		"pkg/internal/backups/browse", "pkg/internal/machines/volumeops", "pkg/internal/webui/uitasks",
-		"pkg/internal/backups/snapdiff", "pkg/internal/backups/claimdiff"},
+		"pkg/internal/backups/snapdiff", "pkg/internal/backups/claimdiff", "pkg/internal/webui/accounts", "pkg/internal/disks/usbdisk"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
@@ -123,7 +123,9 @@ var neighbours = map[string][]string{
 	"pkg/internal/shares/sharestore":      {"pkg/internal/supervisor/shares", "pkg/internal/shares/claimshare"},
 	"pkg/internal/admin/reconcile":        {"pkg/internal/supervisor/members"},
 	"pkg/internal/certificates/certstore": {"pkg/internal/supervisor/gateway", "pkg/internal/supervisor/page"},
-	"pkg/internal/webui/uibackend":        {"pkg/internal/supervisor/page", "pkg/internal/webui/uitasks"},
+	"pkg/internal/webui/uibackend":        {"pkg/internal/supervisor/page", "pkg/internal/webui/uitasks", "pkg/internal/webui/accounts"},
+	"pkg/internal/webui/accounts":         {"pkg/internal/supervisor/page"},
+	"pkg/internal/disks/usbdisk":          {"pkg/internal/backups/protect", "pkg/internal/webui/uitasks", "pkg/machine"},
 	"pkg/internal/machines/clientfile":    {"pkg/internal/supervisor/mounts"},
 	"pkg/internal/supervisor/child": {
 		"pkg/internal/supervisor/gateway", "pkg/internal/supervisor/page", "pkg/internal/supervisor/shares",
@@ -212,6 +214,7 @@ var outside = map[string][]string{
 	"github.com/hashicorp/raft":        {"pkg/coordinator/raftnode"},
 	"github.com/hashicorp/raft-boltdb": {"pkg/coordinator/raftnode"},
 	"golang.org/x/crypto/acme":         {"pkg/internal/certificates/acmedns"},
+	"github.com/pquerna/otp":           {"pkg/internal/webui/accounts"},
 	"github.com/wneessen/go-mail":      {"pkg/internal/notify"},
 	"github.com/google/cel-go":         {"pkg/internal/kube/rookconvert"},
 	"github.com/hashicorp/vault":       {"csi/kms"},

@@ -154,7 +154,13 @@ func (b *Browser) focus(selector, text string) {
 // Press activates the link or button with a text by the keyboard, and waits for the next page.
 func (b *Browser) Press(text string) {
 	b.t.Helper()
-	b.focus("a, button", text)
+	b.PressIn("a, button", text)
+}
+
+// PressIn is like Press, among the elements that match a selector.
+func (b *Browser) PressIn(selector, text string) {
+	b.t.Helper()
+	b.focus(selector, text)
 	b.do("press "+text, func(ctx context.Context) error {
 		_, err := chromedp.RunResponse(ctx, chromedp.KeyEvent("\r"))
 		return err
@@ -187,7 +193,12 @@ func (b *Browser) LogIn(link string, script bool) {
 		Evaluate[string](b, fmt.Sprintf("document.querySelector('[name=link]').value = %q", link))
 		b.Press("Log in")
 	}
-	b.Await("What if")
+	b.do("wait for the login", func(ctx context.Context) error {
+		return poll.Until(ctx, 200*time.Millisecond, func() (bool, error) {
+			found, _ := chromedp.Run(ctx, chromedp.Evaluate[bool]("Boolean(document.querySelector('nav'))")) // fails while a page loads
+			return found, nil
+		})
+	})
 }
 
 // Screenshot writes the whole page as a PNG file.

@@ -19,6 +19,8 @@ func TestMain(m *testing.M) {
 	switch role := os.Getenv(roleVariable); role {
 	case "":
 		os.Exit(m.Run())
+	case "usb":
+		err = presentAsUSB(os.Args[1])
 	case "switch":
 		err = awaitShutdown()
 	case "init":

@@ -53,6 +53,14 @@ type owner struct {
 }
 
 func newOwner(nas, laptop *machine) *owner {
+	o := newVisitor(nas, laptop)
+	_, token, _ := strings.Cut(strings.TrimSpace(nas.holdfast("ui", "--listen", pageAddress, "--name", "olga")), "#")
+	o.LogIn(o.url+"login#"+token, true)
+	return o
+}
+
+// newVisitor does not log in.
+func newVisitor(nas, laptop *machine) *owner {
 	o := &owner{t: nas.lab.t, nas: nas, laptop: laptop}
 	o.pid.Store(nas.running().pid())
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: pageAddress})
@@ -63,8 +71,6 @@ func newOwner(nas, laptop *machine) *owner {
 	server := httptest.NewServer(proxy)
 	o.t.Cleanup(server.Close)
 	o.Browser, o.url = browser.Start(o.t), server.URL+"/"
-	_, token, _ := strings.Cut(strings.TrimSpace(nas.holdfast("ui", "--listen", pageAddress, "--name", "olga")), "#")
-	o.LogIn(o.url+"login#"+token, true)
 	return o
 }
 
@@ -73,6 +79,10 @@ func (o *owner) visit(page string, links ...string) {
 	o.t.Helper()
 	o.Open(o.url + page)
 	for _, text := range links {
+		if tab, isTab := strings.CutPrefix(text, "tab:"); isTab {
+			o.PressIn(".tabs a", tab)
+			continue
+		}
 		o.AwaitReloading(text)
 		o.Press(text)
 	}
@@ -86,6 +96,12 @@ func (o *owner) submit(form, button, response string, fields ...string) {
 	}
 	o.Press(button)
 	o.shows(response)
+}
+
+// choose selects a radio button or a checkbox, of which the Tab key reaches only one in each group.
+func (o *owner) choose(selector string) {
+	o.t.Helper()
+	browser.Evaluate[bool](o.Browser, fmt.Sprintf("document.querySelector(%q).checked = true", selector))
 }
 
 // shows checks the current page without waiting.
@@ -106,7 +122,7 @@ func (o *owner) awaitJob() (text string) {
 	o.t.Helper()
 	o.nas.lab.eventually(settleLimit, "the task finishes", func() (bool, string) {
 		o.visit("backups")
-		text = o.textOf(".rows li")
+		text = o.textOf("#tasks li")
 		return !strings.Contains(text, "Running"), text
 	})
 	if !strings.Contains(text, "Finished") {

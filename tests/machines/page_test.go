@@ -71,6 +71,7 @@ func (o *owner) shareVolume() {
 
 func (o *owner) mountVolumes() {
 	o.visit("storage")
+	o.choose("[name=type][value=rbd]")
 	o.submit("#create", "Create volume", "The volume was created", "name", "db", "size", "0.5")
 	for _, volume := range []string{"photos", "db"} {
 		o.visit("storage", volume)
@@ -103,10 +104,11 @@ func (o *owner) protectVolume() {
 	o.nas.must("mkfs.ext4", "-q", o.usb)
 	o.plugInDisk()
 	o.visit("backups")
+	o.Toggle("summary", "A directory")
 	o.submit("#directory", "Add target", "can only use directories below", "name", "usb", "address", "/mnt/volumes/db/docs/outside/backups")
 	o.submit("#directory", "Add target", "Save this password", "address", "/mnt/usb/holdfast")
 	password := o.textOf("#password")
-	o.visit("storage", "photos", "Back up to usb now")
+	o.visit("storage", "photos", "tab:Backups", "Back up to usb now")
 	o.awaitJob()
 	o.AwaitReloading("1 volume has a backup, but no schedule")
 	o.nas.must("env", "RESTIC_PASSWORD="+password, "restic", "--no-cache", "-r", "/mnt/usb/holdfast", "snapshots")
@@ -114,8 +116,9 @@ func (o *owner) protectVolume() {
 	o.Press("Test now")
 	o.awaitJob()
 	o.shows("target usb passed")
-	o.visit("storage", "photos")
-	o.submit("#schedule", "Save schedule", "The schedule was saved", "backups-daily", "9", "backups-monthly", "12")
+	o.visit("storage", "photos", "tab:Schedule")
+	o.Toggle("summary", "Advanced")
+	o.submit("#schedule", "Save these numbers", "The schedule was saved", "backups-daily", "9", "backups-monthly", "12")
 	o.nas.prints("daily=9,monthly=12", "volume", "protect", "photos")
 	o.visit("")
 	o.Await("1 volume is backed up on schedule")
@@ -126,7 +129,7 @@ func (o *owner) protectVolume() {
 
 func (o *owner) recoverFiles() {
 	o.nas.must("rm", "-r", "/mnt/volumes/photos/docs", "/mnt/volumes/db/docs")
-	for _, links := range [][]string{{"photos", "Browse"}, {"photos", "All backups", "Browse"}, {"db", "Browse"}} {
+	for _, links := range [][]string{{"photos", "Browse"}, {"photos", "tab:Backups", "All backups", "Browse"}, {"db", "Browse"}} {
 		o.visit("storage", links...)
 		root := browser.Evaluate[string](o.Browser, "location.search")
 		o.submit("", "Search", "docs/"+taxReturn, "q", "#1.HTML")
@@ -182,12 +185,18 @@ func (o *owner) investigate() {
 }
 
 func (o *owner) rollBack() {
+	o.visit("storage", "db")
+	link := browser.Evaluate[string](o.Browser, "location.href")
 	o.visit("storage", "db", "Roll back")
 	o.shows("is mounted at")
 	o.visit("storage", "db", "Unmount", "Roll back")
 	o.submit("", "Roll back", "The task has started", "confirmation", "db")
 	o.awaitJob()
-	for name, links := range map[string][]string{"from-backup": {"photos", "All backups", "Browse"}, "from-snapshot": {"photos", "Browse"}} {
+	o.Open(link)
+	o.shows("monday-d")
+	for name, links := range map[string][]string{
+		"from-backup": {"photos", "tab:Backups", "All backups", "Browse"}, "from-snapshot": {"photos", "Browse"},
+	} {
 		o.visit("storage", links...)
 		o.submit("", "Restore as a new volume", "The task has started", "name", name)
 		o.awaitJob()
@@ -205,19 +214,19 @@ func (o *owner) rollBack() {
 
 // shortenSchedule checks that a rule which keeps less is saved only after a confirmation.
 func (o *owner) shortenSchedule() {
-	o.visit("storage", "photos")
-	o.submit("#schedule", "Save schedule", "The schedule was saved", "snapshots-daily", "7")
+	o.visit("storage", "photos", "tab:Schedule")
+	o.submit("#schedule", "Save these numbers", "The schedule was saved", "snapshots-daily", "7")
 	o.nas.awaitShell("holdfast volume snapshot list photos | grep -q photos-auto-.*ready")
-	o.visit("storage", "photos")
-	o.submit("#schedule", "Save schedule", "deletes 1 snapshot that the present one would keep", "snapshots-daily", "2")
+	o.visit("storage", "photos", "tab:Schedule")
+	o.submit("#schedule", "Save these numbers", "deletes 1 snapshot that the present one would keep", "snapshots-daily", "2")
 	o.nas.prints("daily=7 ", "volume", "protect", "photos")
-	browser.Evaluate[bool](o.Browser, `document.querySelector("#schedule [name=confirmation]").checked = true`)
-	o.submit("#schedule", "Save schedule", "The schedule was saved")
+	o.choose("#schedule [name=confirmation]")
+	o.submit("#schedule", "Save these numbers", "The schedule was saved")
 	o.nas.prints("daily=2 ", "volume", "protect", "photos")
 }
 
 func (o *owner) tidyUp() {
-	o.visit("storage", "db", "Delete volume")
+	o.visit("storage", "db", "tab:Manage", "Delete volume")
 	o.shows("All data in this volume is lost")
 	o.submit("", "Delete volume", "nothing was destroyed", "confirmation", "photos")
 	o.submit("", "Delete volume", "The volume was deleted", "confirmation", "db")
@@ -226,8 +235,9 @@ func (o *owner) tidyUp() {
 	o.visit("confirm" + browser.Evaluate[string](o.Browser, "location.search") + "&verb=delete-snapshot")
 	o.submit("", "Delete snapshot", "The snapshot was deleted", "confirmation", "monday-p")
 	o.shortenSchedule()
-	o.visit("storage", "photos")
-	o.submit("#schedule", "Save schedule", "The schedule was saved", "snapshots-daily", "0", "backups-daily", "0", "backups-monthly", "0")
+	o.visit("storage", "photos", "tab:Schedule")
+	o.submit("#schedule", "Save these numbers", "The schedule was saved", "snapshots-daily", "0", "backups-daily", "0", "backups-monthly",
+		"0")
 	o.visit("backups", "Show backups", "Delete")
 	id := o.textOf("#confirmation")
 	o.submit("", "Delete backup", "The task has started", "confirmation", id)
@@ -238,13 +248,13 @@ func (o *owner) tidyUp() {
 	o.Press("Remove")
 	o.submit("", "Remove target", "The target was removed", "confirmation", "usb")
 	o.visit("shares")
-	o.Toggle("summary", "Change password")
-	o.submit("#set-share-password", "Change password", "was changed", "name", "ann", "password", "another-one", "repeated", "another-one")
+	o.Press("Change password")
+	o.submit("#user", "Change password", "was changed", "password", "another-one", "repeated", "another-one")
 	o.ann().prints("ls", "NT_STATUS_LOGON_FAILURE")
 	o.visit("shares", "photos", "Stop sharing")
 	o.shows("No volume is shared")
-	o.Toggle("summary", "Remove user")
-	o.submit("#remove-share-user", "Remove user", "The user was removed", "name", "ann")
+	o.PressIn("#users a", "Remove")
+	o.submit("#user", "Remove user", "The user was removed")
 }
 
 func (o *owner) getNotified() {

@@ -105,5 +105,5 @@ var computing = []string{
 	"./pkg/internal/disks/diskgrow", "./pkg/internal/disks/osdhold", "./tests/arch", "./tests/dist", "./tests/image", "./tests/kept/...",
 	"./tests/run", "./tests/bench/settings", "./pkg/internal/certificates/revoked", "./pkg/internal/shares/...",
 	"./pkg/internal/backups/browse", "./pkg/internal/backups/restic", "./pkg/internal/machines/volumeops",
-	"./pkg/internal/webui/uitasks",
+	"./pkg/internal/webui/uitasks", "./pkg/internal/webui/accounts", "./pkg/internal/disks/usbdisk",
 }

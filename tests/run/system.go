@@ -97,7 +97,7 @@ func systemParts() []part {
 			run: []command{test("-timeout 30m -run "+shareTests, "./tests/machines")},
 		},
 		{
-			name: "web-tasks", shows: "shares, backups, restores, deletions and maintenance in Chromium", minutes: 8, cores: 1,
+			name: "web-tasks", shows: "logins, shares, buckets, backups, restores, dead disks and maintenance in Chromium", minutes: 12, cores: 1,
 			run: []command{test("-timeout 40m -run "+pageTests, "./tests/machines")},
 		},
 		{

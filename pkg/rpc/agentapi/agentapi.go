@@ -52,6 +52,9 @@ type OSDRequest struct {
 	DBSize storage.Bytes `json:"db_size_bytes,omitempty"` // the DB's size on a whole disk; 0 means the default
 }
 
+// NewDisk is an OSDRequest like "replace", which also works if the new OSD has to be added before the old one is removed.
+const NewDisk = "new-disk"
+
 // OSD is an OSD on one of this node's disks. It may belong to another cluster.
 type OSD struct {
 	ID     int            `json:"id"` // -1 if neither the label nor the cluster provides the ID

@@ -1,6 +1,7 @@
 package browse
 
 import (
+	"archive/zip"
 	"cmp"
 	"context"
 	"io"
@@ -39,6 +40,19 @@ func (b Backup) Stat(ctx context.Context, name string) (found Entry, _ error) {
 // Write implements Tree.
 func (b Backup) Write(ctx context.Context, e Entry, to io.Writer) error {
 	return b.Repository.Dump(ctx, b.Backup.ID, path.Join(b.Backup.Root(), e.Path), to)
+}
+
+// archive nests the archive of a directory, because restic's stream cannot be merged, and a run of restic for each file would take hours.
+func (b Backup) archive(ctx context.Context, e Entry, to *zip.Writer) error {
+	name, mode := e.Path, e.Mode.Perm()
+	if e.Type == Dir {
+		name, mode = name+".zip", 0o600
+	}
+	content, err := addMember(to, name, mode, e.Modified)
+	if err != nil {
+		return err
+	}
+	return b.Write(ctx, e, content)
 }
 
 func (b Backup) walk(ctx context.Context, dir string, recursive bool, each func(Entry)) error {

@@ -6,6 +6,7 @@
 package browse
 
 import (
+	"archive/zip"
 	"context"
 	"io"
 	"slices"
@@ -32,6 +33,8 @@ type Tree interface {
 	Stat(ctx context.Context, name string) (Entry, error)
 	// Write writes the content of a file, or a ZIP archive of a directory.
 	Write(ctx context.Context, e Entry, to io.Writer) error
+	// archive adds an entry to a ZIP archive.
+	archive(ctx context.Context, e Entry, to *zip.Writer) error
 	// walk calls a function for the entries below a directory. They may lack their size and time.
 	walk(ctx context.Context, dir string, recursive bool, each func(Entry)) error
 	// extract copies an entry with its parents to backup.DataDir in a directory.
@@ -43,6 +46,7 @@ type Request struct {
 	Path string
 	// Search is a part of a name, or a pattern with * or ?. It applies to all levels below Path.
 	Search string
+	Order  Order
 	// After is the Key of the previous page's last entry.
 	After string
 }
@@ -61,14 +65,6 @@ const (
 	timeLimit = 2 * time.Minute
 )
 
-// Key sorts directories before other entries.
-func Key(e Entry) string {
-	if e.Type == Dir {
-		return "d" + e.Path
-	}
-	return "f" + e.Path
-}
-
 // List returns a page of a directory or of a search.
 func List(ctx context.Context, t Tree, r Request) (p Page, err error) {
 	if p.Of, err = t.Stat(ctx, r.Path); err != nil || p.Of.Type != Dir {
@@ -82,8 +78,16 @@ func List(ctx context.Context, t Tree, r Request) (p Page, err error) {
 	limited, cancel := context.WithTimeout(ctx, timeLimit)
 	defer cancel()
 	err = t.walk(limited, p.Of.Path, r.Search != "", func(e Entry) {
-		if Key(e) > r.After && (r.Search == "" || matches(e.Path)) {
-			p.add(e)
+		if r.Search != "" && !matches(e.Path) {
+			return
+		}
+		if r.Order.needsStat() && e.Modified.IsZero() {
+			if full, err := t.Stat(limited, e.Path); err == nil { // the page's own entries report an error below
+				e = full
+			}
+		}
+		if r.After == "" || r.Order.compare(r.Order.Key(e), r.After) > 0 {
+			p.add(e, r.Order)
 		}
 	})
 	if p.Incomplete = err != nil && limited.Err() != nil; p.Incomplete {
@@ -97,8 +101,8 @@ func List(ctx context.Context, t Tree, r Request) (p Page, err error) {
 	return p, err
 }
 
-func (p *Page) add(e Entry) {
-	i, _ := slices.BinarySearchFunc(p.Entries, Key(e), func(has Entry, key string) int { return strings.Compare(Key(has), key) })
+func (p *Page) add(e Entry, o Order) {
+	i, _ := slices.BinarySearchFunc(p.Entries, o.Key(e), func(has Entry, key string) int { return o.compare(o.Key(has), key) })
 	if p.Entries = slices.Insert(p.Entries, i, e); len(p.Entries) > pageSize {
 		p.Entries, p.More = p.Entries[:pageSize], p.More+1
 	}

@@ -2,6 +2,7 @@ package browse
 
 import (
 	"archive/zip"
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -57,6 +58,7 @@ func TestSnapshotsAndBackupsBehaveAlike(t *testing.T) {
 		checkLists(t, tree)
 		checkDownloads(t, tree)
 		checkRestore(t, tree)
+		checkSelection(t, tree)
 	})
 }
 
@@ -107,13 +109,13 @@ func checkRestore(t *testing.T, tree Tree) {
 	to, entry := Destination{Root: t.TempDir(), Folder: "Restored", Worker: "m1"}, Entry{Path: "/docs/sub", Type: Dir}
 	private := to.Root + "/.holdfast-restore-m1"
 	must(t, os.Symlink(t.TempDir(), private))
-	if _, err := Restore(t.Context(), tree, entry, to); err == nil {
+	if _, err := Restore(t.Context(), tree, []Entry{entry}, to); err == nil {
 		t.Error("the restore has followed a link")
 	}
 	must(t, errors.Join(os.Remove(private), os.MkdirAll(private+"/holdfast-work/data/interrupted", 0o700)))
-	reduced, err := Restore(t.Context(), tree, entry, to)
+	reduced, err := Restore(t.Context(), tree, []Entry{entry}, to)
 	must(t, err)
-	if _, err := Restore(t.Context(), tree, entry, to); err == nil {
+	if _, err := Restore(t.Context(), tree, []Entry{entry}, to); err == nil {
 		t.Error("a folder was replaced")
 	}
 	var got []string
@@ -129,7 +131,7 @@ func checkRestore(t *testing.T, tree Tree) {
 func TestAPageOfAMillionFilesHasTheFirstHundred(t *testing.T) {
 	var p Page
 	for i := range 1_000_000 {
-		p.add(Entry{Path: strconv.Itoa(1_000_000 + i*7919%1_000_000)})
+		p.add(Entry{Path: strconv.Itoa(1_000_000 + i*7919%1_000_000)}, "")
 	}
 	if cap(p.Entries) > 3*pageSize || p.More != 999_900 || p.Entries[0].Path != "1000000" || p.Entries[99].Path != "1000099" {
 		t.Errorf("got %+v", p)
@@ -143,8 +145,63 @@ func TestARestoreThatDoesNotFitWritesNothing(t *testing.T) {
 		name := m.file(fmt.Sprint("disks/", i))
 		must(t, errors.Join(os.WriteFile(name, nil, 0o600), os.Truncate(name, 1<<40)))
 	}
-	_, err := Restore(t.Context(), m, Entry{Path: "/", Type: Dir}, to)
+	_, err := Restore(t.Context(), m, []Entry{{Path: "/", Type: Dir}}, to)
 	if left, _ := os.ReadDir(to.Root); !errors.Is(err, fault.Exhausted) || len(left) > 0 {
 		t.Errorf("got %v, and the files %v", err, left)
+	}
+}
+
+func checkSelection(t *testing.T, tree Tree) {
+	entries, err := Select(t.Context(), tree, []string{"/docs/sub/program", oddName, "docs/sub", oddName})
+	must(t, err)
+	var data bytes.Buffer
+	must(t, WriteArchive(t.Context(), tree, entries, &data))
+	archive, err := zip.NewReader(bytes.NewReader(data.Bytes()), int64(data.Len()))
+	must(t, err)
+	if len(entries) != 2 || archive.File[0].Name != backup.DataDir+oddName || !strings.HasPrefix(archive.File[1].Name, "data/docs/sub") ||
+		!bytes.Contains(data.Bytes(), []byte("data/docs/sub/program")) {
+		t.Errorf("the selection has %v, and its archive starts with %q", entries, archive.File[0].Name)
+	}
+	var total storage.Bytes
+	to := Destination{Root: t.TempDir(), Folder: "Restored", Worker: "w", Progress: func(_, all storage.Bytes) { total = all }}
+	_, err = Restore(t.Context(), tree, entries, to)
+	must(t, err)
+	for name, want := range map[string]bool{oddName: true, "/docs/sub/program": true, "/docs/link": false} {
+		if _, err := os.Lstat(to.Root + "/Restored" + name); (err == nil) != want {
+			t.Errorf("%q: %v", name, err)
+		}
+	}
+	if total != storage.Bytes(len("odd")+len("code")) {
+		t.Errorf("the progress has a total of %d bytes", total)
+	}
+}
+
+func TestFilesAreSortedByEachColumnWithoutRegardToCaseAcrossPages(t *testing.T) {
+	m, count := Mounted{Dir: t.TempDir()}, pageSize+30
+	must(t, os.MkdirAll(m.file("zebra"), 0o755))
+	var names []string
+	for i := range count { // the later a name, the smaller and the newer its file
+		name := fmt.Sprintf("/%c%03d", "aA"[i%2], i)
+		names = append(names, name)
+		must(t, errors.Join(os.WriteFile(m.file(name), make([]byte, count-i), 0o600),
+			os.Chtimes(m.file(name), time.Time{}, time.Unix(int64(i-5), 0))))
+	}
+	for order, reversed := range map[Order]bool{"": false, "-name": true, "size": true, "-size": false, "modified": false,
+		"-modified": true} {
+		var got []string
+		for request, more := (Request{Order: order}), true; more; {
+			page, err := List(t.Context(), m, request)
+			must(t, err)
+			for _, e := range page.Entries {
+				got, request.After = append(got, e.Path), order.Key(e)
+			}
+			more = page.More > 0
+		}
+		if reversed {
+			slices.Reverse(got[1:])
+		}
+		if !slices.Equal(got, append([]string{"/zebra"}, names...)) {
+			t.Errorf("%q: got %q", order, got)
+		}
 	}
 }

@@ -90,27 +90,25 @@ func (m Mounted) Write(ctx context.Context, e Entry, to io.Writer) error {
 	if e.Type != Dir {
 		return m.writeContent(ctx, e, to)
 	}
-	archive := zip.NewWriter(to)
-	err := m.visit(ctx, e.Path, true, func(member Entry) error {
+	return WriteArchive(ctx, m, []Entry{e}, to)
+}
+
+func (m Mounted) archive(ctx context.Context, e Entry, to *zip.Writer) error {
+	add := func(member Entry) error {
 		info, err := os.Lstat(m.file(member.Path))
 		if err != nil || member.Type == "special" {
 			return err
 		}
-		header := &zip.FileHeader{Name: backup.DataDir + member.Path, Modified: info.ModTime()}
-		header.SetMode(info.Mode())
-		if info.IsDir() {
-			header.Name += "/"
-		}
-		content, err := archive.CreateHeader(header)
+		content, err := addMember(to, member.Path, info.Mode(), info.ModTime())
 		if err != nil || info.IsDir() {
 			return err
 		}
 		return m.writeContent(ctx, member, content)
-	})
-	if err != nil { // without its index, the archive cannot be taken for complete
+	}
+	if err := add(e); err != nil || e.Type != Dir {
 		return err
 	}
-	return archive.Close()
+	return m.visit(ctx, e.Path, true, add)
 }
 
 // writeContent writes the data of a file, or the text of a link.

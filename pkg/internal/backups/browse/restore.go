@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -23,13 +25,15 @@ type Destination struct {
 	Folder string
 	// Worker names the temporary folder. One restore at a time may use a name, and removes what an interrupted one has left.
 	Worker string
+	// Progress receives an estimate every second. It may be nil.
+	Progress func(done, total storage.Bytes)
 }
 
-// Restore copies an entry with its parents, which keep protecting it by their permissions. The folder appears only when it is complete.
+// Restore copies entries with their parents, which keep protecting them by their permissions. The folder appears only when it is complete.
 //
 // The volume may also be mounted without nosuid, and the backup may be forged. So Restore removes devices and the privileges of programs,
 // and returns how many files that has affected.
-func Restore(ctx context.Context, t Tree, e Entry, to Destination) (reduced int, _ error) {
+func Restore(ctx context.Context, t Tree, entries []Entry, to Destination) (reduced int, _ error) {
 	private := filepath.Join(to.Root, ".holdfast-restore-"+to.Worker)
 	dir, err := openPrivate(private)
 	if err != nil {
@@ -43,11 +47,15 @@ func Restore(ctx context.Context, t Tree, e Entry, to Destination) (reduced int,
 		return 0, err
 	}
 	defer os.RemoveAll(work)
-	if err := requireSpace(ctx, t, e, to.Root); err != nil {
+	needed, err := requireSpace(ctx, t, to.Root, entries...)
+	if err != nil {
 		return 0, err
 	}
-	if err := t.extract(ctx, e, work); err != nil {
-		return 0, fmt.Errorf("nothing was restored: %w", err)
+	defer to.reportProgress(needed)()
+	for _, e := range entries {
+		if err := t.extract(ctx, e, work); err != nil {
+			return 0, fmt.Errorf("nothing was restored: %w", err)
+		}
 	}
 	result := filepath.Join(work, backup.DataDir)
 	if reduced, err = removePrivileges(ctx, result); err != nil {
@@ -70,7 +78,7 @@ func RestoreAsRoot(ctx context.Context, t Tree, e Entry, into string, dryRun boo
 		return result, err
 	}
 	return result, backup.Place(name, result, func(work string) error {
-		if err := requireSpace(ctx, t, e, work); err != nil {
+		if _, err := requireSpace(ctx, t, work, e); err != nil {
 			return err
 		}
 		return t.extract(ctx, e, work)
@@ -79,26 +87,54 @@ func RestoreAsRoot(ctx context.Context, t Tree, e Entry, into string, dryRun boo
 
 // requireSpace keeps a restore from filling a volume that is in use. CephFS even lets it exceed the volume's size. Sparse files count with
 // their full size, as they do for that limit.
-func requireSpace(ctx context.Context, t Tree, e Entry, root string) (err error) {
-	needed := e.Size
-	if e.Type == Dir {
-		needed = 0
-		err = t.walk(ctx, e.Path, true, func(member Entry) {
+func requireSpace(ctx context.Context, t Tree, root string, entries ...Entry) (needed storage.Bytes, err error) {
+	for _, e := range entries {
+		if e.Type != Dir {
+			needed += e.Size
+			continue
+		}
+		err = cmp.Or(err, t.walk(ctx, e.Path, true, func(member Entry) {
 			if member.Type == File && member.Modified.IsZero() {
 				member, _ = t.Stat(ctx, member.Path) // the copy reports a file that cannot be read
 			}
 			needed += member.Size
-		})
+		}))
 	}
-	var stat unix.Statfs_t
-	if err := cmp.Or(err, unix.Statfs(root, &stat)); err != nil {
-		return err
-	}
-	if free := storage.Bytes(stat.Bavail) * storage.Bytes(stat.Frsize); needed > free {
-		return fault.New(fault.Exhausted, "nothing was restored, because the files need %s and the destination has %s free: add space, or "+
+	free, unknown := freeSpace(root)
+	if err = cmp.Or(err, unknown); err == nil && needed > free {
+		err = fault.New(fault.Exhausted, "nothing was restored, because the files need %s and the destination has %s free: add space, or "+
 			"choose another one", needed, free)
 	}
-	return nil
+	return needed, err
+}
+
+func freeSpace(root string) (storage.Bytes, error) {
+	var stat unix.Statfs_t
+	err := unix.Statfs(root, &stat)
+	return storage.Bytes(stat.Bavail) * storage.Bytes(stat.Frsize), err
+}
+
+// reportProgress measures by the volume's free space until stop returns, because cp reports nothing.
+func (to Destination) reportProgress(total storage.Bytes) (stop func()) {
+	before, err := freeSpace(to.Root)
+	if err != nil || to.Progress == nil {
+		return func() {}
+	}
+	stopping := make(chan struct{})
+	var reporter sync.WaitGroup
+	reporter.Go(func() {
+		for {
+			if free, err := freeSpace(to.Root); err == nil {
+				to.Progress(min(total, max(0, before-free)), total)
+			}
+			select {
+			case <-stopping:
+				return
+			case <-time.After(time.Second):
+			}
+		}
+	})
+	return func() { close(stopping); reporter.Wait() }
 }
 
 // openPrivate opens a directory that no other user can enter, and creates it if needed.

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/disks/usbdisk"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 )
@@ -66,11 +67,21 @@ func (x *session) checkNewTarget(ctx context.Context, r backupapi.AddRequest) er
 	return nil
 }
 
-// addTarget stores a new repository's password before it creates the repository, so that an interrupted call can be repeated.
 func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added backupapi.Added, err error) {
 	if err := x.checkNewTarget(ctx, r); err != nil {
 		return added, err
 	}
+	release, err := x.usb.Hold(ctx, r.Location)
+	if err != nil {
+		return added, err
+	}
+	defer release()
+	r.Removable = r.Removable || usbdisk.UUIDOf(r.Location) != ""
+	return x.openNewTarget(ctx, r)
+}
+
+// openNewTarget stores a new repository's password before it creates the repository, so that an interrupted call can be repeated.
+func (x *session) openNewTarget(ctx context.Context, r backupapi.AddRequest) (added backupapi.Added, err error) {
 	old, err := x.findTarget(ctx, r.Name)
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return added, err

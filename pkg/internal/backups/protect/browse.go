@@ -56,15 +56,17 @@ type Restored struct {
 	Limits  []string // of the installed restic
 }
 
-// RestoreInto restores a path into a new folder of a volume; see browse.Restore.
-func (s *Service) RestoreInto(ctx context.Context, from Source, name string, v csiclient.Volume, folder string) (r Restored, _ error) {
+// RestoreInto restores paths into a new folder of a volume; see browse.Restore. It sets the destination's Root and Worker.
+func (s *Service) RestoreInto(
+	ctx context.Context, from Source, names []string, v csiclient.Volume, to browse.Destination,
+) (r Restored, _ error) {
 	unlock, err := s.restoring.Lock(ctx, v.ID)
 	if err != nil {
 		return r, err
 	}
 	defer unlock()
 	err = s.Browse(ctx, from, func(ctx context.Context, content Content) error {
-		entry, err := content.Stat(ctx, name)
+		entries, err := browse.Select(ctx, content, names)
 		if b, isBackup := content.Tree.(browse.Backup); isBackup && err == nil {
 			var version restic.Version
 			version, err = b.Repository.Version(ctx)
@@ -79,7 +81,8 @@ func (s *Service) RestoreInto(ctx context.Context, from Source, name string, v c
 					err = browse.Seal(m.path())
 				}
 				if err == nil {
-					r.Reduced, err = browse.Restore(ctx, content, entry, browse.Destination{Root: m.path(), Folder: folder, Worker: s.Machine})
+					to.Root, to.Worker = m.path(), s.Machine
+					r.Reduced, err = browse.Restore(ctx, content, entries, to)
 				}
 				return err
 			})

@@ -20,8 +20,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/disks/usbdisk"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/keylock"
@@ -69,6 +71,7 @@ const (
 type Service struct {
 	Config
 
+	usb      *usbdisk.Mounter
 	wake     chan struct{}
 	mounting sync.Mutex // keeps a new mount point from being taken for a stale one
 	// commanding is held for reading while commands run, so that a file that is in use is not taken for a stale one.
@@ -93,7 +96,10 @@ type Service struct {
 
 // New returns a service that does nothing until it is called.
 func New(c Config) *Service {
-	return &Service{Config: c, wake: make(chan struct{}, 1), jobs: map[*job]bool{}, restoring: keylock.New(), browsed: map[string]*browsed{}}
+	return &Service{
+		Config: c, wake: make(chan struct{}, 1), jobs: map[*job]bool{}, restoring: keylock.New(), browsed: map[string]*browsed{},
+		usb: &usbdisk.Mounter{Finder: usbdisk.Finder{Disks: disk.Config{FSID: c.FSID}, Run: c.Runner}},
+	}
 }
 
 // job is a piece of work that may have a volume mounted.
@@ -149,8 +155,10 @@ func (s *Service) Run(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 		defer cancel()
 		_ = s.CloseSnapshots(ctx) // the next supervisor tries again
+		s.unmountDisks(0)
 	}()
 	for {
+		s.unmountDisks(usbdisk.IdleTime)
 		pause := time.Second
 		if s.Ready() {
 			s.pass(ctx, &jobs)

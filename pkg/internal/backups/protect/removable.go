@@ -2,6 +2,7 @@ package protect
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"time"
@@ -9,6 +10,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
+	"github.com/holdfast-storage/holdfast/pkg/internal/disks/usbdisk"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 
 // A removable target is a disk that is only connected now and then. Its work waits for it, and only a long absence is a problem.
@@ -46,6 +49,11 @@ func (t target) isLate(rule retention.Rule, last, now time.Time) bool {
 
 // isConnected reports whether a removable target's directory has its repository. Another disk may be mounted there; it is opened only once.
 func (x *session) isConnected(ctx context.Context, t target) bool {
+	release, err := x.usb.Hold(ctx, t.Location)
+	if err != nil {
+		return !errors.Is(err, usbdisk.ErrNotConnected) // the work reports any other error
+	}
+	defer release()
 	config, err := os.ReadFile(filepath.Join(t.Location, "config"))
 	key := t.Repository + t.Access.Password + string(config)
 	if _, isOther := x.otherDisks.Load(key); err != nil || isOther {
@@ -62,6 +70,18 @@ func (x *session) isConnected(ctx context.Context, t target) bool {
 	return true
 }
 
+// USBDisks lists the disks that can be a target without being mounted by the user.
+func (s *Service) USBDisks(ctx context.Context) ([]usbdisk.Disk, error) { return s.usb.List(ctx) }
+
+func (s *Service) unmountDisks(idle time.Duration) {
+	if err := s.usb.UnmountIdle(idle); err != nil {
+		s.Log.Warn("cannot unmount a backup disk; will retry", obs.KeyError, err)
+	}
+}
+
 func (t target) errNotConnected() error {
+	if usbdisk.UUIDOf(t.Location) != "" {
+		return fault.As(fault.Unavailable, usbdisk.ErrNotConnected)
+	}
 	return fault.New(fault.Unavailable, "its disk is not connected: mount it, so that the repository is in %s", t.Location)
 }

@@ -38,6 +38,9 @@ func (x *session) findVolume(ctx context.Context, name, volumeType string) (*vol
 	return r, nil
 }
 
+// LineageOf is lineageOf for the web page's links.
+func LineageOf(r volumeapi.Record) string { return lineageOf(&r) }
+
 // lineageOf identifies a volume among those of its name. Unlike the ID, the time of its creation survives a rollback.
 func lineageOf(r *volumeapi.Record) string { return strconv.FormatInt(r.Created.UnixNano(), 36) }
 

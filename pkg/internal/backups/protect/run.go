@@ -70,7 +70,7 @@ func (x *session) tendTarget(ctx context.Context, t target, v view) error {
 	orphaned := v.states[t.Name].Running != nil // if this machine gets the lease
 	due := func(s volumeState) bool { return s.backupDue(t.Name, x.Now()) && x.shouldRun(ctx, t, s, orphaned) }
 	hasWork := slices.ContainsFunc(v.scheduledTo(t.Name), due) || v.testDue(t.Name, x.Now()) || v.pruneDue(t.Name, x.Now())
-	canWork := hasWork && x.reaches(t) && (!t.Removable || x.isConnected(ctx, t))
+	canWork := hasWork && x.reaches(t) && (!t.Removable || x.usb.MayBeConnected(ctx, t.Location) && x.isConnected(ctx, t))
 	if !orphaned && !canWork {
 		return nil
 	}

@@ -156,6 +156,11 @@ func (x *session) peek(ctx context.Context, t target, work func(restic.Repositor
 	if err != nil {
 		return err
 	}
+	unmount, err := x.usb.Hold(ctx, t.Location)
+	if err != nil {
+		return fmt.Errorf("backup target %s: %w", t.Name, err)
+	}
+	defer unmount()
 	if err := x.checkIdentity(ctx, t, repo); err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func (p *Page) backendConfig() uibackend.Config {
 	return uibackend.Config{
 		Identity: overview.Overview{Name: p.NodeName, FSID: p.FSID, Command: strings.TrimSpace(datadir.Command(p.Dir))},
 		Cluster:  p.cluster.Describe, Nodes: p.nodes, Storage: p.listStorage, Coordinators: p.dialCoordinators, Act: p.act, Log: p.Log,
-		Events: p.Events, Prepare: p.tasks().Prepare, Reader: p.tasks(), Logs: support.Logs{Dir: p.Dir},
+		Events: p.Events, Prepare: p.tasks().Prepare, Reader: p.tasks(), Logs: support.Logs{Dir: p.Dir}, Accounts: p.accounts,
 		Measure: func(ctx context.Context) (overview.Point, error) {
 			c, err := p.Connect(ctx)
 			if err != nil {
@@ -90,7 +90,9 @@ func (p *Page) backendConfig() uibackend.Config {
 }
 
 func (p *Page) tasks() uitasks.Machine {
-	return uitasks.Machine{Dir: p.Dir, Executable: p.Executable, IsMember: p.IsMember, Backups: p.Backups, Coordinators: p.dialCoordinators}
+	return uitasks.Machine{
+		Dir: p.Dir, Name: p.NodeName, Executable: p.Executable, IsMember: p.IsMember, Backups: p.Backups, Coordinators: p.dialCoordinators,
+	}
 }
 
 func (p *Page) agent() overview.Client {
@@ -125,7 +127,8 @@ func (p *Page) dialCoordinators(_ context.Context, user string) (*coordinatorapi
 
 func (p *Page) act(ctx context.Context, a overview.Action) (overview.Result, error) {
 	switch a.Verb {
-	case overview.Locate, overview.PlanStack, overview.PlanAdd, overview.PlanReplace, overview.PlanOSD:
+	case overview.Locate, overview.PlanStack, overview.PlanAdd, overview.PlanReplace, overview.PlanOSD, overview.PlanNewDisk,
+		overview.PlanFormat:
 		return p.agent().Act(ctx, a)
 	case overview.CreateVolume, overview.GrowVolume, overview.SnapshotVolume:
 		return overview.Result{}, p.changeVolume(ctx, a)

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/accounts"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uibackend"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uitasks"
@@ -80,9 +81,10 @@ type Storage interface {
 // Page runs the web page of one machine.
 type Page struct {
 	Config
-	cluster Cluster
-	storage Storage
-	process child.Optional
+	cluster  Cluster
+	storage  Storage
+	process  child.Optional
+	accounts *accounts.Store
 
 	mu      sync.Mutex // serialises the changes
 	serving func()     // stops the backend; nil if it is not running
@@ -91,7 +93,9 @@ type Page struct {
 // New returns a Page. It starts nothing.
 func New(config Config, cluster Cluster, storage Storage) *Page {
 	process := child.Optional{Table: config.Children, Name: child.UI, Title: "the web page"}
-	return &Page{Config: config, cluster: cluster, storage: storage, process: process}
+	return &Page{Config: config, cluster: cluster, storage: storage, process: process, accounts: &accounts.Store{
+		Entries: accounts.Monitors(config.Connect), File: config.file("accounts.json"), Machine: config.NodeName, Now: time.Now, Log: config.Log,
+	}}
 }
 
 // HasFiles reports whether the page was ever started in the data directory.

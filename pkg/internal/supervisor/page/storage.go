@@ -26,13 +26,13 @@ func (p *Page) listStorage(ctx context.Context) (all overview.Storage, err error
 		p.tasks().AddShares(ctx, &all)
 		for _, shared := range p.SharedVolumes() {
 			if i := slices.IndexFunc(all.Volumes, func(v overview.Volume) bool { return v.ID == shared.ID }); i >= 0 {
-				all.Volumes[i].Used = shared.Space.Total - shared.Space.Free
+				all.Volumes[i].Used, all.Volumes[i].IsMeasured = shared.Space.Total-shared.Space.Free, true
 			}
 		}
 	}
 	buckets, err := p.storage.Buckets(ctx)
 	for _, b := range buckets {
-		all.Buckets = append(all.Buckets, overview.Bucket{Name: b.Name, Size: b.Bytes, Objects: b.Objects})
+		all.Buckets = append(all.Buckets, uitasks.BucketOf(b))
 	}
 	if err != nil {
 		all.BucketsError = err.Error()
@@ -54,20 +54,21 @@ func (p *Page) listVolumes(ctx context.Context) (all overview.Storage, err error
 	if err == nil {
 		err = volumeapi.Incomplete(inventory.Problems)
 	}
+	lineages := map[string]string{}
+	for _, r := range inventory.Records {
+		lineages[r.ID] = protect.LineageOf(r)
+	}
 	for _, v := range volumes {
 		isLeftOver := func(r volumeapi.Record) bool { return r.ID == v.ID && protect.IsLeftOver(r, time.Now()) }
 		if !protect.IsTemporary(v) || slices.ContainsFunc(inventory.Records, isLeftOver) {
-			all.Volumes = append(all.Volumes, describeVolume(ctx, client, v))
+			shown := describeVolume(ctx, client, v)
+			if lineage := lineages[v.ID]; lineage != "" {
+				shown.Lineage = v.Name + "." + lineage
+			}
+			all.Volumes = append(all.Volumes, shown)
 		}
 	}
-	for _, r := range inventory.Records {
-		if r.Kind == "snapshot" && r.State == "ready" && r.Origin != nil && !protect.IsScratchName(r.Name) {
-			all.Snapshots = append(all.Snapshots, overview.Snapshot{
-				ID: r.ID, Shared: r.Driver == storage.CephFS, Name: r.Name, Volume: r.Origin.Name, Size: r.Bytes, Created: r.Created,
-				ForBackups: protect.IsKeptName(r.Name),
-			})
-		}
-	}
+	all.Snapshots = uitasks.Snapshots(inventory.Records)
 	return all, err
 }
 
@@ -80,7 +81,7 @@ func describeVolume(ctx context.Context, client *csiclient.Client, v csiclient.V
 		ctx, cancel := context.WithTimeout(ctx, statsTimeout)
 		defer cancel()
 		if usage, mounted, err := client.Stats(ctx, v); err == nil && mounted {
-			shown.Used = usage.Used
+			shown.Used, shown.IsMeasured = usage.Used, !usage.Abnormal || usage.Used > 0
 			if usage.Abnormal {
 				shown.Fault = usage.Condition
 			}

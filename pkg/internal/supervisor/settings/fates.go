@@ -49,6 +49,9 @@ func All() []Setting {
 		{InCopy, "the passwords of SMB users", "run `holdfast share user password NAME` for each", []string{
 			"share user add", "share user password", "share user remove",
 		}},
+		{InCopy, "the accounts of the web page", "run `holdfast ui account add NAME`", []string{
+			"ui account add", "ui account password", "ui account remove",
+		}},
 		{InCopy, "notification targets and heartbeats", "no notifications are sent until you run `holdfast notify add`", []string{
 			"notify add", "notify remove",
 		}},

@@ -26,14 +26,16 @@ const (
 	Resume  Verb = "resume"  // Plan
 	Cancel  Verb = "cancel"  // Plan
 
-	PlanStack   Verb = "plan-stack"   // Node, Name, Disks, Tolerance
-	PlanAdd     Verb = "plan-add"     // Node, Name, Disks
-	PlanReplace Verb = "plan-replace" // Node, Name, Old, Disks
-	PlanOSD     Verb = "plan-osd"     // Node, Disks
+	PlanStack   Verb = "plan-stack"    // Node, Name, Disks, Tolerance
+	PlanAdd     Verb = "plan-add"      // Node, Name, Disks
+	PlanReplace Verb = "plan-replace"  // Node, Name, Old, Disks
+	PlanOSD     Verb = "plan-osd"      // Node, Disks
+	PlanNewDisk Verb = "plan-new-disk" // Node, OSD, Disks
+	PlanFormat  Verb = "plan-format"   // Node, Disks
 	PlanBalance Verb = "plan-balance"
 
 	Locate Verb = "locate" // Node, Disks
-	Label  Verb = "label"  // Node, Disks, Name
+	Label  Verb = "label"  // Node, Disks, Name, Seen
 
 	CreateVolume   Verb = "create-volume"   // Name, Size, Shared
 	GrowVolume     Verb = "grow-volume"     // Volume, Size
@@ -73,6 +75,19 @@ type Action struct {
 	Password     Secret      `json:"password,omitempty"` // of a user, or of an existing repository
 	Force        bool        `json:"force,omitempty"`
 	Stop         bool        `json:"stop,omitempty"`
+
+	// Seen has the settings that the form showed. An action that edits them is refused if they have changed since.
+	Seen  Settings `json:"seen,omitempty"`
+	Job   string   `json:"job,omitempty"`
+	OSD   int      `json:"osd,omitempty"`
+	Paths []Bytes  `json:"paths,omitempty"` // in From; if there are none, From.Path applies
+	Owner string   `json:"owner,omitempty"` // of a bucket
+	KeyID string   `json:"key_id,omitempty"`
+	Keep  bool     `json:"keep,omitempty"`
+	Role  Role     `json:"role,omitempty"`
+	Login Login    `json:"login,omitzero"`
+	// IsRepeat is set by the backend if the action repeats a Job, whose remains may exist.
+	IsRepeat bool `json:"-"`
 }
 
 // Result is the outcome of a successful action.
@@ -90,4 +105,19 @@ type Result struct {
 	// Password and Location belong to a new repository.
 	Password Secret `json:"password,omitempty"`
 	Location string `json:"location,omitempty"`
+	// Args are the values in the Summary, for its translation.
+	Args []string `json:"args,omitempty"`
+	// Changed is set if nothing was done, because the settings differ from Action.Seen. It has the present ones.
+	Changed Settings `json:"changed,omitempty"`
+
+	// Account is the account that has logged in, or has changed its own login.
+	Account       *Account   `json:"account,omitempty"`
+	Enrolment     *Enrolment `json:"enrolment,omitempty"`
+	RecoveryCodes []Secret   `json:"recovery_codes,omitempty"`
+	Key           *BucketKey `json:"key,omitempty"`
+}
+
+// HasSecret reports whether a result has something that is shown only once.
+func (r Result) HasSecret() bool {
+	return r.Password != "" || r.Enrolment != nil || len(r.RecoveryCodes) > 0 || r.Key != nil
 }

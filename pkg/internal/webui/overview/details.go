@@ -22,9 +22,12 @@ type Topic string
 
 // The topics, with the fields of Query that they use.
 const (
-	TopicBackups    Topic = "backups" // From.Target, Name of the volume
-	TopicFiles      Topic = "files"   // From, Search, After; also a download
-	TopicLoss       Topic = "loss"    // Action
+	TopicBackups    Topic = "backups"  // From.Target, Name of the volume
+	TopicFiles      Topic = "files"    // From, Search, Order, After; also a download, with Paths
+	TopicVersions   Topic = "versions" // From.Snapshot, From.Path, After
+	TopicUSBDisks   Topic = "usb-disks"
+	TopicBuckets    Topic = "buckets"
+	TopicLoss       Topic = "loss" // Action
 	TopicShareUsers Topic = "share-users"
 	TopicLog        Topic = "log" // Name, Search
 	TopicGraphs     Topic = "graphs"
@@ -33,13 +36,15 @@ const (
 
 // Query requests Details or a download.
 type Query struct {
-	Topic  Topic  `json:"topic"`
-	User   string `json:"user"`
-	From   Place  `json:"from,omitzero"`
-	Name   string `json:"name,omitempty"`
-	Search string `json:"search,omitempty"`
-	After  Bytes  `json:"after,omitempty"` // the Key of a File
-	Action Action `json:"action,omitzero"`
+	Topic  Topic   `json:"topic"`
+	User   string  `json:"user"`
+	From   Place   `json:"from,omitzero"`
+	Name   string  `json:"name,omitempty"`
+	Search string  `json:"search,omitempty"`
+	After  Bytes   `json:"after,omitempty"` // the Key of a File, or the ID of a Version's snapshot
+	Order  string  `json:"order,omitempty"` // see browse.Order
+	Paths  []Bytes `json:"paths,omitempty"`
+	Action Action  `json:"action,omitzero"`
 }
 
 // Details has one field for each Topic.
@@ -54,6 +59,66 @@ type Details struct {
 	ShareGroups []shareapi.Group `json:"share_groups,omitempty"`
 	Log         Log              `json:"log,omitzero"`
 	Graphs      []Graph          `json:"graphs,omitempty"`
+	Versions    *Versions        `json:"versions,omitempty"`
+	USBDisks    []USBDisk        `json:"usb_disks,omitempty"`
+	Store       *ObjectStore     `json:"store,omitempty"` // nil if there is no gateway
+}
+
+// Versions lists one path in some of a volume's snapshots, the newest first.
+type Versions struct {
+	Volume string    `json:"volume"`
+	Shown  string    `json:"shown"` // as in File
+	List   []Version `json:"list"`
+	More   int       `json:"more,omitempty"` // the number of older snapshots
+}
+
+// Version is a path in one snapshot. If File is nil and there is no Error, the path did not exist.
+type Version struct {
+	Snapshot Snapshot `json:"snapshot"`
+	File     *File    `json:"file,omitempty"`
+	Error    string   `json:"error,omitempty"`
+}
+
+// USBDisk is a USB or removable disk of this machine.
+type USBDisk struct {
+	ID    storage.DiskID `json:"id,omitempty"` // "" if no plan can name the disk
+	Node  string         `json:"node"`
+	Title string         `json:"title"`
+	Size  storage.Bytes  `json:"size_bytes"`
+	// InUse explains why the disk can be neither mounted nor formatted.
+	InUse       string          `json:"in_use,omitempty"`
+	Targets     []string        `json:"targets,omitempty"` // the backup targets that are on it
+	Filesystems []USBFilesystem `json:"filesystems,omitempty"`
+}
+
+// USBFilesystem is a file system that can store backups.
+type USBFilesystem struct {
+	UUID  string        `json:"uuid"`
+	Kind  string        `json:"kind"`
+	Label string        `json:"label,omitempty"`
+	Size  storage.Bytes `json:"size_bytes"`
+}
+
+// ObjectStore describes the S3 gateway.
+type ObjectStore struct {
+	Endpoint string       `json:"endpoint"`
+	IsLocal  bool         `json:"local,omitempty"` // only this machine can connect
+	Buckets  []Bucket     `json:"buckets"`
+	Users    []BucketUser `json:"users"`
+}
+
+// BucketUser is a user of S3, with the IDs of its keys.
+type BucketUser struct {
+	Name string   `json:"name"`
+	Keys []string `json:"keys"`
+}
+
+// BucketKey is a new key of a BucketUser.
+type BucketKey struct {
+	User     string `json:"user"`
+	ID       string `json:"id"`
+	Secret   Secret `json:"secret"`
+	Endpoint string `json:"endpoint"`
 }
 
 // Backup is a backup of a volume.
@@ -94,6 +159,8 @@ type Loss struct {
 	Volume   string        `json:"volume,omitempty"`
 	Snapshot string        `json:"snapshot,omitempty"`
 	Target   string        `json:"target,omitempty"`
+	Name     string        `json:"name,omitempty"` // of a bucket, a user or an account
+	Objects  *int64        `json:"objects,omitempty"`
 	Size     storage.Bytes `json:"size_bytes,omitempty"`
 	Time     time.Time     `json:"time,omitzero"`
 	Warnings []string      `json:"warnings,omitempty"`

@@ -19,22 +19,22 @@ const (
 	DeleteSnapshot Verb = "delete-snapshot" // From, Confirmation
 	RollBack       Verb = "roll-back"       // From, Confirmation
 	RestoreVolume  Verb = "restore-volume"  // From, Name
-	RestoreFiles   Verb = "restore-files"   // From, Volume
+	RestoreFiles   Verb = "restore-files"   // From, Paths, Volume
 
 	AddBackupTarget    Verb = "add-backup-target"    // Name, Server
 	RemoveBackupTarget Verb = "remove-backup-target" // From.Target, Confirmation
-	SetSchedule        Verb = "set-schedule"         // Volume, Schedule, From.Target
+	SetSchedule        Verb = "set-schedule"         // Volume, Schedule, From.Target, Seen
 	BackUp             Verb = "back-up"              // Volume, From.Target
 	TestBackups        Verb = "test-backups"         // From.Target
 	DeleteBackup       Verb = "delete-backup"        // From, Confirmation
 
 	AddShare         Verb = "add-share"          // Name, Share, and Volume or Size
-	ChangeShare      Verb = "change-share"       // Name, Share
+	ChangeShare      Verb = "change-share"       // Name, Share, Seen
 	RemoveShare      Verb = "remove-share"       // Name, Share.Protocol, Force
 	AddShareUser     Verb = "add-share-user"     // Name, Password
 	SetSharePassword Verb = "set-share-password" // Name, Password
 	RemoveShareUser  Verb = "remove-share-user"  // Name, Force
-	SetShareGroup    Verb = "set-share-group"    // Name, Share.SMB.Write as the members, Force
+	SetShareGroup    Verb = "set-share-group"    // Name, Share.SMB.Write as the members, Force, Seen
 	RemoveShareGroup Verb = "remove-share-group" // Name, Force
 	PrepareShare     Verb = "prepare-share"      // Name, Stop
 
@@ -44,13 +44,23 @@ const (
 	CancelInvitation Verb = "cancel-invitation" // Name
 	StartMaintenance Verb = "start-maintenance" // Node, Name as the reason, Stop
 	EndMaintenance   Verb = "end-maintenance"   // Node
+
+	CreateBucket     Verb = "create-bucket"      // Name, Owner, Keep for versions
+	DeleteBucket     Verb = "delete-bucket"      // Name, Confirmation
+	AddBucketUser    Verb = "add-bucket-user"    // Name
+	RotateBucketKey  Verb = "rotate-bucket-key"  // Name, Keep for the old keys, Seen
+	RevokeBucketKey  Verb = "revoke-bucket-key"  // Name, KeyID
+	RemoveBucketUser Verb = "remove-bucket-user" // Name, Confirmation
+
+	RepeatJob Verb = "repeat-job" // Job
+	CancelJob Verb = "cancel-job" // Job; it dismisses one that is not running
 )
 
-// IsBasic reports whether every administrator's login may use a verb. The others need a recent link.
+// IsBasic reports whether every administrator's login may use a verb. The others need a recent login.
 func (v Verb) IsBasic() bool {
 	return slices.Contains([]Verb{
 		Approve, Pause, Resume, Cancel, PlanStack, PlanAdd, PlanReplace, PlanOSD, PlanBalance, Locate, Label, CreateVolume, GrowVolume,
-		SnapshotVolume, TestTarget, EndSessions, RememberBrowser, RenewBrowser, ForgetBrowser,
+		SnapshotVolume, TestTarget, EndSessions, RememberBrowser, RenewBrowser, ForgetBrowser, PlanNewDisk,
 	}, v)
 }
 
@@ -87,18 +97,19 @@ func (Secret) String() string { return "[secret]" }
 // Reveal returns the text.
 func (s Secret) Reveal() string { return string(s) }
 
-// Schedule has rules such as "daily=7,weekly=4", and the time of day of backups, which may be empty.
+// Schedule has rules such as "daily=7,weekly=4", and the time of day of backups, which may be empty. In an Action, an empty rule stays as
+// it is, and so does a time that is nil.
 type Schedule struct {
-	Snapshots string `json:"snapshots"`
-	Backups   string `json:"backups"`
-	At        string `json:"at,omitempty"`
+	Snapshots string  `json:"snapshots"`
+	Backups   string  `json:"backups"`
+	At        *string `json:"at,omitempty"`
 }
 
 // Server describes a new target for backups or notifications.
 type Server struct {
-	// Kind is directory, s3 or rest for backups, and a type of `holdfast notify add` for notifications.
+	// Kind is directory, usb, s3 or rest for backups, and a type of `holdfast notify add` for notifications.
 	Kind    string `json:"kind"`
-	Address Secret `json:"address"` // a webhook's URL is secret
+	Address Secret `json:"address"` // a webhook's URL is secret; for a USB disk, the UUID of its file system
 	Login   string `json:"login,omitempty"`
 	Key     Secret `json:"key,omitempty"` // the login's password, or a token
 	Region  string `json:"region,omitempty"`
@@ -136,10 +147,28 @@ type BackupTarget struct {
 	Local      bool   `json:"local,omitempty"` // it is stored in this cluster, or on the system disk
 	AppendOnly bool   `json:"append_only,omitempty"`
 	HadBackups bool   `json:"had_backups,omitempty"` // when it was added
+	// USB is set for a disk that Holdfast mounts, and Mounted while it must not be unplugged.
+	USB     bool `json:"usb,omitempty"`
+	Mounted bool `json:"mounted,omitempty"`
 }
 
 // Job is an action that continues in the background.
 type Job struct {
+	ID   string `json:"id"`
+	Verb Verb   `json:"verb"`
+	// Args are the values in the Title, and Outcome those in the Summary, for their translation.
+	Args    []string `json:"args,omitempty"`
+	Outcome []string `json:"outcome,omitempty"`
+	From    Place    `json:"from,omitzero"` // as in the Action, without the path
+	// Destroys is set if a repetition needs a new confirmation, and RunsToEnd if the job cannot be cancelled.
+	Destroys  bool `json:"destroys,omitempty"`
+	RunsToEnd bool `json:"runs_to_end,omitempty"`
+	// Cancelled is set from the request on. Interrupted means that the supervisor or the machine has stopped.
+	Cancelled   bool `json:"cancelled,omitempty"`
+	Interrupted bool `json:"interrupted,omitempty"`
+	// Class is the class of the Error; see ClassOf.
+	Class string `json:"class,omitempty"`
+
 	Title    string    `json:"title"`
 	User     string    `json:"user"`
 	Volume   string    `json:"volume,omitempty"` // as in the Action
@@ -151,8 +180,20 @@ type Job struct {
 	Warnings []string  `json:"warnings,omitempty"`
 }
 
+// IsUnfinished reports whether a job has ended without doing its work.
+func (j Job) IsUnfinished() bool {
+	return !j.Finished.IsZero() && (j.Error != "" || j.Cancelled || j.Interrupted)
+}
+
 // Maintenance is the state of a node. Why is "" unless the node is in maintenance.
 type Maintenance struct {
 	Node string `json:"node"`
 	Why  string `json:"why,omitempty"`
+}
+
+// Destroys reports whether a verb has a Loss that the user must confirm.
+func (v Verb) Destroys() bool {
+	return slices.Contains([]Verb{
+		DeleteVolume, DeleteSnapshot, RollBack, RemoveBackupTarget, DeleteBackup, DeleteBucket, RemoveBucketUser, RemoveAccount,
+	}, v)
 }

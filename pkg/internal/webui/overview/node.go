@@ -50,8 +50,10 @@ type Disk struct {
 	Label  string         `json:"label,omitempty"` // the name that a user gave it
 	Size   storage.Bytes  `json:"size_bytes"`
 	SSD    bool           `json:"ssd,omitempty"`
-	// Missing means that a stack needs the disk, but the node does not have it.
+	// Missing means that a stack or an OSD needs the disk, but the node does not have it.
 	Missing bool `json:"missing,omitempty"`
+	// Dead means that an OSD's disk is connected, but has no size or cannot be read.
+	Dead bool `json:"dead,omitempty"`
 
 	Health      smart.State `json:"health"`
 	Concerns    []string    `json:"concerns,omitempty"`
@@ -67,7 +69,7 @@ type Disk struct {
 }
 
 // Free reports whether a plan may use the disk.
-func (d Disk) Free() bool { return len(d.Reasons) == 0 && !d.Missing }
+func (d Disk) Free() bool { return len(d.Reasons) == 0 && !d.Missing && !d.Dead }
 
 // Disk returns the disk that has the given name in a plan or a layout.
 func (n Node) Disk(name string) (Disk, bool) {

@@ -6,6 +6,7 @@
 package overview
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -59,6 +60,17 @@ type Overview struct {
 	Targets []Target `json:"targets"`
 	// Browsers lists the logins that are remembered.
 	Browsers []Browser `json:"browsers,omitempty"`
+	// Accounts is the last known list, also while the monitors do not respond. It is empty on Kubernetes.
+	Accounts []Account `json:"accounts,omitempty"`
+	// Recovery is nil unless Ceph is copying data.
+	Recovery *Recovery `json:"recovery,omitempty"`
+}
+
+// Recovery is the progress of Ceph's recovery and backfill.
+type Recovery struct {
+	Clean int           `json:"clean"` // the PGs that have all their copies in place
+	PGs   int           `json:"pgs"`
+	Rate  storage.Bytes `json:"rate_bytes_per_second"`
 }
 
 // SourceKind names a part of an Overview that can be missing or outdated while the other parts are current.
@@ -184,12 +196,19 @@ type Volume struct {
 	Claim  string        `json:"claim,omitempty"` // NAMESPACE/NAME
 	Shared bool          `json:"shared,omitempty"`
 	Size   storage.Bytes `json:"size_bytes"`
-	Used   storage.Bytes `json:"used_bytes,omitempty"` // 0 if unknown
-	Mounts []string      `json:"mounts,omitempty"`     // mount points or nodes
-	Fault  string        `json:"fault,omitempty"`
+	Used   storage.Bytes `json:"used_bytes,omitempty"`
+	// IsMeasured is set if Used is known.
+	IsMeasured bool `json:"measured,omitempty"`
+	// Lineage identifies the volume in links, because a rollback changes its ID. It is "" on Kubernetes.
+	Lineage string   `json:"lineage,omitempty"`
+	Mounts  []string `json:"mounts,omitempty"` // mount points or nodes
+	Fault   string   `json:"fault,omitempty"`
 	// PageMount is the mount point below MountRoot at which the volume is or should be mounted.
 	PageMount string `json:"page_mount,omitempty"`
 }
+
+// LinkID returns the ID for a link to the volume.
+func (v Volume) LinkID() string { return cmp.Or(v.Lineage, v.ID) }
 
 // CanMount reports whether the volume is not mounted on this machine, or its mount below MountRoot needs a repair.
 func (v Volume) CanMount() bool {
@@ -216,6 +235,7 @@ type Bucket struct {
 	Name    string        `json:"name"`
 	Size    storage.Bytes `json:"size_bytes"`
 	Objects int64         `json:"objects"`
+	Owner   string        `json:"owner,omitempty"`
 }
 
 // EventKind classifies an Event.
@@ -259,6 +279,7 @@ type Browser struct {
 	Role     string    `json:"role,omitempty"`
 	Agent    string    `json:"agent,omitempty"` // such as "Firefox, Android"
 	LastUsed time.Time `json:"last_used,omitzero"`
+	Stamp    string    `json:"stamp,omitempty"` // of the account, unless a link has logged the browser in
 	// Revoked records that the login is invalid, including its cookie from before it was remembered.
 	Revoked bool `json:"revoked,omitempty"`
 }

@@ -22,6 +22,9 @@ const (
 	PathSettings = "/v1/ui"       // served by the supervisor: takes a SettingsChange, returns an Address
 )
 
+// PathAccounts is served by the supervisor to root: it takes an Action, and returns all accounts. Without a verb, it changes nothing.
+const PathAccounts = "/v1/ui/accounts"
+
 // Files in the working directory of the process that serves the page on a single machine.
 const (
 	SocketFile      = "backend.sock"
@@ -157,3 +160,6 @@ func cause(err error) error {
 	}
 	return err
 }
+
+// ClassOf returns the name of an error's class in package fault, or "".
+func ClassOf(err error) string { return volumeapi.FailureOf(err).Class }

@@ -39,14 +39,28 @@ func (b *Backend) Act(ctx context.Context, a overview.Action) (result overview.R
 	if a.Verb == overview.RememberBrowser || a.Verb == overview.RenewBrowser || a.Verb == overview.ForgetBrowser {
 		return result, b.history.changeBrowser(ctx, a, time.Now())
 	}
+	if a.Verb == overview.LogIn {
+		return b.logIn(ctx, a)
+	}
+	if len(a.Seen) > 0 {
+		b.editing.Lock()
+		defer b.editing.Unlock()
+	}
 	before := b.overview(ctx)
+	if a.Verb == overview.RepeatJob {
+		if a, err = b.repetitionOf(a); err != nil {
+			return result, err
+		}
+	}
 	switch a.Verb {
+	case overview.CancelJob:
+		return result, b.cancelJob(ctx, a)
 	case overview.Approve, overview.Pause, overview.Resume, overview.Cancel:
 		err = b.changePlan(ctx, &before, a)
 	case overview.PlanBalance:
 		result, err = b.planBalance(ctx, a.User)
 	case overview.Label:
-		err = b.label(ctx, &before, a)
+		result, err = b.label(ctx, &before, a)
 	default:
 		result, err = b.delegate(ctx, a)
 	}
@@ -56,7 +70,7 @@ func (b *Backend) Act(ctx context.Context, a overview.Action) (result overview.R
 	b.invalidate()
 	if err == nil && result.Plan != "" {
 		err = b.awaitProposal(ctx, result.Plan)
-	} else if err == nil && !a.Verb.IsBasic() { // the next page's forms depend on the result
+	} else if err == nil && !a.Verb.IsBasic() && !a.Verb.ChangesOwnLogin() { // the next page's forms depend on the result
 		wait, cancel := context.WithTimeout(ctx, proposalWait)
 		defer cancel()
 		b.cluster.await(wait)
@@ -114,9 +128,7 @@ func describe(o *overview.Overview, a overview.Action) string {
 		return fmt.Sprintf("created snapshot %s of volume %s", a.Name, volume)
 	case overview.Locate:
 		return fmt.Sprintf("located disk %s", cmp.Or(a.Disks...))
-	case overview.Label:
-		return fmt.Sprintf("named disk %s %q", cmp.Or(a.Disks...), a.Name)
-	case overview.PlanStack, overview.PlanAdd, overview.PlanReplace, overview.PlanOSD:
+	case overview.PlanStack, overview.PlanAdd, overview.PlanReplace, overview.PlanOSD, overview.PlanNewDisk, overview.PlanFormat:
 		return fmt.Sprintf("proposed a plan for the disks %s", a.Disks)
 	case overview.TestTarget:
 		return "sent a test message to " + a.Name
@@ -184,19 +196,25 @@ func (b *Backend) planBalance(ctx context.Context, user string) (overview.Result
 	return overview.Result{Plan: proposed.ID}, err
 }
 
-func (b *Backend) label(ctx context.Context, o *overview.Overview, a overview.Action) error {
+func (b *Backend) label(ctx context.Context, o *overview.Overview, a overview.Action) (none overview.Result, _ error) {
 	node, _ := o.Node(a.Node)
 	if len(a.Disks) != 1 {
-		return fault.New(fault.Invalid, "select one disk")
+		return none, fault.New(fault.Invalid, "select one disk")
 	}
-	if _, found := node.Disk(string(a.Disks[0])); !found {
-		return fault.New(fault.NotFound, "there is no disk %s on %s", a.Disks[0], a.Node)
+	disk, found := node.Disk(string(a.Disks[0]))
+	if !found {
+		return none, fault.New(fault.NotFound, "there is no disk %s on %s", a.Disks[0], a.Node)
 	}
 	name := strings.TrimSpace(a.Name)
 	if utf8.RuneCountInString(name) > maxLabelLength || strings.ContainsFunc(name, unicode.IsControl) {
-		return fault.New(fault.Invalid, "a disk's name must be on one line and have at most %d characters", maxLabelLength)
+		return none, fault.New(fault.Invalid, "a disk's name must be on one line and have at most %d characters", maxLabelLength)
 	}
-	return b.history.label(ctx, labelKey(a.Node, a.Disks[0]), name)
+	return b.runTask(ctx, Task{
+		Title: fmt.Sprintf("named disk %s %q", a.Disks[0], a.Name), Current: disk.Settings(),
+		Run: func(ctx context.Context, _ func(string)) (overview.Result, error) {
+			return none, b.history.label(ctx, labelKey(a.Node, a.Disks[0]), name)
+		},
+	}, a)
 }
 
 // CertificateName returns the name under which the coordinators record a user of the page.

@@ -6,6 +6,8 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
@@ -28,6 +30,7 @@ func addSnapshot(o *overview.Overview, seen cluster.Snapshot) {
 			Used: storage.Bytes(usage.Used) * storage.KiB, Size: storage.Bytes(usage.KB) * storage.KiB,
 		})
 	}
+	o.Recovery = recoveryOf(seen.Status.PGMap)
 	for _, p := range seen.Pools {
 		data := 1
 		if i := slices.IndexFunc(facts.Pools, func(f health.Pool) bool { return f.Name == p.Name }); i >= 0 {
@@ -37,6 +40,21 @@ func addSnapshot(o *overview.Overview, seen cluster.Snapshot) {
 			Name: p.Name, Size: p.Size, Data: data, Stored: p.Stored, Available: p.MaxAvail, Full: p.Full, Uses: p.Applications,
 		})
 	}
+}
+
+// recoveryOf returns nil unless a PG is being copied, or waits for that.
+func recoveryOf(pgs cephadmin.PGSummary) *overview.Recovery {
+	if pgs.Count(pgstate.State.Copying) == 0 {
+		return nil
+	}
+	return &overview.Recovery{Clean: pgs.Count(pgstate.State.Clean), PGs: pgs.PGs, Rate: storage.Bytes(pgs.RecoveringBytes)}
+}
+
+// hasMoved reports whether a disk is missing only because its OSD now runs on another machine.
+func hasMoved(o *overview.Overview, d overview.Disk) bool {
+	return d.Missing && d.Stack == "" && !slices.ContainsFunc(o.OSDs, func(osd overview.OSD) bool {
+		return !osd.Up && slices.Contains(d.OSDs, osd.ID)
+	})
 }
 
 // addNodes adds the agents' reports to the overview, and the cluster's status including the agents' health checks.
@@ -56,7 +74,7 @@ func addNodes(o *overview.Overview, nodes []overview.Node, status localapi.Statu
 			}
 		}
 		o.Plans = append(o.Plans, n.Plans...)
-		n.Plans, n.Checks, n.Disks = nil, nil, slices.Clone(n.Disks)
+		n.Plans, n.Checks, n.Disks = nil, nil, slices.DeleteFunc(slices.Clone(n.Disks), func(d overview.Disk) bool { return hasMoved(o, d) })
 		o.Nodes = append(o.Nodes, n)
 	}
 	slices.SortFunc(o.Nodes, func(a, b overview.Node) int { return cmp.Compare(a.Name, b.Name) })

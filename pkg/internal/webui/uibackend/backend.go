@@ -53,6 +53,8 @@ type Config struct {
 	// Reader serves the topics about backups, files, the shares' users and the support archive.
 	Reader overview.Reader
 	Logs   Logs
+	// Accounts is nil on Kubernetes.
+	Accounts Accounts
 	// Measure calls the function of that name. If it is nil, the graphs stay empty.
 	Measure func(context.Context) (overview.Point, error)
 	// OrderLocal applies a verb to a Local plan. It may be nil if all agents have coordinators.
@@ -73,13 +75,17 @@ type Backend struct {
 	closed  bool
 	readers sync.WaitGroup
 	start   func(func(context.Context)) // runs a function in the background, until Close
-	reads   atomic.Int32
-	jobs    jobList
-	cluster *source[Cluster]
-	nodes   *source[[]overview.Node]
-	storage *source[overview.Storage]
-	plans   *source[coordinated]
-	history history
+	// background returns a context that ends with Close.
+	background func() context.Context
+	editing    sync.Mutex // keeps a second edit from passing its comparison while the first is being saved
+	accounts   *source[struct{}]
+	reads      atomic.Int32
+	jobs       jobList
+	cluster    *source[Cluster]
+	nodes      *source[[]overview.Node]
+	storage    *source[overview.Storage]
+	plans      *source[coordinated]
+	history    history
 }
 
 // The minimum pauses between two reads of a source.
@@ -94,7 +100,8 @@ func New(ctx context.Context, c Config) *Backend {
 	b := &Backend{config: c, history: history{initial: c.Events, load: c.Load, save: c.Save, log: c.Log}}
 	ctx, b.stop = context.WithCancel(ctx)
 	start := func(read func(context.Context)) { b.readers.Go(func() { read(ctx) }) }
-	b.start, b.history.start = start, start
+	b.start, b.history.start, b.background = start, start, func() context.Context { return ctx }
+	b.accounts = &source[struct{}]{read: b.refreshAccounts, pause: accountsPause, start: start}
 	b.cluster = &source[Cluster]{kind: overview.FromCeph, read: c.Cluster, pause: minPause, start: start}
 	b.nodes = &source[[]overview.Node]{kind: overview.FromAgents, read: c.Nodes, pause: minPause, start: start}
 	b.storage = &source[overview.Storage]{kind: overview.FromVolumes, read: c.Storage, pause: storagePause, start: start}
@@ -131,7 +138,10 @@ func (b *Backend) Overview(ctx context.Context) (overview.Overview, error) {
 func (b *Backend) overview(ctx context.Context) overview.Overview {
 	wait, cancel := context.WithTimeout(ctx, sourceWait)
 	defer cancel()
-	for _, done := range []<-chan struct{}{b.cluster.refresh(), b.nodes.refresh(), b.plans.refresh(), b.storage.refresh()} {
+	b.loadJobs(ctx)
+	for _, done := range []<-chan struct{}{
+		b.cluster.refresh(), b.nodes.refresh(), b.plans.refresh(), b.storage.refresh(), b.accounts.refresh(),
+	} {
 		select {
 		case <-done:
 		case <-wait.Done():
@@ -155,6 +165,9 @@ func (b *Backend) overview(ctx context.Context) overview.Overview {
 	o.BackupTargets, o.Jobs, o.Maintenance = ceph.BackupTargets, b.jobs.list(), plans.nodes
 	if ceph.BackupsError != nil {
 		o.BackupsError = ceph.BackupsError.Error()
+	}
+	if b.config.Accounts != nil {
+		o.Accounts = b.config.Accounts.Known()
 	}
 	addSnapshot(&o, ceph.Snapshot)
 	addNodes(&o, nodes, ceph.Status)

@@ -1,6 +1,7 @@
 package uibackend
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"log/slog"
@@ -248,12 +249,17 @@ func TestAnOSDIsNotDeletedByOneClick(t *testing.T) {
 func TestADisksNameIsStoredAndADamagedHistoryIsKept(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		m := &machine{node: overview.Node{Name: "n", Disks: []overview.Disk{{ID: "a"}}}}
-		name := overview.Action{Verb: overview.Label, Node: "n", Disks: []storage.DiskID{"a"}, Name: "왼쪽 위"}
+		name := overview.Action{Verb: overview.Label, Node: "n", Disks: []storage.DiskID{"a"}, Name: "왼쪽 위", Seen: overview.Disk{}.Settings()}
 		if _, err := m.start(t).Act(t.Context(), name); err != nil {
 			t.Fatal(err)
 		}
 		if got := after(t, m.start(t), 0).Nodes[0].Disks[0].Label; got != name.Name {
 			t.Errorf("after a restart the disk is called %q", got)
+		}
+		name.Name = "from an older tab"
+		if r, err := m.start(t).Act(t.Context(), name); err != nil || r.Changed["label"] != "왼쪽 위" ||
+			bytes.Contains(m.history, []byte("older")) {
+			t.Errorf("an outdated form: %+v, %v", r, err)
 		}
 		m.history = []byte(`{"version": 2}`)
 		if _, err := m.start(t).Act(t.Context(), name); !errors.Is(err, fault.Invalid) || string(m.history) != `{"version": 2}` {

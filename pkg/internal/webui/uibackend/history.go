@@ -38,6 +38,7 @@ type stored struct {
 	Labels   map[string]string           `json:"labels"` // keyed by the result of labelKey
 	Browsers []overview.Browser          `json:"browsers,omitempty"`
 	Graphs   map[string][]overview.Point `json:"graphs,omitempty"` // by period
+	Jobs     []job                       `json:"jobs,omitempty"`
 }
 
 type sample struct {
@@ -46,7 +47,7 @@ type sample struct {
 }
 
 // history holds the data that no other component stores: changes of health, users' actions, daily usage, the names of disks,
-// remembered browsers, and the graphs.
+// remembered browsers, jobs, and the graphs.
 type history struct {
 	load func(context.Context) ([]byte, error)
 	save func(context.Context, []byte) error

@@ -5,8 +5,8 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -24,27 +24,37 @@ type Task struct {
 	Warnings []string
 	// IsJob makes the task run in the background, without a time limit.
 	IsJob bool
-	Run   func(ctx context.Context, progress func(string)) (overview.Result, error)
+	// Args are the values in a job's Title, for its translation.
+	Args []string
+	// RunsToEnd is set for a job that would leave something unusable if it were cancelled.
+	RunsToEnd bool
+	// Current is set if the task edits something. It runs only if the user has seen these settings.
+	Current overview.Settings
+	Run     func(ctx context.Context, progress func(string)) (overview.Result, error)
+	// Undo removes the remains of a cancelled job. It may be nil.
+	Undo func(ctx context.Context) error
 }
 
 // ErrNoTask is the result of Config.Prepare for a verb of Config.Act.
 var ErrNoTask = errors.New("this action needs no confirmation")
 
-const (
-	maxRunningJobs  = 8
-	maxFinishedJobs = 5
-	// jobWait is how long an action waits for its job, so that an early failure appears next to the form.
-	jobWait = 2 * time.Second
-)
-
 func (b *Backend) prepare(ctx context.Context, a overview.Action) (Task, error) {
-	if b.config.Prepare == nil {
+	switch {
+	case a.Verb.ManagesAccounts() || a.Verb.ChangesOwnLogin():
+		return b.prepareAccountTask(ctx, a)
+	case b.config.Prepare == nil:
 		return Task{}, ErrNoTask
 	}
 	return b.config.Prepare(ctx, a)
 }
 
 func (b *Backend) runTask(ctx context.Context, t Task, a overview.Action) (overview.Result, error) {
+	if t.Current != nil && len(a.Seen) == 0 {
+		return overview.Result{}, fault.New(fault.Invalid, "nothing was saved, because the form is from an older version: load the page again")
+	}
+	if t.Current != nil && !maps.Equal(t.Current, a.Seen) {
+		return overview.Result{Changed: t.Current}, nil
+	}
 	if t.Loss != nil && strings.TrimSpace(a.Confirmation) != strings.TrimSpace(t.Loss.Confirmation) {
 		return overview.Result{}, fault.New(fault.Denied, "you did not type %s: nothing was destroyed", t.Loss.Confirmation)
 	}
@@ -52,7 +62,7 @@ func (b *Backend) runTask(ctx context.Context, t Task, a overview.Action) (overv
 		return overview.Result{Unconfirmed: accepted, Warnings: t.Warnings}, nil
 	}
 	if t.IsJob {
-		return overview.Result{Started: true}, b.startJob(ctx, t, a.User, a.Volume)
+		return overview.Result{Started: true}, b.startJob(ctx, t, a)
 	}
 	b.config.Log.Info("starting an action of the web page", obs.KeyName, a.User, "action", t.Title)
 	result, err := t.Run(ctx, func(string) {})
@@ -76,82 +86,4 @@ func shorten(text string, limit int) string {
 		return text
 	}
 	return strings.ToValidUTF8(text[:limit], "") + "…"
-}
-
-// startJob records the start too, because a supervisor that is killed cannot record the end.
-func (b *Backend) startJob(ctx context.Context, t Task, user, volume string) error {
-	job := &overview.Job{Title: shorten(t.Title, maxEventText), User: user, Volume: volume, Started: time.Now()}
-	if err := b.jobs.add(job); err != nil {
-		return err
-	}
-	b.recordAction(ctx, user, "started: "+t.Title)
-	done := make(chan error, 1)
-	b.start(func(ctx context.Context) {
-		result, err := t.Run(ctx, func(line string) { b.jobs.change(func() { job.Progress = line }) })
-		if err != nil && ctx.Err() != nil {
-			err = fault.New(fault.Aborted, "it was interrupted, because the web page or its machine stopped: start it again")
-		}
-		outcome, failure := "finished: "+t.Title, ""
-		if err != nil {
-			result, failure = overview.Result{}, shorten(err.Error(), maxLineLength)
-			outcome = "failed: " + t.Title + ": " + failure
-		}
-		b.recordAction(ctx, user, outcome)
-		b.invalidate()
-		b.jobs.change(func() {
-			job.Finished, job.Progress, job.Error, job.Summary, job.Warnings = time.Now(), "", failure, result.Summary, result.Warnings
-		})
-		done <- err
-	})
-	select {
-	case err := <-done:
-		return err
-	case <-time.After(jobWait):
-		return nil
-	}
-}
-
-// jobList has the running jobs and the last finished ones, the newest first.
-type jobList struct {
-	mu   sync.Mutex
-	jobs []*overview.Job
-}
-
-func (l *jobList) add(job *overview.Job) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	kept, finished := []*overview.Job{job}, 0
-	for _, j := range l.jobs {
-		switch {
-		case j.Finished.IsZero() && j.Title == job.Title:
-			return fault.New(fault.Busy, "the %s is already running", job.Title)
-		case j.Finished.IsZero():
-			kept = append(kept, j)
-		case finished < maxFinishedJobs:
-			kept, finished = append(kept, j), finished+1
-		}
-	}
-	if len(kept)-finished > maxRunningJobs {
-		return fault.New(fault.Busy, "%d tasks are running: wait for one of them", maxRunningJobs)
-	}
-	l.jobs = kept
-	return nil
-}
-
-func (l *jobList) change(do func()) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	do()
-}
-
-// list omits the jobs that finished more than a day ago.
-func (l *jobList) list() (jobs []overview.Job) {
-	l.change(func() {
-		for _, j := range l.jobs {
-			if j.Finished.IsZero() || time.Since(j.Finished) < day {
-				jobs = append(jobs, *j)
-			}
-		}
-	})
-	return jobs
 }

@@ -5,14 +5,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
-	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
+	"github.com/holdfast-storage/holdfast/pkg/internal/disks/usbdisk"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
@@ -66,39 +66,14 @@ func (m Machine) removeBackupTarget(ctx context.Context, a action) (task, error)
 	}, err
 }
 
-func (m Machine) setSchedule(ctx context.Context, _ volumeops.Volumes, v csiclient.Volume, a action) (t task, err error) {
-	snapshots, snapshotsErr := retention.Parse(a.Schedule.Snapshots)
-	backups, backupsErr := retention.Parse(a.Schedule.Backups)
-	request := backupapi.ProtectRequest{Volume: v.ID, Snapshots: &snapshots, Backups: &backups, At: new(retention.TimeOfDay)}
-	if a.Schedule.At != "" {
-		*request.At, err = retention.ParseTimeOfDay(a.Schedule.At)
-	}
-	t.Title = fmt.Sprintf("set the schedule of volume %s: snapshots %s; backups %s", v.Name, snapshots, backups)
-	if !backups.IsZero() {
-		request.Target, t.Title = a.From.Target, t.Title+" to "+a.From.Target
-	}
-	t.Run = func(ctx context.Context, _ func(string)) (result, error) {
-		_, err := backupapi.ProtectWithOptions.Call(ctx, m.supervisor(), request)
-		return result{}, err
-	}
-	if err := cmp.Or(snapshotsErr, backupsErr, err); err != nil {
-		return t, err
-	}
-	rows, err := backupapi.ProtectWithOptions.Call(ctx, m.supervisor(), request.Preview())
-	if err == nil {
-		t.Warnings = backupapi.EarlyWarnings(*rows[0].Surplus, time.Now())
-	}
-	return t, err
-}
-
 func (m Machine) backUp(_ context.Context, _ volumeops.Volumes, v csiclient.Volume, a action) (task, error) {
 	return task{
-		Title: "backup of volume " + v.Name + " to " + a.From.Target, IsJob: true,
+		Title: "backup of volume " + v.Name + " to " + a.From.Target, IsJob: true, Args: []string{v.Name, a.From.Target},
 		Run: func(ctx context.Context, progress func(string)) (r result, _ error) {
 			saved, err := backupapi.Run.Call(ctx, m.supervisor(), backupapi.RunRequest{Volume: v.ID, Target: a.From.Target}, progress)
 			for _, s := range saved {
 				r.Summary = fmt.Sprintf("backup %s has %s with %s", s.ShortID(), plural.Count(int(s.Files), "file"), s.Size)
-				r.Warnings = s.AllWarnings(m.command())
+				r.Args, r.Warnings = []string{s.ShortID(), fmt.Sprint(s.Files), s.Size.String()}, s.AllWarnings(m.command())
 			}
 			return r, err
 		},
@@ -107,13 +82,13 @@ func (m Machine) backUp(_ context.Context, _ volumeops.Volumes, v csiclient.Volu
 
 func (m Machine) testBackups(_ context.Context, a action) (task, error) {
 	return task{
-		Title: "test of backup target " + a.From.Target, IsJob: true,
+		Title: "test of backup target " + a.From.Target, IsJob: true, Args: []string{a.From.Target},
 		Run: func(ctx context.Context, progress func(string)) (result, error) {
 			tested, err := backupapi.Test.Call(ctx, m.supervisor(), backupapi.TestRequest{Target: a.From.Target}, progress)
 			if err == nil && tested.Volumes == 0 {
 				return result{Warnings: []string{tested.Summary()}}, nil
 			}
-			return result{Summary: tested.Summary()}, err
+			return result{Summary: tested.Summary(), Args: []string{strconv.Itoa(tested.Volumes)}}, err
 		},
 	}, nil
 }
@@ -143,6 +118,7 @@ func (m Machine) deleteBackup(ctx context.Context, a action) (task, error) {
 	}
 	return task{
 		Title: fmt.Sprintf("deletion of backup %s of volume %s", b.ShortID(), b.Volume.Name), Loss: loss, IsJob: true,
+		Args: []string{b.ShortID(), b.Volume.Name},
 		Run: func(ctx context.Context, progress func(string)) (result, error) {
 			_, err := backupapi.Delete.Call(ctx, m.supervisor(), queryOf(b), progress)
 			return result{}, err
@@ -159,6 +135,7 @@ func BackupTargets(all []backupapi.Target, machine string) (list []overview.Back
 		list = append(list, overview.BackupTarget{
 			Name: t.Name, Location: t.Location, Elsewhere: t.Machine, Incomplete: t.Repository == "", AppendOnly: t.AppendOnly,
 			Local: t.Local || t.OnSystemDisk, HadBackups: t.HadBackups,
+			USB: usbdisk.UUIDOf(t.Location) != "", Mounted: usbdisk.IsMounted(t.Location),
 		})
 	}
 	return list

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/protect"
+	"github.com/holdfast-storage/holdfast/pkg/internal/disks/usbdisk"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
@@ -81,6 +82,9 @@ func (m Machine) targetDirectory(dir string, roots ...string) (string, error) {
 		return "", fault.New(fault.Denied, "the web page can only use directories below %s, such as /mnt/usb/holdfast",
 			strings.Join(roots, " and "))
 	}
+	if pathid.Within(resolved, usbdisk.Root) {
+		return "", fault.New(fault.Denied, "Holdfast mounts USB disks below %s itself: choose the disk from the list", usbdisk.Root)
+	}
 	onVolume, err := datadir.IsOnVolume(m.Dir, resolved)
 	if onVolume || pathid.Within(resolved, overview.MountRoot) {
 		return "", fault.New(fault.Denied, "%s is a place of the cluster's own volumes: choose a directory on another disk", dir)
@@ -115,8 +119,10 @@ func (m Machine) targetRequest(a action) (r backupapi.AddRequest, err error) {
 	switch {
 	case s.Kind == "directory":
 		r.Location, err = m.targetDirectory(address, "/mnt", "/media")
+	case s.Kind == "usb":
+		r.Location, err = usbdisk.Location(address)
 	case s.Kind != "s3" && s.Kind != "rest":
-		err = fault.New(fault.Denied, "the web page can only add a directory, an S3 bucket or a REST server")
+		err = fault.New(fault.Denied, "the web page can only add a USB disk, a directory, an S3 bucket or a REST server")
 	case s.Kind == "rest" && s.Login == "" && s.Key == "":
 	case s.Login == "" || s.Key == "": // for S3, restic would use the machine's own credentials
 		err = fault.New(fault.Invalid, "enter both parts of the server's login")

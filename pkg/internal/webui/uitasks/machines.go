@@ -32,7 +32,14 @@ func (m Machine) maintain(_ context.Context, a action) (task, error) {
 	if request.End {
 		t.Title = "ended the maintenance of " + a.Node
 	} else if a.Stop {
-		t.Title, t.IsJob = "stop of "+a.Node+" for maintenance", true
+		t.Title, t.IsJob, t.Args = "stop of "+a.Node+" for maintenance", true, []string{a.Node}
+		t.Undo = func(ctx context.Context) error {
+			end, err := m.maintain(ctx, action{Verb: overview.EndMaintenance, Node: a.Node, User: a.User})
+			if err == nil {
+				_, err = end.Run(ctx, noProgress)
+			}
+			return err
+		}
 	}
 	t.Run = func(ctx context.Context, progress func(string)) (result, error) {
 		request.Maintain = func(r machineapi.MaintainRequest) error {

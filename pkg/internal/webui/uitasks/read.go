@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/protect"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 )
 
@@ -35,6 +36,12 @@ func (m Machine) Read(ctx context.Context, q overview.Query) (d overview.Details
 		return m.listBackups(ctx, q)
 	case overview.TopicFiles:
 		return m.listFiles(ctx, q)
+	case overview.TopicVersions:
+		return m.listVersions(ctx, q)
+	case overview.TopicUSBDisks:
+		return m.listUSBDisks(ctx)
+	case overview.TopicBuckets:
+		return m.listBuckets(ctx)
 	}
 	return d, fault.New(fault.Unsupported, "the topic %q is not supported", q.Topic)
 }
@@ -56,19 +63,20 @@ func (m Machine) listBackups(ctx context.Context, q overview.Query) (d overview.
 	return d, nil
 }
 
-func fileOf(e browse.Entry) overview.File {
+func fileOf(e browse.Entry, order browse.Order) overview.File {
 	return overview.File{
-		Path: overview.Bytes(e.Path), Shown: backup.Printable(e.Path), Key: overview.Bytes(browse.Key(e)), Type: e.Type, Size: e.Size,
+		Path: overview.Bytes(e.Path), Shown: backup.Printable(e.Path), Key: overview.Bytes(order.Key(e)), Type: e.Type, Size: e.Size,
 		Modified: e.Modified,
 	}
 }
 
 func (m Machine) listFiles(ctx context.Context, q overview.Query) (d overview.Details, _ error) {
 	err := m.Backups.Browse(ctx, sourceOf(q.From), func(ctx context.Context, c protect.Content) error {
-		page, err := browse.List(ctx, c, browse.Request{Path: string(q.From.Path), Search: q.Search, After: string(q.After)})
-		d.Files = &overview.Files{Volume: c.Volume, Time: c.Time, Of: fileOf(page.Of), More: page.More}
+		order := browse.Order(q.Order)
+		page, err := browse.List(ctx, c, browse.Request{Path: string(q.From.Path), Search: q.Search, Order: order, After: string(q.After)})
+		d.Files = &overview.Files{Volume: c.Volume, Time: c.Time, Of: fileOf(page.Of, order), More: page.More}
 		for _, e := range page.Entries {
-			d.Files.Entries = append(d.Files.Entries, fileOf(e))
+			d.Files.Entries = append(d.Files.Entries, fileOf(e, order))
 		}
 		if page.Incomplete {
 			d.Warning = "the list is incomplete, because reading all names takes too long: search in a smaller folder, or restore this one"
@@ -84,7 +92,10 @@ func (m Machine) Download(ctx context.Context, q overview.Query, start func(over
 		return m.sendSupportArchive(ctx, start)
 	}
 	return m.Backups.Browse(ctx, sourceOf(q.From), func(ctx context.Context, c protect.Content) error {
-		e, err := c.Stat(ctx, string(q.From.Path))
+		if len(q.Paths) > 1 {
+			return sendSelection(ctx, c, pathsOf(q.From, q.Paths), start)
+		}
+		e, err := c.Stat(ctx, pathsOf(q.From, q.Paths)[0])
 		shown := backup.Printable(e.Path)
 		a := overview.Attachment{
 			Name: path.Base(cmp.Or(c.Volume, "volume") + shown), Size: int64(e.Size),
@@ -96,10 +107,44 @@ func (m Machine) Download(ctx context.Context, q overview.Query, start func(over
 		case e.Type == browse.Dir:
 			a.Name, a.Size = a.Name+".zip", -1
 		case e.Type != browse.File:
-			return fault.New(fault.Invalid, "%s is a link or a special file, so it cannot be downloaded", shown)
+			return errNotDownloadable(e)
 		}
 		return c.Write(ctx, e, start(a))
 	})
+}
+
+func errNotDownloadable(e browse.Entry) error {
+	return fault.New(fault.Invalid, "%s is a link or a special file, so it cannot be downloaded", backup.Printable(e.Path))
+}
+
+// pathsOf returns the selected paths, or else that of the place.
+func pathsOf(from overview.Place, selected []overview.Bytes) (names []string) {
+	if len(selected) == 0 {
+		selected = []overview.Bytes{from.Path}
+	}
+	for _, name := range selected {
+		names = append(names, path.Clean("/"+string(name)))
+	}
+	return names
+}
+
+// describePaths returns a text such as "/a and 2 more".
+func describePaths(names []string) string {
+	return plural.List(append([]string{backup.Printable(names[0])}, names[1:]...), 1)
+}
+
+func sendSelection(ctx context.Context, c protect.Content, names []string, start func(overview.Attachment) io.Writer) error {
+	entries, err := browse.Select(ctx, c, names)
+	if err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(entries, func(e browse.Entry) bool { return e.Type != browse.File && e.Type != browse.Dir }); i >= 0 {
+		return errNotDownloadable(entries[i])
+	}
+	return browse.WriteArchive(ctx, c, entries, start(overview.Attachment{
+		Name: path.Base(cmp.Or(c.Volume, "volume")) + ".zip", Size: -1,
+		Origin: fmt.Sprintf("%s:%s as of %s", c.Volume, describePaths(names), c.Time.UTC().Format("2006-01-02 15:04 MST")),
+	}))
 }
 
 // sendSupportArchive runs `holdfast support`, preferably the program next to holdfastd.

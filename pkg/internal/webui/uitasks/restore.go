@@ -3,17 +3,22 @@ package uitasks
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
+	"strconv"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/browse"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/protect"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -22,14 +27,22 @@ func sourceOf(p overview.Place) protect.Source {
 }
 
 func (m Machine) restoreFiles(ctx context.Context, o volumeops.Volumes, v csiclient.Volume, a action) (task, error) {
-	name := path.Clean("/" + string(a.From.Path))
+	names := pathsOf(a.From, a.Paths)
 	return task{
-		Title: fmt.Sprintf("restore of %s into volume %s", backup.Printable(name), v.Name), IsJob: true,
+		Title: fmt.Sprintf("restore of %s into volume %s", describePaths(names), v.Name), IsJob: true,
+		Args: []string{backup.Printable(names[0]), v.Name, strconv.Itoa(len(names))},
 		Run: func(ctx context.Context, progress func(string)) (r result, _ error) {
-			folder := "Restored-" + time.Now().Format("2006-01-02-150405")
-			progress("copying the files; the folder " + folder + " appears when they are complete")
-			restored, err := m.Backups.RestoreInto(ctx, sourceOf(a.From), name, v, folder)
-			r.Summary = fmt.Sprintf("it is in volume %s, at %s", v.Name, backup.Printable(path.Join(folder, name)))
+			to := browse.Destination{Folder: "Restored-" + time.Now().Format("2006-01-02-150405")}
+			to.Progress = func(done, total storage.Bytes) {
+				progress(fmt.Sprintf("about %s of %s; the folder %s appears when the files are complete", done, total, to.Folder))
+			}
+			progress("counting the files")
+			restored, err := m.Backups.RestoreInto(ctx, sourceOf(a.From), names, v, to)
+			at := to.Folder
+			if len(names) == 1 {
+				at = backup.Printable(path.Join(at, names[0]))
+			}
+			r.Summary, r.Args = fmt.Sprintf("it is in volume %s, at %s", v.Name, at), []string{v.Name, at}
 			r.Warnings = restored.Limits
 			if restored.Reduced > 0 {
 				r.Warnings = append(r.Warnings, "devices, setuid and setgid bits and capabilities were not restored, which affects "+
@@ -42,7 +55,7 @@ func (m Machine) restoreFiles(ctx context.Context, o volumeops.Volumes, v csicli
 
 func (m Machine) restoreVolume(ctx context.Context, a action) (task, error) {
 	_, err := withVolumes(m, func(o volumeops.Volumes) (any, error) { return nil, o.Client.CheckNameFree(ctx, "volume", "", a.Name) })
-	if err != nil {
+	if err != nil && (!a.IsRepeat || !errors.Is(err, fault.Exists)) { // the restore itself tells its own remains from another volume
 		return task{}, err
 	}
 	if a.From.Snapshot != "" {
@@ -51,7 +64,7 @@ func (m Machine) restoreVolume(ctx context.Context, a action) (task, error) {
 	b, _, err := m.findBackup(ctx, a.From)
 	request := backupapi.RestoreRequest{Query: queryOf(b), As: a.Name, Untrusted: true}
 	return task{
-		Title: fmt.Sprintf("restore of backup %s as volume %s", b.ShortID(), a.Name), IsJob: true,
+		Title: fmt.Sprintf("restore of backup %s as volume %s", b.ShortID(), a.Name), IsJob: true, Args: []string{b.ShortID(), a.Name},
 		Run: func(ctx context.Context, progress func(string)) (r result, _ error) {
 			restored, err := backupapi.Restore.Call(ctx, m.supervisor(), request, progress)
 			for _, one := range restored {
@@ -65,7 +78,11 @@ func (m Machine) restoreVolume(ctx context.Context, a action) (task, error) {
 func (m Machine) cloneSnapshot(ctx context.Context, a action) (task, error) {
 	s, err := m.findSnapshot(ctx, a.From.Snapshot)
 	return task{
-		Title: fmt.Sprintf("restore of snapshot %s as volume %s", s.Name, a.Name), IsJob: true,
+		Title: fmt.Sprintf("restore of snapshot %s as volume %s", s.Name, a.Name), IsJob: true, Args: []string{s.Name, a.Name},
+		Undo: func(ctx context.Context) error {
+			_, err := withVolumes(m, func(o volumeops.Volumes) (any, error) { return nil, deleteUnfinishedCopy(ctx, o.Client, s, a.Name) })
+			return err
+		},
 		Run: m.onVolumes(func(ctx context.Context, o volumeops.Volumes, progress func(string)) (r result, _ error) {
 			request, err := s.CloneRequest(ctx, o.Client, a.Name)
 			if err == nil {
@@ -78,4 +95,15 @@ func (m Machine) cloneSnapshot(ctx context.Context, a action) (task, error) {
 			return r, err
 		}),
 	}, cmp.Or(err, s.RequireKnownMode())
+}
+
+// deleteUnfinishedCopy stops Ceph's copy of a snapshot. It leaves a volume that has become usable.
+func deleteUnfinishedCopy(ctx context.Context, c *csiclient.Client, of volumeops.Snapshot, name string) error {
+	records, err := c.Admin().Lookup(ctx, volumeapi.Query{Kind: "volume", Name: name, Driver: of.Driver})
+	for _, r := range records {
+		if r.State != "ready" && r.ID != "" {
+			err = errors.Join(err, c.Delete(ctx, csiclient.Volume{ID: r.ID, Name: r.Name, Driver: r.Driver}))
+		}
+	}
+	return err
 }

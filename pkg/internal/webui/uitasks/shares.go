@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 
@@ -75,6 +76,7 @@ func (m Machine) putShare(ctx context.Context, a action) (task, error) {
 		return task{}, err
 	}
 	now, err := shareapi.List.Call(ctx, m.supervisor(), peer.None{})
+	var current overview.Settings
 	switch existing := now.Of(a.Name, ""); {
 	case err != nil:
 		return task{}, err
@@ -85,7 +87,7 @@ func (m Machine) putShare(ctx context.Context, a action) (task, error) {
 	case len(existing) == 0:
 		return task{}, fault.New(fault.NotFound, "share %s no longer exists", a.Name)
 	default:
-		request.Volume = existing[0].Volume
+		request.Volume, current = existing[0].Volume, overview.ShareSettings(existing, a.Share.Protocol)
 	}
 	title := fmt.Sprintf("shared %s over %s (%s)", a.Name, a.Share.Protocol, shareapi.Endpoint{SMB: request.SMB, NFS: request.NFS}.Access())
 	return withVolumes(m, func(o volumeops.Volumes) (_ task, err error) {
@@ -96,7 +98,9 @@ func (m Machine) putShare(ctx context.Context, a action) (task, error) {
 			err = m.checkNFSWrites(ctx, o, request.Volume)
 		}
 		request.KeepFiles = m.requireConfined(ctx, o, request.Volume, "prepare it") != nil
-		return shareTask(m, title, shareapi.Add, request, a.Name), err
+		t := shareTask(m, title, shareapi.Add, request, a.Name)
+		t.Current = current
+		return t, err
 	})
 }
 
@@ -141,9 +145,14 @@ func (m Machine) changeShareGroup(ctx context.Context, a action) (task, error) {
 	if a.Verb == overview.RemoveShareGroup {
 		request, title = shareapi.GroupRequest{Name: a.Name, Remove: true}, "removed share group "+a.Name
 	}
-	dryRun := request
-	dryRun.DryRun = true
-	return shareTask(m, title, shareapi.ChangeGroup, request, ""), requireForce(ctx, m, a, shareapi.ChangeGroup, dryRun)
+	t := shareTask(m, title, shareapi.ChangeGroup, request, "")
+	groups, err := shareapi.ListGroups.Call(ctx, m.supervisor(), peer.None{})
+	t.Current = overview.GroupSettings(groups, a.Name)
+	if err != nil || !maps.Equal(t.Current, a.Seen) {
+		return t, err
+	}
+	request.DryRun = true
+	return t, requireForce(ctx, m, a, shareapi.ChangeGroup, request)
 }
 
 // prepareShare refuses a volume that a command has mounted: its private files may be root's, such as the keys of a service.

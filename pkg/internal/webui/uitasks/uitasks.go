@@ -13,7 +13,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/browse"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/protect"
+	"github.com/holdfast-storage/holdfast/pkg/internal/disks/usbdisk"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
@@ -26,7 +28,8 @@ import (
 // Backups has the methods of protect.Service that have no call on the supervisor's socket.
 type Backups interface {
 	Browse(ctx context.Context, from protect.Source, work func(context.Context, protect.Content) error) error
-	RestoreInto(ctx context.Context, from protect.Source, name string, v csiclient.Volume, folder string) (protect.Restored, error)
+	RestoreInto(ctx context.Context, from protect.Source, names []string, v csiclient.Volume, to browse.Destination) (protect.Restored, error)
+	USBDisks(ctx context.Context) ([]usbdisk.Disk, error)
 	CloseSnapshots(ctx context.Context) error
 	CheckRestored(ctx context.Context, volume backupapi.Marked) error
 }
@@ -34,6 +37,7 @@ type Backups interface {
 // Machine implements overview.Reader, and uibackend.Config.Prepare.
 type Machine struct {
 	Dir          string
+	Name         string
 	Executable   string // holdfastd
 	IsMember     bool
 	Backups      Backups
@@ -68,7 +72,10 @@ func (m Machine) Prepare(ctx context.Context, a overview.Action) (uibackend.Task
 		overview.AddShare:     m.putShare, overview.ChangeShare: m.putShare, overview.RemoveShare: m.removeShare,
 		overview.AddShareUser: m.setSharePassword, overview.SetSharePassword: m.setSharePassword, overview.RemoveShareUser: m.removeShareUser,
 		overview.SetShareGroup: m.changeShareGroup, overview.RemoveShareGroup: m.changeShareGroup, overview.PrepareShare: m.prepareShare,
-		overview.AddTarget: m.addNotifyTarget, overview.RemoveTarget: m.removeNotifyTarget,
+		overview.PlanFormat: m.checkFormat, overview.CreateBucket: m.createBucket, overview.DeleteBucket: m.deleteBucket,
+		overview.AddBucketUser: m.addBucketUser, overview.RotateBucketKey: m.rotateBucketKey, overview.RevokeBucketKey: m.revokeBucketKey,
+		overview.RemoveBucketUser: m.removeBucketUser,
+		overview.AddTarget:        m.addNotifyTarget, overview.RemoveTarget: m.removeNotifyTarget,
 		overview.CancelInvitation: m.cancelInvitation, overview.StartMaintenance: m.maintain, overview.EndMaintenance: m.maintain,
 	}[a.Verb]
 	if other == nil {

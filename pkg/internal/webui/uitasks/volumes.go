@@ -97,11 +97,12 @@ func (m Machine) rollBack(ctx context.Context, a action) (task, error) {
 		return v, err
 	})
 	return task{
-		Title: fmt.Sprintf("rollback of volume %s to snapshot %s", v.Name, s.Name), IsJob: true,
+		Title: fmt.Sprintf("rollback of volume %s to snapshot %s", v.Name, s.Name), IsJob: true, RunsToEnd: true,
+		Args: []string{v.Name, s.Name},
 		Loss: &overview.Loss{Confirmation: v.Name, Volume: v.Name, Snapshot: s.Name, Time: s.Created, Warnings: warnings},
 		Run: m.onVolumes(func(ctx context.Context, o volumeops.Volumes, progress func(string)) (result, error) {
 			done, warnings, err := o.RollBack(ctx, v, s, progress)
-			return result{Summary: "the previous content is in snapshot " + done.Saved, Warnings: warnings}, err
+			return result{Summary: "the previous content is in snapshot " + done.Saved, Args: []string{done.Saved}, Warnings: warnings}, err
 		}),
 	}, err
 }

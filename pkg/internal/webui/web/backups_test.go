@@ -24,9 +24,20 @@ func protectedCluster(t testing.TB) overview.Overview {
 	}
 	o.BackupTargets = []overview.BackupTarget{{Name: "usb", Location: "/mnt/usb/holdfast"}}
 	o.Jobs = []overview.Job{
-		{Title: "backup of volume photos to usb", User: "admin", Started: last, Progress: "photos: 212 GiB of 780 GiB"},
+		{
+			ID: "j1", Verb: overview.BackUp, Args: []string{"photos",
+				"usb"}, Title: "backup of volume photos to usb", User: "admin", Started: last,
+			Progress: "photos: 212 GiB of 780 GiB",
+		},
+		{
+			ID: "j2", Verb: overview.RestoreFiles, Args: []string{"/2026", "photos",
+				"1"}, Title: "restore of /2026 into volume photos", User: "ann",
+			Started: last, Finished: last, Interrupted: true, Error: "it was interrupted",
+		},
 		{Title: "restore of /" + hostileName, User: "admin", Started: last, Finished: last, Error: "the volume is full"},
 	}
+	o.Accounts = []overview.Account{{Name: "ann", Role: Admin, Stamp: "a1"},
+		{Name: "bob", Role: Viewer, Stamp: "b1", TOTP: true, RecoveryCodes: 9}}
 	o.Storage.Shares = []overview.Share{{Host: "192.168.1.50", Endpoint: shareapi.Endpoint{
 		Name: "photos", Volume: "photos", Protocol: share.SMB, SMB: &share.SMBAccess{Write: []string{"ann"}},
 		Status: share.Status{State: share.Available, Clients: []string{"ann@192.168.1.7"}},
@@ -89,7 +100,8 @@ func TestDoubtfulBackupsNeedAttention(t *testing.T) {
 func TestNoScheduleIsProposedThatCouldExpireBackups(t *testing.T) {
 	o := protectedCluster(t)
 	o.Storage.Snapshots = nil
-	for i, want := range [][]string{{"an earlier schedule", `!value="30"`}, {"are a proposal", `value="30"`}} {
+	for i, want := range [][]string{{"an earlier schedule", `!value="30"`, "!required checked"},
+		{"!an earlier schedule", `value="standard"`}} {
 		o.Protected = o.Protected[i:]
 		s := newSite(t, example{Overview: o})
 		wantResponse(t, s.request("volume?id=v1", nil, "Cookie", s.logIn(Admin)), http.StatusOK, want...)

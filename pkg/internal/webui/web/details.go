@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"strings"
 	"time"
@@ -27,10 +28,13 @@ func (v *view) whyLimited() string {
 	if v.Session.Role != Admin {
 		return v.language.text("access.viewer")
 	}
+	if v.Session.Stamp != "" {
+		return v.language.text("access.password")
+	}
 	return v.language.text("access.limited", v.server.feed.latest.Load().Command+" ui")
 }
 
-// LimitedNote returns "" unless a new link would let the user do more.
+// LimitedNote returns "" unless a new login would let the user do more.
 func (v *view) LimitedNote() string {
 	if !v.CanChange() || v.HasFullAccess() || v.Namespace != "" {
 		return ""
@@ -42,17 +46,20 @@ func (v *view) LimitedNote() string {
 func (v *view) query() overview.Query {
 	q := overview.Query{
 		User: v.Session.Name, From: placeOf(v.Query), Name: v.Query.Get("name"), Search: strings.TrimSpace(v.Query.Get("q")),
-		After: overview.Bytes(v.Query.Get("after")),
+		After: overview.Bytes(v.Query.Get("after")), Order: v.Query.Get("order"),
 		Topic: map[string]overview.Topic{
 			"backup-list": overview.TopicBackups, "files": overview.TopicFiles, "confirm": overview.TopicLoss, "logs": overview.TopicLog,
-			"graphs": overview.TopicGraphs,
+			"graphs": overview.TopicGraphs, "versions": overview.TopicVersions, "buckets": overview.TopicBuckets,
 		}[v.Page],
 	}
 	if v.Section() == "shares" && v.CanManage() {
 		q.Topic = overview.TopicShareUsers
 	}
+	if v.Page == "backups" && v.CanManage() {
+		q.Topic = overview.TopicUSBDisks
+	}
 	if q.Topic == overview.TopicLoss {
-		q.Action = overview.Action{Verb: overview.Verb(v.Query.Get("verb")), Volume: v.Query.Get("id"), From: q.From}
+		q.Action = overview.Action{Verb: overview.Verb(v.Query.Get("verb")), Volume: v.Query.Get("id"), Name: q.Name, From: q.From}
 	}
 	return q
 }
@@ -64,6 +71,8 @@ func (s *Server) readDetails(ctx context.Context, v *view) bool {
 	case q.Topic != overview.TopicGraphs && !v.HasFullAccess():
 		v.Unread = v.whyLimited()
 		return false
+	case q.Topic == overview.TopicLoss && !q.Action.Verb.Destroys():
+		v.Unread = v.language.text("missing.text")
 	default:
 		var err error
 		if v.Details, err = s.Backend.Read(ctx, q); err != nil {
@@ -76,22 +85,27 @@ func (s *Server) readDetails(ctx context.Context, v *view) bool {
 // download serves a topic's file. If that fails at once, it shows the reason on the view's page.
 func (s *Server) download(topic overview.Topic) func(http.ResponseWriter, *http.Request, *view) {
 	return func(w http.ResponseWriter, r *http.Request, v *view) {
-		status, q := http.StatusForbidden, v.query()
-		q.Topic = topic
+		v.state = s.feed.latest.Load()
+		status, q := http.StatusUnprocessableEntity, v.query()
+		paths, err := v.selectedPaths(r.PostForm)
+		q.Topic, q.Paths = topic, paths
 		switch {
 		case !v.HasFullAccess():
-			v.Unread = v.whyLimited()
+			status, err = http.StatusForbidden, errors.New(v.whyLimited())
 		case r.Method == http.MethodHead || strings.HasSuffix(r.Header.Get("Sec-Fetch-Site"), "-site"): // a link on another site
 			redirect(w, v.Here())
 			return
-		default:
-			err := overview.ServeDownload(w, r, s.Backend, q, func(err error) { s.Log.Warn("a download has stopped", obs.KeyError, err) })
-			if err == nil {
-				return
-			}
-			status, v.Unread = http.StatusUnprocessableEntity, err.Error()
+		case err == nil:
+			err = overview.ServeDownload(w, r, s.Backend, q, func(err error) { s.Log.Warn("a download has stopped", obs.KeyError, err) })
 		}
-		v.state = s.feed.within(r.Context(), maxPageAge)
-		s.render(w, status, v)
+		switch {
+		case err == nil:
+		case r.Method == http.MethodPost:
+			v.Form, v.Error = r.PostForm, err.Error()
+			s.reply(w, r, status, v, v.Here())
+		default:
+			v.state, v.Unread = s.feed.within(r.Context(), maxPageAge), err.Error()
+			s.render(w, status, v)
+		}
 	}
 }

@@ -36,7 +36,10 @@ func exampleDetails(crowded bool) overview.Details {
 		Log:        overview.Log{Name: "holdfastd.log"},
 		Graphs:     []overview.Graph{{Period: "hour", Step: time.Minute, Steps: 60}},
 	}
+	addExampleDevices(&d)
 	for i := range count {
+		d.Store.Buckets = append(d.Store.Buckets, overview.Bucket{Name: fmt.Sprint("holidays-", i), Owner: "photos", Size: 12 << 30,
+			Objects: 3120})
 		d.Files.Entries = append(d.Files.Entries, file(fmt.Sprint("/2026/Jeju/", name, i), []string{"dir", "file", "file", "symlink"}[i%4]))
 		d.Backups = append(d.Backups, overview.Backup{
 			ID: fmt.Sprintf("%064d", i), Target: "usb", Volume: "photos", Time: now.AddDate(0, 0, -i), Size: new(storage.GiB), Scheduled: i > 0,
@@ -52,6 +55,22 @@ func exampleDetails(crowded bool) overview.Details {
 		}
 	}
 	return d
+}
+
+func addExampleDevices(d *overview.Details) {
+	now := time.Now()
+	d.Store = &overview.ObjectStore{Endpoint: "https://nas-1:7480",
+		Users: []overview.BucketUser{{Name: "photos", Keys: []string{"0PN5J17HBGZHT7JJ3X82"}}}}
+	d.USBDisks = []overview.USBDisk{
+		{ID: "u1", Title: "Example Portable 57A1", Size: 4e12,
+			Filesystems: []overview.USBFilesystem{{UUID: "ABCD-1234", Kind: "exfat", Size: 4e12}}},
+		{ID: "u2", Title: hostileName, Size: 2e12, InUse: "mounted at /media/ann"},
+	}
+	d.Versions = &overview.Versions{Volume: "photos", Shown: "/2026/taxes.ods", More: 12}
+	for i, file := range []*overview.File{{Type: "file", Size: 2 << 20, Modified: now}, {Type: "file", Size: 1 << 20, Modified: now}, nil} {
+		snapshot := overview.Snapshot{ID: fmt.Sprint("s", i), Name: fmt.Sprint("photos-auto-", 3-i), Created: now.AddDate(0, 0, -i)}
+		d.Versions.List = append(d.Versions.List, overview.Version{Snapshot: snapshot, File: file})
+	}
 }
 
 func (s *site) Read(_ context.Context, q overview.Query) (overview.Details, error) {
@@ -149,8 +168,11 @@ func TestARefusedFormDoesNotRepeatItsSecrets(t *testing.T) {
 }
 
 func TestAGraphHasAGapWhereNothingWasMeasured(t *testing.T) {
-	v := &view{state: &state{Overview: &overview.Overview{}}, server: fineSite(t).Server, Details: exampleDetails(false)}
-	if c := v.Charts()[0]; strings.Count(c.Lines[0].Path, "M") != 2 || c.Top != "64 MiB/s" || c.Lines[0].Most != "32 MiB/s" {
+	s := fineSite(t)
+	v := &view{state: &state{Overview: &overview.Overview{}}, server: s.Server, language: s.languages[english],
+		Details: exampleDetails(false)}
+	if c := v.Charts()[0]; strings.Count(c.Lines[0].Path, "M") != 2 || c.Values[1] != "48 MiB/s" || c.Times[1] != "−45 min" ||
+		c.Lines[0].Most != "32 MiB/s" {
 		t.Errorf("got %+v", c)
 	}
 }

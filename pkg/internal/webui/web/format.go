@@ -14,9 +14,10 @@ import (
 // functions returns the functions that templates can call.
 func (l *language) functions() template.FuncMap {
 	return template.FuncMap{
-		"t": l.text, "tOr": l.textOr, "duration": l.duration, "time": timeElement, "prose": prose, "link": link, "join": strings.Join,
+		"t": l.text, "tOr": l.textOr, "duration": l.duration, "time": timeElement, "link": link, "join": strings.Join,
+		"prose": l.prose, "verbatim": verbatim, "plurals": correctPlurals,
 		"percent": percent, "add": func(a, b int) int { return a + b }, "tone": func(tone, word string) badge { return badge{tone, word} },
-		"list": func(items ...any) []any { return items }, "base": path.Base,
+		"list": func(items ...any) []any { return items }, "base": path.Base, "hasPrefix": strings.HasPrefix,
 	}
 }
 
@@ -25,27 +26,6 @@ func timeElement(t time.Time) template.HTML {
 	t = t.UTC()
 	//nolint:gosec // both parts consist of digits and punctuation
 	return template.HTML(`<time datetime="` + t.Format(time.RFC3339) + `">` + t.Format("2006-01-02 15:04") + ` UTC</time>`)
-}
-
-// prose escapes a message, and shows the parts between backquotes as code.
-func prose(text string) template.HTML {
-	var b strings.Builder
-	parts := strings.Split(text, "`")
-	if len(parts) == 1 && (strings.HasPrefix(text, "holdfast ") || strings.HasPrefix(text, "kubectl ")) && !strings.Contains(text, ", ") {
-		parts = []string{"", text, ""}
-	}
-	for i, part := range parts {
-		part = template.HTMLEscapeString(part)
-		switch {
-		case i%2 == 0:
-			b.WriteString(part)
-		case i == len(parts)-1: // the backquote is not closed
-			b.WriteString("`" + part)
-		default:
-			b.WriteString("<code>" + part + "</code>")
-		}
-	}
-	return template.HTML(b.String()) //nolint:gosec // every part is escaped
 }
 
 // link returns the relative URL of a page, with pairs of names and values as its query.

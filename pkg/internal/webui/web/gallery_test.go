@@ -23,7 +23,8 @@ var (
 // sampled are the pictures that `make test-system` checks; `make test-long` checks every page in every state.
 const sampled = `^failing-((start|disks|cluster|settings)-en-light-1280|(start|storage|disk)-ko-dark-360)$|^proposed-plan-en-dark-360$|` +
 	`^fine-((what-if|login)-en-dark-1280|(free-disk|volume|events|help)-en-light-360)$|` +
-	`^protected-(shares?|backups|backup-list|files|confirm|logs|graphs|volume)-en-light-360$`
+	`^protected-(shares?|backups|backup-list|files|confirm|logs|graphs|volume)-en-light-360$|^dead-(start|disk)-en-light-360$|` +
+	`^protected-(accounts?|login|bucket-keys|versions|volume-(schedule|manage))-en-light-360$`
 
 // eachPicture shows every selected combination of state, page, language, colour scheme and width.
 func eachPicture(t *testing.T, selected string, visit func(b *browser.Browser, name string)) {
@@ -46,6 +47,12 @@ func eachPicture(t *testing.T, selected string, visit func(b *browser.Browser, n
 						s := newSite(t, e, func(c *Config) { c.ClusterID = e.name })
 						base = s.listen()
 						b.LogIn(s.link(base, Admin), true)
+						if len(e.Accounts) > 0 && language == english { // some pages are only for accounts
+							b.Open(base + loginPage)
+							b.Type("[name=name]", e.Accounts[0].Name)
+							b.Type("[name=password]", examplePassword)
+							b.Press("Log in")
+						}
 					}
 					if language != code {
 						b.Press("한국어")

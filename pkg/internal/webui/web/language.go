@@ -90,8 +90,8 @@ func (l *language) text(key string, args ...any) string {
 
 // textOr returns the text for a key, or a fallback if the catalogue lacks the key. Use it for keys from the backend, which may be newer
 // than the catalogue.
-func (l *language) textOr(key, fallback string) string {
-	if text := l.text(key); !strings.HasPrefix(text, missingMark) {
+func (l *language) textOr(key, fallback string, args ...any) string {
+	if text := l.text(key, args...); !strings.HasPrefix(text, missingMark) {
 		return text
 	}
 	return fallback

@@ -1,9 +1,11 @@
 package web
 
 import (
+	"cmp"
 	"maps"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"strings"
 	"sync"
 	"time"
@@ -99,7 +101,7 @@ func (s *Server) key() []byte {
 
 func (s *Server) session(r *http.Request) (claims, bool) {
 	c, ok := verify(s.key(), forSession, s.cookie(r, forSession))
-	return c, ok && s.Now().Before(c.issued().Add(c.Life)) && !s.isRevoked(r.Context(), c)
+	return c, ok && s.Now().Before(c.issued().Add(c.Life)) && !s.isRevoked(r.Context(), c) && s.hasAccount(r, c)
 }
 
 // authenticated passes a logged-in user's request to a handler, and sends others to the login.
@@ -107,46 +109,107 @@ func (s *Server) authenticated(page string, next func(http.ResponseWriter, *http
 	return func(w http.ResponseWriter, r *http.Request) {
 		session, ok := s.session(r)
 		if !ok {
-			redirect(w, "login")
+			s.sendToLogin(w, r, s.newView(r, page, claims{}))
 			return
 		}
 		next(w, r, s.newView(r, page, s.renew(w, r, session)))
 	}
 }
 
+// backCookie has the page that follows the next login. It is a cookie, because a login link opens in another tab.
+const (
+	backCookie   = "back"
+	maxBackBytes = 3000 // browsers store 4096 bytes
+)
+
+// sendToLogin remembers the page, and the values of a form that was not saved.
+func (s *Server) sendToLogin(w http.ResponseWriter, r *http.Request, v *view) {
+	back := v.Here()
+	if len(url.QueryEscape(back)) > maxBackBytes {
+		back = link(v.Section())
+	}
+	if r.PostForm.Has("verb") {
+		v.Form, v.Error = r.PostForm, v.language.text("error.unsaved")
+		back = s.withAnswer(back, http.StatusUnprocessableEntity, v)
+	}
+	if r.PostForm.Has("verb") || !s.hasUnsavedForm(r) { // another tab must not displace the form
+		s.setCookie(w, backCookie, url.QueryEscape(back), answerLife)
+	}
+	redirect(w, loginPage)
+}
+
+func (s *Server) back(r *http.Request) string {
+	back, _ := url.QueryUnescape(s.cookie(r, backCookie)) // it is "" if malformed
+	return back
+}
+
+func (s *Server) hasUnsavedForm(r *http.Request) bool {
+	back, err := url.Parse(s.back(r))
+	return err == nil && back.Query().Has(answerParameter)
+}
+
+func (s *Server) newLoginView(r *http.Request) *view {
+	session, ok := s.session(r)
+	if !ok {
+		session = claims{}
+	}
+	v := s.newView(r, loginPage, session)
+	v.Unsaved = s.hasUnsavedForm(r)
+	return v
+}
+
 func (s *Server) showLogin(w http.ResponseWriter, r *http.Request) {
-	s.render(w, http.StatusOK, s.newView(r, loginPage, claims{}))
+	v := s.newLoginView(r)
+	s.render(w, s.restoreAnswer(r, v), v)
+}
+
+// refusedLogin is a login's failure, with a text for the user.
+type refusedLogin struct {
+	status       int
+	reason, text string
 }
 
 func (s *Server) login(w http.ResponseWriter, r *http.Request) {
-	v, now, key := s.newView(r, loginPage, claims{}), s.Now(), s.key()
-	refuse := func(status int, reason string) {
-		s.Log.Warn("login refused", "client", s.client(r), "reason", reason)
-		v.Error = v.language.text(reason)
-		s.render(w, status, v)
-	}
-	if !s.logins.allow(s.client(r), now) {
+	v := s.newLoginView(r)
+	var session claims
+	var refused *refusedLogin
+	switch {
+	case !s.logins.allow(s.client(r), s.Now()):
+		refused = &refusedLogin{status: http.StatusTooManyRequests, reason: "login.limit"}
 		w.Header().Set("Retry-After", "60")
-		refuse(http.StatusTooManyRequests, "login.limit")
+	case r.PostForm.Has("password"):
+		session, refused = s.logInByPassword(r, v)
+	default:
+		session, refused = s.logInByLink(r)
+	}
+	if refused != nil {
+		s.Log.Warn("login refused", "client", s.client(r), "reason", refused.reason)
+		v.Form, v.Error = url.Values{"name": {r.PostFormValue("name")}}, cmp.Or(refused.text, v.language.text(refused.reason))
+		s.reply(w, r, refused.status, v, v.Here())
 		return
 	}
-	pasted := strings.Join(strings.Fields(r.PostFormValue("link")), "") // a terminal may have wrapped the link
-	link, ok := verify(key, forLink, pasted[strings.LastIndex(pasted, "#")+1:])
-	if !ok {
-		refuse(http.StatusForbidden, "login.invalid")
-		return
-	}
-	if reason := s.logins.redeem(link, now); reason != "" {
-		refuse(http.StatusForbidden, reason)
-		return
-	}
-	link.FullUntil = now.Add(link.Life).UnixMilli()
-	if _, err := s.startSession(w, link); err != nil {
+	if _, err := s.startSession(w, session); err != nil {
 		s.fail(w, err)
 		return
 	}
-	s.Log.Info("user logged in", obs.KeyName, link.Name, "role", link.Role, "client", s.client(r))
-	redirect(w, "./")
+	s.Log.Info("user logged in", obs.KeyName, session.Name, "role", session.Role, "client", s.client(r))
+	if s.back(r) != "" {
+		s.setCookie(w, backCookie, "", -time.Second)
+	}
+	redirect(w, ownURL(cmp.Or(v.Query.Get("back"), s.back(r))))
+}
+
+func (s *Server) logInByLink(r *http.Request) (claims, *refusedLogin) {
+	pasted := strings.Join(strings.Fields(r.PostFormValue("link")), "") // a terminal may have wrapped the link
+	link, ok := verify(s.key(), forLink, pasted[strings.LastIndex(pasted, "#")+1:])
+	if !ok {
+		return link, &refusedLogin{status: http.StatusForbidden, reason: "login.invalid"}
+	}
+	if reason := s.logins.redeem(link, s.Now()); reason != "" {
+		return link, &refusedLogin{status: http.StatusForbidden, reason: reason}
+	}
+	link.FullUntil = s.Now().Add(link.Life).UnixMilli()
+	return link, nil
 }
 
 // startSession sets the cookie of a session whose lifetime starts now, and returns its claims.
@@ -166,7 +229,7 @@ func (s *Server) logout(w http.ResponseWriter, r *http.Request) {
 			s.setCookie(w, forSession, "", -time.Second)
 			v := s.newView(r, loginPage, claims{})
 			v.Error = v.language.text("remember.not-revoked")
-			s.render(w, http.StatusServiceUnavailable, v)
+			s.reply(w, r, http.StatusServiceUnavailable, v, loginPage)
 			return
 		}
 	}

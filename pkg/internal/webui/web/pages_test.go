@@ -35,7 +35,8 @@ func TestEveryPageRendersInEveryStateLanguageAndRole(t *testing.T) {
 				w := s.request(target, nil, "Cookie", cookie, "Accept-Language", variant.language)
 				html, at := w.Body.String(), fmt.Sprint(e.name, " ", name, " ", variant)
 				status := http.StatusOK
-				if variant.role == Viewer && slices.Contains([]string{"files", "logs", "backup-list", "confirm"}, name) {
+				if variant.role == Viewer && slices.Contains([]string{"files", "logs", "backup-list", "confirm", "versions", "buckets",
+					"bucket-keys"}, name) {
 					status = http.StatusForbidden
 				}
 				if w.Code != status || !strings.Contains(html, `<html lang="`+variant.language[:2]) || strings.Count(html, "<h1") != 1 {
@@ -130,6 +131,8 @@ func TestProgressNeverGoesBack(t *testing.T) {
 func TestARefusedFormKeepsItsValuesAndShowsTheReasonOnce(t *testing.T) {
 	s := newSite(t, example{Overview: fineCluster(t)})
 	cookie, form := s.logIn(Admin), url.Values{"verb": {"create-volume"}, "name": {hostileName}, "size": {"ten"}, "unit": {"TiB"}}
+	wantResponse(t, s.request("storage", form, "Cookie", cookie), http.StatusUnprocessableEntity, "Choose what the volume is for")
+	form.Set("type", "rbd")
 	wantResponse(t, s.request("storage", form, "Cookie", cookie), http.StatusUnprocessableEntity,
 		"Enter the total size", `value="ten"`, `value="&lt;i&gt;사진&lt;/i&gt;"`, "<option selected>TiB", "!<i>")
 	form.Set("size", "1.5")
@@ -192,7 +195,8 @@ func FuzzQueriesAndPastedLinksNeverBreakAPage(f *testing.F) {
 	cookie := s.logIn(Admin)
 	f.Fuzz(func(t *testing.T, text string) {
 		query, _ := url.ParseQuery(text)
-		for _, page := range []string{"what-if", "disk", "events", "storage", "help", "files", "logs", "shares", "backups", "graphs"} {
+		for _, page := range []string{"what-if", "disk", "events", "storage", "help", "files", "logs", "shares", "backups", "graphs",
+			"accounts", "buckets", "versions", "volume", "login"} {
 			wantResponse(t, s.request(pageURL(page, query), nil, "Cookie", cookie), http.StatusOK, "!<i>")
 		}
 		if _, ok := verify([]byte(s.secret), forLink, text); ok {

@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"encoding/base64"
 	"errors"
 	"maps"
 	"net/url"
@@ -18,13 +19,18 @@ import (
 const (
 	typedPrefix = "typed:" // followed by a disk's ID
 	userPrefix  = "user:"  // followed by the name of a share's user, or of a group with its mark
+	// forSharing is the type of a new CephFS volume whose next page is the form for its share.
+	forSharing = "share"
 )
 
 func (v *view) parseAction(form url.Values) (overview.Action, error) {
 	a := overview.Action{
 		Verb: overview.Verb(form.Get("verb")), User: v.Session.Name, Plan: plan.ID(form.Get("plan")), Node: form.Get("node"),
-		Old: form.Get("old"), Name: strings.TrimSpace(form.Get("name")), Volume: form.Get("volume"), Shared: form.Get("type") == "cephfs",
-		Typed: map[plan.DiskID]string{},
+		Old: form.Get("old"), Name: strings.TrimSpace(form.Get("name")), Volume: form.Get("volume"), Typed: map[plan.DiskID]string{},
+		Shared: form.Get("type") == "cephfs" || form.Get("type") == forSharing, Seen: decodeSettings(form.Get(seenField)),
+	}
+	if !slices.Contains([]string{"rbd", "cephfs", forSharing}, form.Get("type")) && a.Verb == overview.CreateVolume {
+		return a, errors.New(v.language.text("error.purpose"))
 	}
 	a.Tolerance, _ = strconv.Atoi(form.Get("tolerance")) // the planner refuses 0
 	if a.Verb == overview.ForgetBrowser {
@@ -70,13 +76,29 @@ func (v *view) parseManagement(a *overview.Action, form url.Values) error {
 	text := func(name string) string { return strings.TrimSpace(form.Get(name)) }
 	a.From, a.Confirmation, a.Password = placeOf(v.Query), text("confirmation"), overview.Secret(form.Get("password"))
 	a.From.Target, a.Force, a.Stop = cmp.Or(text("target"), a.From.Target), form.Has("force"), form.Has("stop")
+	a.Job, a.Owner, a.KeyID, a.Role, a.Keep = text("job"), text("owner"), text("key-id"), Role(text("role")), form.Has("keep")
+	if form.Get("password") != form.Get("repeated") && a.Verb != overview.AddBackupTarget {
+		return errors.New(v.language.text("error.passwords"))
+	}
+	if a.Verb.ManagesAccounts() || a.Verb.ChangesOwnLogin() {
+		return v.parseAccount(a, form)
+	}
 	switch a.Verb {
-	case overview.AddShareUser, overview.SetSharePassword:
-		if form.Get("password") != form.Get("repeated") {
-			return errors.New(v.language.text("error.passwords"))
-		}
+	case overview.LogIn: // it has its own route, which limits the attempts
+		return errors.New(v.language.text("error.incomplete"))
 	case overview.SetSchedule:
-		a.Schedule = overview.Schedule{Snapshots: ruleOf(form, "snapshots"), Backups: ruleOf(form, "backups"), At: text("at")}
+		return v.parseSchedule(&a.Schedule, form)
+	case overview.PlanNewDisk:
+		var err error
+		if a.OSD, err = strconv.Atoi(text("osd")); err != nil {
+			return errors.New(v.language.text("error.incomplete"))
+		}
+	case overview.RestoreFiles:
+		var err error
+		if a.Paths, err = v.selectedPaths(form); err == nil && a.Volume == "" {
+			err = errors.New(v.language.text("error.volume"))
+		}
+		return err
 	case overview.AddBackupTarget, overview.AddTarget:
 		a.Server = overview.Server{
 			Kind: cmp.Or(text("type"), text("kind")), Address: overview.Secret(text("address")), Login: text("login"),
@@ -89,12 +111,19 @@ func (v *view) parseManagement(a *overview.Action, form url.Values) error {
 	return nil
 }
 
-func ruleOf(form url.Values, prefix string) string {
-	var parts []string
-	for _, period := range periods() {
-		parts = append(parts, period+"="+cmp.Or(strings.TrimSpace(form.Get(prefix+"-"+period)), "0"))
+// selectedPaths returns nil for a form that has no list of files. The paths are in base64, like any text that a field would change.
+func (v *view) selectedPaths(form url.Values) (paths []overview.Bytes, _ error) {
+	for _, text := range form["file"] {
+		name, err := base64.RawURLEncoding.DecodeString(text)
+		if err != nil || len(name) == 0 {
+			return nil, errors.New(v.language.text("error.incomplete"))
+		}
+		paths = append(paths, overview.Bytes(name))
 	}
-	return strings.Join(parts, ",")
+	if len(paths) == 0 && form.Get("kind") == "selection" {
+		return nil, errors.New(v.language.text("error.selection"))
+	}
+	return paths, nil
 }
 
 func accessOf(form url.Values) overview.ShareAccess {

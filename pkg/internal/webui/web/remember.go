@@ -37,7 +37,7 @@ func (s *Server) changeBrowser(r *http.Request, verb overview.Verb, c claims) er
 	ctx, cancel := context.WithTimeout(r.Context(), fetchTimeout)
 	defer cancel()
 	_, err := s.Backend.Act(ctx, overview.Action{Verb: verb, User: c.Name, Browser: overview.Browser{
-		ID: c.ID, Tag: browserTag(s.key(), c.ID), User: c.Name, Role: string(c.Role), Agent: describeAgent(r.UserAgent()),
+		ID: c.ID, Tag: browserTag(s.key(), c.ID), User: c.Name, Role: string(c.Role), Stamp: c.Stamp, Agent: describeAgent(r.UserAgent()),
 	}})
 	if err == nil {
 		s.feed.within(r.Context(), 0)
@@ -57,8 +57,7 @@ func (s *Server) remember(w http.ResponseWriter, r *http.Request, v *view) {
 		v.Error = err.Error()
 	}
 	if v.Error != "" {
-		v.state = s.feed.within(r.Context(), maxPageAge)
-		s.render(w, http.StatusUnprocessableEntity, v)
+		s.reply(w, r, http.StatusUnprocessableEntity, v, v.Here())
 		return
 	}
 	s.Log.Info("remembered a browser", obs.KeyName, session.Name, "client", s.client(r))
@@ -93,7 +92,10 @@ func (v *view) OffersToRemember() bool {
 // RememberedBrowsers lists the remembered logins that the current key has signed.
 func (v *view) RememberedBrowsers() []overview.Browser {
 	key := v.server.key()
-	return slices.DeleteFunc(slices.Clone(v.Browsers), func(b overview.Browser) bool { return b.Revoked || b.Tag != browserTag(key, b.ID) })
+	return slices.DeleteFunc(slices.Clone(v.Browsers), func(b overview.Browser) bool {
+		account, _ := v.Account(b.User)
+		return b.Revoked || b.Tag != browserTag(key, b.ID) || b.Stamp != "" && b.Stamp != account.Stamp
+	})
 }
 
 // describeAgent names the browser and the operating system in a User-Agent header. Browsers also mention their competitors there, so the

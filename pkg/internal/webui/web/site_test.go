@@ -27,6 +27,7 @@ type site struct {
 	actions []overview.Action
 	queries []overview.Query
 	refusal error
+	result  overview.Result
 	secret  string
 	ahead   time.Duration
 }
@@ -74,9 +75,12 @@ func (s *site) Overview(context.Context) (o overview.Overview, err error) {
 	return o, err
 }
 
-func (s *site) Act(_ context.Context, a overview.Action) (_ overview.Result, err error) {
+func (s *site) Act(_ context.Context, a overview.Action) (result overview.Result, err error) {
 	s.change(func() {
-		s.actions, err = append(s.actions, a), s.refusal
+		s.actions, result, err = append(s.actions, a), s.result, s.refusal
+		if account, found := s.example.Account(a.Name); found && a.Verb == overview.LogIn && a.Login.Password == examplePassword {
+			result.Account = &account
+		}
 		if a.Verb == overview.RememberBrowser {
 			s.example.Browsers = append(s.example.Browsers, a.Browser)
 		}
@@ -85,8 +89,10 @@ func (s *site) Act(_ context.Context, a overview.Action) (_ overview.Result, err
 			s.example.Browsers[slices.IndexFunc(s.example.Browsers, func(b overview.Browser) bool { return b.ID == a.Browser.ID })].Revoked = true
 		}
 	})
-	return overview.Result{}, err
+	return result, err
 }
+
+const examplePassword = "correct horse"
 
 const origin = "http://127.0.0.1:8470/"
 

@@ -47,6 +47,7 @@ func examples(t testing.TB) []example {
 	return []example{
 		{name: "fine", Overview: fineCluster(t)},
 		{name: "failing", Overview: failingCluster(t)},
+		{name: "dead", Overview: deadDiskCluster(t)},
 		{name: "full", Overview: fullCluster(t)},
 		{name: "proposed", Overview: withGrowth(t, executor.Proposed)},
 		{name: "growing", Overview: withGrowth(t, executor.Running)},
@@ -123,7 +124,7 @@ func fineCluster(t testing.TB) overview.Overview {
 				{ID: "v3", Name: "vm-images", Size: 2 * storage.TiB},
 			},
 			Snapshots: []overview.Snapshot{{Name: "before-upgrade", Volume: "postgres", Size: 500 * storage.GiB, Created: now.Add(-50 * time.Hour)}},
-			Buckets:   []overview.Bucket{{Name: "backups", Size: 12 * storage.GiB, Objects: 3120}},
+			Buckets: []overview.Bucket{{Name: "backups", Size: 12 * storage.GiB, Objects: 3120}},
 		},
 		Events: []overview.Event{
 			{At: now.Add(-time.Hour), Kind: overview.EventUser, Who: "admin", Text: "expanded volume photos to 2 TiB"},
@@ -163,6 +164,21 @@ func failingCluster(t testing.TB) overview.Overview {
 			Action: "connect a new disk, then approve the plan in `holdfast plan list`",
 		},
 	}
+	o.Verdict = verdictOf(&o, health.PGs{State: "active+undersized+degraded", Count: 128})
+	return o
+}
+
+// deadDiskCluster has lost the disk of osd.0, and lists it first.
+func deadDiskCluster(t testing.TB) overview.Overview {
+	o := fineCluster(t)
+	disks := o.Nodes[0].Disks
+	disks[2].Dead, disks[2].Health, o.OSDs[0].Up, o.Health = true, smart.Unknown, false, localapi.HealthWarn
+	disks[0], disks[2] = disks[2], disks[0]
+	o.Checks = []localapi.Check{{
+		Code: string(codes.OSDDiskDead), Severity: localapi.HealthWarn, Message: "osd.0 is down: its disk reports 0 bytes",
+		Action: "install a new disk and run `holdfast osd prepare NEWDISK --yes`; when the data is safe, run `holdfast osd remove 0 --yes`",
+	}}
+	o.Recovery = &overview.Recovery{Clean: 48, PGs: 128, Rate: 96 * storage.MiB}
 	o.Verdict = verdictOf(&o, health.PGs{State: "active+undersized+degraded", Count: 128})
 	return o
 }
@@ -239,7 +255,12 @@ func (e example) urls() map[string]string {
 	for name := range pages() {
 		all[name] = link(name)
 	}
-	all["volume"] = link("volume", "id", "v1")
+	all["volume"], all["versions"] = link("volume", "id", "v1"), link("versions", "snapshot", "s1", "path", "/2026/taxes.ods")
+	for _, tab := range []string{"backups", "schedule", "manage"} {
+		all["volume-"+tab] = link("volume", "id", "v2", "tab", tab)
+	}
+	all["accounts"], all["bucket-keys"] = link("accounts", "name", "bob"), link("buckets", "user", "photos")
+	all["share-user"] = link("shares", "user", "ann", "edit", "set-share-password")
 	all["share"], all["confirm"] = link("share", "name", "photos"), link("confirm", "verb", "delete-volume", "id", "v1")
 	all["files"], all["backup-list"] = link("files", "snapshot", "s1"), link("backup-list", "target", "usb")
 	if len(e.Nodes) > 0 {

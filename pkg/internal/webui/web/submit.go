@@ -18,45 +18,70 @@ const actionTimeout = 150 * time.Second
 func (s *Server) submit(w http.ResponseWriter, r *http.Request, v *view) {
 	ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
 	defer cancel()
-	status := http.StatusUnprocessableEntity
 	action, err := v.parseAction(r.PostForm)
 	if err == nil && action.Verb == overview.GrowVolume && v.Session.Role == Admin {
 		v.state = s.feed.within(ctx, maxPageAge)
 		err = v.checkGrowth(action, r.PostForm.Get("beyond-free-space"))
 	}
 	var result overview.Result
+	status, isOwn := http.StatusUnprocessableEntity, action.Verb.ChangesOwnLogin()
 	switch {
-	case v.Session.Role != Admin:
-		status, err = http.StatusForbidden, errors.New(v.language.text("error.viewer"))
-	case !action.Verb.IsBasic() && !v.HasFullAccess():
-		status, err = http.StatusForbidden, errors.New(v.whyLimited())
-	case err == nil:
-		result, err = s.Backend.Act(ctx, action)
-	}
-	if err == nil && result.Unconfirmed != "" {
-		v.Question, err = result, errors.New(v.language.text("error.unconfirmed"))
+	case v.Session.Role != Admin && !isOwn:
+		status, v.Error = http.StatusForbidden, v.language.text("error.viewer")
+	case !action.Verb.IsBasic() && !isOwn && v.PasswordURL() != "":
+		s.sendToLogin(w, r, v)
+		return
+	case !action.Verb.IsBasic() && !isOwn && !v.HasFullAccess():
+		status, v.Error = http.StatusForbidden, v.whyLimited()
+	case err != nil:
+		v.Error = err.Error()
+	default:
+		result = s.act(ctx, v, action)
 	}
 	v.state = s.feed.within(r.Context(), 0)
-	if err != nil {
-		s.Log.Warn("action failed", "verb", action.Verb, obs.KeyName, action.User, obs.KeyError, err)
-		v.Form, v.Error = r.PostForm, err.Error()
-		s.readDetails(r.Context(), v)
-		s.render(w, status, v)
+	if v.Error != "" {
+		s.Log.Warn("action failed", "verb", action.Verb, obs.KeyName, action.User, obs.KeyError, v.Error)
+		v.Form = r.PostForm
+		s.reply(w, r, status, v, v.Here())
 		return
 	}
+	s.Log.Info("action done", "verb", action.Verb, obs.KeyName, action.User)
+	if isOwn && result.Account != nil {
+		s.keepLogin(w, r, v, *result.Account)
+	}
+	s.confirm(w, r, v, action, result)
+}
+
+// act sets the view's Error unless the backend has performed the action.
+func (s *Server) act(ctx context.Context, v *view, action overview.Action) overview.Result {
+	result, err := s.Backend.Act(ctx, action)
+	switch {
+	case err != nil:
+		v.explain(action.Verb, err)
+	case result.Changed != nil:
+		v.Changed, v.Error = result.Changed, v.language.text("error.changed")
+	case result.Unconfirmed != "":
+		v.Question, v.Error = result, v.language.text("error.unconfirmed")
+	}
+	return result
+}
+
+// confirm shows the next page after a successful action.
+func (s *Server) confirm(w http.ResponseWriter, r *http.Request, v *view, action overview.Action, result overview.Result) {
 	if action.Verb == overview.CreateVolume {
 		result.Warnings = append(result.Warnings, v.spaceWarnings(action.Size)...)
 	}
-	s.Log.Info("action done", "verb", action.Verb, obs.KeyName, action.User)
 	notice, target := v.nextPage(action, result)
-	if result.Summary != "" || len(result.Warnings) > 0 { // a redirect would need a place to store them, and a new password
+	if action.Verb == overview.CreateVolume && r.PostForm.Get("type") == forSharing {
+		notice, target = "create-volume-share", link("shares", "volume", action.Name, "name", action.Name)
+	}
+	if result.Summary != "" || len(result.Warnings) > 0 || result.HasSecret() {
 		v.Notice, v.Outcome = v.language.textOr("done."+notice, ""), result
-		s.readDetails(r.Context(), v)
-		s.render(w, http.StatusOK, v)
+		s.reply(w, r, http.StatusOK, v, target)
 		return
 	}
 	s.setCookie(w, "notice", notice, time.Minute)
-	if !action.Verb.IsBasic() {
+	if !action.Verb.IsBasic() || action.Verb == overview.CreateVolume {
 		target += "#" // the browser would keep the fragment of the form's URL, and scroll past the notice
 	}
 	redirect(w, target)
@@ -72,6 +97,8 @@ func (v *view) nextPage(a overview.Action, result overview.Result) (notice, targ
 		notice += "-" + result.Located
 	case result.Started:
 		notice = "started"
+	case a.Verb == overview.CancelJob && !a.Stop:
+		notice = "dismiss-job"
 	}
 	switch a.Verb {
 	case overview.DeleteVolume, overview.DeleteSnapshot, overview.RollBack, overview.RestoreVolume:
@@ -80,8 +107,13 @@ func (v *view) nextPage(a overview.Action, result overview.Result) (notice, targ
 		return notice, "backups"
 	case overview.AddShare:
 		return notice, link("share", "name", a.Name)
-	case overview.RemoveShare:
+	case overview.RemoveShare, overview.SetSharePassword, overview.RemoveShareUser:
 		return notice, "shares"
+	case overview.DeleteBucket, overview.RemoveBucketUser, overview.RotateBucketKey, overview.RevokeBucketKey:
+		return notice, "buckets"
+	}
+	if a.Verb.ManagesAccounts() {
+		return notice, "accounts"
 	}
 	return notice, v.Here()
 }

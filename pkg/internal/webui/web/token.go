@@ -13,15 +13,16 @@ import (
 	"unicode/utf8"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 )
 
 // Role determines what a user may do.
-type Role string
+type Role = overview.Role
 
 // The roles.
 const (
-	Admin  Role = "admin"
-	Viewer Role = "viewer" // cannot change anything
+	Admin  = overview.Admin
+	Viewer = overview.Viewer
 )
 
 // The lifetimes of logins.
@@ -63,9 +64,11 @@ type claims struct {
 	Issued int64  `json:"issued"` // Unix milliseconds
 	// Remembered means that the session is renewed by use, and is valid only while the backend lists it.
 	Remembered bool `json:"remembered,omitempty"`
-	// FullUntil is the end of the lifetime that the link has granted, in Unix milliseconds. A renewal does not change it, and the sessions
-	// of older versions lack it. See view.HasFullAccess.
+	// FullUntil is the end of the lifetime that the link or the password has granted, in Unix milliseconds. A renewal does not change it,
+	// and the sessions of older versions lack it. See view.HasFullAccess.
 	FullUntil int64 `json:"full_until,omitempty"`
+	// Stamp is set if the user has logged in to the account of that Name. The session is valid only while the account has this stamp.
+	Stamp string `json:"stamp,omitempty"`
 }
 
 func (c claims) issued() time.Time { return time.UnixMilli(c.Issued) }

@@ -16,7 +16,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 const (
@@ -30,7 +29,7 @@ func pages() map[string]string {
 		startPage: startPage, "disks": "disks", "disk": "disks", "storage": "storage", "volume": "storage", "plans": "plans", "plan": "plans",
 		"what-if": "what-if", "cluster": "cluster", "events": "events", "help": "help", "settings": "settings",
 		"shares": "shares", "share": "shares", "backups": "backups", "backup-list": "backups", "files": "backups", "confirm": "storage",
-		"graphs": "graphs", "logs": "logs",
+		"graphs": "graphs", "logs": "logs", "versions": "backups", "buckets": "buckets", "accounts": "settings", "account": "settings",
 	}
 }
 
@@ -42,22 +41,19 @@ func pageNames() []string { return slices.Sorted(maps.Keys(pages())) }
 // regionKey. Forms with text fields belong in "forms", which is never replaced while the user types.
 type view struct {
 	*state
-	server   *Server
-	language *language
-	Page     string
-	Query    url.Values
-	Session  claims
-	Theme    string
-	// Form has the values of a form that was refused, and Error has the reason. Notice confirms an action.
-	Form          url.Values
-	Error, Notice string
-	Region        template.HTML
-	// Unconfirmed is the size to which a volume was not grown, because the user must confirm it first.
-	Unconfirmed storage.Bytes
-	// Question is the result of an action whose warnings the user must accept first.
-	Question overview.Result
-	// Outcome is the result of an action that has more to report than its notice.
-	Outcome overview.Result
+	answer
+	server    *Server
+	language  *language
+	Page      string
+	Query     url.Values
+	Session   claims
+	Theme     string
+	isPrivate bool // see Server.isPrivate
+	// Unsaved is set on the login page if a form has led there.
+	Unsaved bool
+	Region  template.HTML
+	// Expired is set if the URL names an answer that is no longer stored.
+	Expired bool
 	// Details has the data of details.go, or Unread explains why it is missing.
 	Details overview.Details
 	Unread  string
@@ -65,6 +61,8 @@ type view struct {
 
 func (s *Server) newView(r *http.Request, page string, session claims) *view {
 	v := &view{server: s, language: s.languageOf(r), Page: page, Query: r.URL.Query(), Session: session}
+	v.Query.Del(answerParameter)
+	v.isPrivate = s.isPrivate(r)
 	if theme := s.cookie(r, "theme"); theme == "light" || theme == "dark" {
 		v.Theme = theme
 	}
@@ -78,8 +76,11 @@ func (v *view) Version() string  { return v.server.Version }
 
 func (v *view) Menu() []string {
 	return slices.DeleteFunc([]string{
-		startPage, "disks", "storage", "shares", "backups", "plans", "what-if", "cluster", "graphs", "events", "logs", "help", "settings",
-	}, func(page string) bool { return page == "logs" && v.Session.Role != Admin })
+		startPage, "disks", "storage", "shares", "buckets", "backups", "plans", "what-if", "cluster", "graphs", "events", "logs", "help",
+		"settings",
+	}, func(page string) bool {
+		return (page == "logs" || page == "buckets") && v.Session.Role != Admin || page == "buckets" && v.Namespace != ""
+	})
 }
 
 // CanChange reports whether the page offers actions.
@@ -108,11 +109,11 @@ func (v *view) Checked(verb, field, value string) bool {
 }
 
 // ErrorOf returns the error to show in the form that submits the given verb. If no form shows the error, the page layout shows it.
-func (v *view) ErrorOf(verb string) (text string) {
+func (v *view) ErrorOf(verb string) (r refusal) {
 	if v.Form.Get("verb") == verb {
-		text, v.Error = v.Error, ""
+		r, v.Error = v.Refusal(), ""
 	}
-	return text
+	return r
 }
 
 func (v *view) execute(name string) (template.HTML, error) {
@@ -132,7 +133,7 @@ func (s *Server) showPage(w http.ResponseWriter, r *http.Request, v *view) {
 		s.setCookie(w, "notice", "", -time.Second)
 	}
 	v.state = s.feed.within(r.Context(), maxPageAge)
-	status := http.StatusOK
+	status := s.restoreAnswer(r, v)
 	if !s.readDetails(r.Context(), v) {
 		status = http.StatusForbidden
 	}
@@ -171,12 +172,17 @@ func (s *Server) setPreferences(w http.ResponseWriter, r *http.Request) {
 	if theme := r.PostFormValue("theme"); slices.Contains([]string{"light", "dark", "auto"}, theme) {
 		s.setCookie(w, "theme", theme, MaxLife)
 	}
-	page, rawQuery, _ := strings.Cut(r.PostFormValue("back"), "?")
+	redirect(w, ownURL(r.PostFormValue("back")))
+}
+
+// ownURL returns the URL of one of the pages, whatever the browser has sent.
+func ownURL(text string) string {
+	page, rawQuery, _ := strings.Cut(text, "?")
 	query, _ := url.ParseQuery(rawQuery) // malformed pairs are dropped
 	if _, exists := pages()[page]; !exists && page != loginPage {
 		page = startPage
 	}
-	redirect(w, pageURL(page, query))
+	return pageURL(page, query)
 }
 
 // asset is a file in the directory static. Its URL contains its hash, so browsers may keep it.

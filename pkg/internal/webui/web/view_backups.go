@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -10,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-const noRule = "none"
+const noRule = overview.NoRule
 
 type backupRow struct {
 	localapi.Protected
@@ -25,6 +26,10 @@ func (v *view) nameInLists(volume overview.Volume) string {
 	return volume.Name
 }
 
+func (v *view) isAbout(p localapi.Protected, volume overview.Volume) bool {
+	return v.nameInLists(volume) == p.Volume && volume.Shared == (p.Type == "cephfs")
+}
+
 // KnowsBackups reports whether the schedules and the targets are current.
 func (v *view) KnowsBackups() bool { return v.Lost == "" && v.BackupsError == "" && !v.Absent }
 
@@ -34,7 +39,7 @@ func (v *view) Backups() listOf[backupRow] {
 	of := v.Volume()
 	for _, p := range matching(v, v.Protected, func(p localapi.Protected) string { return p.Volume }) {
 		switch row := (backupRow{Protected: p, Badge: v.backupState(p)}); {
-		case of != nil && (v.nameInLists(*of) != p.Volume || of.Shared != (p.Type == "cephfs")):
+		case of != nil && !v.isAbout(p, *of):
 		case row.Badge.Tone == fine:
 			good = append(good, row)
 		default:
@@ -125,62 +130,24 @@ func (v *view) Coverage() (groups []coverage) {
 	return groups
 }
 
-type scheduleView struct {
-	overview.Schedule
-	Target     string
-	IsProposal bool
-	MayExpire  bool // a new rule would also apply to the snapshots and backups of a stopped schedule
-}
-
-// Schedule returns the rules of the volume's page, or a proposal if the volume has none. It proposes no numbers that could delete
-// something.
-func (v *view) Schedule() scheduleView {
-	for _, p := range v.Backups().Items {
-		if cmp.Or(p.Snapshots, noRule) != noRule || cmp.Or(p.Backups, noRule) != noRule {
-			at := cmp.Or(p.Options, &localapi.BackupOptions{}).At
-			return scheduleView{Schedule: overview.Schedule{Snapshots: p.Snapshots, Backups: p.Backups, At: at}, Target: p.Target}
-		}
-	}
-	name := v.Volume().Name
-	wasScheduled := func(s overview.Snapshot) bool { return s.Volume == name && strings.Contains(s.Name, "-auto-") }
-	if slices.ContainsFunc(v.Backups().Items, func(p backupRow) bool { return !p.LastBackup.IsZero() }) ||
-		slices.ContainsFunc(v.BackupTargets, func(t overview.BackupTarget) bool { return t.HadBackups }) ||
-		slices.ContainsFunc(v.Storage.Snapshots, wasScheduled) {
-		return scheduleView{Schedule: overview.Schedule{Snapshots: noRule, Backups: noRule}, MayExpire: true}
-	}
-	return scheduleView{Schedule: overview.Schedule{Snapshots: "hourly=24,daily=7", Backups: "daily=30,monthly=12"}, IsProposal: true}
-}
-
 // BackupList returns a page of the backups on a target.
 func (v *view) BackupList() listOf[overview.Backup] {
 	list := matching(v, v.Details.Backups, func(b overview.Backup) string { return b.Volume + " " + b.Time.UTC().Format(time.DateOnly) })
 	return pageOf(v, "skip", list, listBytes, func(b overview.Backup) int { return 700 + escapedLength(b.Volume) })
 }
 
-type jobRow struct {
-	overview.Job
-	Badge badge
-}
+// usbChoice is a file system that can become a target.
+type usbChoice struct{ UUID, Title string }
 
-// JobRows lists the jobs. Except on the page Backups, it omits the finished ones but for the newest, which stays for ten minutes.
-func (v *view) JobRows() (rows []jobRow) {
-	for i, j := range v.Jobs {
-		shown := v.badge(fine, "job.done")
-		switch {
-		case v.Page == "volume" && j.Volume != v.Query.Get("id"):
-			continue
-		case j.Finished.IsZero() && v.Lost != "":
-			shown = v.badge(unknown, "state.unknown")
-		case j.Finished.IsZero():
-			shown = v.badge(busy, "backup.running")
-		case v.Page != "backups" && (i > 0 && j.Error == "" || v.Received.Sub(j.Finished) > 10*time.Minute):
-			continue
-		case j.Error != "":
-			shown = v.badge(bad, "backup.failed")
-		case len(j.Warnings) > 0:
-			shown = v.badge(careful, "job.warnings")
+// USBChoices lists the file systems of the USB disks that nothing uses.
+func (v *view) USBChoices() (list []usbChoice) {
+	for _, d := range v.Details.USBDisks {
+		for _, f := range d.Filesystems {
+			if d.InUse == "" && len(d.Targets) == 0 {
+				list = append(list, usbChoice{f.UUID, fmt.Sprintf("%s (%s, %s)", strings.TrimSuffix(d.Title+": "+f.Label, ": "), f.Kind,
+					f.Size.Decimal())})
+			}
 		}
-		rows = append(rows, jobRow{j, shown})
 	}
-	return rows
+	return list
 }

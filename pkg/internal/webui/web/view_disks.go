@@ -40,6 +40,8 @@ func (v *view) diskTone(n overview.Node, d overview.Disk) (tone, key string) {
 		return unknown, "disk.unknown"
 	case d.Missing:
 		return bad, "disk.missing"
+	case d.Dead:
+		return bad, "disk.dead"
 	case d.Health == smart.Failing:
 		return bad, "disk.failing"
 	case v.hasDownOSD(d):
@@ -142,9 +144,26 @@ func (v *view) Disk() *diskPage {
 		}
 	}
 	for _, p := range v.Plans {
-		if !p.Over && p.Node == n.Name && slices.ContainsFunc(v.Stakes(p), func(s overview.Stake) bool { return string(s.ID) == id }) {
+		if !p.Over && p.Node == n.Name && v.concernsDisk(p, page.Disk) {
 			page.Plans.Items = append(page.Plans.Items, v.planView(p))
 		}
 	}
 	return page
 }
+
+// concernsDisk reports whether a plan adds or removes a disk, or replaces its OSD.
+func (v *view) concernsDisk(p overview.Plan, d overview.Disk) bool {
+	return slices.ContainsFunc(d.OSDs, func(id int) bool { return p.Subject == fmt.Sprint("osd ", id) }) ||
+		slices.ContainsFunc(v.Stakes(p), func(s overview.Stake) bool { return string(s.ID) == string(d.ID) })
+}
+
+// CanReplace reports whether the page has a form that replaces the disk.
+func (v *view) CanReplace(d diskView) bool {
+	return v.CanChange() && (d.Stack != "" || len(d.OSDs) == 1 && v.Namespace == "")
+}
+
+// RecoveryPercent returns the part of the data that has all its copies in place.
+func (v *view) RecoveryPercent() int { return 100 * v.Recovery.Clean / max(1, v.Recovery.PGs) }
+
+// Shown returns the disk as its bay shows it.
+func (p *diskPage) Shown() diskView { return p.diskView }

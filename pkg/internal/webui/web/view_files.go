@@ -2,6 +2,8 @@ package web
 
 import (
 	"cmp"
+	"encoding/base64"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -20,6 +22,54 @@ type fileRow struct {
 	Name, URL string
 }
 
+// Field returns the value of the row's checkbox; see selectedPaths.
+func (r fileRow) Field() string { return base64.RawURLEncoding.EncodeToString([]byte(r.Path)) }
+
+// IsSelected reports whether a refused form had a row.
+func (v *view) IsSelected(r fileRow) bool { return slices.Contains(v.Form["file"], r.Field()) }
+
+// sortHeading is a heading that sorts the files.
+type sortHeading struct{ Label, URL, Sort string }
+
+// FileColumn returns a heading. A click on the present order reverses it.
+func (v *view) FileColumn(name, label string) sortHeading {
+	query, c := maps.Clone(v.Query), sortHeading{Label: label}
+	query.Del("after")
+	query.Set("order", name)
+	switch cmp.Or(v.Query.Get("order"), "name") {
+	case name:
+		c.Sort = "ascending"
+		query.Set("order", "-"+name)
+	case "-" + name:
+		c.Sort = "descending"
+	}
+	c.URL = pageURL(v.Page, query)
+	return c
+}
+
+type versionRow struct {
+	overview.Version
+	// Differs is set if the next older snapshot in the list lacks the file, or has it with another size or time.
+	Differs bool
+}
+
+// VersionRows lists the versions of a path.
+func (v *view) VersionRows() (list listOf[versionRow]) {
+	all := v.Details.Versions.List
+	for i, one := range all {
+		row := versionRow{Version: one}
+		if i+1 < len(all) && one.File != nil && all[i+1].Error == "" {
+			older := all[i+1].File
+			row.Differs = older == nil || older.Size != one.File.Size || !older.Modified.Equal(one.File.Modified)
+		}
+		list.Items = append(list.Items, row)
+	}
+	if list.More = v.Details.Versions.More; list.More > 0 && len(all) > 0 {
+		list.Next = v.hereWith("after", all[len(all)-1].Snapshot.ID)
+	}
+	return list
+}
+
 // FileRows lists as many entries as fit into the page.
 func (v *view) FileRows() (list listOf[fileRow]) {
 	all := v.Details.Files
@@ -27,8 +77,8 @@ func (v *view) FileRows() (list listOf[fileRow]) {
 	for _, f := range all.Entries {
 		rows = append(rows, fileRow{f, strings.TrimPrefix(strings.TrimPrefix(f.Shown, all.Of.Shown), "/"), v.FileLink("files", f.Path)})
 	}
-	list = fitting(rows, listBytes-4*escapedLength(v.Here()), func(r fileRow) int {
-		return 300 + escapedLength(r.Name) + 2*escapedLength(r.URL)
+	list = fitting(rows, listBytes-9*escapedLength(v.Here()), func(r fileRow) int {
+		return 450 + 2*escapedLength(r.Name) + 3*escapedLength(r.URL) + len(r.Field())
 	})
 	if list.More += all.More; list.More > 0 && len(list.Items) > 0 {
 		list.Next = v.hereWith("after", string(list.Items[len(list.Items)-1].Key))
@@ -71,5 +121,5 @@ func (v *view) VolumeChoices(first string, shareable bool) []overview.Volume {
 		}
 	}
 	slices.SortFunc(others, func(a, b overview.Volume) int { return cmp.Compare(a.Name, b.Name) })
-	return fitting(append(chosen, others...), 12_000, func(x overview.Volume) int { return 30 + escapedLength(x.ID+x.Name) }).Items
+	return fitting(append(chosen, others...), 6000, func(x overview.Volume) int { return 30 + escapedLength(x.ID+x.Name) }).Items
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -14,10 +15,11 @@ import (
 
 // chart is a graph whose coordinates go from 0 to 1000.
 type chart struct {
-	Name      string
-	Top, Half string // the labels of the vertical axis
-	From, To  time.Time
-	Lines     []chartLine
+	Name string
+	// Values label the vertical axis from the top, and Times the horizontal one, both at equal distances.
+	Values, Times []string
+	Grid          string
+	Lines         []chartLine
 }
 
 type chartLine struct{ Name, Path, Last, Mean, Most string }
@@ -38,13 +40,37 @@ func (v *view) Charts() []chart {
 	}
 	g, now := v.Details.Graphs[i], v.server.Now()
 	size := func(n int64) string { return storage.Bytes(n).String() }
-	return []chart{
-		newChart("throughput", g, now, int64(storage.MiB), func(n int64) string { return size(n) + "/s" },
+	rate := func(n int64) string { return size(n) + "/s" }
+	latency := func(n int64) string { return strconv.FormatFloat(math.Round(float64(n)/1e5)/10, 'f', -1, 64) + " ms" }
+	charts := []chart{
+		newChart("throughput", g, now, 4*int64(storage.MiB), rate,
 			series{"read", func(p overview.Point) int64 { return p.Read }}, series{"written", func(p overview.Point) int64 { return p.Written }}),
-		newChart("latency", g, now, int64(10*time.Millisecond), func(n int64) string { return fmt.Sprintf("%.1f ms", float64(n)/1e6) },
-			series{"slowest", func(p overview.Point) int64 { return p.Latency }}),
+		newChart("latency", g, now, int64(20*time.Millisecond), latency, series{"slowest", func(p overview.Point) int64 { return p.Latency }}),
 		newChart("space", g, now, int64(max(v.Raw, storage.MiB)), size, series{"used", func(p overview.Point) int64 { return p.Used }}),
 	}
+	if space := &charts[2]; space.Values[0] == size(int64(v.Raw)) {
+		space.Values = []string{"100 %", "75 %", "50 %", "25 %", "0"}
+	}
+	for i := range charts {
+		charts[i].Times, charts[i].Grid = v.timeAxis(g.Step * time.Duration(g.Steps))
+	}
+	return charts
+}
+
+// timeAxis labels the axis with round ages, which need no time zone.
+func (v *view) timeAxis(span time.Duration) (labels []string, grid string) {
+	unit, key, parts := time.Minute, "graph.minutes", 4
+	switch {
+	case span > 48*time.Hour:
+		unit, key, parts = 24*time.Hour, "graph.days", 3
+	case span > 2*time.Hour:
+		unit, key = time.Hour, "graph.hours"
+	}
+	for i := range parts {
+		labels = append(labels, v.language.text(key, int(span/unit)*(parts-i)/parts))
+		grid += fmt.Sprintf("M%d 0V1000", 1000*i/parts)
+	}
+	return append(labels, v.language.text("graph.now")), grid + "M1000 0V1000M0 0H1000M0 250H1000M0 500H1000M0 750H1000M0 1000H1000"
 }
 
 // newChart doubles the top of the axis until all points fit. A step without a measurement interrupts the lines.
@@ -57,13 +83,13 @@ func newChart(name string, g overview.Graph, now time.Time, top int64, format fu
 		}
 	}
 	span := g.Step * time.Duration(g.Steps)
-	c := chart{Name: name, Top: format(top), Half: format(top / 2), From: now.Add(-span), To: now}
+	c := chart{Name: name, Values: []string{format(top), format(top / 4 * 3), format(top / 2), format(top / 4), "0"}}
 	for _, s := range all {
 		var line strings.Builder
 		var value, sum, most, next int64
 		for _, p := range g.Points {
 			value = s.value(p)
-			x, y := min(1000, 1000*time.Unix(p.Start, 0).Sub(c.From).Seconds()/span.Seconds()), 1000-1000*float64(value)/float64(top)
+			x, y := min(1000, 1000*time.Unix(p.Start, 0).Sub(now.Add(-span)).Seconds()/span.Seconds()), 1000-1000*float64(value)/float64(top)
 			if p.Start == next {
 				fmt.Fprintf(&line, "L%.0f %.0f", x, y)
 			} else {

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/smart"
 )
 
 // problem is a failing health check.
@@ -64,6 +65,9 @@ func (v *view) problem(c localapi.Check) problem {
 		if d.ID != "" {
 			p.Message = strings.ReplaceAll(p.Message, string(d.ID), d.Title)
 		}
+		if v.CanReplace(d) && (d.Dead || d.Missing || d.Health == smart.Failing) && c.Code != string(codes.OSDDown) {
+			p.Action = "" // it has the commands for what the disk's button does
+		}
 	}
 	return p
 }
@@ -74,7 +78,9 @@ func (v *view) disksOf(c localapi.Check) (list []diskView) {
 		for _, d := range n.Disks {
 			named := d.ID != "" && strings.Contains(c.Message, string(d.ID)) || len(d.Serial) > 4 && strings.Contains(c.Message, d.Serial)
 			needsSpace := c.Code == string(codes.PoolFull) || c.Code == string(codes.PoolNearFull)
-			if named || c.Code == string(codes.OSDDown) && v.hasDownOSD(d) || needsSpace && d.Free() {
+			isDead := c.Code == string(codes.OSDDiskDead) && (d.Dead || d.Missing) &&
+				slices.ContainsFunc(d.OSDs, func(id int) bool { return strings.HasPrefix(c.Message, fmt.Sprintf("osd.%d ", id)) })
+			if named || isDead || c.Code == string(codes.OSDDown) && v.hasDownOSD(d) || needsSpace && d.Free() {
 				if list = append(list, v.diskView(n, d)); len(list) == 3 {
 					return list
 				}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 )
 
@@ -57,6 +58,20 @@ func (v *view) ShareSettings() (s shareSettings) {
 	return s
 }
 
+// SettingsOf describes a protocol of the share's page.
+func (v *view) SettingsOf(protocol string) overview.Settings {
+	var endpoints []shareapi.Endpoint
+	for _, row := range v.Shares().Items {
+		endpoints = append(endpoints, row.Endpoint)
+	}
+	return overview.ShareSettings(endpoints, share.Protocol(protocol))
+}
+
+// GroupSettings describes a group of the page Shares.
+func (v *view) GroupSettings(name string) overview.Settings {
+	return overview.GroupSettings(v.Details.ShareGroups, name)
+}
+
 // ShareGrantees returns the groups with their mark, and the users.
 func (v *view) ShareGrantees() (names []string) {
 	for _, g := range v.Details.ShareGroups {
@@ -103,7 +118,7 @@ func (s shareSettings) Networks() string {
 func (v *view) LinkToShared(name string) string {
 	for _, x := range v.Storage.Volumes {
 		if x.Shared && v.nameInLists(x) == name {
-			return link("volume", "id", x.ID)
+			return link("volume", "id", x.LinkID())
 		}
 	}
 	return "storage"

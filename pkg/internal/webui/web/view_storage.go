@@ -141,14 +141,14 @@ func (v *view) Volumes() listOf[overview.Volume] {
 }
 
 func volumeRowBytes(x overview.Volume) int {
-	return 200 + escapedLength(url.QueryEscape(x.ID)+volumeTitle(x)+x.Fault+strings.Join(x.Mounts, ", "))
+	return 200 + escapedLength(url.QueryEscape(x.LinkID())+volumeTitle(x)+x.Fault+strings.Join(x.Mounts, ", "))
 }
 
 // Volume returns the volume in the query, or nil.
 func (v *view) Volume() *overview.Volume { return v.findVolume(v.Query.Get("id")) }
 
 func (v *view) findVolume(id string) *overview.Volume {
-	if i := slices.IndexFunc(v.Storage.Volumes, func(x overview.Volume) bool { return x.ID == id }); i >= 0 {
+	if i := slices.IndexFunc(v.Storage.Volumes, func(x overview.Volume) bool { return x.ID == id || x.LinkID() == id }); i >= 0 {
 		return &v.Storage.Volumes[i]
 	}
 	return nil
@@ -178,8 +178,49 @@ func (v *view) Snapshots() listOf[overview.Snapshot] {
 		return cmp.Or(rank[a.ForBackups]-rank[b.ForBackups], b.Created.Compare(a.Created))
 	})
 	return pageOf(v, "snapshots", list, listBytes/2, func(s overview.Snapshot) int {
-		return 350 + 100*rank[s.ForBackups] + 3*len(url.QueryEscape(s.ID)) + escapedLength(s.Name+s.Volume)
+		return max(listBytes/2/maxSnapshotRows, 350+100*rank[s.ForBackups]+3*len(url.QueryEscape(s.ID))+escapedLength(s.Name+s.Volume))
 	})
+}
+
+const maxSnapshotRows = 15
+
+// Tabs lists the parts of a volume's page.
+func (v *view) Tabs() []string {
+	if v.Namespace != "" || !v.CanManage() {
+		return []string{"snapshots", "backups", "manage"}
+	}
+	return []string{"snapshots", "backups", "schedule", "manage"}
+}
+
+// Tab returns the chosen part.
+func (v *view) Tab() string {
+	if tab := v.Query.Get("tab"); slices.Contains(v.Tabs(), tab) {
+		return tab
+	}
+	return v.Tabs()[0]
+}
+
+// InTab returns the class of a part's cards. The other parts are hidden on the screen, but printed.
+func (v *view) InTab(name string) string {
+	if name == v.Tab() {
+		return ""
+	}
+	return " other-tab"
+}
+
+// ProtectionBadge summarizes the backups of the volume's page by their worst state.
+func (v *view) ProtectionBadge() badge {
+	rows := v.Backups().Items
+	if !v.KnowsBackups() {
+		return v.badge(unknown, "state.unknown")
+	}
+	if i := slices.IndexFunc(rows, func(r backupRow) bool { return cmp.Or(r.Backups, noRule) != noRule }); i >= 0 {
+		return rows[i].Badge
+	}
+	if len(rows) > 0 {
+		return rows[0].Badge
+	}
+	return v.badge(careful, "backup.missing")
 }
 
 func (v *view) Buckets() listOf[overview.Bucket] {

@@ -57,6 +57,7 @@ type Server struct {
 	assets    map[string]asset
 	feed      *feed
 	logins    loginGuard
+	answers   answers
 	streams   streamCounter
 	regions   regionCache
 	handler   http.Handler
@@ -85,6 +86,7 @@ func New(c Config) (*Server, error) {
 	}
 	mux.HandleFunc("GET /download", s.authenticated("files", s.download(overview.TopicFiles)))
 	mux.HandleFunc("GET /support", s.authenticated("logs", s.download(overview.TopicSupport)))
+	mux.HandleFunc("POST /download", s.authenticated("files", s.download(overview.TopicFiles)))
 	mux.HandleFunc("GET /live", s.live)
 	mux.HandleFunc("GET /login", s.showLogin)
 	mux.HandleFunc("POST /login", s.login)

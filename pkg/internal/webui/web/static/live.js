@@ -46,6 +46,9 @@ function follow(region) {
   let source = null;
   let heard = Date.now();
   let opened = 0;
+  let edited = false;
+  let ended = false;
+  addEventListener("input", () => (edited = true));
 
   function setOffline(offline) {
     if (offline && banner.hidden) {
@@ -64,7 +67,7 @@ function follow(region) {
   function connect() {
     source?.close();
     source = null;
-    if (document.hidden) return; // browsers open only six HTTP/1.1 connections to a host
+    if (document.hidden || ended) return; // browsers open only six HTTP/1.1 connections to a host
     opened = Date.now();
     source = new EventSource(region.dataset.live);
     source.addEventListener("tick", alive);
@@ -72,10 +75,17 @@ function follow(region) {
       show(region, JSON.parse(event.data));
       alive();
     });
-    source.addEventListener("logout", () => location.assign("login"));
+    source.addEventListener("logout", () => {
+      source.close();
+      if (!edited) return void location.reload(); // the login then returns to this page
+      ended = true; // the form keeps its values, and sending it leads through the login back to them
+      document.getElementById("ended").hidden = false;
+      root.classList.add("offline");
+    });
   }
 
   function check() {
+    if (ended) return;
     if (Date.now() - heard > SILENCE) setOffline(true);
     const silent = Date.now() - Math.max(heard, opened);
     if (source && (silent > SILENCE || (source.readyState === EventSource.CLOSED && silent > 3000))) connect();
@@ -106,7 +116,7 @@ function follow(region) {
 function logIn(form) {
   if (location.hash.length < 2) return;
   form.elements.link.value = location.hash.slice(1);
-  history.replaceState(null, "", location.pathname);
+  history.replaceState(null, "", location.pathname + location.search);
   form.submit();
 }
 
@@ -121,7 +131,7 @@ if (login) {
 }
 // An action can take some seconds. Its button shows that, and a second click is ignored.
 addEventListener("submit", (event) => {
-  if (event.target.method !== "post") return;
+  if (event.target.method !== "post" || event.submitter?.hasAttribute("data-download")) return;
   if (event.target.hasAttribute("aria-busy")) event.preventDefault();
   event.target.setAttribute("aria-busy", "true");
 });

@@ -1,0 +1,174 @@
+//go:build linux
+
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/accounts"
+	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+func uiAccountCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "account", Short: "Manage the accounts that log in to the web page with a password",
+		Long: "All machines of a cluster have the same accounts. An administrator can also manage them on the web page. " +
+			"On Kubernetes, the page has only login links.",
+	}
+	cmd.AddCommand(uiAccountAdd(), uiAccountPassword(), uiAccountList(), uiAccountRemove())
+	return cmd
+}
+
+const passwordInput = "On a terminal, the command asks for the password. Otherwise it reads one line from standard input."
+
+func changeAccount(cmd *cobra.Command, a overview.Action) ([]overview.Account, error) {
+	return callUI[[]overview.Account](cmd, overview.PathAccounts, a)
+}
+
+// checkAccount is for a dry run, and for the time before a user types a password.
+func checkAccount(cmd *cobra.Command, name string, wanted bool) error {
+	if err := accounts.CheckName(name); err != nil {
+		return err
+	}
+	all, err := changeAccount(cmd, overview.Action{})
+	switch exists := slices.ContainsFunc(all, func(a overview.Account) bool { return a.Name == name }); {
+	case err != nil:
+		return err
+	case exists && !wanted:
+		return fault.New(fault.Exists, "account %s already exists: `%s ui account password %s` sets its password", name, self(cmd),
+			shell.Quote(name))
+	case !exists && wanted:
+		return fault.New(fault.NotFound, "there is no account %s: `%s ui account list` shows all", name, self(cmd))
+	}
+	return nil
+}
+
+// sendPassword asks for the password of an action, and performs it.
+func sendPassword(cmd *cobra.Command, a overview.Action) error {
+	err := readNewPassword(cmd, func(password storage.Secret) error {
+		a.Password = overview.Secret(password.Reveal())
+		return accounts.CheckPassword(a.Name, a.Password)
+	})
+	if err == nil {
+		_, err = changeAccount(cmd, a)
+	}
+	return err
+}
+
+func uiAccountAdd() *cobra.Command {
+	var role string
+	cmd := &cobra.Command{
+		Use: "add NAME", Short: "Add an account, and start the web page", Long: passwordInput,
+		Example: "  holdfast ui account add ann\n  holdfast ui account add hall --role viewer",
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			a := overview.Action{Verb: overview.AddAccount, Name: args[0], Role: overview.Role(role)}
+			if err := accounts.CheckRole(a.Role); err != nil {
+				return err
+			}
+			if err := checkAccount(cmd, a.Name, false); err != nil {
+				return err
+			}
+			if isDryRun(cmd) {
+				fmt.Fprintf(cmd.OutOrStdout(), "+ account %s (%s)\n", a.Name, a.Role)
+				return nil
+			}
+			if err := sendPassword(cmd, a); err != nil {
+				return err
+			}
+			address, err := changeUI(cmd, overview.SettingsChange{})
+			if err != nil {
+				return fmt.Errorf("account %s was added, but the web page does not start: %w", a.Name, err)
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "account %s (%s) can log in at %s\n", a.Name, a.Role, address.URL)
+			printAccessHints(cmd.ErrOrStderr(), address)
+			return nil
+		},
+	}
+	cmd.Flags().StringVar(&role, "role", string(overview.Admin), "admin, or viewer for an account that cannot change anything")
+	addDryRunFlag(cmd)
+	return cmd
+}
+
+func uiAccountPassword() *cobra.Command {
+	var reset bool
+	cmd := &cobra.Command{
+		Use: "password NAME", Aliases: []string{"passwd"}, Short: "Set an account's password, and end its logins", Long: passwordInput,
+		Example: "  holdfast ui account password ann --reset-totp", Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			err := checkAccount(cmd, args[0], true)
+			if err == nil && !isDryRun(cmd) {
+				err = sendPassword(cmd, overview.Action{Verb: overview.SetAccountPassword, Name: args[0]})
+			}
+			if err == nil && !isDryRun(cmd) && reset {
+				_, err = changeAccount(cmd, overview.Action{Verb: overview.ResetAccountTOTP, Name: args[0]})
+			}
+			if err == nil {
+				fmt.Fprintf(cmd.OutOrStdout(), "~ the password of account %s\n", args[0])
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&reset, "reset-totp", false, "also turn off the account's second factor, for example after a lost phone")
+	addDryRunFlag(cmd)
+	return cmd
+}
+
+func uiAccountList() *cobra.Command {
+	type row struct {
+		Name          string        `json:"name"`
+		Role          overview.Role `json:"role"`
+		TOTP          bool          `json:"totp"`
+		RecoveryCodes int           `json:"recovery_codes"`
+		Changed       time.Time     `json:"changed"`
+	}
+	cmd := &cobra.Command{
+		Use: "list", Short: "List the accounts", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			all, err := changeAccount(cmd, overview.Action{})
+			if err != nil {
+				return err
+			}
+			rows, table := []row{}, &Table{Header: []string{"NAME", "ROLE", "SECOND FACTOR", "CHANGED"}}
+			for _, a := range all {
+				factor := "-"
+				if a.TOTP {
+					factor = "TOTP, " + plural.Count(a.RecoveryCodes, "recovery code")
+				}
+				rows = append(rows, row{a.Name, a.Role, a.TOTP, a.RecoveryCodes, a.Changed})
+				table.Rows = append(table.Rows, []string{a.Name, string(a.Role), factor, a.Changed.Format(time.DateOnly)})
+			}
+			return emit(cmd, rows, table, nil)
+		},
+	}
+	addOutputFlag(cmd)
+	return cmd
+}
+
+func uiAccountRemove() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "remove NAME", Short: "Delete an account, and end its logins",
+		Example: "  holdfast ui account remove ann", Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if isDryRun(cmd) {
+				err = checkAccount(cmd, args[0], true)
+			} else {
+				_, err = changeAccount(cmd, overview.Action{Verb: overview.RemoveAccount, Name: args[0]})
+			}
+			if err == nil {
+				fmt.Fprintf(cmd.OutOrStdout(), "- account %s\n", args[0])
+			}
+			return err
+		},
+	}
+	addDryRunFlag(cmd)
+	return cmd
+}

@@ -1,0 +1,185 @@
+package usbdisk
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/disk"
+	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
+	"github.com/holdfast-storage/holdfast/pkg/executor"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// Subject is the first word of the subject of a plan that formats a disk.
+const Subject = "backup-disk"
+
+const (
+	kindWipe plan.Kind = "backup-disk-wipe"
+	kindMkfs plan.Kind = "backup-disk-mkfs"
+	label              = "holdfast-backup"
+)
+
+// Formatter plans and performs the formatting of disks. It runs in the agent.
+type Formatter struct{ Finder }
+
+// Situation is the state that a plan is for. A dock gives all its disks the same ID, so their contents tell them apart.
+type Situation struct {
+	Disk     storage.DiskID `json:"disk"`
+	Size     storage.Bytes  `json:"size_bytes"`
+	Contents []string       `json:"contents"` // each is a kind and a UUID
+}
+
+type formatArgs struct {
+	Situation
+	UUID string `json:"uuid"` // of the new file system
+}
+
+// inspect returns fault.Precondition for a disk that must not be overwritten, together with its state.
+func (f Formatter) inspect(ctx context.Context, id storage.DiskID) (d storage.Disk, parts []disk.Inside, now Situation, err error) {
+	scanner := disk.NewScanner(f.Disks)
+	if d, err = scanner.Find(ctx, id); err != nil {
+		return d, nil, now, err
+	}
+	if parts, err = scanner.Inside(ctx, d); err != nil {
+		return d, nil, now, err
+	}
+	now = Situation{Disk: id, Size: d.Size, Contents: []string{}}
+	all := append([]disk.Inside{{Partition: storage.Partition{Name: d.Name, Size: d.Size}, Contents: d.Contents}}, parts...)
+	for _, p := range all {
+		for _, c := range p.Contents {
+			if c.UUID == "" && isSupported(c.Kind) {
+				c.UUID = f.tag(ctx, scanner.Path(storage.Disk{Name: p.Name}), "UUID")
+			}
+			now.Contents = append(now.Contents, strings.TrimSpace(c.Kind+" "+c.UUID))
+		}
+	}
+	if !isUSB(d) {
+		err = fault.New(fault.Precondition, "disk %s (%s) is neither a USB disk nor removable", id, d.Name)
+	} else if why := whyInUse(d, all); why != "" {
+		err = fault.New(fault.Precondition, "disk %s (%s) is in use: %s", id, d.Name, why)
+	}
+	return d, all, now, cmp.Or(err, scanner.Overwritable(d))
+}
+
+// Plan plans one ext4 file system on a whole disk.
+func (f Formatter) Plan(ctx context.Context, id storage.DiskID) (plan.Plan, error) {
+	d, parts, now, err := f.inspect(ctx, id)
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	args, _ := json.Marshal(formatArgs{now, uuid.NewString()}) // it has only strings and numbers
+	step := func(kind plan.Kind, what string) plan.Step {
+		return plan.Step{Kind: kind, What: what, Executor: "node", Disks: []plan.DiskID{plan.DiskID(id)}, Args: args}
+	}
+	p := plan.Plan{
+		Subject: Subject + " " + string(id), What: "format it for backups", After: d.Size,
+		Disks: []plan.Disk{{ID: plan.DiskID(id), Size: d.Size, Use: plan.Take}},
+		Steps: []plan.Step{step(kindWipe, "erase its partitions and file systems"), step(kindMkfs, "create an ext4 file system")},
+	}
+	for _, part := range parts {
+		if len(part.Contents) > 0 {
+			p.Notes = append(p.Notes, "this is destroyed: "+part.String())
+		}
+	}
+	p.State, _ = json.Marshal(now)
+	if p.Parent, err = plan.Hash(now); err != nil {
+		return p, err
+	}
+	return p.Seal(-1)
+}
+
+// Now returns the present state of a plan's disk.
+func (f Formatter) Now(ctx context.Context, p plan.Plan) (Situation, error) {
+	_, _, now, err := f.inspect(ctx, storage.DiskID(strings.TrimPrefix(p.Subject, Subject+" ")))
+	if now.Disk != "" { // the steps refuse a disk that is in use
+		err = nil
+	}
+	return now, err
+}
+
+// Fresh returns fault.Precondition if a plan's disk has changed since the plan was created.
+func (f Formatter) Fresh(ctx context.Context, p plan.Plan) error {
+	now, err := f.Now(ctx, p)
+	if err != nil {
+		return err
+	}
+	if hash, err := plan.Hash(now); err != nil || hash == p.Parent {
+		return err
+	}
+	return errChanged(now)
+}
+
+func errChanged(now Situation) error {
+	return fault.New(fault.Precondition, "disk %s has changed, and now has %q: create a new plan", now.Disk, now.Contents)
+}
+
+// Registry returns the steps of the plans.
+func (f Formatter) Registry() executor.Registry {
+	create := func(s plan.Step, _ func(executor.Progress)) (executor.Step, error) {
+		step := &formatStep{Formatter: f, kind: s.Kind}
+		if err := json.Unmarshal(s.Args, &step.formatArgs); err != nil {
+			return nil, fault.New(fault.Invalid, "decode the arguments of step %s: %w", s.Kind, err)
+		}
+		return step, nil
+	}
+	return executor.Registry{kindWipe: create, kindMkfs: create}
+}
+
+type formatStep struct {
+	Formatter
+	formatArgs
+	kind plan.Kind
+}
+
+// Check accepts what an interrupted step leaves: some of the planned contents, and data without a signature.
+func (s *formatStep) Check(ctx context.Context) (executor.State, error) {
+	_, _, now, err := s.inspect(ctx, s.Disk)
+	isNew := func(content string) bool {
+		return content != signature.Data && !strings.HasPrefix(content, signature.GPT) && !slices.Contains(s.Contents, content) ||
+			s.kind == kindMkfs && content != signature.Data
+	}
+	switch {
+	case slices.Contains(now.Contents, "ext4 "+s.UUID): // mke2fs writes the superblock last
+		return executor.Done, nil
+	case err != nil:
+		return executor.Todo, err
+	case now.Size != s.Size || slices.ContainsFunc(now.Contents, isNew):
+		return executor.Todo, errChanged(now)
+	case s.kind == kindWipe && len(now.Contents) == 0:
+		return executor.Done, nil
+	}
+	return executor.Todo, nil
+}
+
+func (s *formatStep) Do(ctx context.Context) error {
+	d, _, _, err := s.inspect(ctx, s.Disk)
+	if err != nil {
+		return err
+	}
+	scanner := disk.NewScanner(s.Disks)
+	if s.kind == kindWipe {
+		return scanner.Wipe(ctx, s.Disk, disk.Token(d))
+	}
+	args := []string{"-q", "-F", "-m", "0", "-L", label, "-U", s.UUID, scanner.Path(d)}
+	if _, err := s.Run.Run(ctx, command.Cmd{Name: "mkfs.ext4", Args: args}); err != nil {
+		return fmt.Errorf("create the file system on disk %s: %w", s.Disk, err)
+	}
+	return nil
+}
+
+func (s *formatStep) Verify(ctx context.Context) error {
+	state, err := s.Check(ctx)
+	if err == nil && state != executor.Done {
+		err = fault.New(fault.Precondition, "disk %s has not stored what was written to it", s.Disk)
+	}
+	return err
+}
