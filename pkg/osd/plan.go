@@ -1,6 +1,7 @@
 package osd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -178,21 +179,25 @@ func (n *Node) RemovePlan(ctx context.Context, id int, token string, successor *
 	return p.seal(ctx)
 }
 
-// NewDiskPlan plans to give an OSD's data a new disk, whatever the state of the old one. The OSD keeps its ID if it can be removed first.
-// Otherwise, as in a small cluster in which Ceph has marked a dead OSD out, the plan adds an OSD, and removes the old one after the
-// recovery.
+// NewDiskPlan plans to give an OSD's data a new disk, whatever the state of the old one. A lost OSD keeps its ID. Otherwise the plan adds
+// an OSD first, because the old one may be the last of its host or class, and removes the old one after the recovery.
 func (n *Node) NewDiskPlan(ctx context.Context, id int, successor Request) (plan.Plan, error) {
 	r, want, err := n.PlanRemoval(ctx, id, true)
 	if err != nil {
 		return plan.Plan{}, err
 	}
 	lost, err := n.isLost(ctx, r)
-	if err == nil && !lost {
-		err = n.checkRoomElsewhere(ctx, id, &successor)
+	if err != nil {
+		return plan.Plan{}, err
 	}
-	if !errors.Is(err, fault.Precondition) {
+	if lost || r.DB != "" && n.checkRoomElsewhere(ctx, id, &successor) == nil { // only then can the successor reuse the DB's space
 		return n.RemovePlan(ctx, id, "", &successor, "")
 	}
+	old, err := n.crush(ctx, id)
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	successor.Class = cmp.Or(successor.Class, old.Class) // a pool may be bound to it
 	found, err := n.Disks.Find(ctx, successor.Disk)
 	if err != nil {
 		return plan.Plan{}, err

@@ -106,13 +106,17 @@ func (k *diskOwner) addSecondFactor() {
 	k.nas.prints("TOTP, 9 recovery codes", "ui", "account", "list")
 }
 
-// approve types the serial number that the plan's page asks for.
-func (k *diskOwner) approve() {
+// typeSerial types the serial number that the plan's page asks for.
+func (k *diskOwner) typeSerial() {
 	serial := regexp.MustCompile(`serial number (\S+)\. Type`).FindStringSubmatch(k.textOf("main"))
 	if serial == nil {
 		k.t.Fatalf("the plan asks for no serial number:\n%s", k.textOf("main"))
 	}
 	k.Type(".stake input", serial[1])
+}
+
+func (k *diskOwner) approve() {
+	k.typeSerial()
 	k.Press("Approve and start")
 	k.shows("The plan was approved")
 	k.nas.lab.eventually(10*time.Minute, "the plan completes", func() (bool, string) {
@@ -128,6 +132,18 @@ func (k *diskOwner) backUpToUSB() {
 	k.nas.must("umount", "/mnt/other")
 	k.visit("backups", "Plan to format it")
 	k.shows(`ext4 "photos"`)
+	forgotten := browser.Evaluate[string](k.Browser, "location.href")
+	k.visit("backups")
+	k.submit("#usb-target", "Add target", "Save this password", "name", "first")
+	k.Open(forgotten)
+	if strings.Contains(k.textOf("main"), "Approve this plan") { // unless the agent has already noticed the change
+		k.typeSerial()
+		k.submit("", "Approve and start", "has the backups of target first")
+	}
+	k.visit("backups", "Remove")
+	k.submit("", "Remove target", "The target was removed", "confirmation", "first")
+	k.nas.awaitShell("! findmnt " + k.usb)
+	k.visit("backups", "Plan to format it")
 	k.approve()
 	k.Press("Add the disk as a backup target")
 	k.submit("#usb-target", "Add target", "Save this password", "name", "red")

@@ -157,8 +157,8 @@ func (s *Service) Run(ctx context.Context) {
 		_ = s.CloseSnapshots(ctx) // the next supervisor tries again
 		s.unmountDisks(0)
 	}()
+	jobs.Go(func() { s.unmountIdleDisks(ctx) })
 	for {
-		s.unmountDisks(usbdisk.IdleTime)
 		pause := time.Second
 		if s.Ready() {
 			s.pass(ctx, &jobs)

@@ -73,6 +73,18 @@ func (x *session) isConnected(ctx context.Context, t target) bool {
 // USBDisks lists the disks that can be a target without being mounted by the user.
 func (s *Service) USBDisks(ctx context.Context) ([]usbdisk.Disk, error) { return s.usb.List(ctx) }
 
+// unmountIdleDisks runs beside the schedules, which a hanging disk must not stop.
+func (s *Service) unmountIdleDisks(ctx context.Context) {
+	for {
+		s.unmountDisks(usbdisk.IdleTime)
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(usbdisk.IdleTime / 3):
+		}
+	}
+}
+
 func (s *Service) unmountDisks(idle time.Duration) {
 	if err := s.usb.UnmountIdle(idle); err != nil {
 		s.Log.Warn("cannot unmount a backup disk; will retry", obs.KeyError, err)

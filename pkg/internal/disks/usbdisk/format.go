@@ -3,8 +3,10 @@ package usbdisk
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -36,6 +38,10 @@ type Situation struct {
 	Disk     storage.DiskID `json:"disk"`
 	Size     storage.Bytes  `json:"size_bytes"`
 	Contents []string       `json:"contents"` // each is a kind and a UUID
+	// Digest covers the start of the disk and of each partition, where most file systems record that they were mounted or written.
+	Digest string `json:"digest"`
+
+	isErased bool // the disk starts with zeros, as it does from the first write of a plan on
 }
 
 type formatArgs struct {
@@ -62,12 +68,34 @@ func (f Formatter) inspect(ctx context.Context, id storage.DiskID) (d storage.Di
 			now.Contents = append(now.Contents, strings.TrimSpace(c.Kind+" "+c.UUID))
 		}
 	}
+	if now.Digest, now.isErased, err = digestOf(scanner.Path(d), all); err != nil {
+		return d, all, Situation{}, fmt.Errorf("read disk %s: %w", id, err)
+	}
 	if !isUSB(d) {
 		err = fault.New(fault.Precondition, "disk %s (%s) is neither a USB disk nor removable", id, d.Name)
 	} else if why := whyInUse(d, all); why != "" {
 		err = fault.New(fault.Precondition, "disk %s (%s) is in use: %s", id, d.Name, why)
 	}
 	return d, all, now, cmp.Or(err, scanner.Overwritable(d))
+}
+
+func digestOf(device string, parts []disk.Inside) (digest string, isErased bool, _ error) {
+	const span, bootArea = 1 << 20, 1024 // ext4 leaves the boot area empty
+	file, err := os.Open(device)
+	if err != nil {
+		return "", false, err
+	}
+	defer file.Close()
+	sum := sha256.New()
+	for i, p := range parts {
+		start := make([]byte, min(span, p.Size))
+		if _, err := file.ReadAt(start, int64(p.Start)); err != nil {
+			return "", false, err
+		}
+		sum.Write(start)
+		isErased = isErased || i == 0 && signature.FirstNonZero(start[:min(bootArea, len(start))]) < 0
+	}
+	return fmt.Sprintf("%.16x", sum.Sum(nil)), isErased, nil
 }
 
 // Plan plans one ext4 file system on a whole disk.
@@ -119,7 +147,7 @@ func (f Formatter) Fresh(ctx context.Context, p plan.Plan) error {
 }
 
 func errChanged(now Situation) error {
-	return fault.New(fault.Precondition, "disk %s has changed, and now has %q: create a new plan", now.Disk, now.Contents)
+	return fault.New(fault.Precondition, "disk %s has been used or exchanged since, and has %q: create a new plan", now.Disk, now.Contents)
 }
 
 // Registry returns the steps of the plans.
@@ -140,24 +168,35 @@ type formatStep struct {
 	kind plan.Kind
 }
 
-// Check accepts what an interrupted step leaves: some of the planned contents, and data without a signature.
 func (s *formatStep) Check(ctx context.Context) (executor.State, error) {
 	_, _, now, err := s.inspect(ctx, s.Disk)
-	isNew := func(content string) bool {
-		return content != signature.Data && !strings.HasPrefix(content, signature.GPT) && !slices.Contains(s.Contents, content) ||
-			s.kind == kindMkfs && content != signature.Data
-	}
 	switch {
 	case slices.Contains(now.Contents, "ext4 "+s.UUID): // mke2fs writes the superblock last
 		return executor.Done, nil
 	case err != nil:
 		return executor.Todo, err
-	case now.Size != s.Size || slices.ContainsFunc(now.Contents, isNew):
+	case !s.accepts(now):
 		return executor.Todo, errChanged(now)
 	case s.kind == kindWipe && len(now.Contents) == 0:
 		return executor.Done, nil
 	}
 	return executor.Todo, nil
+}
+
+// accepts reports whether a disk is as it was planned, or as an interrupted step has left it.
+func (s *formatStep) accepts(now Situation) bool {
+	if now.Size != s.Size {
+		return false
+	}
+	if s.kind == kindWipe && now.Digest == s.Digest && slices.Equal(now.Contents, s.Contents) {
+		return true
+	}
+	isWhole := len(s.Contents) > 0 && slices.Equal(now.Contents, s.Contents) && !slices.Equal(s.Contents, []string{signature.Data})
+	hadTable := slices.ContainsFunc(s.Contents, func(c string) bool { return strings.HasPrefix(c, signature.GPT) })
+	return now.isErased && (!isWhole || hadTable) && !slices.ContainsFunc(now.Contents, func(c string) bool {
+		isRemnant := slices.Contains(s.Contents, c) || c == signature.GPT && hadTable
+		return c != signature.Data && (s.kind == kindMkfs || !isRemnant)
+	})
 }
 
 func (s *formatStep) Do(ctx context.Context) error {

@@ -43,6 +43,7 @@ type Mounter struct {
 type use struct {
 	holders int
 	ended   time.Time
+	medium  string // the result of mediumOf when the disk was mounted
 }
 
 type probe struct {
@@ -79,21 +80,35 @@ func (m *Mounter) Hold(ctx context.Context, location string) (release func(), _ 
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := m.mount(ctx, uuid); err != nil {
-		return nil, err
-	}
 	if m.uses == nil {
 		m.uses = map[string]*use{}
 	}
 	u := cmp.Or(m.uses[uuid], &use{})
+	if err := m.mount(ctx, uuid, u); err != nil {
+		return nil, err
+	}
+	pin, err := os.Open(filepath.Join(Root, uuid)) // the supervisor of another cluster cannot unmount it meanwhile
+	if err != nil {
+		return nil, err
+	}
 	m.uses[uuid] = u
 	u.holders++
 	release = func() {
+		pin.Close()
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		u.holders, u.ended = u.holders-1, time.Now()
 	}
 	return release, nil
+}
+
+// isStillThere reports whether a mount's disk was neither pulled nor exchanged. A card reader keeps its device for the next card.
+func (m *Mounter) isStillThere(ctx context.Context, mount *mountinfo.Info, u *use) bool {
+	if _, err := os.Stat(filepath.Join("/sys/class/block", filepath.Base(mount.Source))); err != nil || u.medium == "" {
+		return err == nil
+	}
+	_, all, err := m.connected(ctx)
+	return err != nil || slices.ContainsFunc(all, func(d storage.Disk) bool { return mediumOf(d) == u.medium })
 }
 
 // mounts returns the mounts below Root by their UUIDs.
@@ -112,21 +127,22 @@ func IsMounted(location string) bool {
 	return UUIDOf(location) != "" && (err != nil || all[UUIDOf(location)] != nil)
 }
 
-func (m *Mounter) mount(ctx context.Context, uuid string) error {
+func (m *Mounter) mount(ctx context.Context, uuid string, u *use) error {
 	point := filepath.Join(Root, uuid)
 	existing, err := mounts()
 	if err != nil {
 		return fmt.Errorf("list the mounts: %w", err)
 	}
 	if old := existing[uuid]; old != nil {
-		if _, err := os.Stat(filepath.Join("/sys/class/block", filepath.Base(old.Source))); err == nil {
+		if m.isStillThere(ctx, old, u) {
 			return confine(point)
 		}
-		if err := unix.Unmount(point, unix.MNT_DETACH); err != nil { // the disk was pulled
+		if err := unix.Unmount(point, unix.MNT_DETACH); err != nil {
 			return fmt.Errorf("unmount %s: %w", point, err)
 		}
 	}
 	found, err := m.find(ctx, uuid)
+	u.medium = found.medium
 	if err == nil {
 		err = createMountPoint(point)
 	}
@@ -154,6 +170,7 @@ func (m *Mounter) find(ctx context.Context, uuid string) (found Filesystem, _ er
 			seen.uuids = append(seen.uuids, f.UUID)
 			if f.UUID == uuid {
 				found, matches = f, append(matches, d)
+				found.medium = mediumOf(d.Disk)
 			}
 		}
 		if len(d.Filesystems) > 0 || d.InUse == "" || len(d.Contents) > 0 { // a disk that could not be read is tried again

@@ -65,6 +65,8 @@ type Filesystem struct {
 	UUID, Kind, Label string
 	Size              storage.Bytes
 	Device            string
+
+	medium string // see mediumOf
 }
 
 func isSupported(kind string) bool {

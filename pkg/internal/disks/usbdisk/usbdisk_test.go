@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -45,6 +46,34 @@ func TestOnlyADiskThatNothingElseUsesIsOffered(t *testing.T) {
 		d := storage.Disk{Reasons: []storage.Reason{{Code: c.reason, Message: name}}, Mounts: strings.Fields(c.mount)}
 		if why := whyInUse(d, []disk.Inside{{Contents: []storage.Content{c.inside}}}); (why != "") != c.inUse {
 			t.Errorf("%s: %q", name, why)
+		}
+	}
+}
+
+func TestFormattingContinuesOnlyOnThePlannedDisk(t *testing.T) {
+	on := func(digest string, erased bool, contents ...string) Situation {
+		return Situation{Size: 1, Digest: digest, isErased: erased, Contents: contents}
+	}
+	whole, table := on("a", true, "ext4 1"), on("a", false, "gpt 7", "ntfs 2", "ext4 3")
+	for name, c := range map[string]struct {
+		planned, now Situation
+		wipe, mkfs   bool
+	}{
+		"unchanged":                {whole, whole, true, false},
+		"used since":               {whole, on("b", true, "ext4 1"), false, false},
+		"another file system":      {whole, on("b", true, "ext4 9"), false, false},
+		"an encrypted disk":        {whole, on("b", false, "data"), false, false},
+		"another table":            {table, on("b", false, "gpt 8"), false, false},
+		"partitions used since":    {table, on("b", false, "gpt 7", "ntfs 2", "ext4 3"), false, false},
+		"an interrupted wipe":      {table, on("b", true, "gpt 7", "ext4 3"), true, false},
+		"wiped":                    {table, on("b", true), true, true},
+		"an interrupted mkfs":      {table, on("b", true, "data"), true, true},
+		"a disk of another length": {whole, Situation{Size: 2, isErased: true}, false, false},
+	} {
+		for kind, want := range map[plan.Kind]bool{kindWipe: c.wipe, kindMkfs: c.mkfs} {
+			if got := (&formatStep{formatArgs: formatArgs{Situation: c.planned}, kind: kind}).accepts(c.now); got != want {
+				t.Errorf("%s, %s: got %v", name, kind, got)
+			}
 		}
 	}
 }

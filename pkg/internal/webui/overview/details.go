@@ -86,8 +86,10 @@ type USBDisk struct {
 	Title string         `json:"title"`
 	Size  storage.Bytes  `json:"size_bytes"`
 	// InUse explains why the disk can be neither mounted nor formatted.
-	InUse       string          `json:"in_use,omitempty"`
-	Targets     []string        `json:"targets,omitempty"` // the backup targets that are on it
+	InUse   string   `json:"in_use,omitempty"`
+	Targets []string `json:"targets,omitempty"` // the backup targets that are on it
+	// Unmounted lists the directory targets whose disks are not mounted, so that this may be one of them.
+	Unmounted   []string        `json:"unmounted,omitempty"`
 	Filesystems []USBFilesystem `json:"filesystems,omitempty"`
 }
 

@@ -155,6 +155,12 @@ type Plan struct {
 	Local bool `json:"local,omitempty"`
 }
 
+// FormattedDisk returns the disk of a plan that formats one for backups.
+func (p Plan) FormattedDisk() (storage.DiskID, bool) {
+	id, formats := strings.CutPrefix(p.Subject, "backup-disk ")
+	return storage.DiskID(id), formats
+}
+
 // Brief returns a plan without the arguments of its steps, which the page does not show and which can be large.
 func Brief(p plan.Plan) *plan.Plan {
 	p.Steps = slices.Clone(p.Steps)

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 const (
@@ -145,6 +146,12 @@ func (b *Backend) changePlan(ctx context.Context, o *overview.Overview, a overvi
 	p, found := o.Plan(a.Plan)
 	if !found || p.Body == nil {
 		return fault.New(fault.NotFound, "plan %s no longer exists: create a new plan", a.Plan)
+	}
+	if id, formats := p.FormattedDisk(); formats && (a.Verb == overview.Approve || a.Verb == overview.Resume) {
+		again := overview.Action{Verb: overview.PlanFormat, Disks: []storage.DiskID{id}}
+		if _, err := b.prepare(ctx, again); !errors.Is(err, ErrNoTask) { // the disk may have become a target
+			return err
+		}
 	}
 	token := ""
 	if a.Verb == overview.Approve {

@@ -3,6 +3,8 @@ package uitasks
 import (
 	"cmp"
 	"context"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -19,12 +21,21 @@ func (m Machine) listUSBDisks(ctx context.Context) (d overview.Details, _ error)
 		return d, err
 	}
 	targets, err := backupapi.Targets.Call(ctx, m.supervisor(), peer.None{})
+	var unmounted []string
+	for _, t := range targets {
+		if filepath.IsAbs(t.Location) && usbdisk.UUIDOf(t.Location) == "" {
+			if _, absent := os.Stat(filepath.Join(t.Location, "config")); absent != nil {
+				unmounted = append(unmounted, t.Name)
+			}
+		}
+	}
 	for _, disk := range disks {
 		shown := overview.USBDisk{Node: m.Name, Title: disk.Title(), Size: disk.Size, InUse: disk.InUse}
 		if disk.HasIdentity() {
 			shown.ID = disk.ID
 		}
 		for _, f := range disk.Filesystems {
+			shown.Unmounted = unmounted
 			shown.Filesystems = append(shown.Filesystems, overview.USBFilesystem{UUID: f.UUID, Kind: f.Kind, Label: f.Label, Size: f.Size})
 			for _, t := range targets {
 				if usbdisk.UUIDOf(t.Location) == f.UUID {

@@ -99,6 +99,12 @@ func TestAnOutdatedFormShowsTheDifferenceAndKeepsItsInput(t *testing.T) {
 	}
 }
 
+func TestStoppingAShareNamesTheProtocolThatTheFormShowed(t *testing.T) {
+	b := protectedSite(t).newVisitor()
+	b.useLink()
+	wantResponse(t, b.open("share?name=photos", ""), http.StatusOK, `name="protocol" value="SMB"`)
+}
+
 func TestAPresetWithoutATargetLeavesTheBackupsAlone(t *testing.T) {
 	b := protectedSite(t).newVisitor()
 	b.useLink()

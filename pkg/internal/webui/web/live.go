@@ -46,9 +46,9 @@ type regionCache struct {
 }
 
 type regionKey struct {
-	page, query, language string
-	role                  Role
-	fullAccess            bool
+	page, query, language  string
+	role                   Role
+	fullAccess, hasAccount bool
 }
 
 func (c *regionCache) get(v *view) (template.HTML, error) {
@@ -57,7 +57,7 @@ func (c *regionCache) get(v *view) (template.HTML, error) {
 	if c.state != v.state || len(c.regions) >= maxCachedRegions {
 		c.state, c.regions = v.state, map[regionKey]template.HTML{}
 	}
-	key := regionKey{v.Page, v.Query.Encode(), v.Language(), v.Session.Role, v.HasFullAccess()}
+	key := regionKey{v.Page, v.Query.Encode(), v.Language(), v.Session.Role, v.HasFullAccess(), v.Session.Stamp != ""}
 	if html, cached := c.regions[key]; cached {
 		return html, nil
 	}

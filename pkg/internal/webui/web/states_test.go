@@ -124,7 +124,7 @@ func fineCluster(t testing.TB) overview.Overview {
 				{ID: "v3", Name: "vm-images", Size: 2 * storage.TiB},
 			},
 			Snapshots: []overview.Snapshot{{Name: "before-upgrade", Volume: "postgres", Size: 500 * storage.GiB, Created: now.Add(-50 * time.Hour)}},
-			Buckets: []overview.Bucket{{Name: "backups", Size: 12 * storage.GiB, Objects: 3120}},
+			Buckets:   []overview.Bucket{{Name: "backups", Size: 12 * storage.GiB, Objects: 3120}},
 		},
 		Events: []overview.Event{
 			{At: now.Add(-time.Hour), Kind: overview.EventUser, Who: "admin", Text: "expanded volume photos to 2 TiB"},

@@ -28,7 +28,7 @@ const (
 func (v *view) JobRows() (rows jobRows) {
 	ended, volume := 0, v.Volume()
 	for i, j := range v.Jobs {
-		if v.Page == "volume" && (volume == nil || !concerns(j, *volume)) {
+		if v.Page == "volume" && (volume == nil || !concerns(j, *volume)) || v.Page == "buckets" && j.Verb != overview.DeleteBucket {
 			continue
 		}
 		isRecent := v.Received.Sub(j.Finished) < endedShownFor && (i == 0 || j.Error != "") && v.Page != startPage
