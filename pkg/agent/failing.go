@@ -169,10 +169,7 @@ func (a *Agent) proposeRemovals(ctx context.Context) (unplanned []osd.Left, err 
 	if err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(known, func(uuid string, _ osdDisk) bool { // forget OSDs that the cluster has removed
-		return !slices.ContainsFunc(standings, func(s osd.Standing) bool { return s.UUID == uuid })
-	})
-	var errs []error
+	errs := []error{a.forgetRemoved(known, standings)}
 	for _, s := range standings {
 		p := known[s.UUID]
 		p.ID, p.Moved = &s.ID, !s.Up && !s.Here
@@ -200,6 +197,20 @@ func (a *Agent) proposeRemovals(ctx context.Context) (unplanned []osd.Left, err 
 		errs = append(errs, known.save(file))
 	}
 	return unplanned, errors.Join(errs...)
+}
+
+// forgetRemoved forgets the OSDs that the cluster has removed, and withdraws the proposals for them.
+func (a *Agent) forgetRemoved(known map[string]osdDisk, standings []osd.Standing) (err error) {
+	for uuid, d := range known {
+		if slices.ContainsFunc(standings, func(s osd.Standing) bool { return s.UUID == uuid }) {
+			continue
+		}
+		for _, id := range d.Asked {
+			err = errors.Join(err, a.withdrawObsolete(id))
+		}
+		delete(known, uuid)
+	}
+	return err
 }
 
 // nameOf returns a disk's kernel name, or its ID if it is gone.

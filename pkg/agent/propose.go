@@ -118,7 +118,7 @@ func (a *Agent) Propose(s Sight) {
 			}
 			if !ok { // growing no longer adds capacity, or another plan used the space
 				subject := ledger.Stacks + " " + name
-				if err := a.withdraw(subject, stack.KindDiskGrow, a.offered); err != nil {
+				if err := a.withdraw(subject, stack.KindDiskGrow, a.Offered); err != nil {
 					return err
 				}
 				a.setGrowthProposal(subject, "")
@@ -152,7 +152,7 @@ func (s Sight) stackNames() []string {
 
 // offer stores a proposal, unless this agent has offered it before. That keeps a withdrawn proposal from coming back.
 func (a *Agent) offer(p plan.Plan) error {
-	if a.offered(p.ID) {
+	if a.Offered(p.ID) {
 		return nil
 	}
 	if _, err := a.Ledger.Propose(p); err != nil {
@@ -163,7 +163,8 @@ func (a *Agent) offer(p plan.Plan) error {
 	return nil
 }
 
-func (a *Agent) offered(id plan.ID) bool {
+// Offered reports whether this process has proposed a plan without a request.
+func (a *Agent) Offered(id plan.ID) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.proposed[id]
@@ -172,8 +173,8 @@ func (a *Agent) offered(id plan.ID) bool {
 // offerGrowth proposes a plan for grown disks, and withdraws the earlier growth proposals that it supersedes. Proposals from a previous
 // agent process are withdrawn only if the plan is new.
 func (a *Agent) offerGrowth(p plan.Plan) error {
-	isNew := !a.offered(p.ID)
-	err := a.withdraw(p.Subject, p.Steps[0].Kind, func(id plan.ID) bool { return id != p.ID && (isNew || a.offered(id)) })
+	isNew := !a.Offered(p.ID)
+	err := a.withdraw(p.Subject, p.Steps[0].Kind, func(id plan.ID) bool { return id != p.ID && (isNew || a.Offered(id)) })
 	if err != nil {
 		return err
 	}

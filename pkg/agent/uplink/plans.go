@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/agent"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -38,10 +40,15 @@ func (u *Uplink) forwardProposals(ctx context.Context, local []agentapi.Plan) er
 		if p.Status.Phase != executor.Proposed || p.Error != "" || u.inBackoff(p.Plan.ID) {
 			continue
 		}
-		err := u.propose(ctx, p.Plan)
+		yields, err := u.yields(ctx, p.Plan)
+		if err == nil && !yields {
+			if err = u.propose(ctx, p.Plan); err == nil {
+				u.Log.Info("proposal was sent to the coordinators", obs.KeyPlan, p.Plan.ID, obs.KeyName, p.Plan.Subject)
+			}
+		}
 		switch {
 		case err == nil:
-			u.Log.Info("proposal was sent to the coordinators", obs.KeyPlan, p.Plan.ID, obs.KeyName, p.Plan.Subject)
+			u.listedAt = time.Time{}
 			delete(u.refused, p.Plan.ID)
 			if err := u.Withdraw(p.Plan.ID); err != nil {
 				return err
@@ -53,6 +60,25 @@ func (u *Uplink) forwardProposals(ctx context.Context, local []agentapi.Plan) er
 		}
 	}
 	return nil
+}
+
+// yields reports whether an automatic proposal for an OSD is dropped, because a user has planned something for that OSD. The state of an
+// OSD's plan includes the disks that the plan uses, and the coordinators keep one state for each subject. So a proposal with another spare
+// disk would make the user's plan stale.
+func (u *Uplink) yields(ctx context.Context, p plan.Plan) (bool, error) {
+	if u.Automatic == nil || !u.Automatic(p.ID) || !strings.HasPrefix(p.Subject, osd.Subject+" ") {
+		return false, nil
+	}
+	if err := u.listPlans(ctx); err != nil {
+		return false, err
+	}
+	for id, m := range u.plans {
+		isRecent := time.Since(m.GetProposed().AsTime()) < time.Hour // a forgotten plan must not hide a dead disk's proposal
+		if m.GetSubject() == u.subject(p) && isRecent && !u.Automatic(id) && !slices.Contains(u.Agent.Outdated(), id) {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 // refusal records why the coordinators or the agent refused an action on a plan. The action is retried after a pause that doubles each
@@ -134,10 +160,7 @@ func (u *Uplink) reportSubjects(ctx context.Context) error {
 	if generation == u.reportedGeneration {
 		return nil
 	}
-	for id, m := range u.plans {
-		if m.GetPhase() != proposed {
-			continue
-		}
+	for _, id := range u.newestProposals() {
 		p, err := u.body(ctx, id)
 		if err == nil {
 			err = u.reportState(ctx, p)
@@ -151,6 +174,18 @@ func (u *Uplink) reportSubjects(ctx context.Context) error {
 	}
 	u.reportedGeneration = generation
 	return nil
+}
+
+// newestProposals has one proposal for each subject, because the coordinators keep only one state of it.
+func (u *Uplink) newestProposals() map[string]plan.ID {
+	newest := map[string]plan.ID{}
+	for id, m := range u.plans {
+		other := u.plans[newest[m.GetSubject()]]
+		if m.GetPhase() == proposed && (other == nil || m.GetProposed().AsTime().After(other.GetProposed().AsTime())) {
+			newest[m.GetSubject()] = id
+		}
+	}
+	return newest
 }
 
 // withdraw cancels outdated proposals that were passed to the coordinators.

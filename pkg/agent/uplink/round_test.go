@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -236,6 +237,28 @@ func TestAProposalThatIsRefusedIsNotSentInEveryRound(t *testing.T) {
 	u.Agent = &machine{}
 	if err := u.reconcile(t.Context()); err != nil || len(u.refused) != 0 {
 		t.Errorf("what has gone is remembered: %v, %v", u.refused, err)
+	}
+}
+
+func TestAnAutomaticProposalDoesNotMakeTheUsersPlanStale(t *testing.T) {
+	for age, wantSent := range map[time.Duration]int{time.Minute: 0, 2 * time.Hour: 1} {
+		listed := func(id string, age time.Duration) *v1.Plan {
+			return &v1.Plan{Id: id, Phase: proposed, Subject: "osd 1 on n1", Proposed: timestamppb.New(time.Now().Add(-age))}
+		}
+		c := &coordinators{plans: map[plan.ID]*v1.Plan{"user": listed("user", age), "earlier": listed("earlier", 3*time.Hour)}}
+		automatic := local("automatic", executor.Proposed)
+		automatic.Plan.Subject = "osd 1"
+		u := joined(t, c, &machine{plans: []agentapi.Plan{automatic}})
+		u.bodies = map[plan.ID]plan.Plan{"user": {ID: "user", Subject: "osd 1"}, "earlier": {ID: "earlier", Subject: "osd 1"}}
+		u.Automatic = func(id plan.ID) bool { return id == "automatic" }
+		var reported []plan.ID
+		u.State = func(_ context.Context, p plan.Plan) (json.RawMessage, error) {
+			reported = append(reported, p.ID)
+			return json.RawMessage(`{}`), nil
+		}
+		if err := u.reconcile(t.Context()); err != nil || c.count("ProposePlan") != wantSent || slices.Contains(reported, "earlier") {
+			t.Errorf("beside a plan of %s ago: %d proposals, the states of %v, %v", age, c.count("ProposePlan"), reported, err)
+		}
 	}
 }
 

@@ -52,6 +52,8 @@ type Config struct {
 	Records func(plan.ID) ([]executor.Record, error)
 	// Withdraw removes a local proposal.
 	Withdraw func(plan.ID) error
+	// Automatic, unless nil, reports whether the agent has proposed a plan without a user's request.
+	Automatic func(plan.ID) bool
 	// State returns the current state of a plan's subject. A plan is up to date if its parent is the hash of that state.
 	State func(context.Context, plan.Plan) (json.RawMessage, error)
 	// Inventory returns the latest inventory. Generation 0 means that there is none yet.
