@@ -259,7 +259,6 @@ func testReadyOnce(t *testing.T, b bed) {
 func installInZones(t *testing.T, b bed) {
 	b.apply(t, localClass)
 	for _, node := range b.NodeNames() {
-		b.kubectl(t, "label", "node", node, "--overwrite", "topology.kubernetes.io/zone=zone-of-"+node)
 		b.addVolume(t, node, "Block", localSize)
 		b.addVolume(t, node, "Filesystem", localSize)
 	}
