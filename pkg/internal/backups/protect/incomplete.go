@@ -22,7 +22,8 @@ func (s *Service) CheckRestored(ctx context.Context, volume backupapi.Marked) er
 	}
 	v, err := load[volumeState](ctx, st, volumeKey(backup.TypeOf(volume.Driver), volume.Volume))
 	if v.Restoring != nil && v.Restoring.Token == volume.Mark {
-		return fault.New(fault.Aborted, "volume %s is incomplete: wait for `%s`, or repeat that command if it was interrupted",
+		return fault.New(fault.Aborted,
+			"volume %s is incomplete: wait for `%s` or for its task on the web page, or repeat it if it was interrupted",
 			volume.Volume, s.Command("backup", "restore"))
 	}
 	return err

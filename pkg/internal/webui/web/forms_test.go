@@ -132,6 +132,22 @@ func TestAnExpiredLoginReturnsToTheFormWithItsInput(t *testing.T) {
 	}
 }
 
+func TestAnExpiredLoginKeepsTheFilesSelectedForADownload(t *testing.T) {
+	b := fineSite(t).newVisitor()
+	wantResponse(t, b.open("download?snapshot=s", "file=x"), http.StatusOK, "Nothing was saved")
+	b.useLink()
+	if !strings.HasPrefix(b.at, "files?") || !strings.Contains(fmt.Sprint(b.answers.kept), "file:[x]") {
+		t.Errorf("the login leads to %s, and keeps %v", b.at, b.answers.kept)
+	}
+}
+
+func TestAHalfRestoredVolumeShowsItsTask(t *testing.T) {
+	job := overview.Job{Verb: overview.RestoreVolume, Args: []string{"1a2b", "copy"}, Interrupted: true}
+	if !concerns(job, overview.Volume{ID: "new", Name: "copy"}) || concerns(job, overview.Volume{ID: "other", Name: "1a2b"}) {
+		t.Error("the task is not shown with the volume that it creates")
+	}
+}
+
 func TestAKeyIsShownOnceAndOnlyToItsLogin(t *testing.T) {
 	s := protectedSite(t)
 	b, other := s.newVisitor(), s.newVisitor()

@@ -128,11 +128,12 @@ func (s *Server) sendToLogin(w http.ResponseWriter, r *http.Request, v *view) {
 	if len(url.QueryEscape(back)) > maxBackBytes {
 		back = link(v.Section())
 	}
-	if r.PostForm.Has("verb") {
+	hasForm := r.PostForm.Has("verb") || r.PostForm.Has("file") // a download of selected files has no verb
+	if hasForm {
 		v.Form, v.Error = r.PostForm, v.language.text("error.unsaved")
 		back = s.withAnswer(back, http.StatusUnprocessableEntity, v)
 	}
-	if r.PostForm.Has("verb") || !s.hasUnsavedForm(r) { // another tab must not displace the form
+	if hasForm || !s.hasUnsavedForm(r) { // another tab must not displace the form
 		s.setCookie(w, backCookie, url.QueryEscape(back), answerLife)
 	}
 	redirect(w, loginPage)

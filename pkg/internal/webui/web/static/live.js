@@ -46,7 +46,7 @@ function follow(region) {
   let source = null;
   let heard = Date.now();
   let opened = 0;
-  let edited = false;
+  let edited = document.querySelector("form [role=alert]") !== null; // a refused form shows the earlier input
   let ended = false;
   addEventListener("input", () => (edited = true));
 
