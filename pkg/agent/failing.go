@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
@@ -28,6 +29,9 @@ import (
 
 // failingCheckInterval is how often the agent checks for OSDs to remove. It also checks whenever the disks change.
 const failingCheckInterval = time.Minute
+
+// firstInventoryPoll is short, because the first check records the OSDs' disks, which a dead disk can no longer tell.
+const firstInventoryPoll = 100 * time.Millisecond
 
 // maxRepairedReads is the number of repaired reads at which an OSD's disk counts as failing. A repaired read is one that Ceph had to
 // restore from another copy. Ceph warns at the same number (mon_osd_warn_num_repaired).
@@ -115,6 +119,21 @@ func (p osdDisks) recordCurrent(list []agentapi.OSD, disks []storage.Disk) (pres
 	return present
 }
 
+// addFromLabels adds the OSDs whose disks have died since the last inventory, and so are missing from the list.
+func (p osdDisks) addFromLabels(disks []storage.Disk, list []agentapi.OSD) {
+	for _, d := range disks {
+		i := slices.IndexFunc(d.Contents, func(c storage.Content) bool { return c.OSD != nil })
+		if i < 0 || d.ID.OfVolume() || disk.DBLabel(d) != nil {
+			continue
+		}
+		label := d.Contents[i].OSD
+		_, known := p[label.UUID]
+		if !known && label.UUID != "" && !label.OnClaim && !slices.ContainsFunc(list, func(o agentapi.OSD) bool { return o.UUID == label.UUID }) {
+			p[label.UUID] = osdDisk{Disk: d.ID, Serial: d.Serial, Size: d.Size, Encrypt: label.Encrypted}
+		}
+	}
+}
+
 // addFromPlans adds the OSDs that this node's plans created. If a disk dies before its OSD is first seen, the plan is the only record of
 // that disk.
 func (p osdDisks) addFromPlans(plans []ledger.Entry) {
@@ -148,6 +167,7 @@ func troubleOf(s osd.Standing, present bool, reason string) (trouble, string) {
 // proposeRemovals proposes a plan for each OSD whose disk fails or is gone. A declined proposal is not repeated. It returns the disks that
 // cannot get a plan yet, with the reason.
 func (a *Agent) proposeRemovals(ctx context.Context) (unplanned []osd.Left, err error) {
+	disks := a.Inventory().Disks
 	list, err := a.OSDs.List(ctx)
 	if err != nil {
 		return nil, err
@@ -163,7 +183,7 @@ func (a *Agent) proposeRemovals(ctx context.Context) (unplanned []osd.Left, err 
 	}
 	before := maps.Clone(known)
 	known.addFromPlans(plans)
-	disks := a.Inventory().Disks
+	known.addFromLabels(disks, list)
 	present := known.recordCurrent(list, disks)
 	standings, err := a.OSDs.Standings(ctx, slices.Sorted(maps.Keys(known)))
 	if err != nil {
@@ -310,7 +330,7 @@ func (a *Agent) WatchOSDs(ctx context.Context) error {
 	if !a.awaitRun(ctx) {
 		return nil
 	}
-	ticker := time.NewTicker(osdCheckInterval)
+	ticker := time.NewTicker(firstInventoryPoll)
 	defer ticker.Stop()
 	var disks uint64
 	var last time.Time
@@ -318,6 +338,7 @@ func (a *Agent) WatchOSDs(ctx context.Context) error {
 		if inventory, now := a.Inventory(), a.Now(); inventory.Generation > 0 &&
 			(inventory.Generation != disks || now.Sub(last) >= failingCheckInterval) {
 			disks, last = inventory.Generation, now
+			ticker.Reset(osdCheckInterval)
 			err := a.CheckOSDs(ctx)
 			if ctx.Err() != nil || errors.Is(err, agentapi.ErrNoCluster) {
 				err = nil

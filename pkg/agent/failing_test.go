@@ -183,6 +183,17 @@ func TestADiskThatDiesBeforeTheFirstLookIsKnownByItsPlan(t *testing.T) {
 	}
 }
 
+func TestADiskThatDiesDuringTheFirstCheckIsKnownByItsLabel(t *testing.T) {
+	for onClaim, want := range map[bool]int{false: 1, true: 0} {
+		w := newAiling(t)
+		w.disks[0].Contents[0].OSD = &storage.OSD{UUID: "u3", OnClaim: onClaim}
+		w.list, w.standings = nil, []osd.Standing{{ID: 3, UUID: "u3", Here: true}}
+		if got := w.look(t, known()); len(got) != want {
+			t.Errorf("on a claim: %t; the proposals are %q", onClaim, got)
+		}
+	}
+}
+
 func TestReadsThatCephRepairsCountAgainstADisk(t *testing.T) {
 	w := newAiling(t)
 	w.standings[0].Repaired = 9
