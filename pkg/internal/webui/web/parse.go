@@ -21,6 +21,8 @@ const (
 	userPrefix  = "user:"  // followed by the name of a share's user, or of a group with its mark
 	// forSharing is the type of a new CephFS volume whose next page is the form for its share.
 	forSharing = "share"
+	// restoreSelected is the verb of the list of files, beside which another form restores the whole folder.
+	restoreSelected = "restore-selected"
 )
 
 func (v *view) parseAction(form url.Values) (overview.Action, error) {
@@ -28,6 +30,9 @@ func (v *view) parseAction(form url.Values) (overview.Action, error) {
 		Verb: overview.Verb(form.Get("verb")), User: v.Session.Name, Plan: plan.ID(form.Get("plan")), Node: form.Get("node"),
 		Old: form.Get("old"), Name: strings.TrimSpace(form.Get("name")), Volume: form.Get("volume"), Typed: map[plan.DiskID]string{},
 		Shared: form.Get("type") == "cephfs" || form.Get("type") == forSharing, Seen: decodeSettings(form.Get(seenField)),
+	}
+	if a.Verb == restoreSelected {
+		a.Verb = overview.RestoreFiles
 	}
 	if !slices.Contains([]string{"rbd", "cephfs", forSharing}, form.Get("type")) && a.Verb == overview.CreateVolume {
 		return a, errors.New(v.language.text("error.purpose"))
