@@ -169,6 +169,10 @@ func TestLinksSurviveARollbackAndZeroIsAFigure(t *testing.T) {
 	b.useLink()
 	wantResponse(t, b.open("storage", ""), http.StatusOK, `href="volume?id=docs.1"`, "<td>0 B</td>")
 	wantResponse(t, b.open("volume?id=docs.1", ""), http.StatusOK, "0 B of 1 GiB used", `name="volume" value="after"`)
+	b.open("files?snapshot=s", "verb=restore-files&volume=docs.1")
+	if len(b.actions) != 1 || b.actions[0].Volume != "after" {
+		t.Errorf("a restore into the volume became %+v", b.actions)
+	}
 }
 
 func TestAVolumeForSharingLeadsToItsShare(t *testing.T) {

@@ -103,6 +103,9 @@ func (v *view) parseManagement(a *overview.Action, form url.Values) error {
 		if a.Paths, err = v.selectedPaths(form); err == nil && a.Volume == "" {
 			err = errors.New(v.language.text("error.volume"))
 		}
+		if into := v.findVolume(a.Volume); into != nil { // a restore only adds a folder, so it may follow the volume through a rollback
+			a.Volume = into.ID
+		}
 		return err
 	case overview.AddBackupTarget, overview.AddTarget:
 		a.Server = overview.Server{

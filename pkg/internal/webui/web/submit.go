@@ -18,6 +18,7 @@ const actionTimeout = 150 * time.Second
 func (s *Server) submit(w http.ResponseWriter, r *http.Request, v *view) {
 	ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
 	defer cancel()
+	v.state = s.feed.latest.Load()
 	action, err := v.parseAction(r.PostForm)
 	if err == nil && action.Verb == overview.GrowVolume && v.Session.Role == Admin {
 		v.state = s.feed.within(ctx, maxPageAge)
