@@ -35,7 +35,7 @@ func shareUserCommand() *cobra.Command {
 
 func sharePasswordCommand(isNew bool, change string, cmd *cobra.Command) *cobra.Command {
 	request := shareapi.PasswordRequest{IsNew: isNew}
-	cmd.Long = passwordInput
+	cmd.Long = inputHelp
 	cmd.Args, cmd.ValidArgsFunction = cobra.ExactArgs(1), cobra.NoFileCompletions
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		request.Name = args[0]

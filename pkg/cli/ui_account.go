@@ -27,7 +27,7 @@ func uiAccountCommand() *cobra.Command {
 	return cmd
 }
 
-const passwordInput = "On a terminal, the command asks for the password. Otherwise it reads one line from standard input."
+const inputHelp = "On a terminal, the command asks for the password. Otherwise it reads one line from standard input."
 
 func changeAccount(cmd *cobra.Command, a overview.Action) ([]overview.Account, error) {
 	return callUI[[]overview.Account](cmd, overview.PathAccounts, a)
@@ -66,7 +66,7 @@ func sendPassword(cmd *cobra.Command, a overview.Action) error {
 func uiAccountAdd() *cobra.Command {
 	var role string
 	cmd := &cobra.Command{
-		Use: "add NAME", Short: "Add an account, and start the web page", Long: passwordInput,
+		Use: "add NAME", Short: "Add an account, and start the web page", Long: inputHelp,
 		Example: "  holdfast ui account add ann\n  holdfast ui account add hall --role viewer",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -101,7 +101,7 @@ func uiAccountAdd() *cobra.Command {
 func uiAccountPassword() *cobra.Command {
 	var reset bool
 	cmd := &cobra.Command{
-		Use: "password NAME", Aliases: []string{"passwd"}, Short: "Set an account's password, and end its logins", Long: passwordInput,
+		Use: "password NAME", Aliases: []string{"passwd"}, Short: "Set an account's password, and end its logins", Long: inputHelp,
 		Example: "  holdfast ui account password ann --reset-totp", Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := checkAccount(cmd, args[0], true)

@@ -136,7 +136,7 @@ func (k *diskOwner) backUpToUSB() {
 	k.visit("backups")
 	k.submit("#usb-target", "Add target", "Save this password", "name", "first")
 	k.Open(forgotten)
-	if strings.Contains(k.textOf("main"), "Approve this plan") { // unless the agent has already noticed the change
+	if browser.Evaluate[bool](k.Browser, `document.querySelector(".stake input") !== null`) { // unless the plan is already stale
 		k.typeSerial()
 		k.submit("", "Approve and start", "has the backups of target first")
 	}

@@ -63,7 +63,8 @@ func (a *answers) keep(k keptAnswer) string {
 	if a.kept == nil {
 		a.kept = map[bool][]keptAnswer{}
 	}
-	list := append(a.kept[k.session != ""], k)
+	list := a.kept[k.session != ""]
+	list = append(list, k)
 	a.kept[k.session != ""] = slices.Delete(list, 0, max(0, len(list)-maxAnswers))
 	return k.id
 }
