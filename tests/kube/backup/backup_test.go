@@ -332,7 +332,9 @@ func testNothingIsLeft(t *testing.T, b bed) {
 		all := list("jobs,pods,persistentvolumeclaims,persistentvolumes") + "\n" + snapshots
 		return !strings.Contains(all, "holdfast-run-"), all
 	})
-	b.system.kubectl(t, "delete", "volumeprotections", "--all", "--all-namespaces")
+	for name := range strings.FieldsSeq(b.system.kubectl(t, "get", "namespaces", "--output=jsonpath={.items[*].metadata.name}")) {
+		namespace{b.Cluster, name}.kubectl(t, "delete", "volumeprotections", "--all")
+	}
 	eventually(t, "the deletion of the kept snapshots", func() (bool, string) {
 		all := list("volumesnapshots,volumesnapshotcontents")
 		return !strings.Contains(all, "holdfast-run-"), all
