@@ -107,7 +107,7 @@ func TestThePageOfASingleMachine(t *testing.T) {
 
 	t.Log("logout")
 	c.run("ui", "logout", "--all")
-	b.Await("There is no password")
+	b.Await("Or paste the link here")
 
 	t.Log("behind a reverse proxy with TLS, below a path, and without JavaScript")
 	target, _ := neturl.Parse(url)
