@@ -190,7 +190,7 @@ func (p *agentProcess) serve(ctx context.Context) error {
 				return journal.Withdraw(p.records.Dir, id)
 			},
 			State: stateReader(p.records, p.osds), Inventory: p.watcher.Inventory, Status: a.Status, Log: p.log,
-			Report: a.Report, Locate: a.Locate, Automatic: a.Offered,
+			Report: a.Report, Locate: a.Locate, Automatic: a.Offered, Postpone: a.Postpone,
 		})
 		group.Go(func() error { return up.Run(ctx) })
 	}

@@ -122,11 +122,10 @@ func (p osdDisks) recordCurrent(list []agentapi.OSD, disks []storage.Disk) (pres
 // addFromLabels adds the OSDs whose disks have died since the last inventory, and so are missing from the list.
 func (p osdDisks) addFromLabels(disks []storage.Disk, list []agentapi.OSD) {
 	for _, d := range disks {
-		i := slices.IndexFunc(d.Contents, func(c storage.Content) bool { return c.OSD != nil })
-		if i < 0 || d.ID.OfVolume() || disk.DBLabel(d) != nil {
+		label := disk.OSDLabel(d)
+		if label == nil || d.ID.OfVolume() {
 			continue
 		}
-		label := d.Contents[i].OSD
 		_, known := p[label.UUID]
 		if !known && label.UUID != "" && !label.OnClaim && !slices.ContainsFunc(list, func(o agentapi.OSD) bool { return o.UUID == label.UUID }) {
 			p[label.UUID] = osdDisk{Disk: d.ID, Serial: d.Serial, Size: d.Size, Encrypt: label.Encrypted}
@@ -255,7 +254,7 @@ func (a *Agent) proposeRemoval(ctx context.Context, id int, p osdDisk, what trou
 		}
 		delete(asked, other)
 	}
-	if _, done := asked[what]; done || what == "" {
+	if earlier, done := asked[what]; done && !a.isPostponed(earlier) || what == "" {
 		return asked, nil
 	}
 	subject := fmt.Sprintf("%s %d", osd.Subject, id)
@@ -282,6 +281,7 @@ func (a *Agent) proposeRemoval(ctx context.Context, id int, p osdDisk, what trou
 		return asked, err
 	}
 	a.set(func() {
+		delete(a.postponed, asked[what])
 		a.outdated = slices.DeleteFunc(a.outdated, func(id plan.ID) bool { return id == planned.ID })
 	})
 	if err := a.offer(planned); err != nil {

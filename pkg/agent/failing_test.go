@@ -194,6 +194,37 @@ func TestADiskThatDiesDuringTheFirstCheckIsKnownByItsLabel(t *testing.T) {
 	}
 }
 
+func TestAPostponedProposalReturnsAndThatOfARemovedOSDIsWithdrawn(t *testing.T) {
+	w := newAiling(t)
+	w.failing["wwn.1"] = "it is worn"
+	a := w.agent(known())
+	check := func(when string, want int) (id plan.ID) {
+		t.Helper()
+		checked := a.CheckOSDs(t.Context())
+		list, err := journal.Proposals(w.book.Dir)
+		if checked != nil || err != nil || len(list) != want {
+			t.Fatalf("%s: %d proposals, want %d; %v, %v", when, len(list), want, checked, err)
+		}
+		for _, e := range list {
+			id = e.Plan.ID
+		}
+		return id
+	}
+	if err := a.Postpone(check("the disk fails", 1)); err != nil {
+		t.Fatal(err)
+	}
+	id := check("after it was postponed", 1)
+	if err := journal.Withdraw(w.book.Dir, id); err != nil {
+		t.Fatal(err)
+	}
+	check("after it was passed to the coordinators", 0)
+	w.list, w.standings = nil, nil
+	check("after the OSD's removal", 0)
+	if !slices.Contains(a.Outdated(), id) {
+		t.Error("the coordinators keep the proposal for a removed OSD")
+	}
+}
+
 func TestReadsThatCephRepairsCountAgainstADisk(t *testing.T) {
 	w := newAiling(t)
 	w.standings[0].Repaired = 9

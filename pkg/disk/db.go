@@ -15,6 +15,15 @@ func DBLabel(d storage.Disk) *storage.OSD {
 	return d.Contents[i].OSD
 }
 
+// OSDLabel returns the OSD whose data is on a disk, by its label or through its open encryption, or nil.
+func OSDLabel(d storage.Disk) *storage.OSD {
+	i := slices.IndexFunc(d.Contents, func(c storage.Content) bool { return c.OSD != nil })
+	if i < 0 || DBLabel(d) != nil {
+		return nil
+	}
+	return d.Contents[i].OSD
+}
+
 // FindDB returns the partition or logical volume that has an OSD's DB.
 func FindDB(disks []storage.Disk, osdUUID string) (storage.Disk, bool) {
 	for _, d := range disks {

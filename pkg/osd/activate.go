@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -21,7 +22,7 @@ func (n *Node) ActivateAll(ctx context.Context) (started []int, err error) {
 	}
 	var errs []error
 	for _, d := range inventory.Disks {
-		osd := findOSDOnDisk(d)
+		osd := disk.OSDLabel(d)
 		if osd == nil || osd.FSID != n.FSID || osd.OnClaim {
 			continue
 		}
@@ -116,7 +117,7 @@ func (n *Node) isLinked(ctx context.Context, id int, diskID storage.DiskID) bool
 		return false
 	}
 	target, err := os.Readlink(n.Paths.Block(id))
-	osd := findOSDOnDisk(d)
+	osd := disk.OSDLabel(d)
 	return err == nil && (target == n.Disks.Path(d) || osd != nil && target == mappedDevice(osd.UUID))
 }
 

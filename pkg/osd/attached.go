@@ -136,7 +136,7 @@ func (a Attached) Unlock(ctx context.Context) (string, error) {
 		return "", err
 	}
 	d, err := disk.Inspect(a.Device, a.FSID)
-	switch found := findOSDOnDisk(d); {
+	switch found := disk.OSDLabel(d); {
 	case err != nil:
 		return "", err
 	case found == nil || d.Contents[0].Offset > 0: // only a backup copy of the label is left

@@ -258,7 +258,7 @@ func (n *Node) List(ctx context.Context, disks []storage.Disk) ([]Placed, error)
 	}
 	var list []Placed
 	for _, d := range disks {
-		label := findOSDOnDisk(d)
+		label := disk.OSDLabel(d)
 		if label == nil {
 			continue
 		}

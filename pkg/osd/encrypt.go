@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
@@ -49,7 +50,7 @@ func (n *Node) checkEncrypted(ctx context.Context, r Request) (State, error) {
 	if err != nil {
 		return Todo, err
 	}
-	osd := findOSDOnDisk(d)
+	osd := disk.OSDLabel(d)
 	switch {
 	case osd != nil && osd.UUID == r.UUID && osd.Encrypted:
 		return Done, nil
@@ -113,7 +114,7 @@ func noUdev() string {
 // labelAndDevice returns the BlueStore label of the OSD on a disk, and the OSD's device. The device is the disk itself or, for an encrypted
 // OSD, the decrypted device, which this function opens. If there is no label yet, it returns the device and fault.NotFound.
 func (n *Node) labelAndDevice(ctx context.Context, d storage.Disk) (storage.OSD, string, error) {
-	osd := findOSDOnDisk(d)
+	osd := disk.OSDLabel(d)
 	switch {
 	case osd == nil:
 		return storage.OSD{}, n.Disks.Path(d), fault.New(fault.NotFound, "disk %s contains no OSD", d.ID)

@@ -33,7 +33,7 @@ func (n *Node) PlanGrowth(ctx context.Context, id int) (Growth, error) {
 	if err != nil {
 		return Growth{}, err
 	}
-	return Growth{ID: id, UUID: findOSDOnDisk(d).UUID, Disk: d.ID}, nil
+	return Growth{ID: id, UUID: disk.OSDLabel(d).UUID, Disk: d.ID}, nil
 }
 
 // Grow returns the steps that extend an OSD to a grown device: stop it, expand BlueStore, start it, and update its CRUSH weight, which Ceph
@@ -70,7 +70,7 @@ func (n *Node) diskOf(ctx context.Context, id int) (storage.Disk, error) {
 // findInInventory returns the disk that has the label of an OSD of this cluster.
 func (n *Node) findInInventory(inventory disk.Inventory, osdUUID string) (storage.Disk, bool) {
 	for _, d := range inventory.Disks {
-		if osd := findOSDOnDisk(d); osd != nil && osd.UUID == osdUUID && osd.FSID == n.FSID {
+		if osd := disk.OSDLabel(d); osd != nil && osd.UUID == osdUUID && osd.FSID == n.FSID {
 			return d, true
 		}
 	}
@@ -87,7 +87,7 @@ func (n *Node) sizes(ctx context.Context, diskID storage.DiskID) (label storage.
 	if err != nil {
 		return label, 0, err
 	}
-	if findOSDOnDisk(d).Encrypted {
+	if disk.OSDLabel(d).Encrypted {
 		// A dm-crypt device does not grow with its disk; it keeps the size that it was opened with.
 		if err := n.resizeEncryption(ctx, label.UUID); err != nil {
 			return label, 0, err

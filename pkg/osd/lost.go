@@ -32,7 +32,7 @@ func (n *Node) isLost(ctx context.Context, r Removal) (bool, error) {
 	}
 	if r.Disk != "" {
 		d, err := n.Disks.Find(ctx, r.Disk)
-		label := findOSDOnDisk(d)
+		label := disk.OSDLabel(d)
 		return label != nil && label.SeparateDB && r.DB == "", err
 	}
 	if !r.Keep || e.In == 0 || n.isInFile(r.ID) {

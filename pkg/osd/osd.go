@@ -9,7 +9,6 @@ import (
 	"context"
 	"fmt"
 	"regexp"
-	"slices"
 	"strconv"
 	"time"
 
@@ -112,18 +111,9 @@ func (n *Node) settleTime() time.Duration {
 	return n.Settle
 }
 
-// findOSDOnDisk returns the OSD on a disk, by its label or through its open encryption.
-func findOSDOnDisk(d storage.Disk) *storage.OSD {
-	i := slices.IndexFunc(d.Contents, func(c storage.Content) bool { return c.OSD != nil })
-	if i < 0 || disk.DBLabel(d) != nil {
-		return nil
-	}
-	return d.Contents[i].OSD
-}
-
 // ownOSD returns the OSD on a disk if it belongs to this cluster.
 func (n *Node) ownOSD(d storage.Disk) (*storage.OSD, error) {
-	osd := findOSDOnDisk(d)
+	osd := disk.OSDLabel(d)
 	switch {
 	case osd == nil:
 		return nil, fault.New(fault.NotFound, "disk %s contains no OSD: %s", d.ID, d.Why())

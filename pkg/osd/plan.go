@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
@@ -126,11 +127,11 @@ func (n *Node) GrowPlan(ctx context.Context, id int) (plan.Plan, error) {
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	g := Growth{ID: id, UUID: findOSDOnDisk(d).UUID, Disk: d.ID}
+	g := Growth{ID: id, UUID: disk.OSDLabel(d).UUID, Disk: d.ID}
 	p := &draft{
 		node: n, osds: []int{id}, Plan: plan.Plan{
 			Subject: fmt.Sprintf("%s %d", Subject, id), What: fmt.Sprintf("let %s use all of disk %s",
-				name(id), d.ID), Before: usedBytes(*findOSDOnDisk(d)), After: d.Size,
+				name(id), d.ID), Before: usedBytes(*disk.OSDLabel(d)), After: d.Size,
 		},
 	}
 	p.Notes = append(p.Notes, name(id)+" is stopped for some seconds, when all data is available without it")

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
@@ -85,7 +86,7 @@ func (n *Node) checkClaimed(ctx context.Context, r Request) (State, error) {
 	if err != nil {
 		return Todo, err
 	}
-	if osd := findOSDOnDisk(d); osd != nil && osd.UUID == r.UUID && (osd.FSID == n.FSID || osd.FSID == "") { // mkfs writes the FSID later
+	if osd := disk.OSDLabel(d); osd != nil && osd.UUID == r.UUID && (osd.FSID == n.FSID || osd.FSID == "") { // mkfs writes the FSID later
 		return Done, nil
 	}
 	if !d.Free() {

@@ -195,7 +195,7 @@ func (n *Node) Zap(ctx context.Context, id storage.DiskID, token string) error {
 	if err != nil {
 		return err
 	}
-	if osd := findOSDOnDisk(d); osd != nil && osd.FSID == n.FSID {
+	if osd := disk.OSDLabel(d); osd != nil && osd.FSID == n.FSID {
 		if err := n.checkRemoved(ctx, osd.UUID, id); err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 
+	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/lvm"
@@ -48,7 +49,7 @@ func growOnVolume(ctx context.Context, n *Node, v stack.Volume) ([]Step, error) 
 		return nil, err
 	}
 	uuid := v.OSD.UUID
-	if osd := findOSDOnDisk(d); osd != nil && osd.FSID == n.FSID {
+	if osd := disk.OSDLabel(d); osd != nil && osd.FSID == n.FSID {
 		uuid = osd.UUID
 	}
 	e, err := n.byUUID(ctx, uuid)

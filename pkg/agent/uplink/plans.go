@@ -42,12 +42,16 @@ func (u *Uplink) forwardProposals(ctx context.Context, local []agentapi.Plan) er
 		}
 		yields, err := u.yields(ctx, p.Plan)
 		if err == nil && !yields {
-			if err = u.propose(ctx, p.Plan); err == nil {
-				u.Log.Info("proposal was sent to the coordinators", obs.KeyPlan, p.Plan.ID, obs.KeyName, p.Plan.Subject)
-			}
+			err = u.propose(ctx, p.Plan)
 		}
 		switch {
+		case yields:
+			u.Log.Info("proposal was postponed, because a user has planned something for this OSD", obs.KeyPlan, p.Plan.ID)
+			if err := u.Postpone(p.Plan.ID); err != nil {
+				return err
+			}
 		case err == nil:
+			u.Log.Info("proposal was sent to the coordinators", obs.KeyPlan, p.Plan.ID, obs.KeyName, p.Plan.Subject)
 			u.listedAt = time.Time{}
 			delete(u.refused, p.Plan.ID)
 			if err := u.Withdraw(p.Plan.ID); err != nil {
@@ -62,7 +66,7 @@ func (u *Uplink) forwardProposals(ctx context.Context, local []agentapi.Plan) er
 	return nil
 }
 
-// yields reports whether an automatic proposal for an OSD is dropped, because a user has planned something for that OSD. The state of an
+// yields reports whether an automatic proposal for an OSD must wait, because a user has planned something for that OSD. The state of an
 // OSD's plan includes the disks that the plan uses, and the coordinators keep one state for each subject. So a proposal with another spare
 // disk would make the user's plan stale.
 func (u *Uplink) yields(ctx context.Context, p plan.Plan) (bool, error) {

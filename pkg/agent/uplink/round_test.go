@@ -251,13 +251,17 @@ func TestAnAutomaticProposalDoesNotMakeTheUsersPlanStale(t *testing.T) {
 		u := joined(t, c, &machine{plans: []agentapi.Plan{automatic}})
 		u.bodies = map[plan.ID]plan.Plan{"user": {ID: "user", Subject: "osd 1"}, "earlier": {ID: "earlier", Subject: "osd 1"}}
 		u.Automatic = func(id plan.ID) bool { return id == "automatic" }
-		var reported []plan.ID
+		var reported, postponed []plan.ID
+		u.Postpone = func(id plan.ID) error { postponed = append(postponed, id); return nil }
 		u.State = func(_ context.Context, p plan.Plan) (json.RawMessage, error) {
 			reported = append(reported, p.ID)
 			return json.RawMessage(`{}`), nil
 		}
 		if err := u.reconcile(t.Context()); err != nil || c.count("ProposePlan") != wantSent || slices.Contains(reported, "earlier") {
 			t.Errorf("beside a plan of %s ago: %d proposals, the states of %v, %v", age, c.count("ProposePlan"), reported, err)
+		}
+		if len(postponed) != 1-wantSent {
+			t.Errorf("beside a plan of %s ago, %v were postponed", age, postponed)
 		}
 	}
 }

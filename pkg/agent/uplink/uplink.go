@@ -54,6 +54,8 @@ type Config struct {
 	Withdraw func(plan.ID) error
 	// Automatic, unless nil, reports whether the agent has proposed a plan without a user's request.
 	Automatic func(plan.ID) bool
+	// Postpone removes an automatic proposal, so that the agent repeats it later. It is needed with Automatic.
+	Postpone func(plan.ID) error
 	// State returns the current state of a plan's subject. A plan is up to date if its parent is the hash of that state.
 	State func(context.Context, plan.Plan) (json.RawMessage, error)
 	// Inventory returns the latest inventory. Generation 0 means that there is none yet.
