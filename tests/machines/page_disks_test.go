@@ -216,9 +216,17 @@ func (k *diskOwner) useBuckets() {
 	k.Press("Keys")
 	k.Toggle("#rotate [name=keep]", "")
 	k.submit("", "Create a new key", "Save the key of phone")
-	k.nas.lab.must(s3(k.textOf("#key-id"), k.textOf("#key"), "ls", ":s3:pictures"))
+	newID, newKey := k.textOf("#key-id"), k.textOf("#key")
+	k.nas.lab.must(s3(newID, newKey, "ls", ":s3:pictures"))
 	if s3(id, key, "ls", ":s3:pictures") == nil {
 		k.t.Error("the old key still works")
+	}
+	k.visit("buckets?user=phone", "Revoke")
+	k.submit("", "Revoke", "you did not type phone", "confirmation", "yes")
+	k.nas.lab.must(s3(newID, newKey, "ls", ":s3:pictures"))
+	k.submit("", "Revoke", "The key was revoked", "confirmation", "phone")
+	if s3(newID, newKey, "ls", ":s3:pictures") == nil {
+		k.t.Error("the revoked key still works")
 	}
 	k.visit("buckets?user=" + objectstore.Administrator)
 	if strings.Contains(k.textOf("main"), "Keys of") {

@@ -54,14 +54,15 @@ func (p *Page) listVolumes(ctx context.Context) (all overview.Storage, err error
 	if err == nil {
 		err = volumeapi.Incomplete(inventory.Problems)
 	}
-	lineages := map[string]string{}
+	lineages, created := map[string]string{}, map[string]time.Time{}
 	for _, r := range inventory.Records {
-		lineages[r.ID] = protect.LineageOf(r)
+		lineages[r.ID], created[r.ID] = protect.LineageOf(r), r.Created
 	}
 	for _, v := range volumes {
 		isLeftOver := func(r volumeapi.Record) bool { return r.ID == v.ID && protect.IsLeftOver(r, time.Now()) }
 		if !protect.IsTemporary(v) || slices.ContainsFunc(inventory.Records, isLeftOver) {
 			shown := describeVolume(ctx, client, v)
+			shown.Created = created[v.ID]
 			if lineage := lineages[v.ID]; lineage != "" {
 				shown.Lineage = v.Name + "." + lineage
 			}

@@ -162,6 +162,7 @@ type Loss struct {
 	Snapshot string        `json:"snapshot,omitempty"`
 	Target   string        `json:"target,omitempty"`
 	Name     string        `json:"name,omitempty"` // of a bucket, a user or an account
+	KeyID    string        `json:"key_id,omitempty"`
 	Objects  *int64        `json:"objects,omitempty"`
 	Size     storage.Bytes `json:"size_bytes,omitempty"`
 	Time     time.Time     `json:"time,omitzero"`

@@ -49,7 +49,7 @@ const (
 	DeleteBucket     Verb = "delete-bucket"      // Name, Confirmation
 	AddBucketUser    Verb = "add-bucket-user"    // Name
 	RotateBucketKey  Verb = "rotate-bucket-key"  // Name, Keep for the old keys, Seen
-	RevokeBucketKey  Verb = "revoke-bucket-key"  // Name, KeyID
+	RevokeBucketKey  Verb = "revoke-bucket-key"  // Name, KeyID, Confirmation
 	RemoveBucketUser Verb = "remove-bucket-user" // Name, Confirmation
 
 	RepeatJob Verb = "repeat-job" // Job
@@ -194,6 +194,7 @@ type Maintenance struct {
 // Destroys reports whether a verb has a Loss that the user must confirm.
 func (v Verb) Destroys() bool {
 	return slices.Contains([]Verb{
-		DeleteVolume, DeleteSnapshot, RollBack, RemoveBackupTarget, DeleteBackup, DeleteBucket, RemoveBucketUser, RemoveAccount,
+		DeleteVolume, DeleteSnapshot, RollBack, RemoveBackupTarget, DeleteBackup, DeleteBucket, RemoveBucketUser, RevokeBucketKey,
+		RemoveAccount,
 	}, v)
 }

@@ -211,6 +211,8 @@ type Volume struct {
 	Fault   string   `json:"fault,omitempty"`
 	// PageMount is the mount point below MountRoot at which the volume is or should be mounted.
 	PageMount string `json:"page_mount,omitempty"`
+	// Created is zero if it is unknown.
+	Created time.Time `json:"created,omitzero"`
 }
 
 // LinkID returns the ID for a link to the volume.

@@ -158,9 +158,11 @@ func (m Machine) revokeBucketKey(ctx context.Context, a action) (task, error) {
 	if err == nil && !slices.Contains(bucketUserOf(u).Keys, a.KeyID) {
 		err = fault.New(fault.NotFound, "user %s no longer has this key", a.Name)
 	}
-	return m.storeTask("revoked key "+a.KeyID+" of S3 user "+a.Name, func(ctx context.Context, store *objectstore.Store) (result, error) {
+	t := m.storeTask("revoked key "+a.KeyID+" of S3 user "+a.Name, func(ctx context.Context, store *objectstore.Store) (result, error) {
 		return result{}, store.RemoveKey(ctx, a.Name, a.KeyID)
-	}), err
+	})
+	t.Loss = &overview.Loss{Confirmation: a.Name, Name: a.Name, KeyID: a.KeyID}
+	return t, err
 }
 
 func (m Machine) removeBucketUser(ctx context.Context, a action) (task, error) {

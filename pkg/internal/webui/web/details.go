@@ -59,7 +59,9 @@ func (v *view) query() overview.Query {
 		q.Topic = overview.TopicUSBDisks
 	}
 	if q.Topic == overview.TopicLoss {
-		q.Action = overview.Action{Verb: overview.Verb(v.Query.Get("verb")), Volume: v.Query.Get("id"), Name: q.Name, From: q.From}
+		q.Action = overview.Action{
+			Verb: overview.Verb(v.Query.Get("verb")), Volume: v.Query.Get("id"), Name: q.Name, KeyID: v.Query.Get("key-id"), From: q.From,
+		}
 	}
 	return q
 }

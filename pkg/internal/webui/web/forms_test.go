@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
@@ -121,7 +122,7 @@ func TestAnExpiredLoginReturnsToTheFormWithItsInput(t *testing.T) {
 	wantResponse(t, b.open("settings", "verb=add-target&kind=mail&name=typed&key=SECRET"), http.StatusOK, "Nothing was saved", "!typed")
 	b.open("disks", "") // another tab reloads
 	wantResponse(t, b.useLink(), http.StatusUnprocessableEntity, "Nothing was saved", `value="typed"`, "!SECRET")
-	if len(b.actions) > 0 || strings.Contains(fmt.Sprint(b.answers.kept), "SECRET") {
+	if len(b.actions) > 0 || strings.Contains(fmt.Sprint(b.feedback.kept), "SECRET") {
 		t.Errorf("the backend got %v, or the secret is kept", b.actions)
 	}
 	for back, want := range map[string]string{"disks?node=a": "disks?node=a", "//example.org": "./", "https://example.org/": "./"} {
@@ -132,12 +133,21 @@ func TestAnExpiredLoginReturnsToTheFormWithItsInput(t *testing.T) {
 	}
 }
 
+func TestARefusedFormSurvivesASecondLogin(t *testing.T) {
+	b := fineSite(t).newVisitor()
+	b.open("settings", "verb=add-target&kind=mail&name=typed")
+	b.useLink()
+	clear(b.cookies)
+	b.open("settings", "verb=add-target&kind=mail&name=corrected")
+	wantResponse(t, b.useLink(), http.StatusUnprocessableEntity, "Nothing was saved", `value="corrected"`)
+}
+
 func TestAnExpiredLoginKeepsTheFilesSelectedForADownload(t *testing.T) {
 	b := fineSite(t).newVisitor()
 	wantResponse(t, b.open("download?snapshot=s", "file=x"), http.StatusOK, "Nothing was saved")
 	b.useLink()
-	if !strings.HasPrefix(b.at, "files?") || !strings.Contains(fmt.Sprint(b.answers.kept), "file:[x]") {
-		t.Errorf("the login leads to %s, and keeps %v", b.at, b.answers.kept)
+	if !strings.HasPrefix(b.at, "files?") || !strings.Contains(fmt.Sprint(b.feedback.kept), "file:[x]") {
+		t.Errorf("the login leads to %s, and keeps %v", b.at, b.feedback.kept)
 	}
 }
 
@@ -145,6 +155,12 @@ func TestAHalfRestoredVolumeShowsItsTask(t *testing.T) {
 	job := overview.Job{Verb: overview.RestoreVolume, Args: []string{"1a2b", "copy"}, Interrupted: true}
 	if !concerns(job, overview.Volume{ID: "new", Name: "copy"}) || concerns(job, overview.Volume{ID: "other", Name: "1a2b"}) {
 		t.Error("the task is not shown with the volume that it creates")
+	}
+	job.Finished = time.Unix(1000, 0)
+	for created, want := range map[int64]bool{999: true, 1001: false} {
+		if concerns(job, overview.Volume{ID: "new", Name: "copy", Created: time.Unix(created, 0)}) != want {
+			t.Errorf("a volume of the time %d shows the task of the time 1000: %t", created, !want)
+		}
 	}
 }
 
@@ -158,7 +174,7 @@ func TestAKeyIsShownOnceAndOnlyToItsLogin(t *testing.T) {
 		s.cookieName(forSession)+"="+b.cookies[s.cookieName(forSession)])
 	at := w.Header().Get("Location")
 	wantResponse(t, other.open(at, ""), http.StatusOK, "!SECRET")
-	wantResponse(t, b.open(at, ""), http.StatusOK, "SECRET", "!answer=")
+	wantResponse(t, b.open(at, ""), http.StatusOK, "SECRET", "!feedback=")
 	wantResponse(t, b.open(at, ""), http.StatusOK, "!SECRET", "shown only once")
 }
 

@@ -131,10 +131,10 @@ func (s *Server) sendToLogin(w http.ResponseWriter, r *http.Request, v *view) {
 	hasForm := r.PostForm.Has("verb") || r.PostForm.Has("file") // a download of selected files has no verb
 	if hasForm {
 		v.Form, v.Error = r.PostForm, v.language.text("error.unsaved")
-		back = s.withAnswer(back, http.StatusUnprocessableEntity, v)
+		back = s.withFeedback(back, http.StatusUnprocessableEntity, v)
 	}
 	if hasForm || !s.hasUnsavedForm(r) { // another tab must not displace the form
-		s.setCookie(w, backCookie, url.QueryEscape(back), answerLife)
+		s.setCookie(w, backCookie, url.QueryEscape(back), feedbackLife)
 	}
 	redirect(w, loginPage)
 }
@@ -146,7 +146,7 @@ func (s *Server) back(r *http.Request) string {
 
 func (s *Server) hasUnsavedForm(r *http.Request) bool {
 	back, err := url.Parse(s.back(r))
-	return err == nil && back.Query().Has(answerParameter)
+	return err == nil && back.Query().Has(feedbackParameter)
 }
 
 func (s *Server) newLoginView(r *http.Request) *view {
@@ -161,7 +161,7 @@ func (s *Server) newLoginView(r *http.Request) *view {
 
 func (s *Server) showLogin(w http.ResponseWriter, r *http.Request) {
 	v := s.newLoginView(r)
-	s.render(w, s.restoreAnswer(r, v), v)
+	s.render(w, s.restoreFeedback(r, v), v)
 }
 
 // refusedLogin is a login's failure, with a text for the user.

@@ -24,7 +24,7 @@ func (v *view) Refusal() refusal {
 	if v.Error == "" {
 		return refusal{}
 	}
-	r, seen := refusal{Text: v.Error, Headline: v.answer.Headline}, decodeSettings(v.Form.Get(seenField))
+	r, seen := refusal{Text: v.Error, Headline: v.feedback.Headline}, decodeSettings(v.Form.Get(seenField))
 	for _, name := range slices.Sorted(maps.Keys(v.Changed)) {
 		if seen[name] != v.Changed[name] {
 			r.Changes = append(r.Changes,
@@ -74,7 +74,7 @@ func (v *view) explain(verb overview.Verb, err error) {
 	for flag, label := range flagsOf(verb) {
 		v.Error = strings.NewReplacer("`"+flag+"`", "“"+v.language.text(label)+"”", flag, "“"+v.language.text(label)+"”").Replace(v.Error)
 	}
-	v.answer.Headline = v.language.headline(verb, overview.ClassOf(err))
+	v.feedback.Headline = v.language.headline(verb, overview.ClassOf(err))
 }
 
 // flagsOf returns the labels of a form's fields, by the flags that the messages of its command name.

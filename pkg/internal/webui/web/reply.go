@@ -16,8 +16,8 @@ import (
 
 // A browser cannot go back to the response to a form without sending the form again. So it is redirected to a page that shows the response.
 
-// answer is what a page shows about the form that was just sent.
-type answer struct {
+// feedback is what a page shows about the form that was just sent.
+type feedback struct {
 	// Form has the values of a form that was refused, and Error has the reason. Notice confirms an action.
 	Form          url.Values
 	Error, Notice string
@@ -34,26 +34,26 @@ type answer struct {
 }
 
 const (
-	answerParameter = "answer"
-	answerLife      = time.Hour
-	maxAnswers      = 64
+	feedbackParameter = "feedback"
+	feedbackLife      = time.Hour
+	maxFeedback       = 64
 )
 
-// answers has the last answers. Those for browsers without a login are counted separately, so that they cannot displace the others.
-type answers struct {
+// feedbackStore has the feedback on the last forms. Browsers without a login have a list of their own, so that they cannot displace others.
+type feedbackStore struct {
 	mu   sync.Mutex
-	kept map[bool][]keptAnswer // by whether they have a session
+	kept map[bool][]keptFeedback // by whether they have a session
 }
 
-type keptAnswer struct {
-	answer
+type keptFeedback struct {
+	feedback
 	id, session string
 	status      int
 	at          time.Time
 }
 
-// keep returns the ID of an answer. Its form loses the secrets, which no page shows again.
-func (a *answers) keep(k keptAnswer) string {
+// keep returns the ID of the feedback. Its form loses the secrets, which no page shows again.
+func (a *feedbackStore) keep(k keptFeedback) string {
 	k.id, k.Form = rand.Text()[:20], maps.Clone(k.Form)
 	for _, name := range []string{"password", "repeated", "current", "code", "key", "link"} {
 		k.Form.Del(name)
@@ -61,22 +61,22 @@ func (a *answers) keep(k keptAnswer) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.kept == nil {
-		a.kept = map[bool][]keptAnswer{}
+		a.kept = map[bool][]keptFeedback{}
 	}
 	list := a.kept[k.session != ""]
 	list = append(list, k)
-	a.kept[k.session != ""] = slices.Delete(list, 0, max(0, len(list)-maxAnswers))
+	a.kept[k.session != ""] = slices.Delete(list, 0, max(0, len(list)-maxFeedback))
 	return k.id
 }
 
-// take returns an answer with a secret only once.
-func (a *answers) take(id, session string, now time.Time) (keptAnswer, bool) {
+// take returns feedback with a secret only once.
+func (a *feedbackStore) take(id, session string, now time.Time) (keptFeedback, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for hasSession, list := range a.kept {
-		list = slices.DeleteFunc(list, func(k keptAnswer) bool { return now.Sub(k.at).Abs() > answerLife })
+		list = slices.DeleteFunc(list, func(k keptFeedback) bool { return now.Sub(k.at).Abs() > feedbackLife })
 		a.kept[hasSession] = list
-		if i := slices.IndexFunc(list, func(k keptAnswer) bool { return k.id == id && (!hasSession || k.session == session) }); i >= 0 {
+		if i := slices.IndexFunc(list, func(k keptFeedback) bool { return k.id == id && (!hasSession || k.session == session) }); i >= 0 {
 			found := list[i]
 			if found.Outcome.HasSecret() {
 				a.kept[hasSession] = slices.Delete(list, i, i+1)
@@ -84,22 +84,22 @@ func (a *answers) take(id, session string, now time.Time) (keptAnswer, bool) {
 			return found, true
 		}
 	}
-	return keptAnswer{}, false
+	return keptFeedback{}, false
 }
 
-// withAnswer returns the URL at which a page shows a view's answer.
-func (s *Server) withAnswer(target string, status int, v *view) string {
-	id := s.answers.keep(keptAnswer{answer: v.answer, session: v.Session.ID, status: status, at: s.Now()})
+// withFeedback returns the URL at which a page shows a view's feedback.
+func (s *Server) withFeedback(target string, status int, v *view) string {
+	id := s.feedback.keep(keptFeedback{feedback: v.feedback, session: v.Session.ID, status: status, at: s.Now()})
 	page, rawQuery, _ := strings.Cut(target, "?")
 	query, _ := url.ParseQuery(rawQuery) // the page has encoded it
-	query.Set(answerParameter, id)
+	query.Set(feedbackParameter, id)
 	return pageURL(page, query)
 }
 
-// reply shows a view's answer. A browser sees it at the target. Any other client gets the form's own page at once, with the status.
+// reply shows a view's feedback. A browser sees it at the target. Any other client gets the form's own page at once, with the status.
 func (s *Server) reply(w http.ResponseWriter, r *http.Request, status int, v *view, target string) {
 	if r.Header.Get("Sec-Fetch-Mode") == "navigate" {
-		redirect(w, s.withAnswer(target, status, v)+"#") // the browser would keep the form's fragment, and scroll past the answer
+		redirect(w, s.withFeedback(target, status, v)+"#") // the browser would keep the form's fragment, and scroll past the feedback
 		return
 	}
 	if v.Page != loginPage {
@@ -109,17 +109,17 @@ func (s *Server) reply(w http.ResponseWriter, r *http.Request, status int, v *vi
 	s.render(w, status, v)
 }
 
-// restoreAnswer adds the answer that the URL names to a view, and returns the page's status.
-func (s *Server) restoreAnswer(r *http.Request, v *view) int {
-	id := r.URL.Query().Get(answerParameter)
+// restoreFeedback adds the feedback that the URL names to a view, and returns the page's status.
+func (s *Server) restoreFeedback(r *http.Request, v *view) int {
+	id := r.URL.Query().Get(feedbackParameter)
 	if id == "" {
 		return http.StatusOK
 	}
-	k, found := s.answers.take(id, v.Session.ID, s.Now())
+	k, found := s.feedback.take(id, v.Session.ID, s.Now())
 	if !found {
 		v.Expired = true
 		return http.StatusOK
 	}
-	v.answer = k.answer
+	v.feedback = k.feedback
 	return k.status
 }

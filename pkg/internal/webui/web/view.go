@@ -41,7 +41,7 @@ func pageNames() []string { return slices.Sorted(maps.Keys(pages())) }
 // regionKey. Forms with text fields belong in "forms", which is never replaced while the user types.
 type view struct {
 	*state
-	answer
+	feedback
 	server    *Server
 	language  *language
 	Page      string
@@ -52,7 +52,7 @@ type view struct {
 	// Unsaved is set on the login page if a form has led there.
 	Unsaved bool
 	Region  template.HTML
-	// Expired is set if the URL names an answer that is no longer stored.
+	// Expired is set if the URL names feedback that is no longer stored.
 	Expired bool
 	// Details has the data of details.go, or Unread explains why it is missing.
 	Details overview.Details
@@ -61,7 +61,7 @@ type view struct {
 
 func (s *Server) newView(r *http.Request, page string, session claims) *view {
 	v := &view{server: s, language: s.languageOf(r), Page: page, Query: r.URL.Query(), Session: session}
-	v.Query.Del(answerParameter)
+	v.Query.Del(feedbackParameter)
 	v.isPrivate = s.isPrivate(r)
 	if theme := s.cookie(r, "theme"); theme == "light" || theme == "dark" {
 		v.Theme = theme
@@ -133,7 +133,7 @@ func (s *Server) showPage(w http.ResponseWriter, r *http.Request, v *view) {
 		s.setCookie(w, "notice", "", -time.Second)
 	}
 	v.state = s.feed.within(r.Context(), maxPageAge)
-	status := s.restoreAnswer(r, v)
+	status := s.restoreFeedback(r, v)
 	if !s.readDetails(r.Context(), v) {
 		status = http.StatusForbidden
 	}

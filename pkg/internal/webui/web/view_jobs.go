@@ -97,10 +97,10 @@ func (v *view) jobState(j overview.Job) (tone, key string) {
 	return fine, "job.done"
 }
 
-// concerns goes by the name for a rollback, which changes the volume's ID, and for a restore, which creates the volume.
+// concerns goes by the name for a rollback, which changes the volume's ID, and for a restore, which creates the volume. A volume that was
+// created after the job has only reused the name.
 func concerns(j overview.Job, volume overview.Volume) bool {
-	if j.Verb == overview.RestoreVolume && len(j.Args) > 1 && j.Args[1] == volume.Name {
-		return true
-	}
-	return j.Volume == volume.ID || j.Verb == overview.RollBack && cmp.Or(j.Args...) == volume.Name
+	hasName := j.Verb == overview.RestoreVolume && len(j.Args) > 1 && j.Args[1] == volume.Name ||
+		j.Verb == overview.RollBack && cmp.Or(j.Args...) == volume.Name
+	return j.Volume == volume.ID || hasName && (j.Finished.IsZero() || !volume.Created.After(j.Finished))
 }

@@ -57,7 +57,7 @@ type Server struct {
 	assets    map[string]asset
 	feed      *feed
 	logins    loginGuard
-	answers   answers
+	feedback  feedbackStore
 	streams   streamCounter
 	regions   regionCache
 	handler   http.Handler
