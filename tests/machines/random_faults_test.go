@@ -280,8 +280,9 @@ func removeOSDStep(r *randomRun, c *choices) func() {
 			r.t.Fatalf("%s does not list the OSD that was added", m)
 		}
 		if r.needsAllOSDs(m) { // the user has followed the advice to raise the pools' copies
-			if _, stderr, err := m.run("holdfast", "osd", "remove", id, "--yes"); err == nil || r.addedOSD(m) != id {
-				r.t.Errorf("osd.%s was removed, although a pool needs it: %s", id, stderr)
+			_, stderr, err := m.run("holdfast", "osd", "remove", id, "--yes")
+			if err == nil || !strings.Contains(stderr, "others are up and in") || r.addedOSD(m) != id {
+				r.t.Errorf("the removal of osd.%s was not refused for the pool that needs it: %s", id, stderr)
 			}
 			return
 		}
