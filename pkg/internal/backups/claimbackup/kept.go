@@ -37,13 +37,21 @@ func (p *protection) isKept(snapshot string) bool {
 func (p *protection) releaseSnapshots(ctx context.Context) error {
 	unscheduled := ruleOf(p.Spec.Backups).IsZero()
 	for i := range p.Status.Claims {
-		switch claim := &p.Status.Claims[i]; {
-		case claim.KeptSnapshot == "":
+		claim := &p.Status.Claims[i]
+		if claim.KeptSnapshot == "" {
+			continue
+		}
+		object, err := p.claimOf(ctx, claim)
+		switch {
+		case err != nil:
+			return err
+		case object == nil:
+			release(claim, changes.Deleted)
 		case unscheduled && claim.ScheduledSince != nil:
 			release(claim, changes.RuleGone)
 		case (unscheduled || p.Spec.Suspend) && p.now().Sub(timeOf(claim.LastBackup)) > changes.UnscheduledAge:
 			release(claim, changes.TooOld)
-		case p.isPoolFull(ctx, p.claims[claim.Name]):
+		case p.isPoolFull(ctx, object):
 			release(claim, changes.PoolFull)
 		}
 	}
@@ -61,6 +69,21 @@ func (p *protection) releaseSnapshots(ctx context.Context) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// claimOf also works if the claims could not be selected. It returns nil for a claim that was deleted.
+func (p *protection) claimOf(ctx context.Context, status *v1alpha1.ProtectedClaim) (*corev1.PersistentVolumeClaim, error) {
+	claim := p.claims[status.Name]
+	if claim == nil {
+		claim = &corev1.PersistentVolumeClaim{}
+		if err := p.Client.Get(ctx, client.ObjectKey{Namespace: p.Namespace, Name: status.Name}, claim); client.IgnoreNotFound(err) != nil {
+			return nil, fmt.Errorf("read the claim %s: %w", status.Name, err)
+		}
+	}
+	if claim.UID != status.UID {
+		return nil, nil
+	}
+	return claim, nil
 }
 
 func isOverQuota(err error) bool {

@@ -131,6 +131,15 @@ func testKeptSnapshot(b *bed) {
 	ceph.full = false
 	wantReason(pass(day, 1), changes.PoolFull)
 
+	b.patch(p, "spec: {selector: {matchExpressions: [{key: a, operator: In}]}}")
+	pass(idleInterval, 1)
+	b.wantReady(p.Status.Conditions, v1alpha1.ReasonInvalidSpec, "spec.selector")
+	ceph.full = true
+	pass(idleInterval, 0)
+	ceph.full = false
+	b.patch(p, "spec: {selector: {matchExpressions: null}}")
+	wantReason(pass(day, 1), changes.PoolFull)
+
 	c.Client = oneSnapshot{c.Client, b}
 	wantReason(pass(day, 1), changes.OverQuota)
 	c.Client = b.operator
