@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -22,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/tests/bench/osdperf"
 )
 
 // The volume of the part "backup" has 2 GiB in files of 1 MiB, which cannot be compressed.
@@ -136,16 +136,15 @@ func (b *bench) bytesRead(ctx context.Context) (total float64, err error) {
 		return 0, errors.New("found no admin socket of an OSD")
 	}
 	for _, socket := range sockets {
-		var counters struct {
-			OSD struct {
-				Sent float64 `json:"op_out_bytes"`
-			} `json:"osd"`
-		}
 		response, err := cephd.Ask(ctx, socket, "perf dump")
-		if err = cmp.Or(err, json.Unmarshal(response, &counters)); err != nil {
+		if err != nil {
 			return 0, err
 		}
-		total += counters.OSD.Sent
+		sent, err := osdperf.BytesSent(response)
+		if err != nil {
+			return 0, err
+		}
+		total += sent
 	}
 	return total, nil
 }

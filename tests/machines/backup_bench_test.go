@@ -1,26 +1,23 @@
 package machines
 
 import (
-	"encoding/json"
 	"fmt"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/holdfast-storage/holdfast/tests/bench/osdperf"
 )
 
 // bytesRead returns the bytes that all OSDs have sent to clients since they started.
 func (m *machine) bytesRead() (total float64) {
 	m.lab.t.Helper()
 	for id := range strings.FieldsSeq(m.ceph("osd", "ls")) {
-		var counters struct {
-			OSD struct {
-				Sent float64 `json:"op_out_bytes"`
-			} `json:"osd"`
-		}
-		m.lab.must(json.Unmarshal([]byte(m.ceph("tell", "osd."+id, "perf", "dump", "osd")), &counters))
-		total += counters.OSD.Sent
+		sent, err := osdperf.BytesSent([]byte(m.ceph("tell", "osd."+id, "perf", "dump", "osd")))
+		m.lab.must(err)
+		total += sent
 	}
 	return total
 }

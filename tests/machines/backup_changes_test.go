@@ -41,7 +41,15 @@ func TestBackupsReadOnlyWhatHasChanged(t *testing.T) {
 			t.Errorf("%s: %d files were skipped, want %d", name, saved.Unchanged, want)
 		}
 	}
+	// A kill, or a member of an older version, leaves snapshots that no status names. The supervisor searches for them when it starts.
+	ofTarget := m.prints(`(holdfast-backup-usb-\S+-last-)\S+`, "volume", "snapshot", "list", "ext4")[1]
+	for _, name := range []string{ofTarget + "aaaaaaaa", "holdfast-backup-removed-0123456789ab-last-aaaaaaaa", "users-last-aaaaaaaa"} {
+		m.holdfast("volume", "snapshot", "create", "shared", name)
+	}
+	m.kill("supervisor")
+	m.up()
 	m.awaitNoRemains()
+	m.holdfast("volume", "snapshot", "delete", "users-last-aaaaaaaa", "--yes")
 	kept := func(volume string) string {
 		return m.prints(`holdfast-backup-usb-\S+`, "volume", "snapshot", "list", volume)[0]
 	}

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/tests/bench/osdperf"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
@@ -27,13 +27,9 @@ func (b bed) bytesRead(t *testing.T) (total float64) {
 		return string(out.Stdout)
 	}
 	for id := range strings.FieldsSeq(ceph("osd", "ls")) {
-		var counters struct {
-			OSD struct {
-				Sent float64 `json:"op_out_bytes"`
-			} `json:"osd"`
-		}
-		must(t, json.Unmarshal([]byte(ceph("tell", "osd."+id, "perf", "dump", "osd")), &counters))
-		total += counters.OSD.Sent
+		sent, err := osdperf.BytesSent([]byte(ceph("tell", "osd."+id, "perf", "dump", "osd")))
+		must(t, err)
+		total += sent
 	}
 	return total
 }
