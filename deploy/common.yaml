@@ -394,7 +394,7 @@ spec:
                   rule: '!(''size'' in self) && !(''min_size'' in self)'
                 - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                   rule: '!(''crush_rule'' in self)'
-                - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else'
+                - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else: remove any other key'
                   rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
                 - message: 'parameters.nodelete, nosizechange: want true or false'
                   rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
@@ -3008,7 +3008,7 @@ spec:
                           maxProperties: 10
                           type: object
                           x-kubernetes-validations:
-                          - message: 'devices.config: only deviceClass can differ between disks: set the others in the config of the node or of spec.storage'
+                          - message: 'devices.config: only deviceClass can differ between disks: remove the other keys; metadataDevice and databaseSizeMB belong in the config of the node, and encryptedDevice in spec.storage.config'
                             rule: 'self.size() == (''deviceClass'' in self ? 1 : 0)'
                         fullpath:
                           maxLength: 1000
@@ -3075,7 +3075,7 @@ spec:
                           maxProperties: 10
                           type: object
                           x-kubernetes-validations:
-                          - message: 'spec.storage.nodes.config: only deviceClass, metadataDevice and databaseSizeMB can differ between nodes: set the others in spec.storage.config'
+                          - message: 'spec.storage.nodes.config: only deviceClass, metadataDevice and databaseSizeMB can differ between nodes: remove the other keys; encryptedDevice belongs in spec.storage.config'
                             rule: self.size() == ['deviceClass', 'metadataDevice', 'databaseSizeMB'].filter(key, key in self).size()
                         deviceFilter:
                           description: DeviceFilter is a regular expression for kernel device names, such as ^sd[b-d]$. Matching disks become OSDs only after an approval.
@@ -3104,7 +3104,7 @@ spec:
                                 maxProperties: 10
                                 type: object
                                 x-kubernetes-validations:
-                                - message: 'devices.config: only deviceClass can differ between disks: set the others in the config of the node or of spec.storage'
+                                - message: 'devices.config: only deviceClass can differ between disks: remove the other keys; metadataDevice and databaseSizeMB belong in the config of the node, and encryptedDevice in spec.storage.config'
                                   rule: 'self.size() == (''deviceClass'' in self ? 1 : 0)'
                               fullpath:
                                 maxLength: 1000
@@ -6175,7 +6175,7 @@ spec:
                         rule: '!(''size'' in self) && !(''min_size'' in self)'
                       - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                         rule: '!(''crush_rule'' in self)'
-                      - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else'
+                      - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else: remove any other key'
                         rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
                       - message: 'parameters.nodelete, nosizechange: want true or false'
                         rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
@@ -6424,7 +6424,7 @@ spec:
                       rule: '!(''size'' in self) && !(''min_size'' in self)'
                     - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                       rule: '!(''crush_rule'' in self)'
-                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else'
+                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else: remove any other key'
                       rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
                     - message: 'parameters.nodelete, nosizechange: want true or false'
                       rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
@@ -8294,7 +8294,7 @@ spec:
                       rule: '!(''size'' in self) && !(''min_size'' in self)'
                     - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                       rule: '!(''crush_rule'' in self)'
-                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else'
+                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else: remove any other key'
                       rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
                     - message: 'parameters.nodelete, nosizechange: want true or false'
                       rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'
@@ -9770,7 +9770,7 @@ spec:
                       rule: '!(''size'' in self) && !(''min_size'' in self)'
                     - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                       rule: '!(''crush_rule'' in self)'
-                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else'
+                    - message: 'parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size, compression_max_blob_size, nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio, and nothing else: remove any other key'
                       rule: self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])
                     - message: 'parameters.nodelete, nosizechange: want true or false'
                       rule: '[''nodelete'', ''nosizechange''].all(k, !(k in self) || self[k] in [''true'', ''false'', ''1'', ''0''])'

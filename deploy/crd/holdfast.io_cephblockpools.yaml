@@ -174,7 +174,7 @@ spec:
                 - message: 'parameters: can set compression_mode, compression_algorithm,
                     compression_required_ratio, compression_min_blob_size, compression_max_blob_size,
                     nodelete, nosizechange, pg_num_min, pg_num_max and target_size_ratio,
-                    and nothing else'
+                    and nothing else: remove any other key'
                   rule: self.all(k, k in ['compression_mode', 'compression_algorithm',
                     'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size',
                     'nodelete', 'nosizechange', 'pg_num', 'pgp_num', 'pg_num_min',

@@ -2393,8 +2393,9 @@ spec:
                           type: object
                           x-kubernetes-validations:
                           - message: 'devices.config: only deviceClass can differ
-                              between disks: set the others in the config of the node
-                              or of spec.storage'
+                              between disks: remove the other keys; metadataDevice
+                              and databaseSizeMB belong in the config of the node,
+                              and encryptedDevice in spec.storage.config'
                             rule: 'self.size() == (''deviceClass'' in self ? 1 : 0)'
                         fullpath:
                           maxLength: 1000
@@ -2485,7 +2486,8 @@ spec:
                           x-kubernetes-validations:
                           - message: 'spec.storage.nodes.config: only deviceClass,
                               metadataDevice and databaseSizeMB can differ between
-                              nodes: set the others in spec.storage.config'
+                              nodes: remove the other keys; encryptedDevice belongs
+                              in spec.storage.config'
                             rule: self.size() == ['deviceClass', 'metadataDevice',
                               'databaseSizeMB'].filter(key, key in self).size()
                         deviceFilter:
@@ -2522,8 +2524,9 @@ spec:
                                 type: object
                                 x-kubernetes-validations:
                                 - message: 'devices.config: only deviceClass can differ
-                                    between disks: set the others in the config of
-                                    the node or of spec.storage'
+                                    between disks: remove the other keys; metadataDevice
+                                    and databaseSizeMB belong in the config of the
+                                    node, and encryptedDevice in spec.storage.config'
                                   rule: 'self.size() == (''deviceClass'' in self ?
                                     1 : 0)'
                               fullpath:

@@ -163,7 +163,7 @@ var neighbours = map[string][]string{
 	"csi/rbd":      {"pkg/internal/backups/snapdiff"},
 	"pkg/ledger":   {"pkg/cephd", "pkg/internal/admin/support", "pkg/machine"},
 	"pkg/osd": {"pkg/internal/admin/cluster", "pkg/internal/webui/uibackend", "pkg/machine",
-		"pkg/rescue", "pkg/internal/kube/cephclaims"},
+		"pkg/rescue", "pkg/internal/kube/cephclaims", "pkg/internal/kube/rookconvert"},
 	"pkg/stack/live": {"pkg/machine"},
 
 	"pkg/partition/edit": {"pkg/vdisk/inside"},

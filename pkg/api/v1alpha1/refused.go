@@ -98,7 +98,7 @@ type RefusedOfStorageNode struct {
 	//
 	// +optional
 	// +kubebuilder:validation:MaxProperties=10
-	// +kubebuilder:validation:XValidation:rule="self.size() == ['deviceClass', 'metadataDevice', 'databaseSizeMB'].filter(key, key in self).size()",message="spec.storage.nodes.config: only deviceClass, metadataDevice and databaseSizeMB can differ between nodes: set the others in spec.storage.config"
+	// +kubebuilder:validation:XValidation:rule="self.size() == ['deviceClass', 'metadataDevice', 'databaseSizeMB'].filter(key, key in self).size()",message="spec.storage.nodes.config: only deviceClass, metadataDevice and databaseSizeMB can differ between nodes: remove the other keys; encryptedDevice belongs in spec.storage.config"
 	Config map[string]string `json:"config,omitempty"`
 }
 
@@ -108,7 +108,7 @@ type RefusedOfDevice struct {
 	//
 	// +optional
 	// +kubebuilder:validation:MaxProperties=10
-	// +kubebuilder:validation:XValidation:rule="self.size() == ('deviceClass' in self ? 1 : 0)",message="devices.config: only deviceClass can differ between disks: set the others in the config of the node or of spec.storage"
+	// +kubebuilder:validation:XValidation:rule="self.size() == ('deviceClass' in self ? 1 : 0)",message="devices.config: only deviceClass can differ between disks: remove the other keys; metadataDevice and databaseSizeMB belong in the config of the node, and encryptedDevice in spec.storage.config"
 	Config map[string]string `json:"config,omitempty"`
 }
 

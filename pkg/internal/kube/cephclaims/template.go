@@ -105,10 +105,17 @@ func Capacity(claim *corev1.PersistentVolumeClaim) storage.Bytes {
 	return storage.Bytes(claim.Status.Capacity.Storage().Value())
 }
 
-// checkTemplate returns an error unless new claims can be created from a template.
-func (w Owner) checkTemplate(ctx context.Context, t v1alpha1.ClaimTemplate) error {
+func checkRequest(t v1alpha1.ClaimTemplate) error {
 	if sizeOf(t) < minClaimSize {
 		return fault.New(fault.Invalid, "a claim of %s is too small: request at least %s, with a unit such as Gi", sizeOf(t), minClaimSize)
+	}
+	return nil
+}
+
+// checkTemplate returns an error unless new claims can be created from a template.
+func (w Owner) checkTemplate(ctx context.Context, t v1alpha1.ClaimTemplate) error {
+	if err := checkRequest(t); err != nil {
+		return err
 	}
 	class, err := w.findClass(ctx, t.Spec.StorageClassName)
 	if class == nil {

@@ -78,7 +78,7 @@ func (c *conversion) expandChart(given *node) {
 	values.take("COMPUTED VALUES")
 	for _, key := range values.keys() {
 		if strings.HasPrefix(key, "ceph") && !values.get(key).isZero() {
-			c.refuse(values.take(key), "Holdfast has no such value: correct it, or remove it from the input if you do not need it")
+			c.checkUnknownValue(key, values.take(key))
 		}
 	}
 	c.dropUnknownValues(values)

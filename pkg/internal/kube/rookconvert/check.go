@@ -1,6 +1,7 @@
 package rookconvert
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -70,11 +71,28 @@ func (c *conversion) problemsOf(n *node, s *schema) (problems []string) {
 	for _, r := range s.Rules {
 		// A variable's value is not known yet. However, a rule that requires the field to be absent or empty rejects any value.
 		undecided := n.hasVariable() && r.Rule != "false" && r.Rule != "self == ''" && r.Rule != "self.size() == 0"
-		if !undecided && !strings.Contains(r.Rule, "oldSelf") && !c.satisfies(n, s, r) {
+		if !undecided && !strings.Contains(r.Rule, "oldSelf") && !c.satisfies(n, s, r) && !c.refuseEntries(n, s, r) {
 			problems = append(problems, r.Message)
 		}
 	}
 	return problems
+}
+
+// refuseEntries names the entries of a free mapping that each break a rule, and reports whether there are any.
+func (c *conversion) refuseEntries(n *node, s *schema, r *rule) (found bool) {
+	if s.AdditionalProperties == nil || n.optional || !c.satisfies(newMap(n.at), s, r) {
+		return false
+	}
+	for _, key := range n.keys() {
+		single := newMap(n.at)
+		single.put(key, n.get(key))
+		if !c.satisfies(single, s, r) {
+			_, problem, _ := strings.Cut(r.Message, ": ")
+			c.refuse(n.get(key), "%s", cmp.Or(problem, r.Message))
+			found = true
+		}
+	}
+	return found
 }
 
 func limitOf(n *node, s *schema) string {

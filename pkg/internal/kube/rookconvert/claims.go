@@ -1,8 +1,11 @@
 package rookconvert
 
 import (
+	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // convertClaims converts the device sets and the monitors' claims, whose fields have the same meaning in Holdfast.
@@ -14,8 +17,11 @@ func (c *conversion) convertClaims(spec *node) {
 			set.get(key).walk(func(term *node) { c.convertClaimSelector(term.get("labelSelector")) })
 			c.convertPlacement(set.get(key))
 		}
-		for _, key := range []string{"tuneDeviceClass", "tuneFastDeviceClass"} {
-			if tune := set.take(key); tune.isTrue() {
+		for _, key := range set.keys() {
+			if !strings.HasPrefix(key, "tune") {
+				continue
+			}
+			if tune := set.take(key); !tune.isZero() {
 				c.warn(tune, "this field is dropped, so Ceph's defaults apply: if the OSDs need other options, set them in spec.cephConfig")
 			}
 		}
@@ -27,9 +33,25 @@ func (c *conversion) convertClaims(spec *node) {
 	for _, template := range templates {
 		c.drop(template, "apiVersion kind status", "a template needs only metadata and spec")
 		c.drop(template.get("metadata"), "namespace creationTimestamp", "the operator sets it")
+		c.raiseRequest(template.get("spec", "resources", "requests"))
 	}
 	if len(sets.list()) > 0 {
 		c.warn(sets, "Holdfast creates new claims and does not use Rook's: their StorageClasses must exist, and provide new or empty volumes")
+	}
+}
+
+// raiseRequest gives a claim the least size that the operator accepts. Rook's users request 1 byte to bind a local volume of any size.
+func (c *conversion) raiseRequest(requests *node) {
+	request := requests.get("storage")
+	if request.isNull() || request.hasVariable() {
+		return
+	}
+	text := fmt.Sprint(request.value)
+	size, err := storage.ParseBytes(text)
+	if strings.HasPrefix(text, "-") {
+		c.refuse(request, "want a size such as 100Gi")
+	} else if err == nil && (size < storage.GiB || strings.HasSuffix(text, "m")) { // for Kubernetes, m is a thousandth
+		c.warn(requests.set("storage", "1Gi"), "it becomes 1Gi, the smallest claim that the operator creates; a daemon uses its whole volume")
 	}
 }
 

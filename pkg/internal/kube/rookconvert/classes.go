@@ -56,8 +56,14 @@ func (c *conversion) convertClass(o *object) {
 		c.note(parameters, Changed, "the parameters csi.storage.k8s.io/*-secret-* now refer to Holdfast's Secrets")
 	}
 	c.convertClusterID(o, parameters)
-	c.drop(parameters, "compression_mode compression_algorithm",
-		"this parameter has no effect in a StorageClass: to compress data, set it in the pool's spec.parameters")
+	for _, key := range parameters.keys() {
+		if strings.HasPrefix(key, "compression_") {
+			c.dropKey(parameters, key, "this parameter has no effect in a StorageClass: to compress data, set it in the pool's spec.parameters")
+		} else if strings.EqualFold(key, "fstype") && parameters.get(fstype) == nil { // the provisioner's old name
+			parameters.put(fstype, parameters.take(key))
+			c.note(parameters.get(fstype), Changed, "it becomes "+fstype)
+		}
+	}
 	c.drop(parameters, "pg_num pgp_num", "this parameter has no effect in a StorageClass")
 	c.drop(parameters, "volumeNamePrefix snapshotNamePrefix", "Holdfast chooses the names of images and subvolumes")
 	rules := parameter.Rules{"clusterID": parameter.Any("a clusterID")}
@@ -73,6 +79,8 @@ func (c *conversion) convertClass(o *object) {
 		switch rule, known := rules[key]; {
 		case value.isEmpty():
 			c.dropKey(parameters, key, "it is not set")
+		case !known && isIgnoredParameter(o, key):
+			c.warn(parameters.take(key), "this parameter is dropped, because neither Rook's driver nor Holdfast's reads it in such a class")
 		case !known:
 			c.refuse(value, "Holdfast's driver has no such parameter: remove it from the input if you do not need it")
 		case strings.Contains(value.str(), "{{"):

@@ -1,6 +1,7 @@
 package rookconvert
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 )
@@ -38,11 +39,14 @@ func (c *conversion) convertCluster(o *object) {
 	c.convertManagers(spec.get("mgr"))
 	c.convertDashboard(spec.get("dashboard"))
 	c.convertConfig(spec)
+	c.checkRanges(spec.get("network"))
+	c.dropGatewaySettings(spec)
 	c.convertClusterPlacement(spec)
+	c.exemptGateways(spec)
 	c.convertStorage(spec.ensure("storage"))
 	c.convertClaims(spec)
 	c.addMonitoringLabels(spec.get("labels").take("monitoring"))
-	for _, field := range []string{"placement", "resources", "labels", "annotations", "priorityClassNames"} {
+	for _, field := range podSettings {
 		for _, key := range spec.get(field).keys() {
 			if strings.HasPrefix(key, "osd-") {
 				c.warn(spec.get(field).take(key), "this key is dropped, because all OSDs use the settings under the key osd")
@@ -129,6 +133,24 @@ func (c *conversion) convertNetwork(spec *node) {
 	if provider := network.get("provider"); provider.str() == "host" {
 		c.warn(provider, "monitors listen on the nodes' ports 3300 and 6789: while Rook runs, use placement.mon to choose other nodes "+
 			"than those of Rook's monitors")
+	}
+}
+
+// checkRanges requires CIDRs of one IP family. The CRD checks only their characters.
+func (c *conversion) checkRanges(network *node) {
+	family := network.get("ipFamily").str()
+	for _, cidr := range slices.Concat(network.get("addressRanges", "public").list(), network.get("addressRanges", "cluster").list()) {
+		prefix, err := netip.ParsePrefix(cidr.str())
+		own := map[bool]string{true: "IPv4", false: "IPv6"}[prefix.Addr().Is4()]
+		switch {
+		case cidr.hasVariable() || network.get("ipFamily").hasVariable():
+		case err != nil:
+			c.refuse(cidr, "want a CIDR such as 10.1.0.0/24")
+		case family != "" && family != own:
+			c.refuse(cidr, "want ranges of one IP family, which is also that of network.ipFamily")
+		default:
+			family = own
+		}
 	}
 }
 

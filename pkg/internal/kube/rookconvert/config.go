@@ -52,6 +52,8 @@ func (c *conversion) convertOption(spec, options *node, name string) {
 		c.convertRange(spec, strings.TrimSuffix(name, "_network"), options.take(name))
 	case slices.Contains([]string{"ms_cluster_mode", "ms_service_mode", "ms_client_mode"}, name):
 		c.refuse(option, "the operator sets this option: remove it, and use network.connections.encryption")
+	case name == "mon_osd_down_out_interval" && spec.get("disruptionManagement", "osdOutAfter") != nil:
+		c.refuse(option, "disruptionManagement.osdOutAfter sets this option: remove this field")
 	case ratioFields[name] != "":
 		c.convertRatio(spec.ensure("storage"), ratioFields[name], options.take(name))
 	case name == "osd_pool_default_min_size":

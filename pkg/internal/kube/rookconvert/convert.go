@@ -31,6 +31,8 @@ type Options struct {
 	// ClassPrefix is put before the names of classes, so that they can coexist with Rook's. If it is set, no class is marked as the default.
 	ClassPrefix string
 	Values      bool // return values for the chart holdfast-cluster instead of objects
+	// NodeNames has the name of each Node by its label kubernetes.io/hostname. It is nil if the nodes are unknown.
+	NodeNames map[string]string
 }
 
 // Result is the outcome of a conversion. If any note is a refusal, the result has neither objects nor values.

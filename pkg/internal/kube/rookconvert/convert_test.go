@@ -128,7 +128,7 @@ func TestWhatCannotBeKeptIsRefusedByItsField(t *testing.T) {
 		disksWith("devices: [{name: a}, {name: b}], config: {metadataDevice: sda4}"):        "spec.storage.config.metadataDevice: a partition",
 		disksWith("devicePathFilter: by-partlabel/osd"):                                     "spec.storage.devicePathFilter: a filter",
 		disksWith("config: {osdsPerDevice: '2'}"):                                           "spec.storage.config.osdsPerDevice: ",
-		disksWith("config: {crushRoot: a}"):                                                 "spec.storage.config.crushRoot: ",
+		disksWith("config: {crushRoot: a}"):                                                 "spec.storage.config.crushRoot: all OSDs",
 		disksWith("deviceFilter: a, config: {metadataDevice: md0}"):                         "spec.storage.config.metadataDevice: Holdfast does",
 		disksWith(db + ", config: {metadataDevice: /dev/vg/y}}]"):                           "spec.storage.devices[1].config.metadataDevice",
 		disksWith(db+"}]") + resource("CephBlockPool", "failureDomain: osd"):                "spec.storage.devices[0].config.metadataDevice",
@@ -257,6 +257,8 @@ func TestFiltersForPartitionsAreRefused(t *testing.T) {
 	for filter, refused := range map[string]bool{
 		"deviceFilter: '^nvme.n1p4'": true, "deviceFilter: '^(sdb|sd[a-c][34])$'": true, "devicePathFilter: '^/dev/sda3'": true,
 		`deviceFilter: '^nvme\dn1p.*'`: true, `deviceFilter: '^sd[a-z]+\d'`: true, "deviceFilter: '^nvme0n1(p4)?'": false,
+		"devicePathFilter: 'ACME.*part4'": true, "devicePathFilter: 'by-id/.*-part$'": true, "deviceFilter: '^md[0-9]+'": true,
+		"devicePathFilter: 'by-id/dm-name'": true, "devicePathFilter: 'by-id/ata-Spart4'": false, "devicePathFilter: 'by-id/ata-amd1'": false,
 		"deviceFilter: '^nvme[0-9]n1$'": false, "deviceFilter: '^sd[a-z][0-9]*'": false, "devicePathFilter: 'by-id/nvme-hp1'": false,
 	} {
 		if result, _, notes := convert(t, disksWith(filter), Options{}); result.Converted == refused {

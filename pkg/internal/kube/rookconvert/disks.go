@@ -2,7 +2,6 @@ package rookconvert
 
 import (
 	"cmp"
-	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
@@ -47,11 +46,7 @@ func (c *conversion) convertStorage(storage *node) {
 	default:
 		for _, n := range nodes {
 			scopes = append(scopes, scope{n, c.keepSelector(n, storage)})
-			if _, err := netip.ParseAddr(n.get("name").str()); err == nil {
-				c.warn(n.get("name"), "Rook matches the label kubernetes.io/hostname: check that this is also the Node's name")
-			} else if name := n.get("name"); !name.hasVariable() && !objectName.MatchString(name.str()) {
-				c.warn(name, "no Node can have this name, so this entry selects no disk: list each node as `kubectl get nodes` shows it")
-			}
+			c.convertNodeName(n)
 			c.drop(n, "resources", "all OSDs use resources.osd")
 		}
 	}
@@ -77,6 +72,22 @@ func (c *conversion) convertStorage(storage *node) {
 		c.drop(storage, "store", "all OSDs use BlueStore")
 	}
 	c.convertDiskSettings(storage, scopes)
+}
+
+// convertNodeName replaces a node's label kubernetes.io/hostname, by which Rook lists it, by its name.
+func (c *conversion) convertNodeName(entry *node) {
+	name := entry.get("name")
+	switch actual, known := c.NodeNames[name.str()]; {
+	case known && actual != name.str():
+		c.note(entry.set("name", actual), Changed, "it becomes %s, the name of the Node with this label kubernetes.io/hostname", actual)
+	case known:
+	case c.NodeNames != nil:
+		c.warn(name, "no Node has this label kubernetes.io/hostname, so this entry selects no disk in Rook")
+	case !name.hasVariable() && !objectName.MatchString(name.str()):
+		c.warn(name, "no Node can have this name, so this entry selects no disk: list each node as `kubectl get nodes` shows it")
+	default:
+		c.warn(name, "Rook matches the label kubernetes.io/hostname: check that this is also the Node's name")
+	}
 }
 
 // keepSelector removes the selectors that Rook does not use from the given level. It returns the node that holds the selector
@@ -128,7 +139,9 @@ func (c *conversion) convertSelector(level *node) {
 	}
 	switch filter := cmp.Or(level.get("deviceFilter"), level.get("devicePathFilter")); {
 	case mentionsPartition.MatchString(filter.str()):
-		c.refuse(filter, "a filter selects only whole disks: list partitions in devices")
+		c.refuse(filter, "a filter selects only whole disks: list partitions in devices, and remove the filter")
+	case mentionsVirtualDevice.MatchString(filter.str()):
+		c.refuse(filter, "a filter selects only whole disks: list logical volumes in devices, as /dev/VG/LV, and remove the filter")
 	case filter == level.get("deviceFilter") && strings.Contains(filter.str(), "/") && !strings.Contains(filter.str(), "|"):
 		c.warn(filter, "this filter selects no disk, because it is compared with names such as sdb: use devicePathFilter for paths")
 	case filter == level.get("deviceFilter"):
@@ -177,7 +190,9 @@ var (
 	virtualDevice = regexp.MustCompile(`^(/dev/)?(md|dm-)[0-9]|^/dev/md/`)
 	kernelName    = regexp.MustCompile(`^(/dev/)?[^/$]+$`)
 	kernelPath    = regexp.MustCompile(`^\^?/dev/(sd|vd|xvd|nvme)`)
+	// mentionsVirtualDevice matches a filter for md arrays or device-mapper devices.
+	mentionsVirtualDevice = regexp.MustCompile(`(^|[(|^]|/dev/|by-id/)(md[0-9\[.\\/-]|md$|dm-|mapper/)`)
 	// mentionsPartition matches a filter with the link of a partition, or with a kernel name that requires a partition's number.
-	mentionsPartition = regexp.MustCompile(`-part([0-9\[.(\\]|label|uuid)|` +
+	mentionsPartition = regexp.MustCompile(`(^|[-.*+?^(|)\]])part([0-9\[.(\\$]|label|uuid|$)|` +
 		`(^|[(|^]|/dev/)((sd|vd|xvd)([a-z.]|\[[a-z-]+\])[+*]?([0-9]|\[[0-9-]+\]|\\d)|(nvme|mmcblk)[0-9\[.\\][dn0-9\[\].+*\\-]*p)([^*?{]|$)`)
 )

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/osd"
 )
 
 // rookSettings lists the other keys that Rook reads from a "config" section.
-var rookSettings = []string{
-	"osdsPerDevice", "encryptedDevice", "metadataDevice", "databaseSizeMB", "deviceClass", "crushRoot", "initialWeight", "primaryAffinity",
-}
+var rookSettings = []string{"osdsPerDevice", "encryptedDevice", "metadataDevice", "databaseSizeMB", "deviceClass"}
 
 // convertDiskSettings moves each "config" entry to the level (cluster, node or device) at which Holdfast supports it. In Rook, a device's
 // entry overrides its node's, which overrides the cluster's.
@@ -24,10 +24,14 @@ func (c *conversion) convertDiskSettings(storage *node, scopes []scope) {
 		config := level.get("config")
 		c.drop(config, "storeType journalSizeMB", "all OSDs use BlueStore")
 		c.drop(config, "walSizeMB", "the WAL is stored with the DB and has no separate size")
+		c.dropCRUSHSettings(config)
 		for _, key := range config.keys() {
 			if !slices.Contains(rookSettings, key) {
 				c.warn(config.take(key), "this key is dropped, because neither Rook nor Holdfast reads it")
 			}
+		}
+		if class := config.get("deviceClass"); !class.isEmpty() && !class.hasVariable() && osd.CheckClass(class.str()) != nil {
+			c.refuse(class, "want a device class such as ssd, of letters, digits, '-', '_' and '.'")
 		}
 		switch count := config.take("osdsPerDevice"); {
 		case count.isNull() || count.str() == "1":
@@ -37,6 +41,7 @@ func (c *conversion) convertDiskSettings(storage *node, scopes []scope) {
 		}
 	}
 	c.convertEncryption(storage, scopes, levels)
+	c.checkDBSettings(storage, levels)
 	for _, s := range scopes {
 		c.convertDBDevice(storage, s)
 	}
@@ -47,6 +52,17 @@ func (c *conversion) convertDiskSettings(storage *node, scopes []scope) {
 	}
 	if c.nvmePool != nil {
 		c.classifyNVMe(storage, scopes)
+	}
+}
+
+func (c *conversion) dropCRUSHSettings(config *node) {
+	if root := config.take("crushRoot"); root.isEmpty() || root.str() == "default" {
+		c.note(root, Dropped, "all OSDs are below the CRUSH root named default")
+	} else {
+		c.refuse(root, "all OSDs are below the CRUSH root named default: remove this field, and separate the disks by config.deviceClass")
+	}
+	for _, key := range []string{"initialWeight", "primaryAffinity"} {
+		c.warn(config.take(key), "this key is dropped, because Holdfast's plans decide how much data and how many reads each OSD gets")
 	}
 }
 
@@ -93,6 +109,22 @@ func (c *conversion) convertEncryption(storage *node, scopes []scope, levels []*
 	}
 }
 
+// checkDBSettings also checks the levels that select no disk, as the operator does.
+func (c *conversion) checkDBSettings(storage *node, levels []*node) {
+	if !slices.ContainsFunc(levels, func(level *node) bool { return !level.get("config", "metadataDevice").isEmpty() }) {
+		return
+	}
+	for _, level := range levels {
+		if device := level.get("config", "metadataDevice"); !device.isEmpty() && storage.get("config", "encryptedDevice").str() == "true" {
+			c.refuse(device, "a metadataDevice cannot be combined with encryption: remove one of them")
+		}
+		size := level.get("config", "databaseSizeMB")
+		if mib, err := strconv.ParseUint(size.str(), 10, 32); !size.isEmpty() && !size.hasVariable() && (err != nil || mib > 0 && mib < 1024) {
+			c.refuse(size, "want a number of at least 1024")
+		}
+	}
+}
+
 // convertDBDevice gives a scope one metadataDevice, because Holdfast cannot set one for an individual disk.
 func (c *conversion) convertDBDevice(storage *node, s scope) {
 	all := settingsOf(storage, s, "metadataDevice")
@@ -108,8 +140,6 @@ func (c *conversion) convertDBDevice(storage *node, s scope) {
 		c.refuse(device, noVirtualDevices)
 	case isPart(device.str()) && len(all) > 1:
 		c.refuse(device, "a partition or logical volume holds the DB of only one OSD: name a whole disk, or remove this field")
-	case storage.get("config", "encryptedDevice").str() == "true":
-		c.refuse(device, "a metadataDevice cannot be combined with encryption: remove one of them")
 	case len(with) < len(all) && c.osdDomain != nil:
 		c.refuse(device, "all OSDs of a node would depend on this device, and a pool has the failureDomain osd: "+
 			"remove the metadataDevice, or change the pool's failureDomain")
@@ -122,10 +152,7 @@ func (c *conversion) convertDBDevice(storage *node, s scope) {
 	}
 	size, largest := (*node)(nil), uint64(0)
 	for _, n := range settingsOf(storage, s, "databaseSizeMB") {
-		mib, err := strconv.ParseUint(n.str(), 10, 32)
-		if n != nil && !n.hasVariable() && (err != nil || mib > 0 && mib < 1024) {
-			c.refuse(n, "want a number of at least 1024")
-		}
+		mib, _ := strconv.ParseUint(n.str(), 10, 32) // checkDBSettings refuses other texts
 		if n != nil && mib >= largest {
 			size, largest = n, mib
 		}

@@ -6,8 +6,11 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/crushtypes"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // isBuiltInPool reports whether an object configures one of the pools that Ceph creates for itself.
@@ -44,6 +47,7 @@ func (c *conversion) convertStorageObject(o *object) {
 		if id := spec.get("clusterID").str(); id != "" {
 			c.groups[id] = spec
 		}
+		c.checkSizes(spec.get("quota"))
 		if spec.get("pinning").isEmpty() {
 			c.note(spec.ensure("pinning").set("distributed", int64(1)), Added, "it is Rook's default")
 		}
@@ -54,6 +58,7 @@ func (c *conversion) convertStorageObject(o *object) {
 				c.refuse(quota, "in Rook, 0 lets the user store nothing, and in Holdfast it means no limit: set 1, or remove this field")
 			}
 		}
+		c.checkSizes(spec.get("quotas", "maxSize"))
 		if buckets := spec.get("quotas", "maxBuckets"); buckets.str() == "0" {
 			c.warn(spec.get("quotas").take("maxBuckets"), "in Rook, 0 means no limit; the user can now create 1000 buckets")
 		}
@@ -136,6 +141,8 @@ func (c *conversion) convertPool(pool *node, name, kind string) {
 		c.note(pool.set("failureDomain", "host"), Added,
 			"Rook's default failure domain is host, while Holdfast's default depends on the number of nodes")
 	}
+	c.checkFailureDomain(pool)
+	c.checkSizes(pool.get("quotas", "maxSize"), pool.get("policy", "bytes"))
 	if domain := pool.get("failureDomain"); domain.str() == "host" && c.hasPortableOSDs() {
 		c.warn(domain, "each portable OSD is a host of its own, so copies can share a node: with enough zones, set zone")
 	}
@@ -152,6 +159,35 @@ func (c *conversion) convertPool(pool *node, name, kind string) {
 	}
 	markOptional(pool, "enableRBDStats enableCrushUpdates erasureCoded.algorithm")
 }
+
+// checkFailureDomain refuses the types of buckets that the CRUSH map of a new cluster lacks. The operator would wait for them for ever.
+func (c *conversion) checkFailureDomain(pool *node) {
+	types, known := crushtypes.Default(), true
+	domain, sub := pool.get("failureDomain"), pool.get("replicated", "subFailureDomain")
+	for _, n := range []*node{domain, sub, pool.get("policy", "failure_domain")} {
+		if n.hasVariable() {
+			known = false
+		} else if n != nil && !slices.Contains(types, n.str()) {
+			c.refuse(n, "want a type of the CRUSH map, in lower case: %s", strings.Join(types, ", "))
+			known = false
+		}
+	}
+	inner := cmp.Or(sub.str(), "host")
+	if known && pool.get("replicated", "replicasPerFailureDomain").integer() > 1 && types.Wider(inner, domain.str()) {
+		c.refuse(cmp.Or(sub, domain), "want a subFailureDomain that is narrower than the failureDomain, as host is narrower than room")
+	}
+}
+
+// checkSizes refuses sizes that have the form that the CRDs require, but do not fit into 63 bits.
+func (c *conversion) checkSizes(sizes ...*node) {
+	for _, size := range sizes {
+		if _, err := storage.ParseBytes(size.str()); err != nil && digits.MatchString(size.str()) && !size.hasVariable() {
+			c.refuse(size, "want a size below 8 EiB, such as 10Gi")
+		}
+	}
+}
+
+var digits = regexp.MustCompile(`^[0-9]`)
 
 var zeroQuota = regexp.MustCompile(`^[0.]+[A-Za-z]*$`)
 

@@ -1,6 +1,7 @@
 package rookconvert
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -146,10 +147,25 @@ func (c *conversion) skip(document *node) {
 	case namesService && slices.Contains([]string{"Ingress", "HTTPRoute", "Service"}, kind):
 		c.warn(document, "%s %s is skipped: write one for Holdfast's Service CLUSTER-rgw-STORE, or for CLUSTER-ui, which also needs "+
 			"spec.ui.url (docs/web-page-kubernetes.md)", kind, name)
+	case kind == "VolumeGroupSnapshotClass" && namesRooksDriver(document):
+		c.warn(document, "the %s %s is not converted: Holdfast installs its own with the group snapshots (docs/kubernetes.md)", kind, name)
+	case namesRooksDriver(document) || groupOf(document) == "csi.ceph.io":
+		c.warn(document, "the %s %s is not converted: it belongs to Rook's drivers, and has no effect on Holdfast's", kind, name)
 	default:
 		c.note(document, Skipped, "%s is not part of a Rook cluster's configuration", strings.TrimSpace(kind+" "+name))
 	}
 }
+
+// namesRooksDriver reports whether a class, a volume or a CSIDriver is for one of the drivers that Rook installs.
+func namesRooksDriver(document *node) bool {
+	return slices.ContainsFunc([]*node{
+		document.get("provisioner"), document.get("driver"), document.get("driverName"), document.get("metadata", "name"),
+		document.get("spec", "provisioner"), document.get("spec", "driverName"), document.get("spec", "csi", "driver"),
+	}, func(n *node) bool { return rooksDriver.MatchString(n.str()) })
+}
+
+// rooksDriver requires the prefix that Rook gives to the names of ceph-csi's drivers.
+var rooksDriver = regexp.MustCompile(`[^.]\.[a-z]+\.csi\.ceph\.com$|\.rook\.io/|\.ceph\.objectstorage\.k8s\.io$`)
 
 // changesObjects reports whether a document has Kustomize patches: in Kustomize's own file, for Flux, or in an Argo CD Application.
 func changesObjects(document *node) bool {

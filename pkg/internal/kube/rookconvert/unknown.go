@@ -51,7 +51,7 @@ func selectsOrEncrypts(key string, n *node) bool {
 	keys := []string{key}
 	n.walk(func(below *node) { keys = append(keys, below.keys()...) })
 	return slices.ContainsFunc(keys, func(key string) bool {
-		return slices.Contains(selectors, key) || key == "useAllNodes" || key == "encryptedDevice" || key == "encryption"
+		return slices.Contains(selectors, key) || key == "useAllNodes" || strings.HasPrefix(key, "encrypt")
 	})
 }
 
@@ -122,4 +122,34 @@ func editDistance(a, b string) int {
 		}
 	}
 	return row[len(b)]
+}
+
+// rookOnlyParameters matches the parameters of a StorageClass that Rook's drivers read and Holdfast's lack, by driver.
+var rookOnlyParameters = map[string]*regexp.Regexp{
+	"rbd":    regexp.MustCompile(`(?i)iops|bps|^baseVolSize|^journalPool|^integrity|^thick|namespace|^monitors|^csi\.storage`),
+	"cephfs": regexp.MustCompile(`(?i)^rootPath|volume$|group|namespace|^monitors|^csi\.storage`),
+	"bucket": regexp.MustCompile(`(?i)bucket|endpoint|^max`),
+}
+
+// isIgnoredParameter reports whether a parameter that Holdfast's driver lacks has no effect in Rook, and is not meant to restrict or
+// encrypt.
+func isIgnoredParameter(class *object, key string) bool {
+	return !mustNotBeLost.MatchString(key) && editDistance(strings.ToLower(key), "encrypted") > 2 &&
+		(class.kind != "StorageClass" || !rookOnlyParameters[class.driver].MatchString(key))
+}
+
+// harmlessValues are the values of Rook's chart that select no disks.
+var harmlessValues = []string{
+	"cephBlockPools", "cephECBlockPools", "cephFileSystems", "cephObjectStores", "cephBlockPoolsVolumeSnapshotClass",
+	"cephFileSystemVolumeSnapshotClass", "cephImage",
+}
+
+// checkUnknownValue handles a value that looks like one of the chart's own. It may be one of a newer chart.
+func (c *conversion) checkUnknownValue(key string, n *node) {
+	i := slices.IndexFunc(harmlessValues, func(name string) bool { return editDistance(strings.ToLower(key), strings.ToLower(name)) <= 2 })
+	if i < 0 || selectsOrEncrypts(key, n) {
+		c.refuse(n, "Holdfast has no such value: correct it, or remove it from the input if you do not need it")
+	} else {
+		c.warn(n, ignoredByRook, harmlessValues[i])
+	}
 }

@@ -24,6 +24,8 @@ spec:
       - effect: NoSchedule
         key: example.com/storage
         operator: Exists
+    mds:
+      nodeAffinity: {}
   priorityClassNames:
     mon: system-node-critical
     osd: system-node-critical

@@ -15,6 +15,8 @@ cephClusterSpec:
       - effect: NoSchedule
         key: example.com/storage
         operator: Exists
+    mds:
+      nodeAffinity: {}
   priorityClassNames:
     mon: system-node-critical
     osd: system-node-critical
