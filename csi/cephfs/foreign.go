@@ -75,7 +75,7 @@ func (b *Backend) Adopt(ctx context.Context, site clustermap.Site, kind string, 
 		// The subvolume may be deleted or in another group. The two cases look the same, so change nothing.
 		return nil, fault.New(fault.Precondition,
 			"subvolume %s of volume %q is not in group %q of file system %s. If ceph-csi's config.json sets a different subvolumeGroup, set the "+
-				"same one in Holdfast's config.json. If the subvolume is permanently lost, delete the volume with ceph-csi", e.Image, e.Name,
+				"same one in Holdfast's config.json. If the subvolume is permanently lost, leave the volume to ceph-csi", e.Image, e.Name,
 			group, fs.Name)
 	}
 	if err != nil {

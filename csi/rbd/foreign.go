@@ -117,7 +117,7 @@ func inspect(ctx context.Context, images ceph.Images, name string) (ceph.ImageIn
 	switch {
 	case sizeErr == nil:
 		return info, false, fault.New(fault.Precondition, "image %s exists but cannot be opened: its parent is gone, or its creation was "+
-			"interrupted; inspect it with `rbd info`, and delete it with ceph-csi if it is not needed: %v", name, err)
+			"interrupted; inspect it with `rbd info`, and leave its volume to ceph-csi: %v", name, err)
 	case errors.Is(sizeErr, fault.NotFound):
 		return info, false, nil
 	}

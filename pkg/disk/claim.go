@@ -191,6 +191,9 @@ func wipeAdvice(d storage.Disk) string {
 	if d.HasUnknownContents() {
 		return unknownContentsAdvice
 	}
+	if d.Because(storage.ReasonCeph) {
+		return "a cluster, such as Rook's, may still need this OSD: use another disk (docs/guides/disks.md explains how to reuse a disk)"
+	}
 	return fmt.Sprintf("if its contents are no longer needed, run `holdfast disks wipe %s` to get the token for wiping it",
 		shell.Quote(string(d.ID)))
 }

@@ -31,15 +31,28 @@ func ofRook(name string) metav1.ObjectMeta {
 	return m
 }
 
-func TestRooksMonitorServiceIsNotTaken(t *testing.T) {
-	service := &corev1.Service{ObjectMeta: ofRook("ceph-mon-a"), Spec: corev1.ServiceSpec{Selector: map[string]string{"app": "rook-ceph-mon"}}}
-	c := bed(t, optest.Node("n1"), optest.Node("n2"), optest.Node("n3"), service)
-	if message := c.waits(t); !strings.Contains(message, "Service ceph-mon-a already exists and belongs to the CephCluster rook") {
-		t.Error(message)
-	}
-	noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(service), service))
-	if len(service.Spec.Selector) != 1 {
-		t.Errorf("the Service selects %v", service.Spec.Selector)
+func TestAClusterWithRooksNamesCreatesNothingAndAdvisesNoDeletion(t *testing.T) {
+	withoutController, labelled := ofRook("ceph-mon-a"), metaOf("ceph-osd-3")
+	withoutController.OwnerReferences[0].Controller = nil
+	labelled.Labels = map[string]string{workloads.LabelManager: "rook-ceph-operator"}
+	for want, theirs := range map[string]client.Object{
+		"Service ceph-mon-a already exists and belongs to the CephCluster rook": &corev1.Service{ObjectMeta: withoutController},
+		"Rook's cluster needs it":                       &corev1.Service{ObjectMeta: ofRook("ceph-mon-d")},
+		"is managed by rook-ceph-operator":              &appsv1.Deployment{ObjectMeta: labelled},
+		"ceph-mgr-a already exists and was not created": &appsv1.Deployment{ObjectMeta: metaOf("ceph-mgr-a")},
+	} {
+		c := bed(t, optest.Node("n1"), optest.Node("n2"), optest.Node("n3"), theirs)
+		if message := c.waits(t); !strings.Contains(message, want) || strings.Contains(message, "delet") {
+			t.Errorf("want %q, got %q", want, message)
+		}
+		var secrets corev1.SecretList
+		var configs corev1.ConfigMapList
+		noError(t, errors.Join(c.List(t.Context(), &secrets), c.List(t.Context(), &configs)))
+		version := theirs.GetResourceVersion()
+		noError(t, c.Get(t.Context(), client.ObjectKeyFromObject(theirs), theirs))
+		if len(secrets.Items)+len(configs.Items) > 0 || theirs.GetResourceVersion() != version {
+			t.Errorf("%s: the operator has changed it, or has created %v and %v", theirs.GetName(), secrets.Items, configs.Items)
+		}
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/keys"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/recovery"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -129,6 +130,11 @@ func (p *clusterPass) checkSpec(ctx context.Context) error {
 func (p *clusterPass) identify(ctx context.Context) (err error) {
 	if p.monitors, err = observe.MonitorList(ctx, p.c.Client, p.name); err != nil {
 		return err
+	}
+	if p.monitors.FSID == "" && p.cluster.Status.FSID == "" { // before the identity, which cannot simply be deleted again
+		if err := workloads.CheckNamesFree(ctx, p.c.Client, p.name); err != nil {
+			return err
+		}
 	}
 	if adopt, err := recovery.WantsAdoption(p.cluster, p.monitors); err != nil {
 		return progress.WithReason(v1alpha1.ReasonInvalidSpec, err)

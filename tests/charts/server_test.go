@@ -90,10 +90,12 @@ func testKustomize(t *testing.T, s server) {
 	s.kustomize(t, "csi/group-snapshots/classes.yaml", "network-policies.yaml", "monitoring/podmonitor.yaml", "preflight.yaml")
 	s.kubectl(t, "{apiVersion: v1, kind: Node, metadata: {name: n1}}", "create", "--filename=-")
 	s.expect(t, "", fmt.Sprintf(snapshotClass, "rbd.csi.holdfast.io"), asOperator, "create", "--filename=-")
-	deleted := s.kubectl(t, s.kustomize(t, "common.yaml", "operator.yaml"), "delete", "--filename=-", "--selector=!holdfast.io/shared",
-		"--dry-run=client")
-	if strings.Contains(deleted, "objectbucketclaims") || !strings.Contains(deleted, "cephclusters.holdfast.io") {
-		t.Errorf("the manual's command to uninstall deletes:\n%s", deleted)
+	for _, verb := range []string{"apply", "delete"} { // the manual's commands to install beside Rook, and to uninstall
+		changed := s.kubectl(t, s.kustomize(t, "common.yaml", "operator.yaml"), verb, "--filename=-", "--selector=!holdfast.io/shared",
+			"--dry-run=client")
+		if strings.Contains(changed, "objectbucketclaims") || !strings.Contains(changed, "cephclusters.holdfast.io") {
+			t.Errorf("kubectl %s changes:\n%s", verb, changed)
+		}
 	}
 }
 

@@ -1,15 +1,19 @@
 package workloads
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
@@ -48,12 +52,45 @@ func CheckOwnership(ctx context.Context, api client.Client, wanted client.Object
 	if existing == nil || IsOwn(existing) {
 		return nil
 	}
-	owner := "was not created by Holdfast"
-	if o := metav1.GetControllerOf(existing); o != nil {
+	return nameTaken(kind, existing)
+}
+
+// nameTaken never advises a deletion: even an object without an owner may be in use, as the Service of a monitor is by every client.
+func nameTaken(kind string, existing client.Object) error {
+	owner, advice := "was not created by Holdfast", "use another namespace for Holdfast, or another name for its resource"
+	if manager := existing.GetLabels()[LabelManager]; manager != "" {
+		owner = "is managed by " + manager
+	}
+	if owners := existing.GetOwnerReferences(); len(owners) > 0 {
+		o := cmp.Or(metav1.GetControllerOf(existing), &owners[0])
 		owner = fmt.Sprintf("belongs to the %s %s of %s", o.Kind, o.Name, o.APIVersion)
 	}
-	return fault.New(fault.Precondition, "the %s %s already exists and %s, so the operator does not change it: use another namespace for "+
-		"Holdfast, or another name for its resource, or delete the %[1]s if nothing needs it", kind, wanted.GetName(), owner)
+	if strings.Contains(owner, "rook") || existing.GetLabels()["rook_cluster"] != "" {
+		advice = "Rook's cluster needs it. To run beside Rook, " + advice + " (docs/moving-from-rook.md)"
+	}
+	return fault.New(fault.Precondition, "the %s %s already exists and %s, so the operator does not change it: %s", kind, existing.GetName(),
+		owner, advice)
+}
+
+// CheckNamesFree refuses a new cluster if another program has objects with the names of its daemons. Rook's monitors may be called d, e and
+// f, so the collision could otherwise come months later.
+func CheckNamesFree(ctx context.Context, api client.Client, cluster client.ObjectKey) error {
+	ofDaemon := regexp.MustCompile("^" + regexp.QuoteMeta(cluster.Name) + `-((mon|mgr)-[a-z]{1,2}|osd-[0-9]+)$`)
+	for _, kind := range []schema.GroupVersionKind{
+		corev1.SchemeGroupVersion.WithKind("Service"), appsv1.SchemeGroupVersion.WithKind("Deployment"),
+	} {
+		var list unstructured.UnstructuredList // so that it is not read from the cache
+		list.SetGroupVersionKind(kind.GroupVersion().WithKind(kind.Kind + "List"))
+		if err := api.List(ctx, &list, client.InNamespace(cluster.Namespace)); err != nil {
+			return fmt.Errorf("list the %ss in the namespace: %w", kind.Kind, err)
+		}
+		for _, existing := range list.Items {
+			if ofDaemon.MatchString(existing.GetName()) && !IsOwn(&existing) {
+				return nameTaken(kind.Kind, &existing)
+			}
+		}
+	}
+	return nil
 }
 
 // findExisting returns the existing object of the same kind and name, or nil. The cache has only the operator's own objects.
