@@ -138,6 +138,7 @@ func (p *agentProcess) assemble(ctx context.Context, limits machine.Limits) (err
 	}})
 	if p.osdRequestDir != "" {
 		p.osds.Runs, p.osds.Host = cephd.Wishes{Dir: p.osdRequestDir}, p.node
+		p.osds.Requested = func(id int) { p.log.Info("requested the start of an OSD from its pod", obs.KeyOSD, id) }
 	} else {
 		p.osds.Generation = func() uint64 { return p.watcher.Inventory().Generation }
 	}

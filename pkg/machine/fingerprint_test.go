@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
@@ -43,5 +44,18 @@ func TestActivateRestsUntilAnOSDExitsOrADiskChanges(t *testing.T) {
 		if _, err := o.Activate(t.Context(), nil); (err != nil) != test.works { // any work fails, because there is no cluster
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+func TestARequestToStartAnOSDIsReportedOnce(t *testing.T) {
+	var reported []int
+	o := &OSDs{Requested: func(id int) { reported = append(reported, id) }}
+	for _, id := range []int{3, 3, 4, 3} {
+		if !o.isOnlyRequested(id) {
+			t.Errorf("osd.%d counts as started", id)
+		}
+	}
+	if !slices.Equal(reported, []int{3, 4}) || new(OSDs).isOnlyRequested(3) {
+		t.Errorf("the requests for %v were reported, or a process counts as only requested", reported)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/google/uuid"
@@ -46,6 +47,11 @@ type OSDs struct {
 	// running and nothing changes.
 	Generation func() uint64
 
+	// Requested is set if Runs only requests the start of an OSD. It is called once for each request, and Activate returns the OSD's ID when
+	// its daemon runs.
+	Requested func(id int)
+
+	requests        sync.Map               // the IDs of these OSDs
 	idleFingerprint atomic.Pointer[string] // the fingerprint at which Activate last found nothing to do
 }
 
@@ -350,6 +356,9 @@ func (o *OSDs) Activate(ctx context.Context, busy func(storage.DiskID) bool) (st
 			away, err = n.MayRunElsewhere(ctx, p)
 		}
 		if err == nil && (running || away || busy(p.Disk.ID)) {
+			if _, wasRequested := o.requests.LoadAndDelete(p.ID); wasRequested && running {
+				started = append(started, p.ID)
+			}
 			continue
 		}
 		if err == nil {
@@ -359,12 +368,25 @@ func (o *OSDs) Activate(ctx context.Context, busy func(storage.DiskID) bool) (st
 			errs = append(errs, fmt.Errorf("start osd.%d on disk %s: %w", p.ID, p.Disk.ID, err))
 			continue
 		}
-		started = append(started, p.ID)
+		if !o.isOnlyRequested(p.ID) {
+			started = append(started, p.ID)
+		}
 	}
 	if resting {
 		o.idleFingerprint.Store(&now)
 	}
 	return started, errors.Join(errs...)
+}
+
+// isOnlyRequested reports whether an OSD still waits for its container after its start.
+func (o *OSDs) isOnlyRequested(id int) bool {
+	if o.Requested == nil {
+		return false
+	}
+	if _, known := o.requests.LoadOrStore(id, true); !known {
+		o.Requested(id)
+	}
+	return true
 }
 
 // start starts an OSD, but only if it has run on this machine before. The mere presence of its disk does not prove that the OSD should run
