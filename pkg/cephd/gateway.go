@@ -3,8 +3,10 @@ package cephd
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
@@ -37,13 +39,8 @@ func MakeStore(ctx context.Context, runner command.Runner, conf string, gateway 
 		}
 	}
 	tool := objectstore.Tool{Runner: runner, Args: append(objectstore.Zone(store), as...)}
-	for _, step := range [][]string{
-		{"realm", "create"}, {"zonegroup", "create", "--master"}, {"zone", "create", "--master"}, {"period", "update", "--commit"},
-	} {
-		// The object may already exist, from an interrupted run or from another gateway.
-		if _, err := tool.Run(ctx, step...); err != nil && !strings.Contains(err.Error(), "exists") {
-			return fault.New(fault.Unavailable, "create the object store %s: %w", store, err)
-		}
+	if err := ensureZone(ctx, tool, store); err != nil {
+		return err
 	}
 	key, err := tool.MakeAdministrator(ctx)
 	if err != nil {
@@ -57,6 +54,42 @@ func MakeStore(ctx context.Context, runner command.Runner, conf string, gateway 
 		return fmt.Errorf("save the S3 administrator key of %s: %w", store, err)
 	}
 	return nil
+}
+
+// ensureZone changes nothing if the current period has the zone. A commit makes the running gateways pause and reload.
+func ensureZone(ctx context.Context, tool objectstore.Tool, store string) error {
+	if period, err := tool.Run(ctx, "period", "get"); err == nil && hasZone(period, store) {
+		return nil
+	}
+	for _, step := range [][]string{
+		{"realm", "create"}, {"zonegroup", "create", "--master"}, {"zone", "create", "--master"}, {"period", "update", "--commit"},
+	} {
+		// The object may already exist, from an interrupted run or from another gateway.
+		if _, err := tool.Run(ctx, step...); err != nil && !strings.Contains(err.Error(), "exists") {
+			return fault.New(fault.Unavailable, "create the object store %s: %w", store, err)
+		}
+	}
+	return nil
+}
+
+// hasZone reports whether a period's master zone has a name.
+func hasZone(response []byte, name string) bool {
+	type zone struct{ ID, Name string }
+	var period struct {
+		Master string `json:"master_zone"`
+		Map    struct {
+			Groups []struct{ Zones []zone } `json:"zonegroups"`
+		} `json:"period_map"`
+	}
+	if json.Unmarshal(response, &period) != nil {
+		return false
+	}
+	for _, group := range period.Map.Groups {
+		if slices.Contains(group.Zones, zone{period.Master, name}) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkGateway rejects settings with which the gateway could not start.

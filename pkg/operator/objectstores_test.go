@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
+	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -102,10 +103,19 @@ func (b *realBed) startGateway(t *testing.T, g pods.Gateways, port int, files ma
 			t.Fatal(err)
 		}
 	}
-	for range 2 { // the second call finds everything in place
-		if err := cephd.MakeStore(t.Context(), command.System{}, conf, r); err != nil {
-			t.Fatal(err)
-		}
+	run := func(program string, args ...string) string {
+		out, err := command.System{}.Run(t.Context(), command.Cmd{Name: program, Args: append(args, "--conf", conf, "--name", r.Entity())})
+		noError(t, err)
+		return string(out.Stdout)
+	}
+	period := func() string {
+		noError(t, cephd.MakeStore(t.Context(), command.System{}, conf, r))
+		return run("radosgw-admin", append(objectstore.Zone(g.Store), "period", "get")...)
+	}
+	first, repeated := period(), period()
+	run("rados", "--pool", objectstore.RootPool, "--namespace", objectstore.Namespace, "rm", objectstore.AdministratorIn(g.Store))
+	if adopted := period(); adopted != first || repeated != first { // as in a store that another program has created
+		t.Errorf("the period of a complete zone has changed from %s to %s and %s", first, repeated, adopted)
 	}
 	args := []string{"--foreground", "--conf", conf, "--id", r.Name(), "--rgw-data", dir, "--log-file", filepath.Join(dir, "log")}
 	args = append(args, cephd.Gateway{TLSPort: port, Certificate: dir}.Arguments(g.Store)...)
