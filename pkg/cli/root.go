@@ -95,7 +95,7 @@ func New(streams Streams, version string) *cobra.Command {
 	for _, tool := range cephToolCommands() {
 		addGroup(root, groupRare, clusterOnly(tool))
 	}
-	addGroup(root, groupTools, imageCommand(), layoutCommand(), placementCommand(), crushCommand(), convertCommand())
+	addGroup(root, groupTools, imageCommand(), layoutCommand(), placementCommand(), crushCommand(), convertCommand(), takeoverCommand())
 	help := manual.HelpCommand("holdfast help volume create")
 	addGroup(root, groupProgram, help, withCephVersions(versionCommand()))
 	root.SetHelpCommand(help)

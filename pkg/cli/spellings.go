@@ -15,7 +15,8 @@ const (
 	nounSpellings = "account,accounts address,addresses agent,agents backup,backups bucket,buckets certificate,certificates client,clients " +
 		"completion,completions coordinator,coordinators disk,disks file,files group,groups image,images key,keys layout,layouts " +
 		"manifest,manifests network,networks node,nodes orphan,orphans osd,osds password,passwords placement,placements plan,plans " +
-		"policy,policies pool,pools share,shares snapshot,snapshots target,targets token,tokens user,users version,versions volume,volumes"
+		"policy,policies pool,pools share,shares snapshot,snapshots takeover,takeovers target,targets token,tokens user,users " +
+		"version,versions volume,volumes"
 )
 
 // otherSpellings returns the other words of the group that contains the word.

@@ -33,7 +33,7 @@ var layers = [][]string{
 		"pkg/stack/live", "pkg/internal/webui/uibackend", "pkg/internal/webui/web", "pkg/internal/certificates/certstore", "pkg/internal/notify",
 		"pkg/internal/disks/nas", "pkg/internal/disks/diskgrow", "pkg/internal/kube/rookconvert", "pkg/internal/machines/clientfile",
 		"pkg/internal/admin/reconcile", "pkg/internal/machines/roster", "pkg/internal/backups/backup", "pkg/internal/backups/backupapi",
-		"pkg/internal/backups/protect", "pkg/internal/kube/evictions", "pkg/internal/kube/externalceph",
+		"pkg/internal/backups/protect", "pkg/internal/kube/evictions", "pkg/internal/kube/externalceph", "pkg/internal/kube/takeover",
 		"pkg/internal/backups/backupjob", "pkg/internal/backups/claimbackup", "pkg/internal/disks/osdfile",
 		"pkg/internal/supervisor/child", "pkg/internal/supervisor/gateway", "pkg/internal/supervisor/listen", "pkg/internal/supervisor/members",
 		"pkg/internal/supervisor/mounts", "pkg/internal/supervisor/page", "pkg/internal/machines/sizing", "pkg/internal/machines/bench",
@@ -104,6 +104,9 @@ var neighbours = map[string][]string{
 	"pkg/daemon": { // for the key format, paths in a pod, and the users' names
 		"pkg/ceph/native", "pkg/internal/kube/kubectl", "pkg/internal/keys/csiuser",
 	},
+	"pkg/internal/kube/rookconvert":  {"pkg/internal/kube/takeover"},
+	"pkg/internal/kube/externalceph": {"pkg/internal/kube/takeover"},
+
 	"pkg/internal/keys/csiuser":   {"pkg/ceph/native"},
 	"pkg/internal/keys/keyexport": {"pkg/internal/kube/kubectl"},
 	"pkg/durable":                 {"*"},

@@ -12,7 +12,8 @@ type Quorum struct {
 	// Members are the IDs of the monitors in the quorum.
 	Members []string `json:"quorum_names"`
 	Map     struct {
-		Monitors []Monitor `json:"mons"`
+		Monitors  []Monitor `json:"mons"`
+		Stretched bool      `json:"stretch_mode"`
 	} `json:"monmap"`
 }
 

@@ -131,6 +131,13 @@ type OSDDevices struct {
 	Devices string `json:"devices"` // comma-separated kernel names of the whole disks that hold the OSD's data and DB
 	// DeviceIDs has NAME=VENDOR_MODEL_SERIAL for each of these disks that has a serial number, separated by commas.
 	DeviceIDs string `json:"device_ids"`
+
+	Store string `json:"osd_objectstore"`
+	// DataPath and DBPath are device nodes, such as /dev/sdb1 or /dev/dm-3. HasDB and HasWAL are "1" if there is a separate device.
+	DataPath string `json:"bluestore_bdev_partition_path"`
+	DBPath   string `json:"bluefs_db_partition_path"`
+	HasDB    string `json:"bluefs_dedicated_db"`
+	HasWAL   string `json:"bluefs_dedicated_wal"`
 }
 
 // AllOSDDevices returns the hardware of all OSDs.

@@ -64,6 +64,7 @@ type Pool struct {
 	Profile    string `json:"erasure_code_profile"`
 	MaxBytes   int64  `json:"quota_max_bytes"`
 	MaxObjects int64  `json:"quota_max_objects"`
+	Autoscaler string `json:"pg_autoscale_mode"`
 	// Options are the pool's settings that differ from the default, such as compression_mode.
 	Options map[string]any `json:"options"`
 	// Applications has the keys and values of each application that is enabled on the pool.

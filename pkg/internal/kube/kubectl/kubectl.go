@@ -117,3 +117,30 @@ func (c Client) probe(ctx context.Context, pod, container string) error {
 	_, err := c.Runner.Run(ctx, c.Exec(pod, container, []string{"true"}))
 	return err
 }
+
+// In returns a runner for programs in a container. The target is a pod's name, or deployment/NAME. Each program has a minute.
+func (c Client) In(target, container string) command.Runner { return inContainer{c, target, container} }
+
+type inContainer struct {
+	client            Client
+	target, container string
+}
+
+func (r inContainer) Run(ctx context.Context, cmd command.Cmd) (command.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	return r.client.Runner.Run(ctx, r.client.Exec(r.target, r.container, append([]string{cmd.Name}, cmd.Args...)))
+}
+
+// BeingDeleted is among the results of SecretKeys for a Secret that waits for its finalizers. No key can have this name.
+const BeingDeleted = "(deleted)"
+
+// SecretKeys returns the names of a Secret's entries, and none of their values. The list is empty if the Secret does not exist.
+func (c Client) SecretKeys(ctx context.Context, name string) ([]string, error) {
+	out, err := c.get(ctx, "secret", name, "--ignore-not-found",
+		"--output=go-template={{range $key, $_ := .data}}{{$key}} {{end}}{{if .metadata.deletionTimestamp}}"+BeingDeleted+"{{end}}")
+	if err != nil {
+		return nil, err
+	}
+	return append([]string{}, strings.Fields(string(out))...), nil
+}

@@ -53,7 +53,8 @@ func follow(t *testing.T, input, followed string) (reasons []string) {
 		t.Errorf("%s is not refused", input)
 	}
 	for _, r := range refusals {
-		if reasons = append(reasons, r.Reason); followed == "" && !removalAdvice.MatchString(r.Reason) {
+		reasons = append(reasons, r.Reason)
+		if followed == "" && !removalAdvice.MatchString(r.Reason) {
 			t.Errorf("%s: the advice is not to remove the field: %s", input, r)
 		}
 	}

@@ -94,7 +94,7 @@ func (c *conversion) convertClass(o *object) {
 func (c *conversion) convertClassName(o *object) {
 	name, annotations := o.metadata.get("name"), o.metadata.get("annotations")
 	if c.ClassPrefix == "" {
-		c.warn(name, "Rook's %s has the same name, and cannot be changed: convert with --class-prefix, or delete that class first", o.kind)
+		c.warnBeside(name, "Rook's %s has the same name, and cannot be changed: to run beside it, convert with --class-prefix", o.kind)
 	} else {
 		c.note(o.metadata.set("name", c.ClassPrefix+name.str()), Changed, "the class is renamed to %s", c.ClassPrefix+name.str())
 	}
@@ -108,7 +108,7 @@ func (c *conversion) convertClassName(o *object) {
 	case c.ClassPrefix != "":
 		c.dropKey(annotations, key, "Rook's class stays the default")
 	default:
-		c.warn(isDefault, "this class is marked as the default: while Rook runs, make sure that only one class is the default")
+		c.warnBeside(isDefault, "this class is marked as the default: while Rook runs, make sure that only one class is the default")
 	}
 }
 

@@ -28,7 +28,10 @@ func (c *conversion) convertCluster(o *object) {
 	}
 	spec := o.body
 	if c.home == c.Namespace {
-		c.warn(o.source, "this is also Rook's namespace: while Rook runs, the operator cannot create objects whose names Rook has taken")
+		c.warnBeside(o.source, "this is also Rook's namespace: while Rook runs, the operator cannot create objects whose names Rook has taken")
+	}
+	if c.InPlace {
+		o.metadata.set("name", InPlaceName)
 	}
 	c.dropRookMachinery(spec)
 	c.convertNetwork(spec)
@@ -75,7 +78,8 @@ func (c *conversion) dropRookMachinery(spec *node) {
 	c.drop(spec, "cephVersion", noImage)
 	c.drop(spec, "dataDirHostPath", "Holdfast uses /var/lib/holdfast instead, because uninstalling Rook deletes this directory")
 	if wipe := spec.get("cleanupPolicy", "wipeDevicesFromOtherClusters"); wipe.isTrue() {
-		c.warn(wipe, "turn this off in Rook before you create the new cluster: Rook would wipe Holdfast's OSDs on the disks that it selects")
+		c.warnBeside(wipe, "turn this off in Rook before you create the new cluster: Rook would wipe Holdfast's OSDs on the disks that it "+
+			"selects")
 	}
 	c.drop(spec, "cleanupPolicy", "deleting the cluster never erases its disks")
 	c.drop(spec, "crashCollector logCollector", "daemons write their log messages and crash reports to the pod logs")
@@ -118,7 +122,7 @@ func (c *conversion) convertSecurity(security *node) {
 	}
 	c.drop(cephx.get("daemon"), "keyType", "daemons get the newest key type that all of them support")
 	if keyType := cephx.get("csi", "keyType"); keyType.str() == "aes256k" {
-		c.warn(keyType, "a new cluster's nodes get this type only when keyGeneration renews their key (docs/guides/operator-keys.md)")
+		c.warnBeside(keyType, "a new cluster's nodes get this type only when keyGeneration renews their key (docs/guides/operator-keys.md)")
 	}
 }
 
@@ -131,7 +135,7 @@ func (c *conversion) convertNetwork(spec *node) {
 		c.note(network.take("hostNetwork"), Changed, "it becomes provider: host")
 	}
 	if provider := network.get("provider"); provider.str() == "host" {
-		c.warn(provider, "monitors listen on the nodes' ports 3300 and 6789: while Rook runs, use placement.mon to choose other nodes "+
+		c.warnBeside(provider, "monitors listen on the nodes' ports 3300 and 6789: while Rook runs, use placement.mon to choose other nodes "+
 			"than those of Rook's monitors")
 	}
 }

@@ -38,7 +38,7 @@ func (c *conversion) convertConfig(spec *node) {
 	for _, section := range config.keys() {
 		options := config.get(section)
 		if kind, id, _ := strings.Cut(section, "."); id != "" && section != "client.rgw" && kind != "global" {
-			c.warn(options, "this section names one daemon or user, which may have another name in the new cluster")
+			c.warnBeside(options, "this section names one daemon or user, which may have another name in the new cluster")
 		}
 		for _, name := range options.keys() {
 			c.convertOption(spec, options, name)

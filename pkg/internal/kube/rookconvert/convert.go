@@ -31,6 +31,8 @@ type Options struct {
 	// ClassPrefix is put before the names of classes, so that they can coexist with Rook's. If it is set, no class is marked as the default.
 	ClassPrefix string
 	Values      bool // return values for the chart holdfast-cluster instead of objects
+	// InPlace is set if Holdfast takes over Rook's own daemons and pools, instead of creating a second cluster.
+	InPlace bool
 	// NodeNames has the name of each Node by its label kubernetes.io/hostname. It is nil if the nodes are unknown.
 	NodeNames map[string]string
 }
@@ -104,6 +106,16 @@ type conversion struct {
 	ratioPools     []*node            // the pools that have a target_size_ratio
 	defaultSizes   []placement.Copies // the sizes of the replicated pools that have no min_size of their own
 	osdDomain      *node              // a failureDomain field with the value osd
+}
+
+// InPlaceName is the name of a CephCluster that takes over. Its Services and Deployments then have the names of Rook's.
+const InPlaceName = "rook-ceph"
+
+// warnBeside warns of something that matters only for a second cluster beside Rook's.
+func (c *conversion) warnBeside(n *node, format string, args ...any) {
+	if !c.InPlace {
+		c.warn(n, format, args...)
+	}
 }
 
 // isLabel reports whether a name is a DNS label.

@@ -62,7 +62,8 @@ func (c *conversion) convertStorage(storage *node) {
 		c.warn(storage, "Rook selects no disk with these settings, so the output selects none: spec.storage needs useAllNodes or nodes, "+
 			"and a disk selector such as deviceFilter")
 	} else if len(scopes) > 0 {
-		c.warn(storage, "Holdfast uses only blank disks, so Rook's OSDs are safe; but while Rook runs, both may claim a new or wiped disk: "+
+		c.warnBeside(storage, "Holdfast uses only blank disks, so Rook's OSDs are safe; but while Rook runs, both may claim a new or wiped "+
+			"disk: "+
 			"give Rook and Holdfast different disks")
 	}
 	for _, s := range scopes {
@@ -125,7 +126,7 @@ func (c *conversion) keepSelector(level, storage *node) (owner *node) {
 	return owner
 }
 
-const needsApproval = "Holdfast creates OSDs on these disks only after you approve them (docs/operator-reference.md)"
+const needsApproval = "Holdfast creates new OSDs on these disks only after you approve them (docs/operator-reference.md)"
 
 // convertSelector rewrites the only selector that is left at the given level.
 func (c *conversion) convertSelector(level *node) {

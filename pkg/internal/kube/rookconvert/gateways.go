@@ -6,13 +6,16 @@ package rookconvert
 var podSettings = []string{"placement", "resources", "labels", "annotations", "priorityClassNames"}
 
 // ownObjects has the kind of object, and its field, from which Rook configures each of these daemons.
-var ownObjects = map[string]struct{ kind, field string }{"mds": {"CephFilesystem", "metadataServer"}, "rgw": {"CephObjectStore", "gateway"}}
+var ownObjects = map[string]struct{ kind, field string }{
+	"mds": {"CephFilesystem", "metadataServer"}, "rgw": {"CephObjectStore", "gateway"},
+}
 
 func (c *conversion) dropGatewaySettings(spec *node) {
 	for daemon, own := range ownObjects {
 		for _, field := range podSettings {
 			if n := spec.get(field).take(daemon); !n.isZero() {
-				c.warn(n, "this key is dropped, because Rook configures these daemons by their own object: set it in spec.%s of the %s", own.field, own.kind)
+				c.warn(n, "this key is dropped, because Rook configures these daemons by their own object: set it in spec.%s of the %s", own.field,
+					own.kind)
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -100,6 +101,9 @@ func TestSamplesGiveTheirGoldenFiles(t *testing.T) {
 			}
 			checkGolden(t, base+".manifests.yaml", string(text))
 			checkGolden(t, base+".report.txt", reportOf(result))
+			if advice := regexp.MustCompile(`.*\bdelete\b.*`).FindString(reportOf(result)); advice != "" {
+				t.Errorf("the report advises deleting one of Rook's objects: %s", advice)
+			}
 			checkAccepted(t, result)
 		}
 	}

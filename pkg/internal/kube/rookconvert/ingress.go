@@ -26,7 +26,7 @@ func (c *conversion) canPublish(o *object, kind string, values *node) bool {
 // publish checks the values of an Ingress or HTTPRoute, and sets the web page's URL.
 func (c *conversion) publish(o *object, kind string, values *node) {
 	c.check(values, c.schemas[kind])
-	c.warn(values.get("host", "name"), "while Rook runs, its %s has the same host: choose another one, or delete Rook's", kind)
+	c.warn(values.get("host", "name"), "while Rook runs, its %s has the same host: choose another one", kind)
 	if o.kind == "CephCluster" {
 		c.note(o.body.ensure("ui").set("url", urlOf(values)), Added, "the web page needs the URL of its %s", kind)
 		c.drop(o.body.get("dashboard"), "urlPrefix", "ui.url has the path")

@@ -62,15 +62,18 @@ func (c *conversion) convertStorageObject(o *object) {
 		if buckets := spec.get("quotas", "maxBuckets"); buckets.str() == "0" {
 			c.warn(spec.get("quotas").take("maxBuckets"), "in Rook, 0 means no limit; the user can now create 1000 buckets")
 		}
-		c.warn(spec.get("keys"), "copy these Secrets to the namespace %s", c.Namespace)
-		c.warn(o.metadata.get("name"), "applications need the user's new Secret, ceph-object-user-%s-%s in the namespace %s",
+		c.warnBeside(spec.get("keys"), "copy these Secrets to the namespace %s", c.Namespace)
+		c.warnBeside(o.metadata.get("name"), "applications need the user's new Secret, ceph-object-user-%s-%s in the namespace %s",
 			spec.get("store").str(), o.name(), c.Namespace)
 	case "CephClient":
 		c.drop(spec, "security", "Holdfast does not rotate the keys of CephClients")
 		if spec.get("name").str() == o.name() {
 			c.drop(spec, "name", "the user is always named after its CephClient object")
 		}
-		c.warn(o.metadata.get("name"), "applications need the user's new Secret in the namespace %s", c.Namespace)
+		if c.InPlace {
+			spec.setDefault("secretName", "rook-ceph-client-"+o.name())
+		}
+		c.warnBeside(o.metadata.get("name"), "applications need the user's new Secret in the namespace %s", c.Namespace)
 	}
 }
 
@@ -86,7 +89,7 @@ func (c *conversion) convertObjectStore(spec *node) {
 	c.drop(spec, "preservePoolsOnDelete", "deleting the object never deletes its pools")
 	gateway := spec.get("gateway")
 	c.convertDaemons(gateway)
-	c.warn(gateway.get("sslCertificateRef"), "create this Secret in the namespace %s, with the type kubernetes.io/tls", c.Namespace)
+	c.warnBeside(gateway.get("sslCertificateRef"), "create this Secret in the namespace %s, with the type kubernetes.io/tls", c.Namespace)
 	c.convertGatewayNetwork(gateway)
 	if gateway.get("port").isZero() && !gateway.get("securePort").isZero() {
 		gateway.set("port", int64(0)) // Holdfast's default would open a port without TLS

@@ -57,7 +57,7 @@ func (c *conversion) convertGatewayNetwork(gateway *node) {
 	for from, to := range map[string]string{"port": "hostPort", "securePort": "secureHostPort"} {
 		if port := gateway.get(from); !port.isZero() {
 			gateway.put(to, port.clone())
-			c.warn(port, "Rook's gateways listen on the nodes, so gateway.%s is set: while Rook runs, choose another port or other nodes", to)
+			c.warnBeside(port, "Rook's gateways listen on the nodes, so gateway.%s is set: while Rook runs, choose another port or other nodes", to)
 		}
 	}
 }

@@ -1,0 +1,98 @@
+package takeover
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+func (c *check) checkOSDs() {
+	var restarts []Restart
+	effect := "its placement groups pause for a few seconds"
+	if i := slices.IndexFunc(c.ceph.osdMap.Pools, func(p cephadmin.Pool) bool { return p.Size <= p.MinSize }); i >= 0 {
+		effect = "pools without a spare copy, such as " + c.ceph.osdMap.Pools[i].Name + ", pause until it is back"
+	}
+	for _, o := range c.ceph.osdMap.OSDs {
+		name := "osd." + strconv.Itoa(o.ID)
+		d, found := c.daemon("osd", strconv.Itoa(o.ID))
+		switch {
+		case o.Up != 1 || o.In != 1:
+			c.refuse(Unhealthy, name, "start it, or finish its removal as Rook's guide to OSDs describes", "it is down or out")
+		case !found:
+			c.refuse(Unsupported, name, copyInstead, "it has no Deployment, so it runs outside of Rook")
+		case c.ceph.osdMap.MayKeepDown(o.ID):
+			c.refuse(Preparation, "Ceph", "unset the flag if it is no longer needed", "the flag noup would keep a restarted OSD down")
+		}
+		if found && c.checkOSD(o, d) {
+			restarts = append(restarts, Restart{name, c.nodeOf(d), effect})
+		}
+	}
+	slices.SortStableFunc(restarts, func(a, b Restart) int { return cmp.Compare(a.Node, b.Node) })
+	c.Restarts = append(c.Restarts, restarts...)
+	for _, d := range c.daemons("osd") {
+		id, err := strconv.Atoi(d.daemonID())
+		if _, exists := c.ceph.osdMap.OSD(id); err != nil || !exists {
+			c.refuse(Unrecognized, d.String(), "finish the OSD's removal as Rook's guide to OSDs describes", "Ceph has no such OSD")
+		}
+	}
+}
+
+// plainDevice matches the nodes of disks and of their partitions.
+var plainDevice = regexp.MustCompile(`^/dev/((sd|vd|xvd)[a-z]+[0-9]*|(nvme[0-9]+n|mmcblk|loop|ubd[a-z])[0-9]*(p[0-9]+)?)$`)
+
+// checkOSD reports whether the OSD is of a kind that Holdfast can start.
+func (c *check) checkOSD(o cephadmin.OSD, d deployment) bool {
+	name := "osd." + strconv.Itoa(o.ID)
+	var devices cephadmin.OSDDevices
+	if i := slices.IndexFunc(c.ceph.devices, func(d cephadmin.OSDDevices) bool { return d.ID == o.ID }); i >= 0 {
+		devices = c.ceph.devices[i]
+	}
+	if problem := whyUnsupported(d, devices); problem != "" {
+		c.refuse(Unsupported, name, copyInstead, "%s", problem)
+		return false
+	}
+	switch hasDB := devices.HasDB == "1"; {
+	case d.variable("ROOK_OSD_UUID") != o.UUID:
+		c.refuse(Unrecognized, name, letRookWork, "its Deployment names another UUID than Ceph")
+	case devices.Store != "bluestore" || devices.HasWAL != "0" || !hasDB && devices.HasDB != "0" || !plainDevice.MatchString(devices.DataPath):
+		c.refuse(Unrecognized, name, copyInstead, "Ceph does not report it as BlueStore on a disk or a partition: its device is %q",
+			devices.DataPath)
+	case hasDB && !storage.IsPartitionName(devices.DBPath):
+		c.refuse(Unsupported, name, copyInstead, "its DB is on %q, which is not a partition", devices.DBPath)
+	case !c.isBelowHostAndRoot(o.ID):
+		c.refuse(Unsupported, name, copyInstead, "it is not in exactly one host below the CRUSH root named default")
+	}
+	return true
+}
+
+func whyUnsupported(d deployment, devices cephadmin.OSDDevices) string {
+	switch mode := d.variable("ROOK_CV_MODE"); {
+	case d.usesClaim() || d.Metadata.Labels["ceph.rook.io/pvc"] != "":
+		return "it is on a PersistentVolumeClaim"
+	case d.Metadata.Labels["encrypted"] != "false":
+		return "it is encrypted, or Rook has not labelled it as unencrypted"
+	case mode == "lvm":
+		return "it is on LVM, which Rook uses for metadata devices, logical volumes and several OSDs on one disk"
+	case mode != "raw":
+		return "its Deployment does not name the mode of ceph-volume"
+	case devices.HasWAL == "1":
+		return "it has a separate WAL device"
+	}
+	return ""
+}
+
+func (c *check) isBelowHostAndRoot(id int) bool {
+	var above []cephadmin.TreeNode
+	for range c.ceph.tree.Nodes { // the tree is no deeper than that
+		parents := slices.DeleteFunc(slices.Clone(c.ceph.tree.Nodes), func(n cephadmin.TreeNode) bool { return !slices.Contains(n.Children, id) })
+		if len(parents) != 1 {
+			return len(parents) == 0 && len(above) > 1 && above[0].Type == "host" && above[len(above)-1].Name == "default"
+		}
+		above, id = append(above, parents[0]), parents[0].ID
+	}
+	return false
+}

@@ -1,0 +1,88 @@
+package takeover
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+)
+
+// checkManagers lists the standby first.
+func (c *check) checkManagers() {
+	for i, id := range slices.Backward(c.ceph.managers) {
+		if _, found := c.daemon("mgr", id); !found {
+			c.refuse(Unsupported, "mgr."+id, copyInstead, "it has no Deployment, so it runs outside of Rook")
+		} else if id != "a" && id != "b" {
+			c.refuse(Preparation, "mgr."+id, "set spec.mgr.count of Rook's CephCluster to 1 or 2", "Holdfast runs only the managers a and b")
+		}
+		effect := "none: it is the standby"
+		if i == 0 {
+			effect = "new CephFS volumes and snapshots wait for a few seconds"
+		}
+		c.Restarts = append(c.Restarts, Restart{Daemon: "mgr." + id, Effect: effect})
+	}
+}
+
+// checkMetadataServers lists the standbys first. Rook runs one for each active server, and Holdfast one for each file system.
+func (c *check) checkMetadataServers() {
+	kept, active := map[string]bool{}, map[string]bool{}
+	for _, fs := range c.ceph.filesystems {
+		name := fs.MDSMap.Name
+		if _, found := c.find("CephFilesystem", name); !found {
+			c.refuse(Unsupported, "file system "+name, copyInstead, "no CephFilesystem describes it")
+		} else if fs.Active() != fs.MDSMap.Max {
+			c.refuse(Unhealthy, "file system "+name, waitOrFix, "%d of its %d ranks are active", fs.Active(), fs.MDSMap.Max)
+		}
+		for i := range fs.MDSMap.Max + 1 {
+			kept[fmt.Sprintf("%s-%c", name, 'a'+i)] = true
+		}
+		for server := range maps.Values(fs.MDSMap.Info) {
+			active[server.Name] = server.State == "up:active"
+		}
+	}
+	var standbys, ranks []Restart
+	for _, id := range slices.Sorted(slices.Values(c.ceph.servers)) {
+		if _, found := c.daemon("mds", id); !found {
+			c.refuse(Unsupported, "mds."+id, copyInstead, "it has no Deployment, so it runs outside of Rook")
+		}
+		restart := Restart{Daemon: "mds." + id, Effect: "none: it is a standby"}
+		if active[id] {
+			restart.Effect = "its file system pauses until a standby has taken over"
+		}
+		if !kept[id] {
+			restart.Effect += "; it is not replaced, because each file system keeps one standby"
+		}
+		if active[id] {
+			ranks = append(ranks, restart)
+		} else {
+			standbys = append(standbys, restart)
+		}
+	}
+	c.Restarts = slices.Concat(c.Restarts, standbys, ranks)
+}
+
+func (c *check) checkGateways() {
+	for _, d := range c.daemons("rgw") {
+		if _, found := c.find("CephObjectStore", d.daemonID()); !found {
+			c.refuse(Unrecognized, d.String(), letRookWork, "no CephObjectStore describes it")
+		}
+		c.Restarts = append(c.Restarts, Restart{Daemon: "rgw." + d.daemonID(),
+			Effect: "S3 clients connect again, to a gateway that already runs"})
+	}
+	for _, o := range c.own() {
+		isIndex := func(p cephadmin.Pool) bool { return p.Name == o.Metadata.Name+".rgw.buckets.index" }
+		if o.Kind == "CephObjectStore" && !slices.ContainsFunc(c.ceph.osdMap.Pools, isIndex) {
+			c.refuse(Unsupported, o.String(), copyInstead, "it has no pools of its own")
+		}
+	}
+}
+
+func (c *Cluster) find(kind, name string) (object, bool) {
+	for _, o := range c.own() {
+		if o.Kind == kind && o.Metadata.Name == name {
+			return o, true
+		}
+	}
+	return object{}, false
+}
