@@ -101,7 +101,6 @@ type Agent struct {
 	down          map[string]error   // stacks that failed to start
 	stuck         string             // the reason why the OSDs are not running
 	proposed      map[plan.ID]bool   // plans that this agent has proposed; it never proposes them again
-	postponed     map[plan.ID]bool   // see Postpone
 	lastErrors    map[string]string  // the last logged error for each topic
 	growths       map[string]plan.ID // the latest growth proposal for each subject
 	outdated      []plan.ID          // proposals that are obsolete or superseded
@@ -126,7 +125,6 @@ func New(cfg Config) *Agent {
 	return &Agent{
 		Config: cfg, wake: make(chan struct{}), stacksStarted: make(chan struct{}), waiting: "the agent is starting",
 		live: map[plan.ID]executor.Status{}, refused: map[plan.ID]error{}, down: map[string]error{}, proposed: map[plan.ID]bool{},
-		postponed:  map[plan.ID]bool{},
 		lastErrors: map[string]string{},
 		growths:    map[string]plan.ID{},
 		terms:      terms{book: cfg.Ledger},

@@ -281,9 +281,12 @@ func (a *Agent) proposeRemoval(ctx context.Context, id int, p osdDisk, what trou
 		return asked, err
 	}
 	a.set(func() {
-		delete(a.postponed, asked[what])
 		a.outdated = slices.DeleteFunc(a.outdated, func(id plan.ID) bool { return id == planned.ID })
 	})
+	if err := a.forgetPostponed(asked[what]); err != nil { // before the offer, which may be postponed at once
+		return asked, err
+	}
+	delete(asked, what)
 	if err := a.offer(planned); err != nil {
 		return asked, err
 	}
@@ -312,7 +315,7 @@ func (a *Agent) successor(size storage.Bytes, what trouble) (best storage.Disk) 
 
 // withdrawObsolete withdraws an obsolete proposal locally, and lists it for the uplink to withdraw from the coordinators.
 func (a *Agent) withdrawObsolete(id plan.ID) error {
-	if err := journal.Withdraw(a.Ledger.Dir, id); err != nil {
+	if err := errors.Join(journal.Withdraw(a.Ledger.Dir, id), a.forgetPostponed(id)); err != nil {
 		return err
 	}
 	a.set(func() {

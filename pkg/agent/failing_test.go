@@ -213,7 +213,8 @@ func TestAPostponedProposalReturnsAndThatOfARemovedOSDIsWithdrawn(t *testing.T) 
 	if err := a.Postpone(check("the disk fails", 1)); err != nil {
 		t.Fatal(err)
 	}
-	id := check("after it was postponed", 1)
+	a = w.agent(known())
+	id := check("after it was postponed, and a restart", 1)
 	if err := journal.Withdraw(w.book.Dir, id); err != nil {
 		t.Fatal(err)
 	}

@@ -170,24 +170,6 @@ func (a *Agent) Offered(id plan.ID) bool {
 	return a.proposed[id]
 }
 
-// Postpone withdraws a local proposal for an OSD that the user has not seen. Unlike a declined one, it is repeated by the next check.
-func (a *Agent) Postpone(id plan.ID) error {
-	if err := journal.Withdraw(a.Ledger.Dir, id); err != nil {
-		return err
-	}
-	a.set(func() {
-		delete(a.proposed, id)
-		a.postponed[id] = true
-	})
-	return nil
-}
-
-func (a *Agent) isPostponed(id plan.ID) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.postponed[id]
-}
-
 // offerGrowth proposes a plan for grown disks, and withdraws the earlier growth proposals that it supersedes. Proposals from a previous
 // agent process are withdrawn only if the plan is new.
 func (a *Agent) offerGrowth(p plan.Plan) error {
