@@ -131,7 +131,7 @@ func (p *clusterPass) identify(ctx context.Context) (err error) {
 	if p.monitors, err = observe.MonitorList(ctx, p.c.Client, p.name); err != nil {
 		return err
 	}
-	if p.monitors.FSID == "" && p.cluster.Status.FSID == "" { // before the identity, which cannot simply be deleted again
+	if p.monitors.FSID+p.cluster.Status.FSID+p.cluster.Spec.Adopt == "" { // before the identity, which cannot simply be deleted again
 		if err := workloads.CheckNamesFree(ctx, p.c.Client, p.name); err != nil {
 			return err
 		}

@@ -137,7 +137,7 @@ const BeingDeleted = "(deleted)"
 
 // SecretKeys returns the names of a Secret's entries, and none of their values. The list is empty if the Secret does not exist.
 func (c Client) SecretKeys(ctx context.Context, name string) ([]string, error) {
-	out, err := c.get(ctx, "secret", name, "--ignore-not-found",
+	out, err := c.get(ctx, "secret/"+name, "--ignore-not-found",
 		"--output=go-template={{range $key, $_ := .data}}{{$key}} {{end}}{{if .metadata.deletionTimestamp}}"+BeingDeleted+"{{end}}")
 	if err != nil {
 		return nil, err

@@ -154,6 +154,7 @@ func adviceOnClasses() adviceCases {
 		"status: {info: {clusterID: "+id+"}}, spec:", 1)
 	return adviceCases{
 		{classWith("baseIops: '100'"), ""},
+		{classWith("BaseReadBytesPerSecond: '100'"), ""},
 		{classWith("encypted: 'true'"), classWith("encrypted: 'true'")},
 		changed(classWith("dataPool: '{{ .Values.pool }}'"), "{{ .Values.pool }}", "a"),
 		{cephfs("clusterID: " + id), cephfs("clusterID: "+id) + group},

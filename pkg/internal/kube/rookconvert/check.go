@@ -42,7 +42,7 @@ func (c *conversion) checkBelow(n *node, s, root *schema) (keep bool) {
 		}
 		if dispensable {
 			withoutAdvice := strings.NewReplacer(": leave it out, and", ":", ": leave it out", "", "leave it out, and ", "")
-			c.note(n, Dropped, "%s", withoutAdvice.Replace(problem))
+			c.dropFeature(n, withoutAdvice.Replace(problem))
 		} else {
 			c.refuse(n, "%s", problem)
 		}

@@ -111,7 +111,7 @@ func (c *conversion) dropRookMachinery(spec *node) {
 
 // convertSecurity keeps the counters that renew the keys of daemons and CSI users.
 func (c *conversion) convertSecurity(security *node) {
-	c.drop(security, "keyRotation", "Holdfast does not rotate the keys of encrypted OSDs")
+	c.dropFeature(security.take("keyRotation"), "Holdfast does not rotate the keys of encrypted OSDs")
 	if security.get("kms").isZero() {
 		c.drop(security, "kms", "it is not set")
 	}

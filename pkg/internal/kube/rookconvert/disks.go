@@ -47,7 +47,7 @@ func (c *conversion) convertStorage(storage *node) {
 		for _, n := range nodes {
 			scopes = append(scopes, scope{n, c.keepSelector(n, storage)})
 			c.convertNodeName(n)
-			c.drop(n, "resources", "all OSDs use resources.osd")
+			c.dropFeature(n.take("resources"), "all OSDs use resources.osd")
 		}
 	}
 	if slices.ContainsFunc(scopes, func(s scope) bool { return s.selects == storage }) {
@@ -83,7 +83,7 @@ func (c *conversion) convertNodeName(entry *node) {
 		c.note(entry.set("name", actual), Changed, "it becomes %s, the name of the Node with this label kubernetes.io/hostname", actual)
 	case known:
 	case c.NodeNames != nil:
-		c.warn(name, "no Node has this label kubernetes.io/hostname, so this entry selects no disk in Rook")
+		c.warn(name, "no Node has this name or hostname, so this entry selects no disk in Rook")
 	case !name.hasVariable() && !objectName.MatchString(name.str()):
 		c.warn(name, "no Node can have this name, so this entry selects no disk: list each node as `kubectl get nodes` shows it")
 	default:

@@ -196,7 +196,7 @@ func (c *conversion) classifyNVMe(storage *node, scopes []scope) {
 	}
 	const why = "Ceph classifies NVMe disks as ssd, and the disk selectors do not always show which disks are NVMe: " +
 		"set config.deviceClass for those disks"
-	if !found && len(scopes) > 0 {
+	if !found && len(scopes) > 0 && !c.InPlace { // existing OSDs keep their class
 		c.refuse(c.nvmePool, why+", or use the device class ssd in the pool")
 	} else if unknown {
 		c.warn(c.nvmePool, why)

@@ -66,7 +66,7 @@ func (c *conversion) convertStorageObject(o *object) {
 		c.warnBeside(o.metadata.get("name"), "applications need the user's new Secret, ceph-object-user-%s-%s in the namespace %s",
 			spec.get("store").str(), o.name(), c.Namespace)
 	case "CephClient":
-		c.drop(spec, "security", "Holdfast does not rotate the keys of CephClients")
+		c.dropFeature(spec.take("security"), "Holdfast does not rotate the keys of CephClients")
 		if spec.get("name").str() == o.name() {
 			c.drop(spec, "name", "the user is always named after its CephClient object")
 		}

@@ -30,6 +30,8 @@ type Note struct {
 	ChartDefault bool   `json:"chartDefault,omitempty"`
 	Action       Action `json:"action"`
 	Reason       string `json:"reason"`
+	// LosesFeature is set for a dropped field that had turned something on.
+	LosesFeature bool `json:"-"`
 }
 
 func (n Note) String() string {
@@ -62,6 +64,15 @@ func (r *report) warn(n *node, format string, args ...any)   { r.note(n, Warning
 func (r *report) drop(parent *node, keys, why string) {
 	for key := range strings.FieldsSeq(keys) {
 		r.dropKey(parent, key, why)
+	}
+}
+
+// dropFeature reports a field whose effect Holdfast does not have.
+func (r *report) dropFeature(n *node, why string) {
+	before := len(r.notes)
+	r.note(n, Dropped, "%s", why)
+	if len(r.notes) > before {
+		r.notes[before].LosesFeature = !n.isZero()
 	}
 }
 

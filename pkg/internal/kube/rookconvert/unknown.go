@@ -30,7 +30,7 @@ func (c *conversion) checkUnknown(parent *node, key string, s, root *schema) {
 	case !hasValue:
 		c.dropKey(parent, key, "it is not set")
 	case n.optional:
-		c.dropKey(parent, key, "Holdfast has no such setting")
+		c.dropFeature(parent.take(key), "Holdfast has no such setting")
 	case meant != "" && (isSensitive || mustNotBeLost.MatchString(meant)):
 		c.refuse(n, "%s. It probably means %s", noSuchField, meant)
 	case n.isZero():
@@ -126,7 +126,7 @@ func editDistance(a, b string) int {
 
 // rookOnlyParameters matches the parameters of a StorageClass that Rook's drivers read and Holdfast's lack, by driver.
 var rookOnlyParameters = map[string]*regexp.Regexp{
-	"rbd":    regexp.MustCompile(`(?i)iops|bps|^baseVolSize|^journalPool|^integrity|^thick|namespace|^monitors|^csi\.storage`),
+	"rbd":    regexp.MustCompile(`(?i)iops|bps|PerSecond|^baseVolSize|^journalPool|^integrity|^thick|namespace|^monitors|^csi\.storage`),
 	"cephfs": regexp.MustCompile(`(?i)^rootPath|volume$|group|namespace|^monitors|^csi\.storage`),
 	"bucket": regexp.MustCompile(`(?i)bucket|endpoint|^max`),
 }

@@ -121,7 +121,7 @@ func (m *model) Run(_ context.Context, cmd command.Cmd) (command.Result, error) 
 	switch args := cmd.Args[1:]; {
 	case slices.ContainsFunc(m.failing, func(part string) bool { return strings.Contains(line, part) }):
 		return command.Result{}, errors.New("forbidden")
-	case args[0] == "get" && args[1] == "secret" && strings.Contains(line, "go-template"):
+	case args[0] == "get" && strings.HasPrefix(args[1], "secret/") && strings.Contains(line, "go-template"):
 		return command.Result{Stdout: []byte(m.secret)}, nil
 	case args[0] == "get" && !strings.HasPrefix(args[1], "secret"):
 		text = m.get(args[1], line)

@@ -33,7 +33,10 @@ type rookResource struct {
 		CleanupPolicy struct{ Confirmation string }
 		Security      struct{ Cephx json.RawMessage }
 		LogCollector  struct{ Enabled bool }
-		Network       struct {
+		Gateway       struct{ SSLCertificateRef string }
+		// AdditionalConfig belongs to an ObjectBucketClaim.
+		AdditionalConfig map[string]string
+		Network          struct {
 			Provider    string
 			HostNetwork bool
 		}

@@ -59,6 +59,19 @@ func (c *check) checkResources() {
 	for _, o := range slices.Concat(c.resources, c.claims) {
 		c.checkNotDeleted(o.String(), o.Metadata.DeletionTimestamp != "")
 	}
+	for _, o := range c.claims {
+		for _, key := range slices.Sorted(maps.Keys(c.resourceOf(o).Spec.AdditionalConfig)) {
+			if !slices.Contains([]string{"maxSize", "maxObjects", "bucketMaxSize", "bucketMaxObjects"}, key) {
+				c.refuse(Unsupported, o.String()+" in "+o.Metadata.Namespace, copyInstead, "Holdfast's claims have no additionalConfig.%s", key)
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.certificates)) {
+		if keys := c.certificates[name]; !slices.Contains(keys, "tls.crt") || !slices.Contains(keys, "tls.key") {
+			c.refuse(Preparation, "Secret "+name, "name a Secret of the type kubernetes.io/tls in the store's gateway.sslCertificateRef",
+				"it lacks the entries tls.crt and tls.key, which Holdfast's gateways read")
+		}
+	}
 	c.checkNotDeleted("ConfigMap "+endpointsName, c.configMap(endpointsName).Metadata.DeletionTimestamp != "")
 	c.checkNotDeleted("Secret "+secretName, slices.Contains(c.secret, kubectl.BeingDeleted))
 	for _, key := range []string{"fsid", "mon-secret", "ceph-secret"} {

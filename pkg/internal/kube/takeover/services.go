@@ -67,8 +67,11 @@ func (c *check) checkGateways() {
 		if _, found := c.find("CephObjectStore", d.daemonID()); !found {
 			c.refuse(Unrecognized, d.String(), letRookWork, "no CephObjectStore describes it")
 		}
-		c.Restarts = append(c.Restarts, Restart{Daemon: "rgw." + d.daemonID(),
-			Effect: "S3 clients connect again, to a gateway that already runs"})
+		effect := "S3 clients connect again, to a gateway that already runs"
+		if d.pod().HostNetwork {
+			effect = "S3 is down until the new gateway has the node's port, and clients that use a node's address may need another one"
+		}
+		c.Restarts = append(c.Restarts, Restart{Daemon: "rgw." + d.daemonID(), Effect: effect})
 	}
 	for _, o := range c.own() {
 		isIndex := func(p cephadmin.Pool) bool { return p.Name == o.Metadata.Name+".rgw.buckets.index" }

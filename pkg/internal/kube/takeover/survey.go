@@ -2,6 +2,7 @@ package takeover
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -27,6 +28,8 @@ type Cluster struct {
 	nodes       []node
 	configMaps  []configMap
 	secret      []string // the keys of the monitors' Secret, and its deletionTimestamp
+	// certificates has the keys of each Secret that a gateway names.
+	certificates map[string][]string
 
 	operators, ownClusters []object // Holdfast's, in all namespaces
 	image                  daemon.Version
@@ -63,6 +66,7 @@ func Survey(ctx context.Context, client kubectl.Client) (*Cluster, error) {
 	}
 	s := surveyor{client, kinds, &Cluster{namespace: client.Namespace, resources: resources.Items}}
 	s.readKubernetes(ctx)
+	s.readCertificates(ctx)
 	s.readImage(ctx)
 	s.readCeph(ctx)
 	return s.Cluster, ctx.Err()
@@ -124,6 +128,23 @@ func (s surveyor) readKubernetes(ctx context.Context) {
 	var err error
 	if s.secret, err = s.client.SecretKeys(ctx, secretName); err != nil {
 		s.cannotRead("Secret "+secretName, err)
+	}
+}
+
+func (s surveyor) readCertificates(ctx context.Context) {
+	s.certificates = map[string][]string{}
+	for _, o := range s.own() {
+		var r rookResource
+		_ = json.Unmarshal(o.raw, &r) // the check reports that
+		name := r.Spec.Gateway.SSLCertificateRef
+		if name == "" {
+			continue
+		}
+		if keys, err := s.client.SecretKeys(ctx, name); err != nil {
+			s.cannotRead("Secret "+name, err)
+		} else {
+			s.certificates[name] = keys
+		}
 	}
 }
 

@@ -2,8 +2,8 @@
 //
 // Survey reads Kubernetes and Ceph, and Check judges the result without further reads.
 //
-// Invariants: a check changes nothing, and reads the value of no Secret. Whatever it cannot read or does not recognize is an obstacle. No
-// remedy is to delete one of Rook's objects, because Rook would delete its data.
+// Invariants: a check changes nothing, and receives the value of no Secret from kubectl. Whatever it cannot read or does not recognize is
+// an obstacle. No remedy is to delete one of Rook's objects, because Rook would delete its data.
 //
 // It must not import Kubernetes' libraries, because the CLI links it.
 package takeover
@@ -59,7 +59,7 @@ type Restart struct {
 // The remedies that several obstacles share.
 const (
 	copyInstead = "keep Rook, or copy the data to a new cluster (docs/moving-from-rook.md)"
-	letRookWork = "let Rook's operator repair it: `kubectl logs deployment/rook-ceph-operator` shows why it has not"
+	letRookWork = "let Rook's operator repair it: its log shows why it has not"
 	waitOrFix   = "wait, or repair it as `ceph health detail` advises"
 )
 

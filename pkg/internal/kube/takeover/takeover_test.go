@@ -33,6 +33,8 @@ func (m *model) check() Report {
 func TestAHealthyClusterHasNoObstacleAndListsItsRestarts(t *testing.T) {
 	m := newModel(t)
 	m.edit("ceph", "osd dump", "fast, size: 3", "fast, size: 4")
+	m.edit(pools, "fast", "spec: {", "spec: {deviceClass: nvme, enableRBDStats: true, ")
+	m.edit("storageclasses", "block", "pool: fast", "pool: fast, baseIops: '9'")
 	r := m.check()
 	var daemons []string
 	for _, restart := range r.Restarts {
@@ -47,6 +49,7 @@ func TestAHealthyClusterHasNoObstacleAndListsItsRestarts(t *testing.T) {
 	for _, part := range []string{
 		`"name":"rook-ceph","namespace":"storage"`, `"name":"n1.example.org"`, `"secretName":"rook-ceph-client-app"`, "dashboard is turned off",
 		"pool fast has the size 4, and its object asks for 3", "so they stay as they are: by-hand",
+		"StorageClass block stays with ceph-csi: parameters.baseIops", "spec.enableRBDStats: per-image metrics",
 	} {
 		if err != nil || !strings.Contains(string(text), part) {
 			t.Errorf("the report lacks %s: %s, %v", part, text, err)
@@ -143,19 +146,23 @@ var changes = []change{
 	{pools, "fast", "namespace: storage", "namespace: apps", "unsupported CephBlockPool fast: it is in the namespace apps"},
 	{store, "s3", "spec: {", "spec: {zone: {name: east}, ", "unsupported CephObjectStore s3: spec.zone"},
 	{store, "s3", "spec: {", "spec: {sharedPools: {dataPoolName: a}, ", "unsupported CephObjectStore s3: spec.sharedPools"},
-	{"storageclasses", "block", "pool: fast", "pool: fast, baseIops: '9'", "unsupported StorageClass block: parameters.baseIops"},
+	{store, "s3", "port: 80", "securePort: 443, sslCertificateRef: pem", "preparation Secret pem: it lacks the entries"},
+	{pools, "fast", "replicated: {size: 3}", "erasureCoded: {dataChunks: 2, codingChunks: 1}, parameters: {min_size: '3'}",
+		"preparation CephBlockPool fast: spec.parameters.min_size"},
+	{clusterResource, "lab", "network: {}", "cephConfig: {global: {public_network: 10.0.0.0/8}}",
+		"unsupported CephCluster lab: spec.cephConfig.global.public_network: a network can be chosen only with `network.provider: host`"},
 	{"operators", "holdfast", "namespace: storage", "namespace: other", "preparation Holdfast's operator: it runs in the namespace other"},
 }
 
 // harmfulAdvice would make Rook delete, move or hide data.
-var harmfulAdvice = regexp.MustCompile(`(?i)\bdelete\b|\bwipe\b|leave it out|from the input`)
+var harmfulAdvice = regexp.MustCompile(`(?i)\bdelete\b|\bwipe\b|leave it out|from the input|add a copy`)
 
 func wantObstacle(t *testing.T, r Report, want string) {
 	t.Helper()
 	found := false
 	for _, o := range r.Obstacles {
 		found = found || strings.HasPrefix(fmt.Sprintf("%s %s: %s", o.Kind, o.Subject, o.Problem), want)
-		if o.Remedy == "" || harmfulAdvice.MatchString(o.Problem+o.Remedy) && o.Kind != Preparation {
+		if o.Remedy == "" || harmfulAdvice.MatchString(o.Problem+o.Remedy) {
 			t.Errorf("the remedy is missing or harmful: %+v", o)
 		}
 	}
@@ -178,7 +185,8 @@ func TestAllObstaclesAreNamedAtOnce(t *testing.T) {
 	delete(m.objects, "operators")
 	m.add(clusterResource, "other", strings.Replace(resource("CephCluster", "other", "", ""), "storage", "far", 1))
 	m.add("cephclusters.holdfast.io", "ceph", "{kind: CephCluster, metadata: {name: ceph}}")
-	m.add("objectbucketclaims.objectbucket.io", "a", "{kind: ObjectBucketClaim, metadata: {name: a, deletionTimestamp: now}}")
+	m.add("objectbucketclaims.objectbucket.io", "a", "{kind: ObjectBucketClaim, metadata: {name: a, namespace: b, deletionTimestamp: now}, "+
+		"spec: {additionalConfig: {maxSize: 1G, bucketPolicy: p}}}")
 	m.edit("deployments", osd1, "value: raw", "value: lvm")
 	m.edit("ceph", "quorum_status", "[a, b, d]", "[a, b]")
 	r := m.check()
@@ -186,6 +194,7 @@ func TestAllObstaclesAreNamedAtOnce(t *testing.T) {
 		"unrecognized Secret rook-ceph-mon: it lacks the entry mon-secret", "unhealthy Secret rook-ceph-mon: it is being deleted",
 		"preparation Holdfast's operator: it is not installed", "unsupported CephCluster other: Rook has a second cluster",
 		"unsupported Holdfast's CephCluster ceph", "unhealthy ObjectBucketClaim a", "unsupported osd.1", "unhealthy mon.d",
+		"unsupported ObjectBucketClaim a in b: Holdfast's claims have no additionalConfig.bucketPolicy",
 	} {
 		wantObstacle(t, r, want)
 	}

@@ -75,7 +75,7 @@ func nameTaken(kind string, existing client.Object) error {
 // CheckNamesFree refuses a new cluster if another program has objects with the names of its daemons. Rook's monitors may be called d, e and
 // f, so the collision could otherwise come months later.
 func CheckNamesFree(ctx context.Context, api client.Client, cluster client.ObjectKey) error {
-	ofDaemon := regexp.MustCompile("^" + regexp.QuoteMeta(cluster.Name) + `-((mon|mgr)-[a-z]{1,2}|osd-[0-9]+)$`)
+	ofDaemon := regexp.MustCompile("^" + regexp.QuoteMeta(cluster.Name) + `-(mon-[a-z]{1,2}|mgr-[ab]|osd-[0-9]+)$`)
 	for _, kind := range []schema.GroupVersionKind{
 		corev1.SchemeGroupVersion.WithKind("Service"), appsv1.SchemeGroupVersion.WithKind("Deployment"),
 	} {
