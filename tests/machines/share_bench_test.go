@@ -88,7 +88,7 @@ func BenchmarkSharesBesideSamba(b *testing.B) {
 	nas.holdfast("volume", "create", "local", "--type", "cephfs", "--size", "3GiB")
 	nas.must("sh", "-c", `mkdir /run/plain && printf %s "$0" > /run/plain/conf && truncate -s "$2"M /run/large &&
 		printf '%s\n' "$1" "$1" | pdbedit --configfile=/run/plain/conf -a -t -u root`, plainSamba, sharePassword, fmt.Sprint(mib))
-	nas.start("", "smbd", "--foreground", "--no-process-group", "--configfile=/run/plain/conf")
+	nas.start("", "sh", "-c", "exec smbd --foreground --no-process-group --configfile=/run/plain/conf < /dev/null") // it exits at a pipe's end
 	nas.awaitShell("ss -Hltn sport = :4450 | grep -q .")
 	clients := map[string][]string{"holdfast": nas.smb(nas.address, "smb", "ann").args("smbclient", "-t", "120", "-c")}
 	for _, name := range []string{"plain", "synced"} {
