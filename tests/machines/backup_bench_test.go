@@ -30,7 +30,7 @@ func BenchmarkBackupReads(b *testing.B) {
 	l.growWith(2, "8GiB")
 	m1.addTarget("nas", "sftp:backup@nas:"+filepath.Join(l.dir, "nas"), "--option", "sftp.command=/usr/lib/openssh/sftp-server")
 	fill := func(dir string, step int) {
-		m1.must("sh", "-c", `for i in $(seq 1 "$1" "$2"); do head -c 1M /dev/urandom > "$0/$i"; done; sync -f "$0"`,
+		m1.must("sh", "-c", `umask 0; for i in $(seq 1 "$1" "$2"); do head -c 1M /dev/urandom > "$0/$i"; done; sync -f "$0"`,
 			dir, strconv.Itoa(step), strconv.Itoa(files))
 	}
 	measure := func(name string, m *machine, volume string) {
