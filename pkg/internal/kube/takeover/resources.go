@@ -73,10 +73,10 @@ func (c *check) checkResources() {
 		}
 	}
 	c.checkNotDeleted("ConfigMap "+endpointsName, c.configMap(endpointsName).Metadata.DeletionTimestamp != "")
-	c.checkNotDeleted("Secret "+secretName, slices.Contains(c.secret, kubectl.BeingDeleted))
+	c.checkNotDeleted("Secret "+identityName, slices.Contains(c.secret, kubectl.BeingDeleted))
 	for _, key := range []string{"fsid", "mon-secret", "ceph-secret"} {
 		if c.secret != nil && !slices.Contains(c.secret, key) {
-			c.refuse(Unrecognized, "Secret "+secretName, "restore the Secret as Rook's guide to disaster recovery describes",
+			c.refuse(Unrecognized, "Secret "+identityName, "restore the Secret as Rook's guide to disaster recovery describes",
 				"it lacks the entry %s", key)
 		}
 	}

@@ -29,7 +29,7 @@ func (c *check) checkMetadataServers() {
 	kept, active := map[string]bool{}, map[string]bool{}
 	for _, fs := range c.ceph.filesystems {
 		name := fs.MDSMap.Name
-		if _, found := c.find("CephFilesystem", name); !found {
+		if !c.has("CephFilesystem", name) {
 			c.refuse(Unsupported, "file system "+name, copyInstead, "no CephFilesystem describes it")
 		} else if fs.Active() != fs.MDSMap.Max {
 			c.refuse(Unhealthy, "file system "+name, waitOrFix, "%d of its %d ranks are active", fs.Active(), fs.MDSMap.Max)
@@ -64,7 +64,7 @@ func (c *check) checkMetadataServers() {
 
 func (c *check) checkGateways() {
 	for _, d := range c.daemons("rgw") {
-		if _, found := c.find("CephObjectStore", d.daemonID()); !found {
+		if !c.has("CephObjectStore", d.daemonID()) {
 			c.refuse(Unrecognized, d.String(), letRookWork, "no CephObjectStore describes it")
 		}
 		effect := "S3 clients connect again, to a gateway that already runs"
@@ -81,11 +81,6 @@ func (c *check) checkGateways() {
 	}
 }
 
-func (c *Cluster) find(kind, name string) (object, bool) {
-	for _, o := range c.own() {
-		if o.Kind == kind && o.Metadata.Name == name {
-			return o, true
-		}
-	}
-	return object{}, false
+func (c *Cluster) has(kind, name string) bool {
+	return slices.ContainsFunc(c.own(), func(o object) bool { return o.Kind == kind && o.Metadata.Name == name })
 }

@@ -40,7 +40,7 @@ const (
 	clusterResource = "cephclusters.ceph.rook.io"
 	endpointsName   = "rook-ceph-mon-endpoints"
 	overrideName    = "rook-config-override"
-	secretName      = "rook-ceph-mon"
+	identityName    = "rook-ceph-mon"
 )
 
 // Survey reads the Rook cluster in the client's namespace, or the only one if that is "". It fails only if there is no such cluster.
@@ -126,8 +126,8 @@ func (s surveyor) readKubernetes(ctx context.Context) {
 	s.ownClusters = listOf[object](ctx, s, "cephclusters.holdfast.io", "--all-namespaces")
 	s.operators = listOf[object](ctx, s, "deployments", "--all-namespaces", "--selector=app.kubernetes.io/name=holdfast-operator")
 	var err error
-	if s.secret, err = s.client.SecretKeys(ctx, secretName); err != nil {
-		s.cannotRead("Secret "+secretName, err)
+	if s.secret, err = s.client.SecretKeys(ctx, identityName); err != nil {
+		s.cannotRead("Secret "+identityName, err)
 	}
 }
 
