@@ -121,7 +121,10 @@ func TestBackupsOfAnOlderMember(t *testing.T) {
 	_, _, _ = other.wait() // it was killed
 	m1.must("restic", "--no-cache", "-r", nas, "-p", password, "unlock", "--remove-all")
 	m2.backUp("data")
-	m1.backUp("data")
+	if saved := m1.backUp("data"); !strings.Contains(saved.ReadAll, "an older Holdfast") {
+		t.Errorf("the reason for reading all files is %q", saved.ReadAll)
+	}
+	m1.awaitNoRemains()
 	for _, m := range l.all() {
 		m.holdfast("backup", "test", "--full")
 		if len(m.backups()) != 4 {
@@ -140,4 +143,7 @@ func TestBackupsOfAnOlderMember(t *testing.T) {
 	m2.holdfast("volume", "protect", "data", "--exclude", "/cache", "--before", "true")
 	m1.refused("have commands on m2", "backup", "run", "data")
 	m2.backUp("data")
+	if saved := m2.backUp("data"); saved.ReadAll != "" {
+		t.Errorf("after the upgrade, all files were read: %s", saved.ReadAll)
+	}
 }

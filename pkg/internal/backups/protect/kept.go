@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/changes"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/snapdiff"
@@ -43,6 +44,15 @@ func (t target) snapshotName(r *volumeapi.Record) string {
 		return t.scratchName()
 	}
 	return t.keptPrefix() + strings.ToLower(rand.Text()[:8])
+}
+
+// whyNoIndex returns "" unless a machine is known to be too old for backups with an index. The versions that do not read NewestFormat
+// restore all of a backup's paths, and fail because of the index.
+func (x *session) whyNoIndex(ctx context.Context) string {
+	if x.RequireFormat != nil && errors.Is(x.RequireFormat(ctx, NewestFormat), fault.Precondition) {
+		return "no snapshot is kept while a machine runs an older Holdfast"
+	}
+	return ""
 }
 
 // changesSince compares the kept snapshot with a new one.

@@ -128,11 +128,16 @@ func (x *session) save(
 			x.say("%s: %s", v.Name, p)
 		}
 		if !r.Block && !taken.blank {
-			taken.kept, request.Snapshot = keptSnapshot{Name: name, ID: snapshot.ID, Volume: r.ID}, snapshot.ID
-			taken.previous = v.History[t.Name].Kept
-			request.Changes = x.changesSince(taken.previous, r, name, request.Progress)
+			taken.kept, taken.previous = keptSnapshot{Released: x.whyNoIndex(ctx)}, v.History[t.Name].Kept
+			if taken.kept.Released == "" {
+				taken.kept, request.Snapshot = keptSnapshot{Name: name, ID: snapshot.ID, Volume: r.ID}, snapshot.ID
+				request.Changes = x.changesSince(taken.previous, r, name, request.Progress)
+			}
 		}
 		result, err = backup.Save(saving, repo, request)
+		if result.ReadAll != "" && taken.kept.Released != "" {
+			result.ReadAll = taken.kept.Released
+		}
 		return err
 	})
 	return result, taken, err
