@@ -93,19 +93,28 @@ func TestProgramsGetAnErrorIfAKilledFUSEServerHangsInTheKernel(t *testing.T) {
 		unix.Close(fd)
 		result <- err
 	}()
+	var stack []byte
 	must("wait for the invalidation", poll.Until(ctx, 10*time.Millisecond, func() (bool, error) {
 		stacks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stack", p.PID))
 		return slices.ContainsFunc(stacks, func(file string) bool {
-			stack, _ := os.ReadFile(file)
+			stack, _ = os.ReadFile(file)
 			return bytes.Contains(stack, []byte("fuse_reverse_inval"))
 		}), err
 	}))
 	k.abortIfHung(r) // must not affect a running server
+	mustHang := func(when string) {
+		select {
+		case err := <-result:
+			t.Fatalf("the program did not hang %s: %v", when, err)
+		case <-time.After(time.Second):
+		}
+	}
+	mustHang("while the server runs")
 	must("kill the server", p.stop(ctx, syscall.SIGKILL))
-	select {
-	case err := <-result:
-		t.Fatalf("the program did not hang: %v", err)
-	case <-time.After(time.Second):
+	if bytes.Contains(stack, []byte("_killable")) {
+		t.Log("this kernel lets the killed server exit, so the sweep has nothing to abort")
+	} else {
+		mustHang("after the kill")
 	}
 	go k.sweep(ctx, nil)
 	select {
