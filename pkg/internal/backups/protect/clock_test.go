@@ -96,7 +96,8 @@ func TestTheClockJumps(t *testing.T) {
 				}
 			}
 			slices.Sort(snapshots)
-			if strings.Join(backups, " ") != step.want || !slices.Equal(backups, snapshots) || len(all.Records) != len(snapshots)+2 {
+			const others = 3 // the volume, the snapshot by hand, and the one that is kept for the next backup
+			if strings.Join(backups, " ") != step.want || !slices.Equal(backups, snapshots) || len(all.Records) != len(snapshots)+others {
 				t.Errorf("at %s: backups %v, snapshots %v, %d records; want %s", step.at, backups, snapshots, len(all.Records), step.want)
 			}
 			return errors.Join(err, failed)
