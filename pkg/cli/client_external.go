@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephtool"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/externalceph"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 )
@@ -28,7 +29,7 @@ func clientExternalCommand() *cobra.Command {
 		Example: "  holdfast client external --pool rbd --filesystem cephfs | kubectl apply -f -",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			tool := externalceph.Tool{Runner: command.System{}}
+			tool := cephtool.Tool{Runner: command.System{}}
 			for _, name := range []string{"conf", "keyring", "id"} {
 				if value, _ := cmd.Flags().GetString(name); value != "" {
 					tool.Flags = append(tool.Flags, "--"+name+"="+value)

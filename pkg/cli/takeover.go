@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -61,12 +62,12 @@ func runTakeoverCheck(cmd *cobra.Command, _ []string) error {
 
 // printTakeoverReport prints the obstacles last, where they stay on the screen.
 func printTakeoverReport(w io.Writer, r takeover.Report) {
-	fmt.Fprintf(w, "Rook's cluster in the namespace %s, with the ID %s\n", r.Namespace, orDash(r.FSID))
+	fmt.Fprintf(w, "Rook's cluster in the namespace %s, with the ID %s\n", r.Namespace, cmp.Or(r.FSID, "unknown"))
 	if len(r.Restarts) > 0 {
 		fmt.Fprintln(w, "\nThese daemons would restart, one at a time, and once more at the end:")
 		table := &Table{Header: []string{"DAEMON", "NODE", "EFFECT"}}
 		for _, restart := range r.Restarts {
-			table.Rows = append(table.Rows, []string{restart.Daemon, orDash(restart.Node), restart.Effect})
+			table.Rows = append(table.Rows, []string{restart.Daemon, cmp.Or(restart.Node, "-"), restart.Effect})
 		}
 		_ = table.print(w, "") // as for the other lines
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/crushtypes"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -63,10 +64,7 @@ type Request struct {
 	Weight float64 `json:"weight,omitempty"`
 }
 
-var (
-	uuidPattern  = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
-	classPattern = regexp.MustCompile(`^[a-zA-Z0-9_.-]{1,64}$`)
-)
+var uuidPattern = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
 func (r Request) validate() error {
 	switch {
@@ -91,7 +89,7 @@ func (r Request) validate() error {
 
 // CheckClass returns fault.Invalid unless class is "" or a valid device class.
 func CheckClass(class string) error {
-	if class != "" && !classPattern.MatchString(class) {
+	if class != "" && !crushtypes.IsClassName(class) {
 		return fault.New(fault.Invalid, "invalid device class %q: use only letters, digits, '-', '_' and '.'", class)
 	}
 	return nil

@@ -45,7 +45,7 @@ var layers = [][]string{
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
 		"pkg/command", "pkg/coordinator/raftnode", "pkg/csiclient", "pkg/daemon", "pkg/disk", "pkg/durable", "pkg/executor/journal",
-		"pkg/filesystem", "pkg/gpt", "pkg/headroom", "pkg/internal/cephadmin", "pkg/internal/kube/kubectl",
+		"pkg/filesystem", "pkg/gpt", "pkg/headroom", "pkg/internal/cephadmin", "pkg/internal/admin/cephtool", "pkg/internal/kube/kubectl",
 		"pkg/internal/keys/passphrase", "pkg/internal/keys/csiuser", "pkg/lvm",
 		"pkg/manual", "pkg/md", "pkg/metrics", "pkg/objectstore", "pkg/obs", "pkg/partition/edit", "pkg/process", "pkg/replaced",
 		"pkg/rpc/agentapi", "pkg/rpc/coordinatorapi", "pkg/rpc/coordinatorapi/coordinatorv1", "pkg/rpc/localapi", "pkg/rpc/unixhttp",
@@ -104,8 +104,7 @@ var neighbours = map[string][]string{
 	"pkg/daemon": { // for the key format, paths in a pod, and the users' names
 		"pkg/ceph/native", "pkg/internal/kube/kubectl", "pkg/internal/keys/csiuser",
 	},
-	"pkg/internal/kube/rookconvert":  {"pkg/internal/kube/takeover"},
-	"pkg/internal/kube/externalceph": {"pkg/internal/kube/takeover"},
+	"pkg/internal/kube/rookconvert": {"pkg/internal/kube/takeover"},
 
 	"pkg/internal/keys/csiuser":   {"pkg/ceph/native"},
 	"pkg/internal/keys/keyexport": {"pkg/internal/kube/kubectl"},
@@ -166,7 +165,7 @@ var neighbours = map[string][]string{
 	"csi/rbd":      {"pkg/internal/backups/snapdiff"},
 	"pkg/ledger":   {"pkg/cephd", "pkg/internal/admin/support", "pkg/machine"},
 	"pkg/osd": {"pkg/internal/admin/cluster", "pkg/internal/webui/uibackend", "pkg/machine",
-		"pkg/rescue", "pkg/internal/kube/cephclaims", "pkg/internal/kube/rookconvert"},
+		"pkg/rescue", "pkg/internal/kube/cephclaims"},
 	"pkg/stack/live": {"pkg/machine"},
 
 	"pkg/partition/edit": {"pkg/vdisk/inside"},

@@ -3,6 +3,7 @@ package crushtypes
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
@@ -29,3 +30,8 @@ func (o Order) Wider(a, b string) bool {
 	i := slices.Index(o, b)
 	return i >= 0 && slices.Index(o, a) > i
 }
+
+var classPattern = regexp.MustCompile(`^[a-zA-Z0-9_.-]{1,64}$`)
+
+// IsClassName reports whether a device class may have a name.
+func IsClassName(name string) bool { return classPattern.MatchString(name) }

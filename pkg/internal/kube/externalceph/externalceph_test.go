@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephtool"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 	"github.com/holdfast-storage/holdfast/tests/scratch"
 	"github.com/holdfast-storage/holdfast/tests/system"
@@ -29,7 +30,7 @@ func TestRealCephIsPreparedStepByStep(t *testing.T) {
 	ceph.Commands(t, "auth rm "+daemon.Provisioner, "auth rm "+daemon.Node, "osd pool create other 8",
 		"config set mon mon_allow_pool_delete true", "osd pool rm .holdfast .holdfast --yes-i-really-really-mean-it",
 		"config rm mgr mgr/volumes/max_concurrent_clones")
-	tool := Tool{Runner: command.System{}, Flags: []string{"--conf=" + filepath.Join(ceph.Dir, "ceph.conf")}}
+	tool := cephtool.Tool{Runner: command.System{}, Flags: []string{"--conf=" + filepath.Join(ceph.Dir, "ceph.conf")}}
 	run := func(volumes daemon.Volumes, isDryRun bool) (Access, error) {
 		return Setup{Ceph: tool, Volumes: volumes, DryRun: isDryRun, Report: func(step string) { t.Log(step) }}.Run(t.Context())
 	}

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/osd"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/crushtypes"
 )
 
 // rookSettings lists the other keys that Rook reads from a "config" section.
@@ -30,7 +30,7 @@ func (c *conversion) convertDiskSettings(storage *node, scopes []scope) {
 				c.warn(config.take(key), "this key is dropped, because neither Rook nor Holdfast reads it")
 			}
 		}
-		if class := config.get("deviceClass"); !class.isEmpty() && !class.hasVariable() && osd.CheckClass(class.str()) != nil {
+		if class := config.get("deviceClass"); !class.isEmpty() && !class.hasVariable() && !crushtypes.IsClassName(class.str()) {
 			c.refuse(class, "want a device class such as ssd, of letters, digits, '-', '_' and '.'")
 		}
 		switch count := config.take("osdsPerDevice"); {

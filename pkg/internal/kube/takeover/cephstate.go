@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephtool"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/externalceph"
 )
 
 // cephState has Ceph's maps.
@@ -25,7 +25,7 @@ type cephState struct {
 const monitorKeyring = "/etc/ceph/keyring-store/keyring"
 
 func readCephState(ctx context.Context, inPod command.Runner, monitors string) (*cephState, error) {
-	c := externalceph.Tool{Runner: inPod, Flags: []string{"--mon-host=" + monitors, "--keyring=" + monitorKeyring}}
+	c := cephtool.Tool{Runner: inPod, Flags: []string{"--mon-host=" + monitors, "--keyring=" + monitorKeyring}}
 	var s cephState
 	for _, read := range []func() error{
 		into(ctx, c, &s.status, cephadmin.GetStatus), into(ctx, c, &s.quorum, cephadmin.QuorumStatus),

@@ -1,4 +1,7 @@
-package externalceph
+// Package cephtool sends commands through the program ceph.
+//
+// It must build for Windows and macOS, as `kubectl holdfast` does.
+package cephtool
 
 import (
 	"context"
