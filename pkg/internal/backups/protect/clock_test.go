@@ -90,15 +90,20 @@ func TestTheClockJumps(t *testing.T) {
 				backups = append(backups, b.Time.Format(time.DateOnly))
 			}
 			all, failed := x.csi.Admin().Records(ctx)
+			var others []string
 			for _, r := range all.Records {
 				if at, err := time.Parse("data-auto-20060102T150405Z", r.Name); err == nil {
 					snapshots = append(snapshots, at.Format(time.DateOnly))
+				} else if IsKeptName(r.Name) {
+					others = append(others, "kept")
+				} else {
+					others = append(others, r.Name)
 				}
 			}
 			slices.Sort(snapshots)
-			const others = 3 // the volume, the snapshot by hand, and the one that is kept for the next backup
-			if strings.Join(backups, " ") != step.want || !slices.Equal(backups, snapshots) || len(all.Records) != len(snapshots)+others {
-				t.Errorf("at %s: backups %v, snapshots %v, %d records; want %s", step.at, backups, snapshots, len(all.Records), step.want)
+			slices.Sort(others)
+			if strings.Join(backups, " ") != step.want || !slices.Equal(backups, snapshots) || strings.Join(others, " ") != "by-hand data kept" {
+				t.Errorf("at %s: backups %v, snapshots %v, other records %v; want %s", step.at, backups, snapshots, others, step.want)
 			}
 			return errors.Join(err, failed)
 		})

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/changes"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
@@ -135,7 +136,7 @@ func (x *session) save(
 			}
 		}
 		result, err = backup.Save(saving, repo, request)
-		if result.ReadAll != "" && taken.kept.Released != "" {
+		if result.ReadAll == changes.NotKept && taken.kept.Released != "" {
 			result.ReadAll = taken.kept.Released
 		}
 		return err

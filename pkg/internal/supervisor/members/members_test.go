@@ -1,11 +1,14 @@
 package members
 
 import (
+	"errors"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -104,5 +107,20 @@ func TestProblemsNameTheirMachineAndOmitNotes(t *testing.T) {
 	want := []localapi.Check{{Severity: localapi.HealthErr, Message: "m2: full", Action: "on m2: delete", Machine: "m2"}}
 	if got := p.On("m2").Causes; !slices.Equal(got, want) {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestAMachineOfUnknownVersionDoesNotHideAnOlderOne(t *testing.T) {
+	watch := peerWatch{states: map[string]PeerState{
+		"old": {Seen: time.Now(), Report: Report{BackupFormat: 1}}, "new": {Seen: time.Now(), Report: Report{BackupFormat: 2}},
+	}}
+	for keys, want := range map[string]error{"new": nil, "silent new": fault.Unavailable, "silent old new": fault.Precondition} {
+		var machines []roster.Machine
+		for key := range strings.FieldsSeq(keys) {
+			machines = append(machines, roster.Machine{Name: key, Key: key})
+		}
+		if err := watch.requireFormat(machines, func(r Report) int { return r.BackupFormat }, 2); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", keys, err, want)
+		}
 	}
 }

@@ -103,15 +103,20 @@ func (s *Member) StateOf(ctx context.Context, m roster.Machine) PeerState {
 // RequireFormat returns an error unless every other machine has reported that it reads a format of stored data. newest selects the data.
 func (s *Member) RequireFormat(ctx context.Context, newest func(Report) int, format int) error {
 	_ = s.AskPeers(ctx, false) // for a machine that is down, its last report counts
-	for _, m := range s.Others() {
-		switch state := s.StateOf(ctx, m); {
+	return s.peers.requireFormat(s.Others(), newest, format)
+}
+
+// requireFormat prefers a machine that is known to be older (Precondition) to one whose version is unknown (Unavailable).
+func (w *peerWatch) requireFormat(machines []roster.Machine, newest func(Report) int, format int) (unknown error) {
+	for _, m := range machines {
+		switch state := w.state(m); {
 		case state.Seen.IsZero():
-			return fault.New(fault.Unavailable, "%s does not respond, so its version is unknown: start it first", m.Name)
+			unknown = cmp.Or(unknown, fault.New(fault.Unavailable, "%s does not respond, so its version is unknown: start it first", m.Name))
 		case newest(state.Report) < format:
 			return fault.New(fault.Precondition, "%s runs an older Holdfast: upgrade it first", m.Name)
 		}
 	}
-	return nil
+	return unknown
 }
 
 func (w *peerWatch) state(m roster.Machine) PeerState {
