@@ -129,7 +129,7 @@ func systemParts() []part {
 			run: []command{
 				test("-race -timeout 30m", "./pkg/disk", "./pkg/standalone"),
 				test("-timeout 30m", "./pkg/preflight", "./pkg/vdisk/inside", "./tests/loop", "./tests/run"),
-				test("-timeout 30m", "./csi/attach/...", "./pkg/internal/supervisor/members"),
+				test("-timeout 30m", "./csi/attach/...", "./pkg/process", "./pkg/internal/supervisor/members"),
 				test("-timeout 30m -run Share|TestADeviceIsOverwritten", "./pkg/cli", "./pkg/vdisk"), // their unit tests take minutes
 			},
 		},
