@@ -278,8 +278,8 @@ func installInZones(t *testing.T, b bed) {
 func testNodeWithClaimsRestarts(t *testing.T, b bed) {
 	before := b.synced(t)
 	must(t, b.KillNode(t.Context(), cluster.NodeC))
+	b.awaitStatusText(t, "mons", "2/3") // before the start, after which the monitor may return sooner than the operator notices
 	must(t, b.StartNode(t.Context(), cluster.NodeC))
-	b.awaitStatusText(t, "mons", "2/3")
 	b.awaitStatusText(t, "mons", "3/3")
 	started, err := time.Parse(time.RFC3339, b.kubectl(t, "get", "pods", "--selector=holdfast.io/kind=mon",
 		"--field-selector=spec.nodeName="+cluster.NodeC,
