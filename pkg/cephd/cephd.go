@@ -42,6 +42,8 @@ type Cluster struct {
 	// HostNetwork is true if daemons use the addresses of their nodes.
 	HostNetwork bool   `json:"host_network,omitempty"`
 	Images      Images `json:"images,omitzero"`
+	// CrushHosts has the host bucket of each node whose bucket is not named after the node, as in a cluster that Rook created.
+	CrushHosts map[string]string `json:"crush_hosts,omitempty"`
 }
 
 // Monitor is a monitor with its public address.

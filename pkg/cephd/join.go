@@ -1,8 +1,11 @@
 package cephd
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -45,7 +48,7 @@ func Join(ctx context.Context, runner command.Runner, p daemon.Paths, dir, node 
 	if err != nil {
 		return err
 	}
-	config.Paths, config.NodeName = p, node
+	config.Paths = p
 	for _, dir := range []string{p.Keys(), p.Run(), p.Crash(), p.Log()} {
 		if err := os.MkdirAll(dir, 0o750); err != nil {
 			return fmt.Errorf("create a directory for the node's OSDs: %w", err)
@@ -73,5 +76,22 @@ func Join(ctx context.Context, runner command.Runner, p daemon.Paths, dir, node 
 	if err := durable.WriteFile(p.Keyring(daemon.Agent), keyring, 0o600); err != nil {
 		return err
 	}
+	if config.NodeName, err = crushHostOf(p, cluster, node); err != nil {
+		return err
+	}
 	return durable.WriteFile(p.Conf(), []byte(config.PodConf()), 0o644)
+}
+
+// crushHostOf returns the host bucket of a node's OSDs. The node remembers another name than its own, because a cluster's file that was
+// rebuilt lacks it. The OSDs would then move to a new bucket, and with them all data.
+func crushHostOf(p daemon.Paths, cluster Cluster, node string) (string, error) {
+	file := filepath.Join(p.Dir, "crush-host")
+	if host := cluster.CrushHosts[node]; host != "" {
+		return host, durable.WriteFile(file, []byte(host), 0o644)
+	}
+	host, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", fmt.Errorf("read the name of this node in the CRUSH map: %w", err)
+	}
+	return cmp.Or(string(host), node), nil
 }

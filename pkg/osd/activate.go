@@ -149,8 +149,18 @@ func (n *Node) prepareStore(ctx context.Context, uuid string, id storage.DiskID)
 	if err != nil {
 		return 0, err
 	}
+	foreignDB, err := n.findUnlabelledDB(ctx, number, label)
+	if err != nil {
+		return number, err
+	}
 	if err := n.recordHost(ctx, number); err != nil { // the disk may have come from another node
 		return number, err
+	}
+	if foreignDB != "" {
+		if err := n.adoptDB(ctx, uuid, device, foreignDB); err != nil {
+			return number, err
+		}
+		label.SeparateDB = true
 	}
 	if err := n.primeStore(ctx, number, device); err != nil || !label.SeparateDB {
 		return number, err

@@ -14,6 +14,9 @@ import (
 // with the disk of osd.3.
 const HostsPrefix = "holdfast/osd-node/"
 
+// BucketsPrefix is followed by the name of a node whose host bucket in the CRUSH map has another name. The key has that name.
+const BucketsPrefix = HostsPrefix + "bucket/"
+
 // LeftPrefix is the prefix of the config keys that list each node's unused disks. The key LeftPrefix + "n1" holds the []Left of node n1.
 const LeftPrefix = "holdfast/node-disks/"
 
@@ -47,6 +50,13 @@ func (n *Node) TellLeft(ctx context.Context, left []Left) error {
 func (n *Node) recordHost(ctx context.Context, id int) error {
 	if n.Host == "" {
 		return nil
+	}
+	bucket, err := n.crushHost()
+	if err == nil && bucket != n.Host {
+		err = cephadmin.ConfigKeySet(ctx, n.Cluster, BucketsPrefix+n.Host, bucket)
+	}
+	if err != nil {
+		return err
 	}
 	return cephadmin.ConfigKeySet(ctx, n.Cluster, HostsPrefix+strconv.Itoa(id), n.Host)
 }
