@@ -133,3 +133,23 @@ func CephCSIAliases(clusterMap []byte) (map[string]string, error) {
 	}
 	return clustermap.Aliases(clusterMap)
 }
+
+// WithCephCSIAlias makes a cluster serve the volumes whose handles have one of ceph-csi's cluster IDs.
+func WithCephCSIAlias(old []byte, fsid, alias string) ([]byte, error) {
+	var entries []map[string]any
+	if err := json.Unmarshal(old, &entries); err != nil {
+		return nil, fault.New(fault.Invalid, "%s is not a list of clusters: %w", MapFile, err)
+	}
+	for _, e := range entries {
+		settings, _ := e["cephCSI"].(map[string]any)
+		aliases, _ := settings["clusterIDs"].([]any)
+		if e["clusterID"] != fsid || slices.Contains(aliases, any(alias)) {
+			continue
+		}
+		if settings == nil {
+			settings = map[string]any{}
+		}
+		settings["clusterIDs"], e["cephCSI"] = append(aliases, alias), settings
+	}
+	return encodeMap(entries)
+}

@@ -73,3 +73,19 @@ func TestAGroupFollowsTheMonitorsOfItsCluster(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestAnAliasOfCephCSISurvivesNewMonitors(t *testing.T) {
+	listed, err := Map(nil, "f", []string{"10.0.0.1:3300"})
+	for range 2 {
+		if err == nil {
+			listed, err = WithCephCSIAlias(listed, "f", "rook-ceph")
+		}
+		if err == nil {
+			listed, err = Map(listed, "f", []string{"10.0.0.2:3300"})
+		}
+	}
+	aliases, invalid := CephCSIAliases(listed)
+	if err != nil || invalid != nil || len(aliases) != 1 || aliases["rook-ceph"] != "f" || strings.Count(string(listed), "rook-ceph") != 1 {
+		t.Errorf("%s: %v, %v", listed, err, invalid)
+	}
+}
