@@ -11994,6 +11994,9 @@ spec:
                 description: ObservedGeneration is the generation that the conditions describe. It has no default, because other providers never set it.
                 format: int64
                 type: integer
+              owner:
+                description: Owner is the S3 user of a claim that was taken over from Rook.
+                type: string
               phase:
                 type: string
               reclaimPolicy:

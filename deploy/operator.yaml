@@ -185,6 +185,9 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
+  - apiGroups: [csi.ceph.io]
+    resources: [cephconnections] # after a take-over from Rook, to give ceph-csi the addresses of new monitors
+    verbs: [get, patch]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, update, patch]

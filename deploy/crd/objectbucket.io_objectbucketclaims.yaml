@@ -155,6 +155,10 @@ spec:
                   describe. It has no default, because other providers never set it.
                 format: int64
                 type: integer
+              owner:
+                description: Owner is the S3 user of a claim that was taken over from
+                  Rook.
+                type: string
               phase:
                 type: string
               reclaimPolicy:

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephcsi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -123,16 +124,16 @@ func readInput(cmd *cobra.Command, args []string) ([]byte, error) {
 
 // adoptManifests rewrites the PersistentVolumes in data, which is one object or a list. It also returns an explanation for each ceph-csi
 // volume that cannot be rewritten. Volumes of other drivers are omitted.
-func adoptManifests(data []byte, namespace string) (converted []*persistentVolume, passed []string, err error) {
+func adoptManifests(data []byte, namespace string) (converted []*cephcsi.PersistentVolume, passed []string, err error) {
 	var all struct {
-		Kind  string             `json:"kind"`
-		Items []persistentVolume `json:"items"`
+		Kind  string                     `json:"kind"`
+		Items []cephcsi.PersistentVolume `json:"items"`
 	}
 	if err := yaml.Unmarshal(data, &all); err != nil {
 		return nil, nil, fault.New(fault.Invalid, "the input is neither JSON nor one YAML document of PersistentVolumes: %v", err)
 	}
 	if all.Kind == "PersistentVolume" {
-		all.Items = make([]persistentVolume, 1)
+		all.Items = make([]cephcsi.PersistentVolume, 1)
 		if err := yaml.Unmarshal(data, &all.Items[0]); err != nil {
 			return nil, nil, fault.New(fault.Invalid, "the input is not a PersistentVolume: %v", err)
 		}
@@ -141,15 +142,15 @@ func adoptManifests(data []byte, namespace string) (converted []*persistentVolum
 		return nil, nil, fault.New(fault.Invalid, "the input contains no PersistentVolume: pass the output of `kubectl get pv -o json`")
 	}
 	for _, pv := range all.Items {
-		driver, ours := cephCSIDriver(pv.Spec.CSI)
+		driver, ours := pv.Driver()
 		if !ours {
 			continue
 		}
-		if reason := whyNotAdoptable(&pv); reason != "" {
+		if reason := pv.WhyNotAdoptable(); reason != "" {
 			passed = append(passed, pv.Metadata.Name+": "+reason)
 			continue
 		}
-		converted = append(converted, pv.adoptedCopy(driver, namespace))
+		converted = append(converted, pv.AdoptedCopy(driver, namespace))
 	}
 	sort.Slice(converted, func(i, j int) bool { return converted[i].Metadata.Name < converted[j].Metadata.Name })
 	return converted, passed, nil

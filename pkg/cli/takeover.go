@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 
@@ -12,59 +13,108 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/rookconvert"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/takeover"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/takeoversteps"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 )
 
-const takeoverNotice = "This feature is experimental, and this version only checks: it cannot take a cluster over yet. " +
-	"Have a backup before any take-over."
+const takeoverNotice = "This feature is experimental: it has not run with real ceph-csi on several nodes. Have a backup."
 
 func takeoverCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "takeover", Short: "Check whether Holdfast could take over a running Rook cluster (experimental)", Long: takeoverNotice,
+		Use: "takeover", Short: "Take over a running Rook cluster in place (experimental)",
+		Long: "Holdfast replaces Rook's daemons on the same disks and addresses, and copies no data. Run check, start, finish and volumes in " +
+			"that order. Each command continues where it was interrupted. " + takeoverNotice,
 	}
-	check := &cobra.Command{
-		Use: "check", Short: "List the obstacles to a take-over, and the daemons that it would restart", Args: cobra.NoArgs,
-		RunE: runTakeoverCheck,
-		Long: "The command changes nothing. It reads Rook's objects with kubectl, and Ceph's maps in a monitor's pod. The exit status is 1 if " +
-			"there is an obstacle. With -o json or -o yaml, the report also has the resources that would describe the cluster. " + takeoverNotice,
-		Example: "  kubectl holdfast takeover check\n  kubectl holdfast takeover check -n rook-ceph -o yaml",
+	cmd.AddCommand(takeoverCheck(), takeoverStart(), takeoverBack(), takeoverFinish(), takeoverVolumes())
+	for _, sub := range cmd.Commands() {
+		sub.Long += " " + takeoverNotice
+		sub.Flags().StringP("namespace", "n", "", "namespace of Rook's CephCluster (default: the only one)")
 	}
-	check.Flags().StringP("namespace", "n", "", "namespace of Rook's CephCluster (default: the only one)")
-	check.Flags().StringP("output", "o", "", "output format: json or yaml (default: text)")
-	cmd.AddCommand(check)
 	return cmd
 }
 
-func runTakeoverCheck(cmd *cobra.Command, _ []string) error {
+func takeoverCheck() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "check", Short: "List the obstacles to a take-over, and the daemons that it would restart", Args: cobra.NoArgs,
+		Long: "The command changes nothing. It reads Rook's objects with kubectl, and Ceph's maps in a monitor's pod. The exit status is 1 if " +
+			"there is an obstacle. With -o json or -o yaml, the report also has the resources that would describe the cluster.",
+		Example: "  kubectl holdfast takeover check\n  kubectl holdfast takeover check -n rook-ceph -o yaml",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := cmp.Or(checkTakeoverOutput(cmd), checkNoTakeover(cmd)); err != nil {
+				return err
+			}
+			report, err := checkRook(cmd, true)
+			if err == nil {
+				printNextTakeoverStep(cmd, report)
+			}
+			return err
+		},
+	}
+	addTakeoverOutputFlag(cmd)
+	return cmd
+}
+
+func addTakeoverOutputFlag(cmd *cobra.Command) {
+	cmd.Flags().StringP("output", "o", "", "output format: json or yaml (default: text)")
+}
+
+func checkTakeoverOutput(cmd *cobra.Command) error {
 	if format, _ := cmd.Flags().GetString("output"); format != "" && format != "json" && format != "yaml" {
 		return fault.New(fault.Invalid, "output format %q is not json or yaml", format)
 	}
+	return nil
+}
+
+func rookClient(cmd *cobra.Command) kubectl.Client {
+	namespace, _ := cmd.Flags().GetString("namespace")
+	return kubectl.Client{Namespace: namespace, Runner: command.System{}}
+}
+
+func checkNoTakeover(cmd *cobra.Command) error {
+	t, err := takeoversteps.Find(cmd.Context(), rookClient(cmd))
+	switch {
+	case errors.Is(err, fault.NotFound):
+		return nil
+	case err != nil:
+		return err
+	}
+	return fault.New(fault.Precondition, "the take-over in the namespace %s has begun: continue it with `kubectl holdfast takeover %s`",
+		t.Namespace(), shell.Quote(string(t.Request)))
+}
+
+// checkRook returns an error if there is an obstacle. It then prints the report in any case.
+func checkRook(cmd *cobra.Command, printsReport bool) (report takeover.Report, err error) {
 	converter, err := rookconvert.New()
 	if err != nil {
-		return err
+		return report, err
 	}
-	namespace, _ := cmd.Flags().GetString("namespace")
 	fmt.Fprintln(cmd.ErrOrStderr(), "reading Rook's objects and Ceph's maps")
-	cluster, err := takeover.Survey(cmd.Context(), kubectl.Client{Namespace: namespace, Runner: command.System{}})
+	cluster, err := takeover.Survey(cmd.Context(), rookClient(cmd))
 	if err != nil {
-		return err
+		return report, err
 	}
-	report := takeover.Check(cluster, converter)
-	if err := emit(cmd, report, nil, func(w io.Writer) { printTakeoverReport(w, report) }); err != nil {
-		return err
+	report = takeover.Check(cluster, converter)
+	if printsReport || len(report.Obstacles) > 0 {
+		err = emit(cmd, report, nil, func(w io.Writer) { printTakeoverReport(w, report) })
 	}
-	if len(report.Obstacles) > 0 {
-		return fault.New(fault.Precondition, "found %s to a take-over; nothing was changed", plural.Count(len(report.Obstacles), "obstacle"))
+	if err == nil && len(report.Obstacles) > 0 {
+		err = fault.New(fault.Precondition, "found %s to a take-over; nothing was changed", plural.Count(len(report.Obstacles), "obstacle"))
 	}
-	fmt.Fprintln(cmd.ErrOrStderr(), "No obstacle was found, and nothing was changed. "+takeoverNotice)
-	return nil
+	return report, err
+}
+
+func printNextTakeoverStep(cmd *cobra.Command, report takeover.Report) {
+	fmt.Fprintf(cmd.ErrOrStderr(), "No obstacle was found, and nothing was changed. %s\nnext: kubectl holdfast takeover start -n %s "+
+		"--token %s\n",
+		takeoverNotice, shell.Quote(report.Namespace), shell.Quote(report.Token))
 }
 
 // printTakeoverReport prints the obstacles last, where they stay on the screen.
 func printTakeoverReport(w io.Writer, r takeover.Report) {
 	fmt.Fprintf(w, "Rook's cluster in the namespace %s, with the ID %s\n", r.Namespace, cmp.Or(r.FSID, "unknown"))
 	if len(r.Restarts) > 0 {
-		fmt.Fprintln(w, "\nThese daemons would restart, one at a time, and once more at the end:")
+		fmt.Fprintln(w, "\nThese daemons would restart, one at a time; the monitors and some others restart again at the end:")
 		table := &Table{Header: []string{"DAEMON", "NODE", "EFFECT"}}
 		for _, restart := range r.Restarts {
 			table.Rows = append(table.Rows, []string{restart.Daemon, cmp.Or(restart.Node, "-"), restart.Effect})

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephcsi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -72,7 +73,8 @@ func secretsNamespace(cmd *cobra.Command, flag, podFile string) string {
 
 // volumesOf returns PersistentVolumes for the volumes that were created for claims. It also returns an explanation for each volume that it
 // skipped.
-func volumesOf(records []volumeapi.Record, only storage.Driver, namespace, class string) (list []*persistentVolume, passed []string) {
+func volumesOf(records []volumeapi.Record, only storage.Driver, namespace, class string) (list []*cephcsi.PersistentVolume,
+	passed []string) {
 	for _, r := range records {
 		switch {
 		case r.Kind != "volume" || only != "" && r.Driver != only:
@@ -84,12 +86,12 @@ func volumesOf(records []volumeapi.Record, only storage.Driver, namespace, class
 			list = append(list, volumeOf(r, namespace, class))
 		}
 	}
-	slices.SortFunc(list, func(a, b *persistentVolume) int { return cmp.Compare(a.Metadata.Name, b.Metadata.Name) })
+	slices.SortFunc(list, func(a, b *cephcsi.PersistentVolume) int { return cmp.Compare(a.Metadata.Name, b.Metadata.Name) })
 	return list, passed
 }
 
-func volumeOf(r volumeapi.Record, namespace, class string) *persistentVolume {
-	pv := &persistentVolume{}
+func volumeOf(r volumeapi.Record, namespace, class string) *cephcsi.PersistentVolume {
+	pv := &cephcsi.PersistentVolume{}
 	pv.Metadata.Name = cmp.Or(r.Claim.Volume, r.Name)
 	pv.Spec.Capacity = map[string]string{"storage": strconv.FormatInt(int64(r.Bytes), 10)}
 	pv.Spec.StorageClassName = cmp.Or(class, "holdfast-"+kindOf(r.Driver))
@@ -100,7 +102,7 @@ func volumeOf(r volumeapi.Record, namespace, class string) *persistentVolume {
 	if r.Block {
 		pv.Spec.VolumeMode = "Block"
 	}
-	pv.Spec.ClaimRef = &claimRef{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: r.Claim.Namespace, Name: r.Claim.Name}
-	pv.Spec.CSI = &csiSource{VolumeHandle: r.ID, VolumeAttributes: r.Context}
-	return pv.adoptedCopy(r.Driver, namespace)
+	pv.Spec.ClaimRef = &cephcsi.ClaimRef{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: r.Claim.Namespace, Name: r.Claim.Name}
+	pv.Spec.CSI = &cephcsi.Source{VolumeHandle: r.ID, VolumeAttributes: r.Context}
+	return pv.AdoptedCopy(r.Driver, namespace)
 }

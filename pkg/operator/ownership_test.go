@@ -86,7 +86,7 @@ func TestEarlierObjectsOfTheOperatorCountAsItsOwn(t *testing.T) {
 	}
 }
 
-func TestVolumesAdoptedFromCephCSIPreventTheDeletion(t *testing.T) {
+func TestVolumesOfCephCSIPreventTheDeletionBeforeAndAfterTheirAdoption(t *testing.T) {
 	volume := func(name, driver, cluster string) client.Object {
 		handle := "0001-0009-" + cluster + "-0000000000000001-11111111-2222-3333-4444-555555555555"
 		v := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}
@@ -101,7 +101,7 @@ func TestVolumesAdoptedFromCephCSIPreventTheDeletion(t *testing.T) {
 	holds, err := observe.DescribeVolumes(t.Context(), c.Client, c.Namespace, "f", func(h volumeid.Handle) bool {
 		return h.Driver == storage.CephFS && h.Pool == 1 && h.Cluster == "f"
 	})
-	if err != nil || holds != "the volume of adopted" {
+	if err != nil || holds != "2 volumes: adopted, not-adopted" {
 		t.Errorf("the cluster holds %q, %v", holds, err)
 	}
 }

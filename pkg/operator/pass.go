@@ -36,6 +36,7 @@ type clusterPass struct {
 	to       ceph.Endpoint
 	as       ceph.Credentials
 	seen     observe.Observation
+	wasRooks bool
 
 	tasks       struct{ restore, nodes, disks, sets, growth, keys string }
 	keyWarnings []string
@@ -57,7 +58,8 @@ const stopsPass = 0
 // reconcileCluster does everything that is possible now, and returns the new status.
 func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alpha1.CephCluster) (*v1alpha1.CephClusterStatus, error) {
 	p := &clusterPass{c: c, cluster: cluster, name: client.ObjectKeyFromObject(cluster), status: cluster.Status.DeepCopy()}
-	for _, prerequisite := range []func(context.Context) error{p.checkSpec, p.identify, p.restoreIfRequested, p.placeMonitors} {
+	prerequisites := []func(context.Context) error{p.checkSpec, p.holdForTakeover, p.identify, p.restoreIfRequested, p.placeMonitors}
+	for _, prerequisite := range prerequisites {
 		if err := prerequisite(ctx); errors.Is(err, errPassEnds) {
 			return p.status, nil
 		} else if err != nil {
@@ -97,6 +99,7 @@ func (p *clusterPass) steps() []clusterStep {
 		{"run the toolbox", func(ctx context.Context) error {
 			return c.reconcileToolbox(ctx, p.cluster, p.objects, p.id, p.monitors)
 		}, 10},
+		{"serve the volumes of Rook's ceph-csi", p.serveCephCSI, 11},
 	}
 }
 

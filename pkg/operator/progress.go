@@ -16,6 +16,9 @@ import (
 
 // unappliedOfCluster describes a part of a cluster's spec that has not taken effect yet, or returns "".
 func (c *clusterReconciler) unappliedOfCluster(ctx context.Context, cluster *v1alpha1.CephCluster) string {
+	if t, err := observe.TakeoverOf(ctx, c.Client, client.ObjectKeyFromObject(cluster)); err == nil && t.IsInProgress() {
+		return "the spec is applied after `kubectl holdfast takeover finish`"
+	}
 	seen, _ := c.observer.Last(client.ObjectKeyFromObject(cluster))
 	if !seen.Attempted() {
 		return observe.ErrNotObserved.Error()

@@ -45,7 +45,7 @@ func (c *clusterReconciler) readLocations(
 		}
 		for i := range nodes.Items {
 			n := &nodes.Items[i]
-			locations[n.Name] = "host:" + n.Name
+			locations[n.Name] = "host:" + seen.BucketOf(n.Name)
 			for _, b := range crushlabels.Location(n.Labels) {
 				locations[n.Name] += "|" + b.Type + ":" + b.Name
 			}

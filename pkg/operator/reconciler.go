@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/page"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/recovery"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/rookswap"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/claimshare"
 )
@@ -41,6 +42,7 @@ type clusterReconciler struct {
 	disruption   *disruption.Controller
 	recovery     *recovery.Controller
 	resources    *resources.Controller
+	rook         *rookswap.Controller
 	notifiers    *notifications.Controller
 	ui           *page.Controller
 	backups      *claimbackup.Controller
@@ -94,5 +96,6 @@ func newClusterReconciler(lifetime context.Context, config Config, api client.Cl
 		Workloads: c.workloads, Problems: c.problems, Objects: c.objects, CountAgentNodes: c.countAgentNodes, IsKeyRenewed: c.keys.IsRenewed,
 		PrepareForPools: c.prepareForPools, PlacementProgress: readPlacementProgress, EditClusterMap: c.editClusterMap,
 	}
+	c.rook = newRookSwap(c)
 	return c
 }

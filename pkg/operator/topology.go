@@ -54,8 +54,9 @@ func (c *clusterReconciler) locations(ctx context.Context, seen observe.Observat
 		}
 	}
 	for i := range list.Items {
-		if location := crushlabels.Location(list.Items[i].Labels); location != nil && hasOSD[list.Items[i].Name] {
-			wanted[list.Items[i].Name] = location
+		host := seen.BucketOf(list.Items[i].Name)
+		if location := crushlabels.Location(list.Items[i].Labels); location != nil && hasOSD[host] {
+			wanted[host] = location
 		}
 	}
 	return wanted, nil

@@ -93,6 +93,10 @@ type ObjectBucketClaimStatus struct {
 	ObjectStore string `json:"objectStore,omitempty"`
 	// +optional
 	ReclaimPolicy string `json:"reclaimPolicy,omitempty"`
+	// Owner is the S3 user of a claim that was taken over from Rook.
+	//
+	// +optional
+	Owner string `json:"owner,omitempty"`
 	// Written identifies the version of the Secret and the ConfigMap that was last written.
 	//
 	// +optional

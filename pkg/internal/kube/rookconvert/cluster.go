@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/takeoverstate"
 )
 
 const noImage = "the upstream Ceph image lacks holdfastd, so the cluster uses the same image as Holdfast's operator"
@@ -31,7 +33,7 @@ func (c *conversion) convertCluster(o *object) {
 		c.warnBeside(o.source, "this is also Rook's namespace: while Rook runs, the operator cannot create objects whose names Rook has taken")
 	}
 	if c.InPlace {
-		o.metadata.set("name", InPlaceName)
+		o.metadata.set("name", takeoverstate.ClusterName)
 	}
 	c.dropRookMachinery(spec)
 	c.convertNetwork(spec)

@@ -108,9 +108,6 @@ type conversion struct {
 	osdDomain      *node              // a failureDomain field with the value osd
 }
 
-// InPlaceName is the name of a CephCluster that takes over. Its Services and Deployments then have the names of Rook's.
-const InPlaceName = "rook-ceph"
-
 // warnBeside warns of something that matters only for a second cluster beside Rook's.
 func (c *conversion) warnBeside(n *node, format string, args ...any) {
 	if !c.InPlace {

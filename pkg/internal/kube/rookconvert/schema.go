@@ -186,3 +186,6 @@ func coerce(n *node, kind string) (want string) {
 	}
 	return ""
 }
+
+// HasKind reports whether Holdfast has an equivalent of one of Rook's kinds.
+func HasKind(kind string) bool { return slices.Contains(kinds, kind) }

@@ -190,6 +190,9 @@ func (c *conversion) addResource(kind string, document *node) {
 	o := &object{kind: kind, source: document, metadata: document.ensure("metadata"), body: document.ensure("spec")}
 	if id := document.get("status", "info", "clusterID").str(); id != "" && kind == "CephFilesystemSubVolumeGroup" {
 		c.groups[id] = o.body
+		if c.InPlace { // the handles of its volumes have this ID
+			o.body.set("clusterID", id)
+		}
 	}
 	c.drop(document, "status", "the operator sets it")
 	for _, key := range document.keys() {

@@ -41,6 +41,7 @@ func (c *check) listLaterChanges() {
 			c.Later = append(c.Later, fmt.Sprintf("pool %s has the size %d, and its object asks for %d: the change waits for your approval",
 				p.Name, p.Size, size))
 		}
+		c.Plan.Pools = append(c.Plan.Pools, p.Name)
 		if p.Autoscaler == "on" {
 			scaled = append(scaled, p.Name)
 		}

@@ -26,7 +26,7 @@ var (
 
 // convert returns Holdfast's objects, and reports the fields that it cannot keep. A class that cannot be converted is no obstacle, because
 // it stays with ceph-csi.
-func (c *check) convert(converter *rookconvert.Converter) []any {
+func (c *check) convert(converter *rookconvert.Converter) (objects []map[string]any) {
 	files, options := c.inputs()
 	result, err := converter.Convert(files, options)
 	all := len(files)
@@ -53,7 +53,10 @@ func (c *check) convert(converter *rookconvert.Converter) []any {
 			c.Differences = append(c.Differences, note.File+": "+strings.TrimPrefix(note.Field+": ", ": ")+note.Reason)
 		}
 	}
-	return result.Objects
+	if text, err := json.Marshal(result.Objects); err != nil || json.Unmarshal(text, &objects) != nil {
+		c.refuse(Unrecognized, "Rook's resources", copyInstead, "their conversion cannot be stored")
+	}
+	return objects
 }
 
 func (c *check) inputs() (files []rookconvert.File, options rookconvert.Options) {

@@ -39,7 +39,8 @@ func resource(kind, name, spec, status string) string {
 
 func (m *model) addDaemon(kind, name, id, labels, pod string) {
 	m.add("deployments", "rook-ceph-"+name, fmt.Sprintf("{metadata: {name: rook-ceph-%s, labels: {app: rook-ceph-%s, ceph_daemon_id: '%s', "+
-		"rook-version: v1.20.6, %s}}, spec: {template: {spec: {%s}}}, status: {readyReplicas: 1}}", name, kind, id, labels, pod))
+		"rook-version: v1.20.6, %s}}, spec: {template: {metadata: {labels: {app: rook-ceph-%[2]s}}, spec: {%[5]s}}}, status: {readyReplicas: 1}}",
+		name, kind, id, labels, pod))
 }
 
 func (m *model) add(resource, name, text string) {
@@ -63,8 +64,10 @@ func newModel(t *testing.T) *model {
 	m.add("storageclasses", "block", "{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: block}, "+
 		"provisioner: storage.rbd.csi.ceph.com, parameters: {clusterID: storage, pool: fast}}")
 	m.add("operators", "holdfast", "{kind: Deployment, metadata: {name: holdfast-operator, namespace: storage}}")
+	m.add("rook", "operator", "{metadata: {name: rook-ceph-operator, namespace: storage}, spec: {template: {spec: {serviceAccountName: "+
+		"system}}}}")
 	m.add("configmaps", endpointsName,
-		"{metadata: {name: "+endpointsName+"}, data: {data: 'a=10.0.0.1:6789,b=10.0.0.2:6789,d=10.0.0.3:6789'}}")
+		"{metadata: {name: "+endpointsName+"}, data: {maxMonId: '4', data: 'a=10.0.0.1:6789,b=10.0.0.2:6789,d=10.0.0.3:6789'}}")
 	var monitors, osds, devices, hosts []string
 	for i, id := range []string{"a", "b", "d"} {
 		n, bound := strconv.Itoa(i+1), fmt.Sprintf("nodeSelector: {%s: n%d}, ", hostnameLabel, i+1)
@@ -76,12 +79,13 @@ func newModel(t *testing.T) *model {
 			bound+"containers: [{name: osd, env: [{name: ROOK_CV_MODE, value: raw}, {name: ROOK_OSD_UUID, value: u"+n+"}]}]")
 		monitors = append(monitors, "{name: "+id+", public_addrs: {addrvec: [{type: v2, addr: '10.0.0."+n+":3300'}]}}")
 		osds = append(osds, fmt.Sprintf("{osd: %s, uuid: u%[1]s, up: 1, in: 1}", n))
-		devices = append(devices, "{id: "+n+", osd_objectstore: bluestore, bluestore_bdev_partition_path: /dev/sdb, bluefs_dedicated_db: '0', "+
+		devices = append(devices, "{id: "+n+", hostname: n"+n+".example.org, osd_objectstore: bluestore, bluestore_bdev_partition_path: "+
+			"/dev/sdb, bluefs_dedicated_db: '0', "+
 			"bluefs_dedicated_wal: '0'}")
 		hosts = append(hosts, fmt.Sprintf("{id: -1%s, name: n%[1]s, type: host, children: [%[1]s]}, {id: %[1]s, type: osd}", n))
 	}
 	for name, kind := range map[string]string{"a": "mgr", "b": "mgr", "files-a": "mds", "files-b": "mds", "s3": "rgw", "n1": "exporter"} {
-		m.addDaemon(kind, kind+"-"+name, name, "", "")
+		m.addDaemon(kind, kind+"-"+name, name, map[string]string{"mds": "rook_file_system: files"}[kind], "")
 	}
 	var pools []string
 	for name := range strings.FieldsSeq(".mgr fast files-metadata files-data0 s3.rgw.buckets.index by-hand") {
@@ -121,6 +125,8 @@ func (m *model) Run(_ context.Context, cmd command.Cmd) (command.Result, error) 
 	switch args := cmd.Args[1:]; {
 	case slices.ContainsFunc(m.failing, func(part string) bool { return strings.Contains(line, part) }):
 		return command.Result{}, errors.New("forbidden")
+	case args[1] == "secret/"+OwnIdentity, strings.HasSuffix(line, "-- holdfastd takeover --help"):
+		return command.Result{}, nil
 	case args[0] == "get" && strings.HasPrefix(args[1], "secret/") && strings.Contains(line, "go-template"):
 		return command.Result{Stdout: []byte(m.secret)}, nil
 	case args[0] == "get" && !strings.HasPrefix(args[1], "secret"):
@@ -142,6 +148,8 @@ func (m *model) get(resources, line string) string {
 	var items []string
 	if strings.Contains(line, "holdfast-operator") {
 		resources = "operators"
+	} else if strings.Contains(line, "operator=rook") {
+		resources = "rook"
 	}
 	for resource := range strings.SplitSeq(resources, ",") {
 		items = append(items, slices.Sorted(maps.Values(m.objects[resource]))...)

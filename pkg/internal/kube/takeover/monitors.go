@@ -57,11 +57,13 @@ func (c *check) checkMonitor(m cephadmin.Monitor, d deployment) string {
 		c.refuse(Unsupported, name, copyInstead, "its store is on a PersistentVolumeClaim")
 		return ""
 	}
-	isStore := func(v volume) bool {
-		return v.Name == "ceph-daemon-data" && v.HostPath != nil && strings.HasSuffix(path.Clean(v.HostPath.Path), "/mon-"+m.ID+"/data")
-	}
-	if !slices.ContainsFunc(d.pod().Volumes, isStore) {
+	if !strings.HasSuffix(storeOf(d), "/mon-"+m.ID+"/data") {
 		c.refuse(Unrecognized, name, copyInstead, "its store is not in the node's directory mon-%s/data", m.ID)
+	}
+	for _, a := range m.Addresses.List {
+		if _, port, _ := net.SplitHostPort(a.Address); port != map[string]string{"v1": "6789", "v2": "3300"}[a.Protocol] {
+			c.refuse(Unrecognized, name, copyInstead, "it listens on %s:%s, which is not Ceph's usual port", a.Protocol, a.Address)
+		}
 	}
 	hasAddress := func(s service) bool {
 		return s.Metadata.Name == "rook-ceph-mon-"+m.ID && s.Spec.ClusterIP == m.Addresses.IP()
@@ -74,4 +76,14 @@ func (c *check) checkMonitor(m cephadmin.Monitor, d deployment) string {
 			"it is not on the network that the CephCluster names")
 	}
 	return c.nodeOf(d)
+}
+
+// storeOf returns the directory of a monitor's store on its node, or "".
+func storeOf(d deployment) string {
+	for _, v := range d.pod().Volumes {
+		if v.Name == "ceph-daemon-data" && v.HostPath != nil {
+			return path.Clean(v.HostPath.Path)
+		}
+	}
+	return ""
 }

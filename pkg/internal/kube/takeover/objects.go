@@ -30,12 +30,11 @@ func (o object) String() string { return o.Kind + " " + o.Metadata.Name }
 // rookResource has the fields of Rook's resources that the conversion does not judge. Most belong to one kind.
 type rookResource struct {
 	Spec struct {
-		CleanupPolicy struct{ Confirmation string }
-		Security      struct{ Cephx json.RawMessage }
-		LogCollector  struct{ Enabled bool }
-		Gateway       struct{ SSLCertificateRef string }
-		// AdditionalConfig belongs to an ObjectBucketClaim.
-		AdditionalConfig map[string]string
+		CleanupPolicy    struct{ Confirmation string }
+		Security         struct{ Cephx json.RawMessage }
+		LogCollector     struct{ Enabled bool }
+		Gateway          struct{ SSLCertificateRef string }
+		AdditionalConfig map[string]string // of an ObjectBucketClaim
 		Network          struct {
 			Provider    string
 			HostNetwork bool
@@ -69,15 +68,21 @@ type keyGeneration struct {
 
 type deployment struct {
 	Metadata metadata
-	Spec     struct{ Template struct{ Spec pod } }
-	Status   struct{ ReadyReplicas int }
+	Spec     struct {
+		Template struct {
+			Metadata metadata
+			Spec     pod
+		}
+	}
+	Status struct{ ReadyReplicas int }
 }
 
 type pod struct {
-	HostNetwork  bool
-	NodeSelector map[string]string
-	Containers   []container
-	Volumes      []volume
+	ServiceAccountName string
+	HostNetwork        bool
+	NodeSelector       map[string]string
+	Containers         []container
+	Volumes            []volume
 }
 
 type container struct {
@@ -115,7 +120,11 @@ func (d deployment) usesClaim() bool {
 
 type service struct {
 	Metadata metadata
-	Spec     struct{ ClusterIP string }
+	Spec     struct {
+		ClusterIP string
+		Selector  map[string]string
+		Ports     []struct{ TargetPort any }
+	}
 }
 
 type configMap struct {

@@ -1,7 +1,7 @@
 package takeover
 
 import (
-	"cmp"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -29,9 +29,9 @@ func (c *check) checkOSDs() {
 		}
 		if found && c.checkOSD(o, d) {
 			restarts = append(restarts, Restart{name, c.nodeOf(d), effect})
+			c.checkLocation(o.ID, c.nodeOf(d))
 		}
 	}
-	slices.SortStableFunc(restarts, func(a, b Restart) int { return cmp.Compare(a.Node, b.Node) })
 	c.Restarts = append(c.Restarts, restarts...)
 	for _, d := range c.daemons("osd") {
 		id, err := strconv.Atoi(d.daemonID())
@@ -47,10 +47,7 @@ var plainDevice = regexp.MustCompile(`^/dev/((sd|vd|xvd)[a-z]+[0-9]*|(nvme[0-9]+
 // checkOSD reports whether the OSD is of a kind that Holdfast can start.
 func (c *check) checkOSD(o cephadmin.OSD, d deployment) bool {
 	name := "osd." + strconv.Itoa(o.ID)
-	var devices cephadmin.OSDDevices
-	if i := slices.IndexFunc(c.ceph.devices, func(d cephadmin.OSDDevices) bool { return d.ID == o.ID }); i >= 0 {
-		devices = c.ceph.devices[i]
-	}
+	devices := c.devicesOf(o.ID)
 	if problem := whyUnsupported(d, devices); problem != "" {
 		c.refuse(Unsupported, name, copyInstead, "%s", problem)
 		return false
@@ -63,8 +60,6 @@ func (c *check) checkOSD(o cephadmin.OSD, d deployment) bool {
 			devices.DataPath)
 	case hasDB && !storage.IsPartitionName(devices.DBPath):
 		c.refuse(Unsupported, name, copyInstead, "its DB is on %q, which is not a partition", devices.DBPath)
-	case !c.isBelowHostAndRoot(o.ID):
-		c.refuse(Unsupported, name, copyInstead, "it is not in exactly one host below the CRUSH root named default")
 	}
 	return true
 }
@@ -85,14 +80,41 @@ func whyUnsupported(d deployment, devices cephadmin.OSDDevices) string {
 	return ""
 }
 
-func (c *check) isBelowHostAndRoot(id int) bool {
+func (c *check) devicesOf(id int) (devices cephadmin.OSDDevices) {
+	if i := slices.IndexFunc(c.ceph.devices, func(d cephadmin.OSDDevices) bool { return d.ID == id }); i >= 0 {
+		devices = c.ceph.devices[i]
+	}
+	return devices
+}
+
+// checkLocation records the host bucket of an OSD's node. Holdfast has one bucket for each node, and one node for each bucket.
+func (c *check) checkLocation(id int, node string) {
+	name, host, hosts := "osd."+strconv.Itoa(id), c.hostOf(id), c.Plan.CrushHosts
+	switch reported := c.devicesOf(id).Host; {
+	case host == "":
+		c.refuse(Unsupported, name, copyInstead, "it is not in exactly one host below the CRUSH root named default")
+	case node == "":
+	case reported != node:
+		c.refuse(Unrecognized, name, letRookWork, "it has reported the node %q, and Rook runs it on %s", reported, node)
+	case hosts[node] != host && (hosts[node] != "" || slices.Contains(slices.Collect(maps.Values(hosts)), host)):
+		c.refuse(Unsupported, name, copyInstead, "its CRUSH host %s does not have exactly the OSDs of the node %s", host, node)
+	default:
+		hosts[node] = host
+	}
+}
+
+// hostOf returns "" unless an OSD has one path to the root named default, and that starts with a host.
+func (c *check) hostOf(id int) string {
 	var above []cephadmin.TreeNode
 	for range c.ceph.tree.Nodes { // the tree is no deeper than that
 		parents := slices.DeleteFunc(slices.Clone(c.ceph.tree.Nodes), func(n cephadmin.TreeNode) bool { return !slices.Contains(n.Children, id) })
+		if len(parents) == 0 && len(above) > 1 && above[0].Type == "host" && above[len(above)-1].Name == "default" {
+			return above[0].Name
+		}
 		if len(parents) != 1 {
-			return len(parents) == 0 && len(above) > 1 && above[0].Type == "host" && above[len(above)-1].Name == "default"
+			break
 		}
 		above, id = append(above, parents[0]), parents[0].ID
 	}
-	return false
+	return ""
 }

@@ -8,12 +8,9 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/rookconvert"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/takeoverstate"
 )
-
-// knownKinds are the kinds of ceph.rook.io that Holdfast has too.
-var knownKinds = []string{
-	"CephCluster", "CephBlockPool", "CephFilesystem", "CephFilesystemSubVolumeGroup", "CephObjectStore", "CephObjectStoreUser", "CephClient",
-}
 
 const install = "install it in Rook's namespace, without a cluster (docs/guides/rook-takeover.md)"
 
@@ -31,12 +28,35 @@ func (c *check) checkHoldfast() {
 	for _, o := range c.ownClusters {
 		c.refuse(Unsupported, "Holdfast's "+o.String(), copyInstead, "the operator already has this cluster, and runs only one")
 	}
+	if c.isOutdated {
+		c.refuse(Preparation, subject, "upgrade it to the version of this program", "its image has no command for a take-over")
+	}
+	if len(c.ownIdentity) > 0 || c.configMap(OwnMonitorList).Metadata.Name != "" {
+		c.refuse(Preparation, "Secret "+OwnIdentity, "if no data depends on that cluster, remove its objects (docs/operator-runbooks.md)",
+			"it or the ConfigMap %s belongs to an earlier cluster of Holdfast", OwnMonitorList)
+	}
+}
+
+func (c *check) checkRookOperator() {
+	switch {
+	case c.rookOperators == nil:
+	case len(c.rookOperators) != 1 || c.rookOperators[0].pod().ServiceAccountName == "":
+		c.refuse(Unrecognized, "Rook's operator", copyInstead, "%d Deployments have its labels, instead of one with a service account",
+			len(c.rookOperators))
+	case c.rookOperators[0].Metadata.Namespace != c.namespace:
+		c.refuse(Unsupported, "Rook's operator", copyInstead, "it runs in the namespace %s, where Holdfast cannot update ceph-csi's monitors",
+			c.rookOperators[0].Metadata.Namespace)
+	default:
+		d := c.rookOperators[0]
+		c.Plan.Operator = takeoverstate.Operator{Namespace: d.Metadata.Namespace, Name: d.Metadata.Name,
+			ServiceAccount: d.pod().ServiceAccountName}
+	}
 }
 
 // own returns this cluster's resources of the known kinds. Only the users of an object store can be in other namespaces.
 func (c *Cluster) own() []object {
 	return slices.DeleteFunc(slices.Clone(c.resources), func(o object) bool {
-		return !slices.Contains(knownKinds, o.Kind) || o.Metadata.Namespace != c.namespace
+		return !rookconvert.HasKind(o.Kind) || o.Metadata.Namespace != c.namespace
 	})
 }
 
@@ -50,7 +70,7 @@ func (c *check) checkResources() {
 			c.refuse(Unsupported, o.String(), copyInstead, "it is in the namespace %s, and Holdfast reads only its own", o.Metadata.Namespace)
 		case o.Kind == "CephNFS":
 			c.refuse(Unsupported, o.String(), copyInstead, "Holdfast's NFS shares have other addresses and exports")
-		case !slices.Contains(knownKinds, o.Kind):
+		case !rookconvert.HasKind(o.Kind):
 			c.refuse(Unsupported, o.String(), copyInstead, "Holdfast has no %s", o.Kind)
 		default:
 			c.checkResource(o)
@@ -58,13 +78,6 @@ func (c *check) checkResources() {
 	}
 	for _, o := range slices.Concat(c.resources, c.claims) {
 		c.checkNotDeleted(o.String(), o.Metadata.DeletionTimestamp != "")
-	}
-	for _, o := range c.claims {
-		for _, key := range slices.Sorted(maps.Keys(c.resourceOf(o).Spec.AdditionalConfig)) {
-			if !slices.Contains([]string{"maxSize", "maxObjects", "bucketMaxSize", "bucketMaxObjects"}, key) {
-				c.refuse(Unsupported, o.String()+" in "+o.Metadata.Namespace, copyInstead, "Holdfast's claims have no additionalConfig.%s", key)
-			}
-		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.certificates)) {
 		if keys := c.certificates[name]; !slices.Contains(keys, "tls.crt") || !slices.Contains(keys, "tls.key") {
@@ -174,6 +187,8 @@ func (c *check) checkDeployments() {
 		case !strings.HasPrefix(version, testedRook):
 			c.refuse(Preparation, "Rook", "use Rook "+testedRook+"x, and wait until it has updated all daemons",
 				"it has written Deployments with the version %s", cmp.Or(version, "unknown"))
+		case len(slices.DeleteFunc(c.daemons(app), func(other deployment) bool { return other.daemonID() != d.daemonID() })) > 1:
+			c.refuse(Unrecognized, d.String(), letRookWork, "another Deployment runs the same daemon")
 		case d.Status.ReadyReplicas == 0:
 			c.refuse(Unhealthy, d.String(), letRookWork, "it has no ready pod")
 		}

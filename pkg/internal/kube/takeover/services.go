@@ -22,7 +22,18 @@ func (c *check) checkManagers() {
 		}
 		c.Restarts = append(c.Restarts, Restart{Daemon: "mgr." + id, Effect: effect})
 	}
+	c.checkAllListed("mgr", c.ceph.managers)
 }
+
+func (c *check) checkAllListed(kind string, ids []string) {
+	for _, d := range c.daemons(kind) {
+		if !slices.Contains(ids, d.daemonID()) {
+			c.refuse(Unhealthy, d.String(), letRookWork, "Ceph does not list its daemon")
+		}
+	}
+}
+
+const filesystemLabel = "rook_file_system"
 
 // checkMetadataServers lists the standbys first. Rook runs one for each active server, and Holdfast one for each file system.
 func (c *check) checkMetadataServers() {
@@ -43,15 +54,17 @@ func (c *check) checkMetadataServers() {
 	}
 	var standbys, ranks []Restart
 	for _, id := range slices.Sorted(slices.Values(c.ceph.servers)) {
-		if _, found := c.daemon("mds", id); !found {
+		if d, found := c.daemon("mds", id); !found {
 			c.refuse(Unsupported, "mds."+id, copyInstead, "it has no Deployment, so it runs outside of Rook")
+		} else if !c.has("CephFilesystem", d.Metadata.Labels[filesystemLabel]) {
+			c.refuse(Unrecognized, d.String(), letRookWork, "no CephFilesystem describes it")
 		}
 		restart := Restart{Daemon: "mds." + id, Effect: "none: it is a standby"}
 		if active[id] {
 			restart.Effect = "its file system pauses until a standby has taken over"
 		}
 		if !kept[id] {
-			restart.Effect += "; it is not replaced, because each file system keeps one standby"
+			restart.Effect += "; `finish` removes it, because each file system keeps one standby"
 		}
 		if active[id] {
 			ranks = append(ranks, restart)
@@ -60,6 +73,7 @@ func (c *check) checkMetadataServers() {
 		}
 	}
 	c.Restarts = slices.Concat(c.Restarts, standbys, ranks)
+	c.checkAllListed("mds", c.ceph.servers)
 }
 
 func (c *check) checkGateways() {

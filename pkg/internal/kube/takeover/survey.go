@@ -9,12 +9,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/takeoverstate"
 )
 
-// Cluster is what a survey has read.
+// Cluster is the result of a survey.
 type Cluster struct {
 	namespace string
 	// unread has an obstacle for each part that could not be read. The checks skip these parts, which are nil.
@@ -23,6 +25,7 @@ type Cluster struct {
 	resources   []object // of ceph.rook.io, in all namespaces
 	classes     []object
 	claims      []object // ObjectBucketClaims
+	buckets     []ObjectBucket
 	deployments []deployment
 	services    []service
 	nodes       []node
@@ -31,7 +34,11 @@ type Cluster struct {
 	// certificates has the keys of each Secret that a gateway names.
 	certificates map[string][]string
 
+	rookOperators []deployment // in all namespaces
+
 	operators, ownClusters []object // Holdfast's, in all namespaces
+	ownIdentity            []string // the keys of the Secret that the take-over would create
+	isOutdated             bool     // the operator's image cannot take a cluster over
 	image                  daemon.Version
 	ceph                   *cephState
 }
@@ -41,6 +48,12 @@ const (
 	endpointsName   = "rook-ceph-mon-endpoints"
 	overrideName    = "rook-config-override"
 	identityName    = "rook-ceph-mon"
+)
+
+// The objects that a take-over creates, and that outlive its CephCluster.
+const (
+	OwnIdentity    = takeoverstate.ClusterName + "-identity"
+	OwnMonitorList = takeoverstate.ClusterName + "-monitors"
 )
 
 // Survey reads the Rook cluster in the client's namespace, or the only one if that is "". It fails only if there is no such cluster.
@@ -125,9 +138,14 @@ func (s surveyor) readKubernetes(ctx context.Context) {
 	s.claims = listOf[object](ctx, s, "objectbucketclaims.objectbucket.io", "--all-namespaces")
 	s.ownClusters = listOf[object](ctx, s, "cephclusters.holdfast.io", "--all-namespaces")
 	s.operators = listOf[object](ctx, s, "deployments", "--all-namespaces", "--selector=app.kubernetes.io/name=holdfast-operator")
+	s.buckets = listOf[ObjectBucket](ctx, s, ObjectBuckets)
+	s.rookOperators = listOf[deployment](ctx, s, "deployments", "--all-namespaces", "--selector=operator=rook,storage-backend=ceph")
 	var err error
 	if s.secret, err = s.client.SecretKeys(ctx, identityName); err != nil {
 		s.cannotRead("Secret "+identityName, err)
+	}
+	if s.ownIdentity, err = s.client.SecretKeys(ctx, OwnIdentity); err != nil {
+		s.cannotRead("Secret "+OwnIdentity, err)
 	}
 }
 
@@ -148,16 +166,20 @@ func (s surveyor) readCertificates(ctx context.Context) {
 	}
 }
 
-// readImage asks Holdfast's operator for the version of Ceph in its image.
+// readImage queries Holdfast's operator for the version of Ceph in its image.
 func (s surveyor) readImage(ctx context.Context) {
 	i := slices.IndexFunc(s.operators, func(o object) bool { return o.Metadata.Namespace == s.namespace })
 	if i < 0 {
 		return
 	}
 	var err error
-	if s.image, err = daemon.Installed(ctx, s.client.In("deployment/"+s.operators[i].Metadata.Name, "operator")); err != nil {
+	inPod := s.client.In("deployment/"+s.operators[i].Metadata.Name, "operator")
+	if s.image, err = daemon.Installed(ctx, inPod); err != nil {
 		s.cannotRead("the image of Holdfast's operator", err)
+		return
 	}
+	_, err = inPod.Run(ctx, command.Cmd{Name: "holdfastd", Args: []string{"takeover", "--help"}})
+	s.isOutdated = err != nil
 }
 
 // readCeph uses the administrator's key in a monitor's pod, so that it needs no toolbox.

@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/rookconvert"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/takeoverstate"
 )
 
 // Report is the result of a check.
@@ -27,6 +28,9 @@ type Report struct {
 	Later       []string `json:"later"`
 	// Objects are Holdfast's resources for the cluster. There are none while there is an obstacle.
 	Objects []any `json:"objects,omitempty"`
+	// Token confirms the start. It identifies the plan, and is "" while there is an obstacle.
+	Token string             `json:"token,omitempty"`
+	Plan  takeoverstate.Plan `json:"-"`
 }
 
 // Obstacle is a reason why the cluster cannot be taken over now.
@@ -45,7 +49,7 @@ const (
 	Unknown      Kind = "unknown"      // something could not be read
 	Unhealthy    Kind = "unhealthy"    // the cluster needs a repair, or time
 	Preparation  Kind = "preparation"  // the user must install, upgrade or edit something
-	Unrecognized Kind = "unrecognized" // Rook does not leave this state by itself
+	Unrecognized Kind = "unrecognized" // Rook does not normally leave this state
 	Unsupported  Kind = "unsupported"  // Holdfast cannot take this over
 )
 
@@ -75,16 +79,19 @@ func (c *check) refuse(kind Kind, subject, remedy, format string, args ...any) {
 	}
 }
 
-// Check returns all obstacles at once, and what a take-over would change.
+// Check returns all obstacles at once, and the changes of a take-over.
 func Check(cluster *Cluster, converter *rookconvert.Converter) Report {
 	c := &check{cluster, Report{
 		Namespace: cluster.namespace, Obstacles: slices.Concat([]Obstacle{}, cluster.unread), Restarts: []Restart{}, Differences: []string{},
-		Later: []string{},
+		Later: []string{}, Plan: takeoverstate.Plan{Version: takeoverstate.Version, CrushHosts: map[string]string{}},
 	}}
 	c.checkHoldfast()
+	c.checkRookOperator()
 	c.checkResources()
 	c.checkDeployments()
-	objects := c.convert(converter)
+	c.Plan.Objects = c.convert(converter)
+	c.checkBucketClaims()
+	c.keepGatewayServices()
 	if cluster.ceph != nil {
 		c.FSID = cluster.ceph.osdMap.FSID
 		c.checkVersions()
@@ -98,7 +105,7 @@ func Check(cluster *Cluster, converter *rookconvert.Converter) Report {
 		c.listLaterChanges()
 	}
 	if len(c.Obstacles) == 0 {
-		c.Objects = objects
+		c.completePlan()
 	}
 	return c.Report
 }

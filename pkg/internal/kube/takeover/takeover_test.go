@@ -109,6 +109,16 @@ var changes = []change{
 	{"ceph", "osd metadata", "db: '0'", "db: '1', bluefs_db_partition_path: /dev/sdc", "unsupported osd.1: its DB is on"},
 	{"ceph", "osd tree", "name: default", "name: cold", "unsupported osd.1: it is not in exactly one host"},
 	{"ceph", "osd tree", "children: [2]", "children: [1, 2]", "unsupported osd.1: it is not in exactly one host"},
+	{"ceph", "osd tree", "children: [1]}, {id: 1, type: osd}, {id: -12, name: n2,", "children: [1]}, {id: 1, type: osd}, {id: -12, name: n1,",
+		"unsupported osd.2: its CRUSH host n1 does not have exactly"},
+	{"ceph", "osd metadata", "n1.example.org", "other", "unrecognized osd.1: it has reported the node"},
+	{"ceph", "quorum_status", "10.0.0.1:3300", "10.0.0.1:3301", "unrecognized mon.a: it listens on"},
+	{"ceph", "mgr dump", "{name: b}", "", "unhealthy Deployment rook-ceph-mgr-b: Ceph does not list"},
+	{"rook", "operator", "namespace: storage", "namespace: rook", "unsupported Rook's operator: it runs in the namespace rook"},
+	{"rook", "operator", "serviceAccountName: system", "", "unrecognized Rook's operator"},
+	{"configmaps", endpointsName, endpointsName, OwnMonitorList, "preparation Secret rook-ceph-identity"},
+	{"services", "a", "spec: {", "spec: {selector: {app: rook-ceph-rgw}, ports: [{targetPort: 443}], ",
+		"preparation Service rook-ceph-mon-a: it selects Rook's gateways"},
 	{"nodes", "n1", "'True'", "Unknown", "unhealthy Node n1.example.org: it has daemons, and is not ready"},
 	{"nodes", "n1", "spec: {}", "spec: {unschedulable: true}", "preparation Node n1.example.org: it has daemons, and is cordoned"},
 	{"nodes", "n2", ": n2}", ": n1}", "unrecognized Deployment rook-ceph-mon-a: it selects 2 nodes"},
@@ -166,7 +176,7 @@ func wantObstacle(t *testing.T, r Report, want string) {
 			t.Errorf("the remedy is missing or harmful: %+v", o)
 		}
 	}
-	if !found || r.Objects != nil {
+	if !found || r.Objects != nil || r.Token != "" {
 		t.Errorf("want the obstacle %q and no objects, got %+v", want, r.Obstacles)
 	}
 }
@@ -244,4 +254,43 @@ func TestTheNamespaceIsFoundOnlyIfItIsTheOnlyOne(t *testing.T) {
 	if err := survey(""); !errors.Is(err, fault.NotFound) {
 		t.Errorf("without Rook: %v", err)
 	}
+}
+
+func TestThePlanHasTheAddressesAndLocationsThatMustStay(t *testing.T) {
+	m := newModel(t)
+	before := m.check().Token
+	m.add("services", "s3", "{metadata: {name: external}, spec: {selector: {app: rook-ceph-rgw}, ports: [{targetPort: 8080}]}}")
+	r := m.check()
+	text, err := json.Marshal(r.Plan)
+	for _, part := range []string{
+		`{"kind":"mon","id":"d","deployment":"rook-ceph-mon-d","node":"n3.example.org","address":"10.0.0.3","dir":"/var/lib/rook/mon-d"}`,
+		`"n2.example.org":"n2"`, `"last_monitor":"e"`, `"service_account":"system"`, `"labels":{"app":"rook-ceph-rgw"}`, `"filesystem":"files"`,
+		`"pools":[".mgr","fast","files-metadata","files-data0","s3.rgw.buckets.index"]`,
+	} {
+		if err != nil || !strings.Contains(string(text), part) {
+			t.Errorf("the plan lacks %s: %s, %v", part, text, err)
+		}
+	}
+	if again := m.check().Token; r.Token == before || r.Token != again {
+		t.Errorf("the token was %q before a change, and %q and %q after it", before, r.Token, again)
+	}
+}
+
+func TestAClaimOfABucketThatOthersShareIsAnObstacle(t *testing.T) {
+	m := newModel(t)
+	m.add("storageclasses", "s3", "{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: s3}, "+
+		"provisioner: storage.ceph.rook.io/bucket, parameters: {objectStoreName: s3, objectStoreNamespace: storage}}")
+	m.add(ObjectBuckets, "a", "{spec: {additionalState: {cephUser: u, objectStoreNamespace: storage}, claimRef: {name: a, namespace: b}, "+
+		"endpoint: {bucketName: photos}, storageClassName: s3}}")
+	if r := m.check(); len(r.Obstacles) > 0 {
+		t.Fatalf("%+v", r.Obstacles)
+	}
+	m.edit("storageclasses", "s3", "parameters: {", "parameters: {bucketName: photos, ")
+	wantObstacle(t, m.check(), "unsupported ObjectBucketClaim a in b: its StorageClass s3")
+}
+
+func TestAnOperatorThatCannotTakeOverIsAnObstacle(t *testing.T) {
+	m := newModel(t)
+	m.failing = []string{"holdfastd takeover"}
+	wantObstacle(t, m.check(), "preparation Holdfast's operator: its image has no command")
 }

@@ -278,7 +278,7 @@ func awaitDisruptions(hosts []*host, budget *evictions.Budget) {
 func (d *Drains) setDomains(ctx context.Context, hosts []*host) {
 	members := map[string][]*host{}
 	for _, h := range hosts {
-		if domain := d.Observed.Copies.Domains[h.Name]; domain != "" {
+		if domain := d.Observed.Copies.Domains[d.Observed.BucketOf(h.Name)]; domain != "" {
 			members[domain] = append(members[domain], h)
 		}
 	}

@@ -120,10 +120,15 @@ func Read(ctx context.Context, api client.Client, cluster types.NamespacedName, 
 	return Ensure(ctx, api, cluster, daemon.Version{}, fsid)
 }
 
+// Entities returns the entities whose keys an identity has, without the keys.
+func Entities() []daemon.Entity {
+	return append(daemon.Entities(Managers(MaxManagers)), daemon.Entity{Name: daemon.Agent, Caps: daemon.AgentCaps()},
+		daemon.Entity{Name: daemon.Coordinator, Caps: daemon.CoordinatorCaps()})
+}
+
 // New returns the Secret of an identity with new keys, of a type that the Ceph version supports.
 func New(name types.NamespacedName, cluster string, version daemon.Version, fsid string) (*corev1.Secret, error) {
-	entities := append(daemon.Entities(Managers(MaxManagers)), daemon.Entity{Name: daemon.Agent, Caps: daemon.AgentCaps()},
-		daemon.Entity{Name: daemon.Coordinator, Caps: daemon.CoordinatorCaps()})
+	entities := Entities()
 	for i := range entities {
 		key, err := daemon.NewKey(rand.Reader, time.Now(), entities[i].KeyType(version))
 		if err != nil {

@@ -29,6 +29,7 @@ type Observation struct {
 	Probe    health.Probe
 	Nodes    map[int]string            // each OSD's node, as the agents or Claims report it
 	Claims   map[int]cephclaims.Record // the OSDs that are on PersistentVolumeClaims
+	Buckets  map[string]string         // by node; see BucketOf
 	Agents   AgentReports
 	Versions string // the Ceph versions that the daemons run
 	// Usable and Used are the cluster's capacity and its stored data, both before replication. Zero means unknown.
@@ -62,10 +63,16 @@ func (o Observation) StartedOSDs() int {
 	return len(slices.DeleteFunc(slices.Clone(o.OSDMap.OSDs), cephadmin.OSD.NeverStarted))
 }
 
-// CrushHosts returns a new map with each OSD's CRUSH host, which is its node unless the OSD is portable.
+// BucketOf returns a node's host in the CRUSH map. It has the node's name, unless the cluster was taken over from Rook.
+func (o Observation) BucketOf(node string) string { return cmp.Or(o.Buckets[node], node) }
+
+// CrushHosts returns a new map with each OSD's CRUSH host, which is that of its node unless the OSD is on a claim.
 func (o Observation) CrushHosts() map[int]string {
 	hosts := map[int]string{}
 	maps.Copy(hosts, o.Nodes)
+	for id, node := range o.DiskNodes() {
+		hosts[id] = o.BucketOf(node)
+	}
 	for id, claim := range o.Claims {
 		if claim.Host != "" {
 			hosts[id] = claim.Host
@@ -117,7 +124,12 @@ func Take(ctx context.Context, c ceph.Cluster, snapshots *cephcluster.Observer) 
 		return Observation{}, err
 	}
 	o.Nodes, o.Agents, o.Versions = map[int]string{}, parseAgentReports(stored), running.String()
-	o.Claims = cephclaims.ParseRecords(stored, o.OSDMap.OSDs)
+	o.Claims, o.Buckets = cephclaims.ParseRecords(stored, o.OSDMap.OSDs), map[string]string{}
+	for key, bucket := range stored {
+		if node, isBucket := strings.CutPrefix(key, osd.BucketsPrefix); isBucket {
+			o.Buckets[node] = bucket
+		}
+	}
 	for _, one := range o.OSDMap.OSDs {
 		node := stored[osd.HostsPrefix+strconv.Itoa(one.ID)]
 		if claim, isOnClaim := o.Claims[one.ID]; isOnClaim {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephcsi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -88,7 +89,11 @@ func DescribeVolumes(ctx context.Context, api client.Reader, namespace, fsid str
 		if v.Spec.CSI == nil {
 			continue
 		}
-		if handle, ok := ids.HandleOf(v.Spec.CSI.Driver, v.Spec.CSI.VolumeHandle); !ok || !in(handle) {
+		driver := v.Spec.CSI.Driver
+		if own, isCephCSI := cephcsi.DriverFor(driver); isCephCSI { // its data is in the cluster too
+			driver = string(own)
+		}
+		if handle, ok := ids.HandleOf(driver, v.Spec.CSI.VolumeHandle); !ok || !in(handle) {
 			continue
 		}
 		name := v.Name

@@ -44,7 +44,7 @@ func (c *Controller) EnsureBlockPool(ctx context.Context, s *Connection, pool *v
 	}
 	pool.Status.Pool, err = s.reconcilePool(ctx, poolSpec{
 		name: pool.Name, spec: &pool.Spec, profile: placement.RBD, share: 1, approved: approval.Tokens(pool.Annotations), last: pool.Status.Pool,
-		generation: pool.Generation,
+		generation: pool.Generation, wasRooks: isTakenOver(pool),
 	})
 	if pool.Status.Pool == nil {
 		return err

@@ -69,7 +69,7 @@ func (c *Controller) classOf(ctx context.Context, claim *claims.ObjectBucketClai
 
 // OwnerOf returns the user that owns a claim's bucket. A recreated claim finds its bucket through this user.
 func OwnerOf(claim *claims.ObjectBucketClaim) string {
-	return "claim." + claim.Namespace + "." + claim.Name
+	return cmp.Or(claim.Status.Owner, "claim."+claim.Namespace+"."+claim.Name)
 }
 
 // EnsureBucketClaim creates a claim's bucket and user, and writes the access details to a Secret and a ConfigMap.
@@ -143,6 +143,9 @@ func (c *Controller) bindClaim(ctx context.Context, claim *claims.ObjectBucketCl
 			"the bucket is in the object store %s, but the StorageClass %s now specifies %s, and buckets cannot be moved: "+
 				"revert objectStoreName in the StorageClass",
 			is, class.Name, store)
+	}
+	if claim.Status.Owner != "" && !deletesBucket(claim) { // Rook kept the policy for each bucket
+		return nil
 	}
 	claim.Status.ObjectStore, claim.Status.ReclaimPolicy = store, string(corev1.PersistentVolumeReclaimDelete)
 	if class.ReclaimPolicy != nil {

@@ -42,6 +42,13 @@ func (c *Controller) Connect(ctx context.Context, namespace string) (*Connection
 		return nil, err
 	}
 	name := client.ObjectKeyFromObject(cluster)
+	takeover, err := observe.TakeoverOf(ctx, c.Client, name)
+	if err == nil && takeover.IsInProgress() {
+		err = fault.New(fault.Precondition, "changes wait for `kubectl holdfast takeover finish`")
+	}
+	if err != nil {
+		return nil, err
+	}
 	known, err := observe.MonitorList(ctx, c.Client, name)
 	if err != nil {
 		return nil, err

@@ -105,9 +105,7 @@ func (c *Controller) guardFilesystem(ctx context.Context, s *Connection, fs *v1a
 
 // startMetadataServers runs the active servers and one standby, all assigned to this file system.
 func (c *Controller) startMetadataServers(ctx context.Context, s *Connection, fs *v1alpha1.CephFilesystem, step mdsStep) error {
-	objects := s.Builder.With(daemon.MDS, fs.Spec.MetadataServer.PodSettings, fs.Spec.MetadataServer.Resources)
-	objects.Owner = *metav1.NewControllerRef(fs, v1alpha1.Version.WithKind("CephFilesystem"))
-	wanted := map[string]bool{}
+	objects, wanted := workloads.MetadataServersOf(s.Builder, fs), map[string]bool{}
 	for i := range fs.Spec.MetadataServer.ActiveCount + 1 {
 		r := daemon.Ref{Kind: daemon.MDS, ID: fmt.Sprintf("%s-%c", fs.Name, 'a'+i)}
 		wanted[objects.ObjectName(r)] = true

@@ -149,36 +149,46 @@ func ensureStorePools(ctx context.Context, s *Connection, store *v1alpha1.CephOb
 	return nil
 }
 
-// startGateways runs a store's gateways, and returns how many are available. Until the store has been created, it runs only one gateway.
-func (c *Controller) startGateways(
-	ctx context.Context, s *Connection, store *v1alpha1.CephObjectStore,
-) (working int32, err error) {
+// BuildGateways creates the Ceph user of a store's gateways, and returns their objects. It needs only the connection's Cluster, Builder and
+// ID. now is the existing Deployment, or empty.
+func (c *Controller) BuildGateways(
+	ctx context.Context, s *Connection, store *v1alpha1.CephObjectStore, now *appsv1.Deployment,
+) (built workloads.Gateways, err error) {
 	spec := store.Spec.Gateway
 	objects := s.Builder.With(daemon.RGW, spec.PodSettings, spec.Resources)
 	objects.Owner = *metav1.NewControllerRef(store, v1alpha1.Version.WithKind("CephObjectStore"))
 	g := pods.Gateways{Store: store.Name, Instances: 1, Plain: spec.Plain(), TLS: spec.SecurePort}
 	g.HostPlain, g.HostTLS = spec.HostPort, spec.SecureHostPort
-	if store.Status.Endpoint != "" {
+	if store.Status.Endpoint != "" || isTakenOver(store) { // otherwise one gateway creates the store first
 		g.Instances = spec.Instances
 	}
 	if g.Certificate, g.Key, err = c.CertifyGateways(ctx, s, store); err != nil {
-		return 0, err
+		return built, err
 	}
-	r := g.Ref()
 	user, err := ensureGatewayUser(ctx, s, store.Name)
 	if err != nil {
-		return 0, err
+		return built, err
 	}
 	g.Keyring = daemon.EncodeKeyring(daemon.Entity{Name: user.Name, Key: user.Key})
+	secret := objects.GatewaySecret(g)
+	if c.IsKeyRenewed(now) {
+		g.Keyring = nil // the generation restarts the gateways, and the new key's hash would restart them a second time
+	}
+	return workloads.Gateways{Secret: secret, Service: objects.GatewayService(g), Deployment: objects.Gateways(g)}, nil
+}
+
+// startGateways runs a store's gateways, and returns how many are available.
+func (c *Controller) startGateways(ctx context.Context, s *Connection, store *v1alpha1.CephObjectStore) (working int32, err error) {
+	spec, objects, r := store.Spec.Gateway, s.Builder, pods.Gateways{Store: store.Name}.Ref()
 	var now appsv1.Deployment
 	if err := c.Get(ctx, client.ObjectKey{Namespace: store.Namespace, Name: objects.ObjectName(r)}, &now); client.IgnoreNotFound(err) != nil {
 		return 0, fmt.Errorf("read the gateway's Deployment: %w", err)
 	}
-	secret := objects.GatewaySecret(g)
-	if c.IsKeyRenewed(&now) {
-		g.Keyring = nil // the generation restarts the gateways, and the new key's hash would restart them a second time
+	built, err := c.BuildGateways(ctx, s, store, &now)
+	if err != nil {
+		return 0, err
 	}
-	for _, object := range []client.Object{secret, objects.GatewayService(g), objects.Gateways(g)} {
+	for _, object := range []client.Object{built.Secret, built.Service, built.Deployment} {
 		if err := c.Workloads.ApplyObject(ctx, object); err != nil {
 			return 0, err
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/takeoverstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
@@ -34,6 +35,12 @@ type poolSpec struct {
 	last     *v1alpha1.PoolStatus
 	// generation is the resource's generation.
 	generation int64
+	// wasRooks is set if the resource was converted for a pool of Rook.
+	wasRooks bool
+}
+
+func isTakenOver(object client.Object) bool {
+	return object.GetAnnotations()[takeoverstate.AnnotationTakenOver] != ""
 }
 
 // poolSpecsOf completes the pool specs of a resource with several pools. The caller passes the pools' last recorded status.
@@ -42,6 +49,7 @@ func poolSpecsOf(object client.Object, has []v1alpha1.PoolStatus, list []poolSpe
 		w := &list[i]
 		// This profile sets no application on the pool.
 		w.profile, w.approved, w.generation = placement.CephFS, approval.Tokens(object.GetAnnotations()), object.GetGeneration()
+		w.wasRooks = isTakenOver(object)
 		if at := slices.IndexFunc(has, func(p v1alpha1.PoolStatus) bool { return p.Name == w.name }); at >= 0 {
 			w.last = &has[at]
 		}
@@ -237,7 +245,8 @@ func (s *Connection) runOrAwaitApproval(ctx context.Context, w poolSpec, p plan.
 		return nil, err
 	}
 	risky := p.Steps[0].Kind == pools.KindMinSizeOne
-	if (risky || p.Sync > w.copyLimit()) && !slices.Contains(w.approved, token) {
+	unrequested := w.wasRooks && w.generation == 1 // the take-over itself changes no pool
+	if (risky || unrequested || p.Sync > w.copyLimit()) && !slices.Contains(w.approved, token) {
 		return &v1alpha1.PlanStatus{What: p.Steps[0].What, Copies: p.Sync.String(), Token: token, Size: to.To.Size, Reasons: p.Notes}, nil
 	}
 	if under, err := s.PlacementStatus(ctx); err != nil || under != "" {

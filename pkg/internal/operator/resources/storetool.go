@@ -3,11 +3,11 @@ package resources
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -18,12 +18,10 @@ func ensureGatewayUser(ctx context.Context, s *Connection, store string) (daemon
 	return cephcluster.EnsureUser(ctx, s, daemon.Entity{Name: r.Entity(), Caps: daemon.CapsOf(r)})
 }
 
-// storeTool returns the radosgw-admin tool for a store, with the caps of the store's gateways. It is configured without files, because the
-// operator cannot write any.
+// storeTool returns the radosgw-admin tool for a store, with the caps of the store's gateways.
 func (c *Controller) storeTool(ctx context.Context, s *Connection, store string) (objectstore.Tool, error) {
 	user, err := ensureGatewayUser(ctx, s, store)
-	args := []string{"--conf", "/dev/null", "--keyring", "/dev/null", "--mon-host", strings.Join(s.Monitors, ","), "--name", user.Name}
-	return objectstore.Tool{Runner: c.Runner, Args: append(args, objectstore.Zone(store)...), Key: user.Key}, err
+	return workloads.StoreTool(c.Runner, s.Monitors, store, user), err
 }
 
 // garbageOf counts a store's garbage objects. A failure does not affect the store, so garbageOf only logs it and returns nil.

@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -19,4 +20,11 @@ func ObjectsOf(cluster *v1alpha1.CephCluster, fsid, operatorImage string, pullSe
 		Encrypt: cluster.Spec.Storage.Encrypted(), Settings: pods.SettingsOf(cluster.Spec), PullSecrets: pullSecrets,
 		Ranges: cluster.Spec.Network.Ranges(), MonitorsShareNodes: cluster.Spec.Mon.AllowMultiplePerNode,
 	}
+}
+
+// MetadataServersOf returns the builder for the metadata servers of a file system.
+func MetadataServersOf(objects pods.Cluster, fs *v1alpha1.CephFilesystem) pods.Cluster {
+	objects = objects.With(daemon.MDS, fs.Spec.MetadataServer.PodSettings, fs.Spec.MetadataServer.Resources)
+	objects.Owner = *metav1.NewControllerRef(fs, v1alpha1.Version.WithKind("CephFilesystem"))
+	return objects
 }

@@ -175,7 +175,7 @@ func daemonOf(seen observe.Observation, d *appsv1.Deployment) fleet.Daemon {
 	return fleet.Daemon{
 		Kind: fleet.Kind(d.Labels[pods.LabelKind]), Name: d.Name, ID: RefOf(d).ID, Image: ImageOf(d), Host: node,
 		Ready: d.Status.AvailableReplicas > 0 && d.Status.ObservedGeneration >= d.Generation, Missed: IsDown(seen, d),
-		Domain: seen.Copies.Domains[node],
+		Domain: seen.Copies.Domains[seen.BucketOf(node)],
 	}
 }
 

@@ -11994,6 +11994,9 @@ spec:
                 description: ObservedGeneration is the generation that the conditions describe. It has no default, because other providers never set it.
                 format: int64
                 type: integer
+              owner:
+                description: Owner is the S3 user of a claim that was taken over from Rook.
+                type: string
               phase:
                 type: string
               reclaimPolicy:
@@ -12192,6 +12195,9 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
+  - apiGroups: [csi.ceph.io]
+    resources: [cephconnections] # after a take-over from Rook, to give ceph-csi the addresses of new monitors
+    verbs: [get, patch]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, update, patch]

@@ -1,6 +1,6 @@
-//go:build linux
-
-package cli
+// Package cephcsi rewrites the PersistentVolumes of ceph-csi for Holdfast's drivers. It must not import Kubernetes' libraries, because the
+// CLI links it.
+package cephcsi
 
 import (
 	"strings"
@@ -9,8 +9,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// persistentVolume holds the fields of a Kubernetes PersistentVolume (core/v1) that are kept when its driver changes.
-type persistentVolume struct {
+// PersistentVolume holds the fields of a Kubernetes PersistentVolume (core/v1) that are kept when its driver changes.
+type PersistentVolume struct {
 	APIVersion string `json:"apiVersion"`
 	Kind       string `json:"kind"`
 	Metadata   struct {
@@ -21,18 +21,18 @@ type persistentVolume struct {
 	Spec struct {
 		Capacity         map[string]string `json:"capacity"`
 		AccessModes      []string          `json:"accessModes"`
-		ClaimRef         *claimRef         `json:"claimRef,omitempty"`
+		ClaimRef         *ClaimRef         `json:"claimRef,omitempty"`
 		ReclaimPolicy    string            `json:"persistentVolumeReclaimPolicy"`
 		StorageClassName string            `json:"storageClassName,omitempty"`
 		MountOptions     []string          `json:"mountOptions,omitempty"`
 		VolumeMode       string            `json:"volumeMode,omitempty"`
-		CSI              *csiSource        `json:"csi,omitempty"`
+		CSI              *Source           `json:"csi,omitempty"`
 	} `json:"spec"`
 }
 
-// claimRef binds the volume to its claim. It must hold the existing claim's UID for that claim to accept a volume that is recreated under
+// ClaimRef binds the volume to its claim. It must hold the existing claim's UID for that claim to accept a volume that is recreated under
 // the same name.
-type claimRef struct {
+type ClaimRef struct {
 	APIVersion string `json:"apiVersion,omitempty"`
 	Kind       string `json:"kind,omitempty"`
 	Namespace  string `json:"namespace"`
@@ -40,38 +40,52 @@ type claimRef struct {
 	UID        string `json:"uid,omitempty"`
 }
 
-type csiSource struct {
+// Source is the CSI part of a volume.
+type Source struct {
 	Driver           string            `json:"driver"`
 	VolumeHandle     string            `json:"volumeHandle"`
 	ReadOnly         bool              `json:"readOnly,omitempty"`
 	FSType           string            `json:"fsType,omitempty"`
 	VolumeAttributes map[string]string `json:"volumeAttributes,omitempty"`
-	Publish          *secretRef        `json:"controllerPublishSecretRef,omitempty"`
-	Stage            *secretRef        `json:"nodeStageSecretRef,omitempty"`
-	Expand           *secretRef        `json:"controllerExpandSecretRef,omitempty"`
-	Grow             *secretRef        `json:"nodeExpandSecretRef,omitempty"`
+	Publish          *SecretRef        `json:"controllerPublishSecretRef,omitempty"`
+	Stage            *SecretRef        `json:"nodeStageSecretRef,omitempty"`
+	Expand           *SecretRef        `json:"controllerExpandSecretRef,omitempty"`
+	Grow             *SecretRef        `json:"nodeExpandSecretRef,omitempty"`
 }
 
-type secretRef struct {
+// SecretRef names a Secret.
+type SecretRef struct {
 	Name      string `json:"name"`
 	Namespace string `json:"namespace"`
 }
 
-// cephCSIDriver returns Holdfast's equivalent of a ceph-csi driver. Rook prefixes ceph-csi's driver names with its namespace.
-func cephCSIDriver(source *csiSource) (storage.Driver, bool) {
+// DriverFor returns Holdfast's equivalent of a ceph-csi driver. Rook prefixes ceph-csi's driver names with its namespace.
+func DriverFor(name string) (storage.Driver, bool) {
 	switch {
-	case source == nil:
-		return "", false
-	case source.Driver == "rbd.csi.ceph.com" || strings.HasSuffix(source.Driver, ".rbd.csi.ceph.com"):
+	case strings.HasSuffix("."+name, ".rbd.csi.ceph.com"):
 		return storage.RBD, true
-	case source.Driver == "cephfs.csi.ceph.com" || strings.HasSuffix(source.Driver, ".cephfs.csi.ceph.com"):
+	case strings.HasSuffix("."+name, ".cephfs.csi.ceph.com"):
 		return storage.CephFS, true
 	}
 	return "", false
 }
 
-// whyNotAdoptable returns why a ceph-csi volume cannot be adopted, or "" if no reason is known.
-func whyNotAdoptable(pv *persistentVolume) string {
+// Driver is DriverFor the volume's driver.
+func (pv *PersistentVolume) Driver() (storage.Driver, bool) {
+	if pv.Spec.CSI == nil {
+		return "", false
+	}
+	return DriverFor(pv.Spec.CSI.Driver)
+}
+
+// Service returns the name of the Deployment of a driver's controller, which is also the prefix of its Secrets.
+func Service(driver storage.Driver) string {
+	kind, _, _ := strings.Cut(string(driver), ".")
+	return "holdfast-csi-" + kind
+}
+
+// WhyNotAdoptable returns why a ceph-csi volume cannot be adopted, or "" if no reason is known.
+func (pv *PersistentVolume) WhyNotAdoptable() string {
 	source := pv.Spec.CSI
 	_, err := volumeid.ParseForeign(source.VolumeHandle)
 	switch {
@@ -86,12 +100,12 @@ func whyNotAdoptable(pv *persistentVolume) string {
 	return ""
 }
 
-// adoptedCopy returns the volume rewritten for one of Holdfast's drivers, without the old driver's annotations and topology.
-func (pv *persistentVolume) adoptedCopy(driver storage.Driver, namespace string) *persistentVolume {
+// AdoptedCopy returns the volume rewritten for one of Holdfast's drivers, without the old driver's annotations and topology.
+func (pv *PersistentVolume) AdoptedCopy(driver storage.Driver, namespace string) *PersistentVolume {
 	created := *pv
 	created.APIVersion, created.Kind = "v1", "PersistentVolume"
-	secret := func(who string) *secretRef {
-		return &secretRef{Name: "holdfast-csi-" + kindOf(driver) + "-" + who, Namespace: namespace}
+	secret := func(who string) *SecretRef {
+		return &SecretRef{Name: Service(driver) + "-" + who, Namespace: namespace}
 	}
 	created.Metadata.Annotations = map[string]string{
 		"pv.kubernetes.io/provisioned-by":                            string(driver),

@@ -1,0 +1,143 @@
+package rookswap
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/takeoverstate"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
+	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+)
+
+func monitorOf(d takeoverstate.Daemon) cephd.Monitor {
+	return cephd.Monitor{ID: d.ID, Address: d.Address, Node: d.Node}
+}
+
+func (s *step) daemonsOf(kind daemon.Kind) []takeoverstate.Daemon {
+	return slices.DeleteFunc(slices.Clone(s.Plan.Daemons), func(d takeoverstate.Daemon) bool { return daemon.Kind(d.Kind) != kind })
+}
+
+func (s *step) monitorList() cephd.Cluster {
+	list := observe.NewMonitorList(s.objects, s.cluster.Spec.Network)
+	list.Formed, list.Last, list.CrushHosts, list.Images.Name = true, s.Plan.LastMonitor, s.Plan.CrushHosts, s.objects.Image
+	for _, d := range s.daemonsOf(daemon.Mon) {
+		list.Monitors = append(list.Monitors, monitorOf(d))
+	}
+	return list
+}
+
+func (s *step) apply(ctx context.Context, objects ...client.Object) error {
+	for _, object := range objects {
+		if err := s.Workloads.ApplyObject(ctx, object); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// applyDaemon starts one of Holdfast's daemons, with the key that Rook's had.
+func (s *step) applyDaemon(ctx context.Context, d takeoverstate.Daemon) error {
+	r := daemon.Ref{Kind: daemon.Kind(d.Kind), ID: d.ID}
+	switch r.Kind {
+	case daemon.Mon:
+		return s.apply(ctx, s.monitor(d))
+	case daemon.OSD:
+		id, err := strconv.Atoi(d.ID)
+		if err != nil {
+			return err
+		}
+		return s.apply(ctx, s.objects.OSD(id, d.Node))
+	case daemon.Mgr:
+		keyring, err := s.id.KeyringOf(r)
+		if err != nil {
+			return err
+		}
+		return s.apply(ctx, s.objects.Keyring(r, keyring), s.objects.Manager(d.ID))
+	case daemon.MDS:
+		return s.applyMetadataServer(ctx, r, d.Filesystem)
+	}
+	gateways, err := s.gatewaysOf(ctx, d)
+	if err != nil {
+		return err
+	}
+	return s.apply(ctx, gateways.Secret, gateways.Deployment)
+}
+
+// monitor returns a monitor that first takes its store. It has no coordinator, which would turn off Ceph's balancer.
+func (s *step) monitor(d takeoverstate.Daemon) *appsv1.Deployment {
+	deployment := s.objects.Monitor(monitorOf(d))
+	pod := &deployment.Spec.Template.Spec
+	pod.Containers = pod.Containers[:1]
+	s.addStoreCommand(pod, takeStore, d)
+	pod.Volumes = slices.DeleteFunc(pod.Volumes, func(v corev1.Volume) bool {
+		return !slices.ContainsFunc(slices.Concat(pod.InitContainers, pod.Containers), func(c corev1.Container) bool {
+			return slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == v.Name })
+		})
+	})
+	return deployment
+}
+
+func (s *step) applyMetadataServer(ctx context.Context, r daemon.Ref, filesystem string) error {
+	var fs v1alpha1.CephFilesystem
+	if err := cmp.Or(s.view.cephErr, s.getResource(ctx, filesystem, &fs)); err != nil {
+		return err
+	}
+	user, err := cephadmin.AuthGet(ctx, s.ceph, r.Name())
+	if err != nil {
+		return fmt.Errorf("read the key of %s: %w", r.Name(), err)
+	}
+	objects := workloads.MetadataServersOf(s.objects, &fs)
+	return s.apply(ctx, objects.Keyring(r, daemon.EncodeKeyring(daemon.Entity{Name: user.Name, Key: user.Key})), objects.MetadataServer(r.ID))
+}
+
+func (s *step) gatewaysOf(ctx context.Context, d takeoverstate.Daemon) (workloads.Gateways, error) {
+	var store v1alpha1.CephObjectStore
+	if err := cmp.Or(s.view.cephErr, s.getResource(ctx, d.ID, &store)); err != nil {
+		return workloads.Gateways{}, err
+	}
+	return s.Gateways(ctx, s.ceph, s.objects, s.id, &store)
+}
+
+func (s *step) getResource(ctx context.Context, name string, into client.Object) error {
+	if err := s.Get(ctx, client.ObjectKey{Namespace: s.cluster.Namespace, Name: name}, into); err != nil {
+		return fmt.Errorf("%w: `kubectl holdfast takeover start` creates it", err)
+	}
+	return nil
+}
+
+// runAgents runs agents that select no disks. They prepare the OSDs' directories; an OSD starts only when it gets its Deployment.
+func (s *step) runAgents(ctx context.Context) error {
+	key, err := s.id.Key(daemon.Agent)
+	if err != nil {
+		return err
+	}
+	if err := s.apply(ctx, s.objects.AgentKeyring(daemon.EncodeKeyring(daemon.Entity{Name: daemon.Agent, Key: key}))); err != nil {
+		return err
+	}
+	addresses := pods.CoordinatorAddresses(s.monitorList().Monitors)
+	more := map[string][]byte{coordinatorapi.EndpointsFile: coordinatorapi.EncodeEndpoints(addresses)}
+	for _, node := range slices.Sorted(maps.Keys(s.Plan.CrushHosts)) {
+		if err := s.Certificates.Ensure(ctx, s.objects, s.id, certs.Identity{Role: certs.Agent, Name: node}, more); err != nil {
+			return err
+		}
+		if err := s.apply(ctx, s.objects.Agent(node, pods.Selection{}, s.DevicesOf(node))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
