@@ -25,7 +25,8 @@ var layers = [][]string{
 		"pkg/standalone", "pkg/ui",
 		"pkg/internal/operator/observe", "pkg/internal/operator/workloads", "pkg/internal/operator/identity", "pkg/internal/operator/approval",
 		"pkg/internal/operator/notifications", "pkg/internal/operator/page", "pkg/internal/operator/keys",
-		"pkg/internal/operator/disruption", "pkg/internal/operator/recovery", "pkg/internal/operator/resources"},
+		"pkg/internal/operator/disruption", "pkg/internal/operator/recovery", "pkg/internal/operator/resources",
+		"pkg/internal/operator/rookswap"},
 	// Drivers, which combine adapters.
 	{"csi/attach", "csi/cephfs", "csi/imageio", "csi/rbd", "csi/registration", "pkg/cephd", "pkg/internal/admin/cluster",
 		"pkg/internal/admin/support",
@@ -40,7 +41,8 @@ var layers = [][]string{
 		"pkg/internal/supervisor/rotation", "pkg/internal/supervisor/settings", "pkg/internal/kube/cephclaims", "pkg/internal/kube/crushlabels",
 		"pkg/internal/supervisor/shares", "pkg/internal/shares/shareserver", "pkg/internal/shares/sharestore", "pkg/internal/shares/claimshare",
 		"pkg/internal/backups/browse", "pkg/internal/machines/volumeops", "pkg/internal/webui/uitasks",
-		"pkg/internal/backups/snapdiff", "pkg/internal/backups/claimdiff", "pkg/internal/webui/accounts", "pkg/internal/disks/usbdisk"},
+		"pkg/internal/backups/snapdiff", "pkg/internal/backups/claimdiff", "pkg/internal/webui/accounts", "pkg/internal/disks/usbdisk",
+		"pkg/internal/kube/takeoversteps", "pkg/internal/kube/monstore", "pkg/internal/kube/cephcsi"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
@@ -63,7 +65,7 @@ var layers = [][]string{
 		"pkg/executor", "pkg/fleet", "pkg/flight", "pkg/health", "pkg/keylock", "pkg/layout", "pkg/obs/alerts", "pkg/obs/codes", "pkg/partition",
 		"pkg/placement", "pkg/placement/osdmap", "pkg/plan", "pkg/poll", "pkg/stack", "pkg/vdisk/content", "pkg/internal/admin/cephjson",
 		"pkg/internal/text/sizes", "pkg/internal/backups/retention", "pkg/internal/admin/cephconf", "pkg/internal/shares/share",
-		"pkg/internal/admin/crushtypes", "pkg/internal/backups/changes"},
+		"pkg/internal/admin/crushtypes", "pkg/internal/backups/changes", "pkg/internal/kube/takeoverstate"},
 	// The domain.
 	{"pkg/fault", "pkg/internal/admin/pgstate", "pkg/internal/text/plural", "pkg/internal/text/shell", "pkg/storage"},
 }
@@ -105,6 +107,9 @@ var neighbours = map[string][]string{
 		"pkg/ceph/native", "pkg/internal/kube/kubectl", "pkg/internal/keys/csiuser",
 	},
 	"pkg/internal/kube/rookconvert": {"pkg/internal/kube/takeover"},
+	"pkg/internal/kube/takeover":    {"pkg/internal/kube/takeoversteps"},
+	"pkg/internal/kube/cephcsi":     {"pkg/internal/kube/takeoversteps"},
+	"pkg/internal/kube/monstore":    {"pkg/rescue"},
 
 	"pkg/internal/keys/csiuser":   {"pkg/ceph/native"},
 	"pkg/internal/keys/keyexport": {"pkg/internal/kube/kubectl"},
@@ -114,7 +119,7 @@ var neighbours = map[string][]string{
 	"pkg/process":                 {"deploy", "csi/attach/keeper", "pkg/replaced", "pkg/rpc/localapi", "pkg/internal/machines/datadir"},
 	"pkg/cephd": { // for the list of monitors, and the daemons' stores and sockets
 		"pkg/operator/pods", "pkg/rescue", "pkg/internal/admin/reconcile", "pkg/internal/machines/roster", "pkg/internal/supervisor/members",
-		"pkg/internal/kube/cephclaims", "pkg/internal/shares/shareserver", "pkg/internal/supervisor/mounts",
+		"pkg/internal/kube/cephclaims", "pkg/internal/shares/shareserver", "pkg/internal/supervisor/mounts", "pkg/internal/kube/monstore",
 	},
 	"pkg/internal/machines/roster": {
 		"pkg/internal/supervisor/members", "pkg/internal/supervisor/rotation", "pkg/internal/supervisor/shares",
@@ -145,7 +150,7 @@ var neighbours = map[string][]string{
 	"pkg/rpc/coordinatorapi/coordinatorv1": {"pkg/rpc/coordinatorapi", "pkg/internal/machines/machineapi"},
 	"pkg/preflight": { // to check free space, ports and packages
 		"pkg/cephd", "pkg/internal/disks/osdfile", "pkg/internal/supervisor/gateway", "pkg/internal/supervisor/listen",
-		"pkg/internal/shares/shareserver",
+		"pkg/internal/shares/shareserver", "pkg/internal/kube/monstore",
 	},
 	"pkg/rpc/unixhttp": {
 		"csi/server", "pkg/metrics", "pkg/rpc/agentapi", "pkg/rpc/localapi", "pkg/rpc/volumeapi", "pkg/internal/webui/overview",

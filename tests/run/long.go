@@ -228,7 +228,7 @@ func longParts() []part {
 			run: []command{
 				test("-timeout 2h -skip TestCephOnKubernetes$|TestGrowthOnKubernetes$|TestReleasedOperator$|TestPodsUnderAdministratorsRules$|"+
 					"TestZonesClassesAndNetworks$|TestIPv6OnFourNodes$|Helm$|TestGrowthOfAClusterInUse$|TestUpgrade$|"+variantTests+"|"+
-					"^TestClaims|TestShares$|"+
+					"^TestClaims|^TestRook|TestShares$|"+
 					"TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$|TestTheOnlyDiskOfANodeIsReplaced$|TestKernelNames$",
 					"./tests/kube/operator"),
 			},
@@ -266,6 +266,15 @@ func longParts() []part {
 			name: "claims-portable", minutes: 20, cores: 1.5, holds: "kubernetes",
 			shows: "OSDs and monitors on RBD volumes of another cluster follow their claims after a drain and a node's death",
 			run:   []command{test("-timeout 90m -run TestClaimsMove$", "./tests/kube/operator")},
+		},
+		{
+			name: "rook", minutes: 30, cores: 1, holds: "kubernetes",
+			shows: "a cluster shaped like Rook's is taken over, returned, taken over again and finished, while clients write",
+			run:   []command{test("-timeout 90m -run TestRookIsTakenOver$", "./tests/kube/operator")},
+		},
+		{
+			name: "rook-back", minutes: 30, cores: 1, holds: "kubernetes", shows: "the same on the host network, with a way back from each daemon",
+			run: []command{test("-timeout 90m -run TestRookComesBackFromEveryStep$", "./tests/kube/operator")},
 		},
 		{
 			name: "operator-variants", minutes: 29, cores: 1, holds: "kubernetes",

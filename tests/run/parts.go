@@ -93,7 +93,7 @@ var computing = []string{
 	"./pkg/internal/admin/cephconf", "./pkg/internal/admin/crushtypes", "./pkg/internal/machines/sizing", "./pkg/internal/machines/bench",
 	"./pkg/internal/notify/...", "./pkg/internal/admin/cephjson", "./pkg/internal/admin/dumpfile", "./pkg/internal/text/sizes",
 	"./pkg/internal/kube/rookconvert", "./pkg/internal/kube/takeover", "./pkg/internal/kube/cephclaims", "./pkg/internal/kube/crushlabels",
-	"./pkg/internal/kube/evictions", "./pkg/internal/kube/externalceph",
+	"./pkg/internal/kube/monstore", "./pkg/internal/kube/evictions", "./pkg/internal/kube/externalceph",
 	"./pkg/internal/machines/clientfile", "./pkg/internal/machines/roster", "./pkg/internal/machines/peer",
 	"./pkg/internal/admin/reconcile", "./pkg/internal/machines/machineapi",
 	"./pkg/internal/text/plural", "./pkg/internal/text/shell", "./pkg/kubejoin", "./pkg/layout", "./pkg/manual", "./pkg/obs/...",
