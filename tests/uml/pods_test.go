@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -227,7 +228,9 @@ func (n *podNode) container(start, name string, spec corev1.PodSpec) string {
 	env := []string{"PATH=/programs:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root"}
 	var vars []string
 	for _, e := range c.Env {
-		if e.ValueFrom != nil {
+		if e.ValueFrom != nil && e.ValueFrom.ResourceFieldRef != nil { // without a limit, kubelet gives the node's memory
+			e.Value = strconv.Itoa(n.machine.Memory << 20)
+		} else if e.ValueFrom != nil {
 			e.Value = map[string]string{"status.podIP": podGuest, "spec.nodeName": podName, "metadata.name": name}[e.ValueFrom.FieldRef.FieldPath]
 		}
 		env, vars = append(env, e.Name+"="+e.Value), append(vars, "$("+e.Name+")", e.Value)
