@@ -15,9 +15,10 @@ func DBLabel(d storage.Disk) *storage.OSD {
 	return d.Contents[i].OSD
 }
 
-// OSDLabel returns the OSD whose data is on a disk, by its label or through its open encryption, or nil.
+// OSDLabel returns the OSD whose data is on a disk, by its label or through its open encryption, or nil. The tags that ceph-volume leaves
+// on a physical volume are no label: that OSD's disk is a logical volume, and the group may have other OSDs too.
 func OSDLabel(d storage.Disk) *storage.OSD {
-	i := slices.IndexFunc(d.Contents, func(c storage.Content) bool { return c.OSD != nil })
+	i := slices.IndexFunc(d.Contents, func(c storage.Content) bool { return c.OSD != nil && c.Kind != "lvm2" })
 	if i < 0 || DBLabel(d) != nil {
 		return nil
 	}

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -162,10 +164,23 @@ func (n *Node) prepareStore(ctx context.Context, uuid string, id storage.DiskID)
 		}
 		label.SeparateDB = true
 	}
+	if err := n.resetStaleStore(number, uuid); err != nil {
+		return number, err
+	}
 	if err := n.primeStore(ctx, number, device); err != nil || !label.SeparateDB {
 		return number, err
 	}
 	return number, n.linkDB(ctx, number, uuid)
+}
+
+// resetStaleStore makes primeStore rewrite a data directory that belongs to an earlier OSD with the same ID.
+func (n *Node) resetStaleStore(id int, uuid string) error {
+	dir := n.store(id)
+	owner, err := os.ReadFile(filepath.Join(dir, "fsid"))
+	if err != nil || strings.TrimSpace(string(owner)) == uuid || n.isInFile(id) {
+		return nil //nolint:nilerr // a directory without that file is not primed
+	}
+	return errors.Join(os.RemoveAll(filepath.Join(dir, daemon.DBLink)), os.RemoveAll(filepath.Join(dir, "type")))
 }
 
 // isPrimed reports whether a data directory contains the files that the daemon reads before it opens the device. If mkfs is repeated after

@@ -259,6 +259,9 @@ func (n *Node) List(ctx context.Context, disks []storage.Disk) ([]Placed, error)
 	var list []Placed
 	for _, d := range disks {
 		label := disk.OSDLabel(d)
+		if tagged := taggedOSD(d); tagged != nil && tagged.FSID != n.FSID {
+			label = tagged
+		}
 		if label == nil {
 			continue
 		}
@@ -283,4 +286,12 @@ func (n *Node) List(ctx context.Context, disks []storage.Disk) ([]Placed, error)
 		list = append(list, p)
 	}
 	return list, nil
+}
+
+// taggedOSD returns the first OSD that ceph-volume's tags name in the volume group of a physical volume, or nil.
+func taggedOSD(d storage.Disk) *storage.OSD {
+	if i := slices.IndexFunc(d.Contents, func(c storage.Content) bool { return c.Kind == "lvm2" }); i >= 0 {
+		return d.Contents[i].OSD
+	}
+	return nil
 }

@@ -195,6 +195,10 @@ func (n *Node) Zap(ctx context.Context, id storage.DiskID, token string) error {
 	if err != nil {
 		return err
 	}
+	if tagged := taggedOSD(d); tagged != nil && tagged.FSID == n.FSID {
+		return fault.New(fault.Precondition, "disk %s is in an LVM volume group for OSDs of this cluster: remove all OSDs of that group, "+
+			"and then the group with `vgremove`", id)
+	}
 	if osd := disk.OSDLabel(d); osd != nil && osd.FSID == n.FSID {
 		if err := n.checkRemoved(ctx, osd.UUID, id); err != nil {
 			return err

@@ -7,7 +7,6 @@ import (
 	"os"
 
 	"github.com/holdfast-storage/holdfast/pkg/disk"
-	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -31,20 +30,18 @@ func OSDs(scanner *disk.Scanner, fsid string) func(context.Context) ([]OSD, erro
 			return nil, fmt.Errorf("search for OSDs: %w", err)
 		}
 		for _, d := range inventory.Disks {
-			for _, c := range d.Contents {
-				if c.OSD == nil || c.OSD.FSID != fsid || c.OSD.OnClaim { // a claim gets a pod of its own
-					continue
-				}
-				one := OSD{Disk: string(d.ID), Device: scanner.Path(d), DB: scanner.DBPath(inventory.Disks, c.OSD.UUID)}
-				if c.OSD.Encrypted {
-					one.UUID, one.Device = c.OSD.UUID, "/dev/mapper/"+signature.LabelOfOSD+c.OSD.UUID
-					if _, err := os.Stat(one.Device); err != nil {
-						one.Device, one.Locked = "", scanner.Path(d)
-					}
-				}
-				list = append(list, one)
-				break
+			label := disk.OSDLabel(d)
+			if label == nil || label.FSID != fsid || label.OnClaim { // a claim gets a pod of its own
+				continue
 			}
+			one := OSD{Disk: string(d.ID), Device: scanner.Path(d), DB: scanner.DBPath(inventory.Disks, label.UUID)}
+			if label.Encrypted {
+				one.UUID, one.Device = label.UUID, osd.DecryptedDevice(label.UUID)
+				if _, err := os.Stat(one.Device); err != nil {
+					one.Device, one.Locked = "", scanner.Path(d)
+				}
+			}
+			list = append(list, one)
 		}
 		return list, nil
 	}

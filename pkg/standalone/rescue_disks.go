@@ -92,11 +92,11 @@ func scanOSDs(ctx context.Context, scanner *inventory.Scanner, names []string) (
 		return nil, fmt.Errorf("search the disks for OSDs: %w", err)
 	}
 	for _, d := range all.Disks {
-		i := slices.IndexFunc(d.Contents, func(c storage.Content) bool { return c.OSD != nil && c.OSD.FSID != "" })
-		if i < 0 {
+		label := inventory.OSDLabel(d)
+		if label == nil || label.FSID == "" {
 			continue
 		}
-		o := foundOSD{OSD: *d.Contents[i].OSD, disk: d, path: scanner.Path(d)}
+		o := foundOSD{OSD: *label, disk: d, path: scanner.Path(d)}
 		o.db = scanner.DBPath(all.Disks, o.UUID)
 		if j := slices.IndexFunc(names, func(name string) bool { return leadsTo(name, o.path) }); j >= 0 {
 			o.stable = names[j]
