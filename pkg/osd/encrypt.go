@@ -26,10 +26,10 @@ func mapperName(uuid string) string { return signature.LabelOfOSD + uuid }
 func mappedDevice(uuid string) string { return "/dev/mapper/" + mapperName(uuid) }
 
 // EncryptionKeyPrefix starts the names of the LUKS keys in the monitors' key-value store.
-const EncryptionKeyPrefix = "dm-crypt/osd/"
+const EncryptionKeyPrefix = cephadmin.LUKSKeyPrefix
 
 // EncryptionKeyName returns the name of an OSD's LUKS key in the monitors' key-value store.
-func EncryptionKeyName(uuid string) string { return EncryptionKeyPrefix + uuid + "/luks" }
+func EncryptionKeyName(uuid string) string { return cephadmin.LUKSKeyName(uuid) }
 
 // DecryptedDevice returns the device of an encrypted OSD, which exists while the OSD is open.
 func DecryptedDevice(uuid string) string { return mappedDevice(uuid) }

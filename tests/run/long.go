@@ -182,7 +182,7 @@ func longParts() []part {
 		{
 			name: "uml", shows: "everything else in guests: kills at every journal write, power cuts, disks that rot, fail and vanish",
 			minutes: 55, cores: 2,
-			run: []command{test("-timeout 4h -skip Mixes|Reshape|Released|TestRescue|WebPage", "./tests/uml")},
+			run: []command{test("-timeout 4h -skip Mixes|Reshape|Released|TestRescue|WebPage|TestRook", "./tests/uml")},
 		},
 		{
 			name: "web", shows: "a stack created and grown in Chromium; axe-core on every page in every state", minutes: 9, cores: 1.5,
@@ -275,6 +275,10 @@ func longParts() []part {
 		{
 			name: "rook-back", minutes: 30, cores: 1, holds: "kubernetes", shows: "the same on the host network, with a way back from each daemon",
 			run: []command{test("-timeout 90m -run TestRookComesBackFromEveryStep$", "./tests/kube/operator")},
+		},
+		{
+			name: "rook-lvm", minutes: 3, cores: 1, shows: "ceph-volume's OSDs on LVM, also encrypted, move to Holdfast's containers and back",
+			run: []command{test("-timeout 30m -run TestRook", "./tests/uml")},
 		},
 		{
 			name: "operator-variants", minutes: 29, cores: 1, holds: "kubernetes",

@@ -8,9 +8,20 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
+// LUKSKeyPrefix starts the names under which `osd new` stores the keys of encrypted OSDs.
+const LUKSKeyPrefix = "dm-crypt/osd/"
+
+// LUKSKeyName returns the name of an OSD's key.
+func LUKSKeyName(uuid string) string { return LUKSKeyPrefix + uuid + "/luks" }
+
 // ConfigKeyGet returns a value from the monitors' key-value store, or fault.NotFound if the key does not exist.
 func ConfigKeyGet(ctx context.Context, c Conn, key string) ([]byte, error) {
 	return c.Mon(ctx, command("config-key get", args{"key": key}), nil)
+}
+
+// ConfigKeyNames returns all keys, without their values.
+func ConfigKeyNames(ctx context.Context, c Conn) ([]string, error) {
+	return monJSON[[]string](ctx, c, "config-key ls", nil)
 }
 
 // ConfigKeyDump returns the keys that start with the prefix, with their values.

@@ -36,6 +36,8 @@ func (c *conversion) convertDiskSettings(storage *node, scopes []scope) {
 		switch count := config.take("osdsPerDevice"); {
 		case count.isNull() || count.str() == "1":
 			c.note(count, Dropped, "Holdfast always creates one OSD per disk")
+		case c.InPlace:
+			c.warn(count, "existing OSDs stay, but a new disk gets only one OSD")
 		default:
 			c.refuse(count, "Holdfast creates one OSD per disk: remove this field, or list partitions in devices")
 		}

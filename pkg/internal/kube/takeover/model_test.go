@@ -101,6 +101,7 @@ func newModel(t *testing.T) *model {
 		"osd dump":      "{fsid: f, flags_set: [sortbitwise], osds: " + list(osds) + ", pools: " + list(pools) + "}",
 		"osd tree":      "{nodes: " + list(append(hosts, "{id: -1, name: default, type: root, children: [-11, -12, -13]}")) + "}",
 		"osd metadata":  list(devices),
+		"config-key ls": "[]",
 		"fs dump": "{standbys: [{name: files-b}], filesystems: [{mdsmap: {fs_name: files, max_mds: 1, " +
 			"info: {gid_1: {name: files-a, state: 'up:active'}}}}]}",
 	}

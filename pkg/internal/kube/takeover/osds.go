@@ -44,6 +44,11 @@ func (c *check) checkOSDs() {
 // plainDevice matches the nodes of disks and of their partitions.
 var plainDevice = regexp.MustCompile(`^/dev/((sd|vd|xvd)[a-z]+[0-9]*|(nvme[0-9]+n|mmcblk|loop|ubd[a-z])[0-9]*(p[0-9]+)?)$`)
 
+// mappedDevice matches a logical volume, and the open LUKS volume on one.
+var mappedDevice = regexp.MustCompile(`^/dev/dm-[0-9]+$`)
+
+func (d deployment) isEncrypted() bool { return d.Metadata.Labels["encrypted"] == "true" }
+
 // checkOSD reports whether the OSD is of a kind that Holdfast can start.
 func (c *check) checkOSD(o cephadmin.OSD, d deployment) bool {
 	name := "osd." + strconv.Itoa(o.ID)
@@ -52,14 +57,25 @@ func (c *check) checkOSD(o cephadmin.OSD, d deployment) bool {
 		c.refuse(Unsupported, name, copyInstead, "%s", problem)
 		return false
 	}
-	switch hasDB := devices.HasDB == "1"; {
+	hasDB, isLVM, dataDevice := devices.HasDB == "1", d.variable("ROOK_CV_MODE") == "lvm", plainDevice
+	if isLVM {
+		dataDevice = mappedDevice
+	}
+	switch {
 	case d.variable("ROOK_OSD_UUID") != o.UUID:
 		c.refuse(Unrecognized, name, letRookWork, "its Deployment names another UUID than Ceph")
-	case devices.Store != "bluestore" || devices.HasWAL != "0" || !hasDB && devices.HasDB != "0" || !plainDevice.MatchString(devices.DataPath):
-		c.refuse(Unrecognized, name, copyInstead, "Ceph does not report it as BlueStore on a disk or a partition: its device is %q",
-			devices.DataPath)
+	case devices.Store != "bluestore" || devices.HasWAL != "0" || !hasDB && devices.HasDB != "0" || !dataDevice.MatchString(devices.DataPath):
+		c.refuse(Unrecognized, name, copyInstead, "Ceph does not report it as BlueStore on the kind of device that its Deployment names: "+
+			"its device is %q", devices.DataPath)
+	case hasDB && isLVM && mappedDevice.MatchString(devices.DBPath):
+		text := "additional OSDs on " + c.nodeOf(d) + " need another metadataDevice, because LVM has the present one"
+		if !slices.Contains(c.Differences, text) {
+			c.Differences = append(c.Differences, text)
+		}
 	case hasDB && !storage.IsPartitionName(devices.DBPath):
 		c.refuse(Unsupported, name, copyInstead, "its DB is on %q, which is not a partition", devices.DBPath)
+	case d.isEncrypted() && !slices.Contains(c.ceph.storedKeys, cephadmin.LUKSKeyName(o.UUID)):
+		c.refuse(Unsupported, name, copyInstead, "the monitors do not have its encryption key")
 	}
 	return true
 }
@@ -68,12 +84,14 @@ func whyUnsupported(d deployment, devices cephadmin.OSDDevices) string {
 	switch mode := d.variable("ROOK_CV_MODE"); {
 	case d.usesClaim() || d.Metadata.Labels["ceph.rook.io/pvc"] != "":
 		return "it is on a PersistentVolumeClaim"
-	case d.Metadata.Labels["encrypted"] != "false":
-		return "it is encrypted, or Rook has not labelled it as unencrypted"
-	case mode == "lvm":
-		return "it is on LVM, which Rook uses for metadata devices, logical volumes and several OSDs on one disk"
-	case mode != "raw":
+	case mode != "raw" && mode != "lvm":
 		return "its Deployment does not name the mode of ceph-volume"
+	case !d.isEncrypted() && d.Metadata.Labels["encrypted"] != "false":
+		return "Rook has not labelled it as encrypted or unencrypted"
+	case d.isEncrypted() && mode != "lvm":
+		return "it is encrypted without LVM"
+	case d.isEncrypted() && devices.HasDB == "1":
+		return "it has an encrypted DB device"
 	case devices.HasWAL == "1":
 		return "it has a separate WAL device"
 	}

@@ -71,6 +71,9 @@ func (c *check) plannedDaemon(kind string, d deployment) takeoverstate.Daemon {
 	if kind == "mon" || kind == "osd" {
 		planned.Node = c.nodeOf(d)
 	}
+	if kind == "osd" && d.isEncrypted() {
+		planned.EncryptedUUID = d.variable("ROOK_OSD_UUID")
+	}
 	if kind == "mon" {
 		planned.Address, _, _ = net.SplitHostPort(c.endpoints()[planned.ID])
 		planned.Dir = path.Dir(storeOf(d))

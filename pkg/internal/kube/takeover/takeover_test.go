@@ -98,9 +98,10 @@ var changes = []change{
 	{"ceph", "osd dump", "u1, up: 1", "u1, up: 0", "unhealthy osd.1: it is down or out"},
 	{"ceph", "osd dump", "uuid: u1", "uuid: other", "unrecognized osd.1: its Deployment names another UUID"},
 	{"ceph", "osd dump", "{osd: 1,", "{osd: 7,", "unrecognized Deployment rook-ceph-osd-1: Ceph has no such OSD"},
-	{"deployments", osd1, "value: raw", "value: lvm", "unsupported osd.1: it is on LVM"},
+	{"deployments", osd1, "value: raw", "value: lvm", "unrecognized osd.1: Ceph does not report it"},
 	{"deployments", osd1, "ROOK_CV_MODE", "OTHER", "unsupported osd.1: its Deployment does not name the mode"},
-	{"deployments", osd1, "'false'", "'true'", "unsupported osd.1: it is encrypted"},
+	{"deployments", osd1, "'false'", "'true'", "unsupported osd.1: it is encrypted without LVM"},
+	{"deployments", osd1, "'false'", "''", "unsupported osd.1: Rook has not labelled it"},
 	{"deployments", osd1, "containers:", "volumes: [{persistentVolumeClaim: {}}], containers:", "unsupported osd.1: it is on a Persistent"},
 	{"deployments", osd1, hostnameLabel + ": n1", "a: b", "unrecognized Deployment rook-ceph-osd-1: it is not bound"},
 	{"ceph", "osd metadata", "wal: '0'", "wal: '1'", "unsupported osd.1: it has a separate WAL"},
@@ -197,7 +198,7 @@ func TestAllObstaclesAreNamedAtOnce(t *testing.T) {
 	m.add("cephclusters.holdfast.io", "ceph", "{kind: CephCluster, metadata: {name: ceph}}")
 	m.add("objectbucketclaims.objectbucket.io", "a", "{kind: ObjectBucketClaim, metadata: {name: a, namespace: b, deletionTimestamp: now}, "+
 		"spec: {additionalConfig: {maxSize: 1G, bucketPolicy: p}}}")
-	m.edit("deployments", osd1, "value: raw", "value: lvm")
+	m.edit("ceph", "osd metadata", "wal: '0'", "wal: '1'")
 	m.edit("ceph", "quorum_status", "[a, b, d]", "[a, b]")
 	r := m.check()
 	for _, want := range []string{
@@ -235,6 +236,37 @@ func TestRawOSDsWithDBPartitionsAndTheHostNetworkAreAccepted(t *testing.T) {
 	if r := m.check(); len(r.Obstacles) > 0 {
 		t.Errorf("%+v", r.Obstacles)
 	}
+}
+
+func newModelWithLVM(t *testing.T) *model {
+	m := newModel(t)
+	m.edit("deployments", osd1, "value: raw", "value: lvm")
+	m.edit("ceph", "osd metadata", "/dev/sdb", "/dev/dm-3")
+	return m
+}
+
+func TestOSDsOnLVMAreAcceptedWithTheirLimits(t *testing.T) {
+	m := newModelWithLVM(t)
+	m.edit("ceph", "osd metadata", "db: '0'", "db: '1', bluefs_db_partition_path: /dev/dm-4")
+	m.edit(clusterResource, "lab", "config: {}", "config: {osdsPerDevice: '2', metadataDevice: nvme0n1}")
+	r := m.check()
+	said := strings.Join(r.Differences, "\n")
+	if len(r.Obstacles) > 0 || !strings.Contains(said, "n1.example.org need another") || !strings.Contains(said, "only one OSD") {
+		t.Errorf("%+v\n%s", r.Obstacles, said)
+	}
+}
+
+func TestAnEncryptedOSDNeedsItsKeyAndNoDB(t *testing.T) {
+	m := newModelWithLVM(t)
+	m.edit("deployments", osd1, "'false'", "'true'")
+	wantObstacle(t, m.check(), "unsupported osd.1: the monitors do not have its encryption key")
+	m.responses["config-key ls"] = "[dm-crypt/osd/u1/luks]"
+	r := m.check()
+	if text, _ := json.Marshal(r.Plan); len(r.Obstacles) > 0 || strings.Count(string(text), `"encrypted_uuid":"u1"`) != 1 {
+		t.Errorf("%+v\n%s", r.Obstacles, text)
+	}
+	m.edit("ceph", "osd metadata", "db: '0'", "db: '1', bluefs_db_partition_path: /dev/dm-4")
+	wantObstacle(t, m.check(), "unsupported osd.1: it has an encrypted DB device")
 }
 
 func TestTheNamespaceIsFoundOnlyIfItIsTheOnlyOne(t *testing.T) {

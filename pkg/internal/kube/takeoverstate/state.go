@@ -96,6 +96,8 @@ type Daemon struct {
 	// Address and Dir are set for monitors. The store is the subdirectory data.
 	Address string `json:"address,omitempty"`
 	Dir     string `json:"dir,omitempty"`
+	// EncryptedUUID is the UUID of an encrypted OSD.
+	EncryptedUUID string `json:"encrypted_uuid,omitempty"`
 	// Filesystem is set for metadata servers.
 	Filesystem string `json:"filesystem,omitempty"`
 }

@@ -57,11 +57,7 @@ func (s *step) applyDaemon(ctx context.Context, d takeoverstate.Daemon) error {
 	case daemon.Mon:
 		return s.apply(ctx, s.monitor(d))
 	case daemon.OSD:
-		id, err := strconv.Atoi(d.ID)
-		if err != nil {
-			return err
-		}
-		return s.apply(ctx, s.objects.OSD(id, d.Node))
+		return s.apply(ctx, s.osd(d, takeStore))
 	case daemon.Mgr:
 		keyring, err := s.id.KeyringOf(r)
 		if err != nil {
@@ -89,6 +85,16 @@ func (s *step) monitor(d takeoverstate.Daemon) *appsv1.Deployment {
 			return slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == v.Name })
 		})
 	})
+	return deployment
+}
+
+// osd returns an OSD. An encrypted one first runs the command.
+func (s *step) osd(d takeoverstate.Daemon, do storeCommand) *appsv1.Deployment {
+	id, _ := strconv.Atoi(d.ID) // the check has found it in the OSD map
+	deployment := s.objects.OSD(id, d.Node)
+	if d.EncryptedUUID != "" {
+		s.addOSDCommand(&deployment.Spec.Template.Spec, do, d)
+	}
 	return deployment
 }
 

@@ -3,6 +3,7 @@ package rookswap
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -25,6 +26,30 @@ const (
 
 func helperName(do storeCommand, d takeoverstate.Daemon) string {
 	return "takeover-" + string(do) + "-" + d.Kind + "-" + d.ID
+}
+
+// hasStore reports whether a daemon needs `holdfastd takeover` to change sides.
+func hasStore(d takeoverstate.Daemon) bool {
+	return daemon.Kind(d.Kind) == daemon.Mon || d.EncryptedUUID != ""
+}
+
+func (s *step) daemonsWithStores() []takeoverstate.Daemon {
+	return slices.DeleteFunc(slices.Clone(s.Plan.Daemons), func(d takeoverstate.Daemon) bool { return !hasStore(d) })
+}
+
+// addOSDCommand adds an init container with the mounts and privileges of the OSD's.
+func (s *step) addOSDCommand(pod *corev1.PodSpec, do storeCommand, d takeoverstate.Daemon) {
+	own := pod.Containers[0]
+	args := []string{string(do), d.Name(), "--dir=" + s.objects.HostDir + "/" + s.objects.FSID, "--uuid=" + d.EncryptedUUID,
+		"--fsid=" + s.objects.FSID}
+	for _, device := range s.DevicesOf(d.Node) {
+		args = append(args, "--device="+device)
+	}
+	pod.InitContainers = append(pod.InitContainers, corev1.Container{
+		Name: "takeover", Image: own.Image, ImagePullPolicy: own.ImagePullPolicy, Command: []string{"holdfastd", "takeover"}, Args: args,
+		VolumeMounts: own.VolumeMounts, SecurityContext: own.SecurityContext,
+		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
+	})
 }
 
 // addStoreCommand adds an init container with both directories of a monitor. The pod's user becomes the owner of the store.
@@ -51,20 +76,27 @@ func (s *step) addStoreCommand(pod *corev1.PodSpec, do storeCommand, d takeovers
 	})
 }
 
-// helper returns a Deployment on a monitor's node that becomes available when the command has succeeded. The operator may not create Jobs
+// helper returns a Deployment on a daemon's node that becomes available when the command has succeeded. The operator may not create Jobs
 // with directories of a node.
 func (s *step) helper(do storeCommand, d takeoverstate.Daemon) *appsv1.Deployment {
 	helper, name := s.objects.Monitor(monitorOf(d)), helperName(do, d)
+	unprivileged := helper.Spec.Template.Spec.Containers[0].SecurityContext
+	if d.EncryptedUUID != "" {
+		helper, unprivileged = s.osd(d, do), &corev1.SecurityContext{Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}}}
+	}
 	labels := map[string]string{"app.kubernetes.io/part-of": "holdfast", pods.LabelCluster: s.objects.Name, pods.LabelDaemon: name}
 	helper.Name, helper.Labels, helper.Spec.Selector.MatchLabels = s.objects.Name+"-"+name, labels, labels
 	helper.Spec.Template.ObjectMeta = metav1.ObjectMeta{Labels: labels}
 	pod := &helper.Spec.Template.Spec
 	pod.HostNetwork, pod.DNSPolicy, pod.TerminationGracePeriodSeconds = false, "", new(int64(1))
-	pod.InitContainers, pod.Volumes, pod.Containers = nil, nil, []corev1.Container{{
+	pod.Containers = []corev1.Container{{
 		Name: "done", Image: s.objects.Image, ImagePullPolicy: corev1.PullIfNotPresent, Command: []string{"sleep", "infinity"},
-		SecurityContext: pod.Containers[0].SecurityContext,
+		SecurityContext: unprivileged,
 	}}
-	s.addStoreCommand(pod, do, d)
+	if d.EncryptedUUID == "" {
+		pod.InitContainers, pod.Volumes = nil, nil
+		s.addStoreCommand(pod, do, d)
+	}
 	return helper
 }
 
@@ -83,10 +115,10 @@ func (s *step) runHelper(ctx context.Context, do storeCommand, d takeoverstate.D
 	return fmt.Sprintf("waiting for the %s of the store of %s on %s%s", do, d.Name(), d.Node, s.explain(ctx, name)), nil
 }
 
-// removeHelpers deletes the helpers of a command. It keeps that of a returned store until Rook's monitor exists: the helper is the proof
+// removeHelpers deletes the helpers of a command. It keeps that of a returned store until Rook's daemon exists: the helper is the proof
 // of that return, and must not count for a later one.
 func (s *step) removeHelpers(ctx context.Context, do storeCommand) error {
-	for _, d := range s.daemonsOf(daemon.Mon) {
+	for _, d := range s.daemonsWithStores() {
 		if do == returnStore && !s.view.ofRook(d).exists() {
 			continue
 		}

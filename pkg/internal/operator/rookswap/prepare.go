@@ -167,9 +167,10 @@ func (s *step) setModules(ctx context.Context, enabled bool) error {
 	return nil
 }
 
-// awaitNodes relies on the agents, which record an OSD's node once they have found all of its devices by their labels.
+// awaitNodes relies on the agents, which record an OSD's node once they have found all of its devices by their labels. They
+// cannot identify an encrypted OSD yet.
 func (s *step) awaitNodes(ctx context.Context) (waitsFor string, err error) {
-	for _, d := range s.daemonsOf(daemon.Mon) {
+	for _, d := range s.daemonsWithStores() {
 		pending, err := s.runHelper(ctx, checkStore, d)
 		if err != nil {
 			return "", err
@@ -181,7 +182,7 @@ func (s *step) awaitNodes(ctx context.Context) (waitsFor string, err error) {
 		return waitsFor, err
 	}
 	for _, d := range s.daemonsOf(daemon.OSD) {
-		if found[osd.HostsPrefix+d.ID] != d.Node {
+		if !hasStore(d) && found[osd.HostsPrefix+d.ID] != d.Node {
 			return fmt.Sprintf("waiting for the agent on %s to find the disks of %s; see `kubectl -n %s logs daemonset/%s`%s", d.Node, d.Name(),
 				shell.Quote(s.cluster.Namespace), shell.Quote(pods.AgentName(s.objects.Name, d.Node)), s.explain(ctx, "agent")), nil
 		}

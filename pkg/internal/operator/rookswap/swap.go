@@ -3,6 +3,7 @@ package rookswap
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -87,7 +88,7 @@ func (s *step) handOver(ctx context.Context, m move) (string, error) {
 }
 
 func (s *step) start(ctx context.Context, d takeoverstate.Daemon) (waitsFor string, err error) {
-	if daemon.Kind(d.Kind) == daemon.Mon {
+	if hasStore(d) {
 		if waitsFor, err := s.placeStore(ctx, d); err != nil || waitsFor != "" {
 			return waitsFor, err
 		}
@@ -104,8 +105,11 @@ func (s *step) start(ctx context.Context, d takeoverstate.Daemon) (waitsFor stri
 	return "starting " + d.Name(), s.applyDaemon(ctx, d)
 }
 
-// placeStore returns a monitor's store to Rook. In the other direction, the monitor's own pod takes the store.
+// placeStore returns a store to Rook. In the other direction, the daemon's own pod takes the store.
 func (s *step) placeStore(ctx context.Context, d takeoverstate.Daemon) (waitsFor string, err error) {
+	if s.isBack() && d.EncryptedUUID != "" && slices.Contains(s.view.deadNodes, d.Node) { // ceph-volume can open it with any label
+		return "", nil
+	}
 	if s.isBack() {
 		return s.runHelper(ctx, returnStore, d)
 	}
