@@ -83,6 +83,9 @@ func (s *Server) adopt(ctx context.Context, site clustermap.Site, kind string, h
 	if err == nil {
 		r.Created = s.Now().UTC()
 	}
+	if errors.Is(err, fault.Denied) { // the user may have got the caps since the connection was opened, and the caller retries
+		site.Cluster.Renew()
+	}
 	return r, err
 }
 
@@ -106,6 +109,13 @@ func (s *Server) hasRecord(ctx context.Context, h volumeid.Handle, secrets map[s
 // Adoptable lists the volumes in ceph-csi's journals, on every cluster in the cluster map.
 func (s *Server) Adoptable(ctx context.Context) (volumeapi.Adoptables, error) {
 	var found volumeapi.Adoptables
+	// An old connection lacks the caps for pools that were granted since, and such pools are left out without an error.
+	if _, err := s.eachSite(ctx, func(site clustermap.Site) error {
+		site.Cluster.Renew()
+		return nil
+	}); err != nil {
+		return found, err
+	}
 	problems, err := s.eachSite(ctx, func(site clustermap.Site) error {
 		handles, err := s.Backend.Adoptable(ctx, site)
 		if err != nil {

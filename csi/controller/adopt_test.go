@@ -337,6 +337,20 @@ func TestAnImageThatCephCSIWillEncryptIsNotAdopted(t *testing.T) {
 	}
 }
 
+func TestVolumesOfAPoolThatWasJustGrantedAreListedAndAdopted(t *testing.T) {
+	b := newBench(t, storage.RBD, cephtest.NewFake())
+	v := b.legacy(t, nil)
+	b.fake.Deny("rbd")
+	b.fake.Permit("rbd")
+	if list, err := b.Adoptable(t.Context()); err != nil || len(list.Volumes) != 2 || list.Volumes[1].ID != v.id {
+		t.Errorf("%+v, %v", list, err)
+	}
+	b.fake.Deny("rbd")
+	b.fake.Permit("rbd")
+	wantClass(t, b.publishTo(t, v.id, "hf1:n1"), fault.Denied)
+	b.must(t, b.publishTo(t, v.id, "hf1:n1"))
+}
+
 func TestAMirroredImageIsNeitherAdoptedNorDeleted(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.legacy(t, nil)
