@@ -1,6 +1,7 @@
 package takeoversteps
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -306,6 +307,8 @@ func (t *Takeover) remains(ctx context.Context) (r Remains, err error) {
 	command(t.Plan.Operator.Namespace, "deployment/"+t.Plan.Operator.Name)
 	if leftovers := strings.Fields(t.entries[keyLeftovers]); len(leftovers) > 0 {
 		command(t.Namespace(), leftovers...)
+		// The API server enforces a deleted policy for another second.
+		err = cmp.Or(err, await(ctx, func() error { return t.client.Delete(ctx, append(leftovers, "--dry-run=server")...) }))
 	}
 	if len(definitions) > 0 {
 		command(t.Namespace(), append([]string{"customresourcedefinitions"}, definitions...)...)
