@@ -11,6 +11,7 @@ import (
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/layout"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
@@ -74,7 +75,7 @@ func (a *Agent) describeDisk(d storage.Disk, all []storage.Disk, sight Sight) ov
 		shown.Reasons, shown.Wipeable = append(shown.Reasons, r.Message), shown.Wipeable && r.Code.Wipeable()
 	}
 	for _, part := range all {
-		if part.Name == d.Name || part.Parent == d.Name {
+		if part.Name == d.Name || part.Parent == d.Name || part.ID.OfPart() && slices.Contains(part.Slaves, d.Name) {
 			shown.OSDs = append(shown.OSDs, osdsOn(part, a.FSID)...)
 		}
 	}
@@ -85,11 +86,8 @@ func (a *Agent) describeDisk(d storage.Disk, all []storage.Disk, sight Sight) ov
 
 // osdsOn returns the IDs of the cluster's OSDs whose labels are on a device.
 func osdsOn(d storage.Disk, fsid string) (ids []int) {
-	for _, c := range d.Contents {
-		if c.OSD == nil || c.OSD.FSID != fsid {
-			continue
-		}
-		if id, err := strconv.Atoi(c.OSD.ID); err == nil {
+	if label := disk.OSDLabel(d); label != nil && label.FSID == fsid {
+		if id, err := strconv.Atoi(label.ID); err == nil {
 			ids = append(ids, id)
 		}
 	}

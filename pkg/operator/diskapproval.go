@@ -106,6 +106,6 @@ func whyNoDB(cluster *v1alpha1.CephCluster, node string, unselected []observe.Bl
 		return "; new OSDs wait for the approval of the metadataDevice " + name
 	default:
 		return "; new OSDs wait for the metadataDevice " + name + ", which is missing or not blank. If it already has this cluster's DBs, " +
-			"set metadataDevice to its serial number"
+			"set metadataDevice to its serial number; if it is in an LVM volume group, name another device"
 	}
 }

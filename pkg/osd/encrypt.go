@@ -140,7 +140,14 @@ func (n *Node) openEncryption(ctx context.Context, d storage.Disk, uuid string) 
 	if err != nil {
 		return err
 	}
-	return OpenEncryption(ctx, n.Run, n.Disks.Path(d), uuid, key)
+	if err := OpenEncryption(ctx, n.Run, n.Disks.Path(d), uuid, key); err != nil {
+		return err
+	}
+	// RookEncryption may have returned the volume since d was read. It removes the label before it looks for the mapping.
+	if now, err := n.Disks.Find(ctx, d.ID); err == nil && luksOf(now).Label != luksOf(d).Label {
+		return errors.Join(fault.New(fault.Aborted, "another program has taken disk %s", d.ID), n.closeEncryption(ctx, uuid))
+	}
+	return nil
 }
 
 // closeEncryption closes the decrypted device, if it is open.

@@ -21,8 +21,7 @@ import (
 
 // RookEncryption is the LUKS volume of an OSD that ceph-volume created on a logical volume, during a take-over from Rook.
 //
-// An agent ignores the volume until its header has Holdfast's label. The mapping is renamed and never closed, so no step needs the key, and
-// no agent can open the volume in between.
+// An agent ignores the volume until its header has Holdfast's label. The mapping is renamed and never closed, so no step needs the key.
 type RookEncryption struct {
 	Runner     command.Runner
 	Disks      *disk.Scanner
@@ -48,37 +47,48 @@ const (
 
 // Run runs the command check, take or return. Each can be interrupted and repeated. Only check may run beside the OSD.
 func (e RookEncryption) Run(ctx context.Context, verb string) error {
-	if verb == "check" {
+	switch verb {
+	case "check":
 		if err := e.save(ctx); err != nil {
 			return err
 		}
+	case "take":
+	case "return":
+		return e.giveBack(ctx)
+	default:
+		return fault.New(fault.Invalid, "%q is not check, take or return", verb)
 	}
 	v, err := e.load()
-	switch {
-	case verb == "return" && errors.Is(err, fault.NotFound): // ceph-volume can also open a volume with Holdfast's label
-		return nil
-	case err != nil:
-		return err
-	}
-	d, err := e.find(ctx, v.Mapping)
 	if err != nil {
 		return err
 	}
-	switch verb {
-	case "check":
-		return nil
-	case "take":
-		if err := e.rename(ctx, v.Mapping, mapperName(e.UUID)); err != nil {
+	d, err := e.find(ctx, v.Mapping)
+	if err != nil || verb == "check" {
+		return err
+	}
+	if err := e.rename(ctx, v.Mapping, mapperName(e.UUID)); err != nil {
+		return err
+	}
+	return e.label(ctx, d, mapperName(e.UUID), signature.SubsystemOfOSD+e.FSID)
+}
+
+// giveBack also succeeds if the disk is dead or the record is lost, because the way back of all other daemons waits for it.
+func (e RookEncryption) giveBack(ctx context.Context) error {
+	v, unknown := e.load()
+	parts, _ := e.Disks.Parts(ctx) // an error is about a device that does not respond
+	if i := slices.IndexFunc(parts, func(d storage.Disk) bool { return luksOf(d).Label == mapperName(e.UUID) }); i >= 0 {
+		if id := strings.TrimPrefix(string(parts[i].ID), string(volumeOf(""))); unknown != nil && len(id) == 32 {
+			v.Mapping = strings.Join([]string{id[:6], id[6:10], id[10:14], id[14:18], id[18:22], id[22:26], id[26:]}, "-") // as LVM writes it
+			v.Label, v.Subsystem, unknown = "", signature.SubsystemOfOSD+e.UUID, nil
+		}
+		if err := e.label(ctx, parts[i], v.Label, v.Subsystem); err != nil {
 			return err
 		}
-		return e.label(ctx, d, mapperName(e.UUID), signature.SubsystemOfOSD+e.FSID)
-	case "return":
-		if err := e.label(ctx, d, v.Label, v.Subsystem); err != nil {
-			return err
-		}
+	}
+	if unknown == nil {
 		return e.rename(ctx, mapperName(e.UUID), v.Mapping)
 	}
-	return fault.New(fault.Invalid, "%q is not check, take or return", verb)
+	return nil
 }
 
 func (e RookEncryption) file(base string) string {

@@ -110,9 +110,16 @@ agent
 move take 1
 holdfast 0; holdfast 1
 written rebooted; intact; same_places
-stop_holdfast 1; move return 1; rook 1
+stop_holdfast 1
+rm "$HOME_OF_OSDS/osd.1/rook-volume.json"                         # the node was reinstalled
+move return 1; rook 1
 header | cmp - "$DIR/header"
 intact
+
+move check 1
+stop_rook 1; move take 1
+dmsetup wipe_table /dev/ceph-data/osd-block-1                     # its disk dies, which must not block the way back
+move return 1
 echo SCRIPT-OK
 `
 

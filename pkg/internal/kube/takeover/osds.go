@@ -47,13 +47,20 @@ var plainDevice = regexp.MustCompile(`^/dev/((sd|vd|xvd)[a-z]+[0-9]*|(nvme[0-9]+
 // mappedDevice matches a logical volume, and the open LUKS volume on one.
 var mappedDevice = regexp.MustCompile(`^/dev/dm-[0-9]+$`)
 
-func (d deployment) isEncrypted() bool { return d.Metadata.Labels["encrypted"] == "true" }
+// isEncrypted also asks the monitors, because some versions of Rook label every OSD on LVM as unencrypted.
+func (c *check) isEncrypted(d deployment) bool {
+	return d.Metadata.Labels["encrypted"] == "true" || c.hasKey(d)
+}
+
+func (c *check) hasKey(d deployment) bool {
+	return slices.Contains(c.ceph.storedKeys, cephadmin.LUKSKeyName(d.variable("ROOK_OSD_UUID")))
+}
 
 // checkOSD reports whether the OSD is of a kind that Holdfast can start.
 func (c *check) checkOSD(o cephadmin.OSD, d deployment) bool {
 	name := "osd." + strconv.Itoa(o.ID)
 	devices := c.devicesOf(o.ID)
-	if problem := whyUnsupported(d, devices); problem != "" {
+	if problem := c.whyUnsupported(d, devices); problem != "" {
 		c.refuse(Unsupported, name, copyInstead, "%s", problem)
 		return false
 	}
@@ -74,23 +81,23 @@ func (c *check) checkOSD(o cephadmin.OSD, d deployment) bool {
 		}
 	case hasDB && !storage.IsPartitionName(devices.DBPath):
 		c.refuse(Unsupported, name, copyInstead, "its DB is on %q, which is not a partition", devices.DBPath)
-	case d.isEncrypted() && !slices.Contains(c.ceph.storedKeys, cephadmin.LUKSKeyName(o.UUID)):
+	case c.isEncrypted(d) && !c.hasKey(d):
 		c.refuse(Unsupported, name, copyInstead, "the monitors do not have its encryption key")
 	}
 	return true
 }
 
-func whyUnsupported(d deployment, devices cephadmin.OSDDevices) string {
+func (c *check) whyUnsupported(d deployment, devices cephadmin.OSDDevices) string {
 	switch mode := d.variable("ROOK_CV_MODE"); {
 	case d.usesClaim() || d.Metadata.Labels["ceph.rook.io/pvc"] != "":
 		return "it is on a PersistentVolumeClaim"
 	case mode != "raw" && mode != "lvm":
 		return "its Deployment does not name the mode of ceph-volume"
-	case !d.isEncrypted() && d.Metadata.Labels["encrypted"] != "false":
+	case !c.isEncrypted(d) && d.Metadata.Labels["encrypted"] != "false":
 		return "Rook has not labelled it as encrypted or unencrypted"
-	case d.isEncrypted() && mode != "lvm":
+	case c.isEncrypted(d) && mode != "lvm":
 		return "it is encrypted without LVM"
-	case d.isEncrypted() && devices.HasDB == "1":
+	case c.isEncrypted(d) && devices.HasDB == "1":
 		return "it has an encrypted DB device"
 	case devices.HasWAL == "1":
 		return "it has a separate WAL device"

@@ -71,7 +71,7 @@ func (c *check) plannedDaemon(kind string, d deployment) takeoverstate.Daemon {
 	if kind == "mon" || kind == "osd" {
 		planned.Node = c.nodeOf(d)
 	}
-	if kind == "osd" && d.isEncrypted() {
+	if kind == "osd" && c.isEncrypted(d) {
 		planned.EncryptedUUID = d.variable("ROOK_OSD_UUID")
 	}
 	if kind == "mon" {

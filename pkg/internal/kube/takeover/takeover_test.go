@@ -261,6 +261,7 @@ func TestAnEncryptedOSDNeedsItsKeyAndNoDB(t *testing.T) {
 	m.edit("deployments", osd1, "'false'", "'true'")
 	wantObstacle(t, m.check(), "unsupported osd.1: the monitors do not have its encryption key")
 	m.responses["config-key ls"] = "[dm-crypt/osd/u1/luks]"
+	m.edit("deployments", osd1, "'true'", "'false'") // as some versions of Rook label it
 	r := m.check()
 	if text, _ := json.Marshal(r.Plan); len(r.Obstacles) > 0 || strings.Count(string(text), `"encrypted_uuid":"u1"`) != 1 {
 		t.Errorf("%+v\n%s", r.Obstacles, text)

@@ -119,10 +119,11 @@ func (s *step) runHelper(ctx context.Context, do storeCommand, d takeoverstate.D
 // of that return, and must not count for a later one.
 func (s *step) removeHelpers(ctx context.Context, do storeCommand) error {
 	for _, d := range s.daemonsWithStores() {
-		if do == returnStore && !s.view.ofRook(d).exists() {
+		helper := s.view.ofHoldfast(helperName(do, d))
+		if do == returnStore && (!s.view.ofRook(d).exists() || d.EncryptedUUID != "" && !helper.isAvailable()) {
 			continue
 		}
-		if err := s.remove(ctx, s.view.ofHoldfast(helperName(do, d))); err != nil {
+		if err := s.remove(ctx, helper); err != nil {
 			return err
 		}
 	}

@@ -107,11 +107,12 @@ func (s *step) start(ctx context.Context, d takeoverstate.Daemon) (waitsFor stri
 
 // placeStore returns a store to Rook. In the other direction, the daemon's own pod takes the store.
 func (s *step) placeStore(ctx context.Context, d takeoverstate.Daemon) (waitsFor string, err error) {
-	if s.isBack() && d.EncryptedUUID != "" && slices.Contains(s.view.deadNodes, d.Node) { // ceph-volume can open it with any label
-		return "", nil
-	}
 	if s.isBack() {
-		return s.runHelper(ctx, returnStore, d)
+		waitsFor, err = s.runHelper(ctx, returnStore, d)
+		if s.view.isUnused(d) && slices.Contains(s.view.deadNodes, d.Node) { // the helper stays, in case the node returns
+			return "", err
+		}
+		return waitsFor, err
 	}
 	if helper := s.view.ofHoldfast(helperName(returnStore, d)); !helper.isGone() {
 		return "stopping the return of the store of " + d.Name(), s.remove(ctx, helper)
