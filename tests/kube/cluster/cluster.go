@@ -121,8 +121,8 @@ func (c *Cluster) Up(ctx context.Context) error {
 	if err := c.Down(ctx); err != nil {
 		return fmt.Errorf("clean what an earlier run left: %w", err)
 	}
-	if err := os.RemoveAll(c.logDir()); err != nil {
-		return fmt.Errorf("remove old logs: %w", err)
+	if err := errors.Join(os.RemoveAll(c.logDir()), os.RemoveAll(c.discoveryDir())); err != nil {
+		return fmt.Errorf("remove old logs and caches: %w", err)
 	}
 	for _, dir := range []string{c.logDir(), c.imageDir(), c.cephDir()} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {

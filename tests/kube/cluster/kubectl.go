@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"path/filepath"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 )
@@ -13,16 +14,19 @@ import (
 func (c *Cluster) KubectlCommand(arguments ...string) []string {
 	return append([]string{
 		"/usr/bin/nsenter", "--net=/run/netns/" + control.namespace, "--",
-		c.program("kubectl"), "--kubeconfig", c.pki("admin.kubeconfig"),
+		c.program("kubectl"), "--kubeconfig", c.pki("admin.kubeconfig"), "--cache-dir", c.discoveryDir(),
 	}, arguments...)
 }
+
+// discoveryDir is kubectl's cache. Every test cluster has the same address, so a shared cache would keep an earlier one's kinds.
+func (c *Cluster) discoveryDir() string { return filepath.Join(c.Dir, "kubectl-cache") }
 
 // PluginCommand returns a command that runs a kubectl plug-in from dir. kubectl accepts no flags before the plug-in's name, so the
 // environment selects the cluster.
 func (c *Cluster) PluginCommand(dir string, arguments ...string) command.Cmd {
 	return command.Cmd{
 		Name: "/usr/bin/nsenter", Args: append([]string{"--net=/run/netns/" + control.namespace, "--", "kubectl"}, arguments...),
-		Env: []string{"PATH=" + dir + ":" + c.programDir(), "KUBECONFIG=" + c.pki("admin.kubeconfig")},
+		Env: []string{"PATH=" + dir + ":" + c.programDir(), "KUBECONFIG=" + c.pki("admin.kubeconfig"), "KUBECACHEDIR=" + c.discoveryDir()},
 	}
 }
 
