@@ -66,7 +66,7 @@ func ruleOf(rule *v1alpha1.RetentionRule) retention.Rule {
 	if rule == nil {
 		return retention.Rule{}
 	}
-	return retention.Rule(*rule)
+	return retention.Rule{Hourly: rule.Hourly, Daily: rule.Daily, Weekly: rule.Weekly, Monthly: rule.Monthly, Yearly: rule.Yearly}
 }
 
 // listSnapshots returns the scheduled snapshots by the UID of their claim.

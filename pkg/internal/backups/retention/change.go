@@ -10,8 +10,8 @@ func (r Rule) Covers(other Rule) bool {
 	if r.IsZero() || other.IsZero() {
 		return r.IsZero()
 	}
-	return r.Hourly >= other.Hourly && r.Daily >= other.Daily && r.Weekly >= other.Weekly && r.Monthly >= other.Monthly &&
-		r.Yearly >= other.Yearly
+	return r.QuarterHourly >= other.QuarterHourly && r.Hourly >= other.Hourly && r.Daily >= other.Daily && r.Weekly >= other.Weekly &&
+		r.Monthly >= other.Monthly && r.Yearly >= other.Yearly
 }
 
 // Expiries returns for each item from when on the rule no longer keeps it, if no run is missed. That is now for an item that the rule
@@ -48,6 +48,8 @@ func (p period) start(now time.Time, n int) time.Time {
 	year, month, date := now.Date()
 	hour := 0
 	switch p.name {
+	case "quarter-hourly":
+		return now.Truncate(quarter).Add(time.Duration(n) * quarter)
 	case "hourly":
 		hour = now.Hour() + n
 	case "daily":

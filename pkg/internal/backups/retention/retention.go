@@ -15,6 +15,9 @@ import (
 // Rule is the number of hours, days, weeks, months and years of which one item is kept. The shortest of these periods is also the schedule.
 // The zero Rule schedules nothing.
 type Rule struct {
+	// QuarterHourly is only for snapshots.
+	QuarterHourly int `json:"quarter_hourly,omitempty"`
+
 	Hourly  int `json:"hourly,omitempty"`
 	Daily   int `json:"daily,omitempty"`
 	Weekly  int `json:"weekly,omitempty"`
@@ -32,7 +35,10 @@ const MaxSnapshots = 80
 // clockSkew is how far a time may be ahead of now without being treated as the result of a wrong clock.
 const clockSkew = 10 * time.Minute
 
-const day = 24 * time.Hour
+const (
+	quarter = 15 * time.Minute
+	day     = 24 * time.Hour
+)
 
 type period struct {
 	name   string
@@ -46,6 +52,7 @@ func (r *Rule) periods() []period {
 		return func(t time.Time) string { return t.Format(layout) }
 	}
 	return []period{
+		{"quarter-hourly", &r.QuarterHourly, quarter, func(t time.Time) string { return t.Truncate(quarter).Format(time.DateTime) }},
 		{"hourly", &r.Hourly, time.Hour, format("2006-01-02 15")},
 		{"daily", &r.Daily, day, format(time.DateOnly)},
 		{"weekly", &r.Weekly, 7 * day, func(t time.Time) string { return fmt.Sprint(t.ISOWeek()) }},
@@ -71,8 +78,8 @@ func Parse(text string) (Rule, error) {
 		count, err := strconv.Atoi(value)
 		switch {
 		case i < 0:
-			return Rule{}, fault.New(fault.Invalid, "%q is not a rule such as daily=7,weekly=4: the periods are hourly, daily, weekly, monthly and "+
-				"yearly", text)
+			return Rule{}, fault.New(fault.Invalid, "%q is not a rule such as daily=7,weekly=4: the periods are quarter-hourly, hourly, "+
+				"daily, weekly, monthly and yearly", text)
 		case err != nil || count < 0 || count > MaxCount:
 			return Rule{}, fault.New(fault.Invalid, "%q needs the number to keep, up to %d, as in %s=7", part, MaxCount, name)
 		case seen[name]:
@@ -97,6 +104,22 @@ func (r Rule) String() string {
 
 // IsZero reports whether the rule schedules nothing.
 func (r Rule) IsZero() bool { return len(r.used()) == 0 }
+
+// Shortest returns a rule with the same schedule that keeps one item.
+func (r Rule) Shortest() (shortest Rule) {
+	if i := slices.IndexFunc(r.periods(), func(p period) bool { return *p.count > 0 }); i >= 0 {
+		*shortest.periods()[i].count = 1
+	}
+	return shortest
+}
+
+// PeriodName returns the name of the rule's schedule, such as "hourly", or "".
+func (r Rule) PeriodName() string {
+	if used := r.used(); len(used) > 0 {
+		return used[0].name
+	}
+	return ""
+}
 
 // Total returns the most items that the rule keeps.
 func (r Rule) Total() (n int) {

@@ -101,3 +101,21 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestQuarterHourlySnapshotsFollowTheClock(t *testing.T) {
+	r, err := retention.Parse("quarter-hourly=2")
+	at := func(minute int) time.Time {
+		return time.Date(2027, 1, 5, 12, minute, 0, 0, time.FixedZone("", 5*3600+45*60))
+	}
+	if err != nil || r.Due(at(15), at(29)) || !r.Due(at(29), at(30)) || r.Shortest().String() != "quarter-hourly=1" {
+		t.Errorf("%v: %v", r, err)
+	}
+	items := []time.Time{at(0), at(15), at(20), at(30)}
+	expired := retention.Expired(r, items, func(t time.Time) time.Time { return t }, at(31))
+	if len(expired) != 2 || !expired[0].Equal(at(15)) {
+		t.Errorf("%v have expired", expired)
+	}
+	if expiries := retention.Expiries(r, items, at(31)); !expiries[2].Equal(at(45)) || !expiries[3].Equal(at(60)) {
+		t.Errorf("they expire at %v", expiries)
+	}
+}
