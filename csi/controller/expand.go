@@ -25,6 +25,9 @@ func (s *Server) ControllerExpandVolume(
 	return edit(ctx, s, h, request.GetSecrets(),
 		func(ctx context.Context, site clustermap.Site, held *record.Held) (*csi.ControllerExpandVolumeResponse, error) {
 			r := held.Record
+			if err := refuseStandby(r); err != nil {
+				return nil, err
+			}
 			if limit := request.GetCapacityRange().GetLimitBytes(); limit > 0 && int64(r.Size) > limit {
 				return nil, fault.New(fault.Range, "volume %q has %d bytes, which exceeds limit_bytes %d, and volumes cannot be shrunk",
 					r.Name, r.Size, limit)

@@ -50,6 +50,9 @@ func (s *Server) ControllerPublishVolume(
 			mode := request.GetVolumeCapability().GetAccessMode().GetMode()
 			wanted := record.Publication{Mode: capability.Name(mode), ReadOnly: request.GetReadonly(), Since: s.Now().UTC()}
 			r := held.Record
+			if err := refuseStandby(r); err != nil {
+				return nil, err
+			}
 			block := request.GetVolumeCapability().GetBlock() != nil
 			if r.Foreign != nil && len(r.Published) == 0 {
 				r.Block = block // ceph-csi does not record the volume mode, so the first publication sets it

@@ -40,6 +40,7 @@ func (s *Server) Rewrap(ctx context.Context, id string, secrets map[string]strin
 		if err := s.Backend.Rewrap(work, site, r); err != nil {
 			return done, held.Outcome(err)
 		}
+		delete(r.Context, volumeid.SenderKey)
 		if err := held.Finish(work); err != nil {
 			return done, held.Outcome(err)
 		}

@@ -86,6 +86,9 @@ func (s *Server) beginRollback(
 	ctx context.Context, site clustermap.Site, held *record.Held, request volumeapi.RollbackRequest,
 ) (none record.Rollback, err error) {
 	r := held.Record
+	if err := refuseStandby(r); err != nil {
+		return none, err
+	}
 	switch nodes := slices.Sorted(maps.Keys(r.Published)); {
 	case len(nodes) > 0:
 		return none, fault.New(fault.Busy, "volume %q is in use on %v: unmount it there first", r.Name, nodes)

@@ -128,6 +128,9 @@ func (s *Server) describeSnapshot(ctx context.Context, site clustermap.Site, fre
 			"but its state is %s (read-only: %v)",
 			source, volume.State, volume.ReadOnly)
 	}
+	if err := checkSnapshotOfStandby(fresh, volume); err != nil {
+		return err
+	}
 	fresh.Size, fresh.Block, fresh.FsType = volume.Size, volume.Block, volume.FsType
 	fresh.Encryption = volume.Encryption
 	if volume.Foreign != nil {

@@ -95,6 +95,9 @@ func (s *Server) resolve(ctx context.Context, site clustermap.Site, fresh *recor
 			"but its state is %s (read-only: %v)",
 			fresh.Origin.Handle, source.State, source.ReadOnly)
 	}
+	if err := checkCopyOfStandby(source); err != nil {
+		return err
+	}
 	fresh.Origin.Volume = fresh.Origin.Handle
 	switch {
 	case source.Kind == record.KindSnapshot && source.Foreign != nil && fresh.ReadOnly:

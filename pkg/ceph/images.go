@@ -156,3 +156,9 @@ type Images interface {
 	// is not in the trash.
 	Restore(ctx context.Context, id, name string) error
 }
+
+// Discarder is an OpenImage that can free space.
+type Discarder interface {
+	// Discard frees an extent of less than 2 GiB. librbd may skip its unaligned ends, which then keep their content.
+	Discard(ctx context.Context, offset uint64, length int) error
+}

@@ -28,11 +28,16 @@ func snapshotOf(driver storage.Driver, s *csi.Snapshot) Snapshot {
 
 // Snapshot takes a snapshot of a volume, or returns the existing snapshot with that name.
 func (c *Client) Snapshot(ctx context.Context, v Volume, name string) (Snapshot, error) {
+	return c.SnapshotWith(ctx, v, name, nil)
+}
+
+// SnapshotWith is Snapshot with parameters.
+func (c *Client) SnapshotWith(ctx context.Context, v Volume, name string, parameters map[string]string) (Snapshot, error) {
 	if err := c.sync(ctx, v.ID); err != nil {
 		return Snapshot{}, err
 	}
 	response, err := c.controller(v.Driver).CreateSnapshot(ctx, &csi.CreateSnapshotRequest{
-		Name: name, SourceVolumeId: v.ID, Secrets: c.secrets["CreateSnapshotSecret"],
+		Name: name, SourceVolumeId: v.ID, Parameters: parameters, Secrets: c.secrets["CreateSnapshotSecret"],
 	})
 	if err != nil {
 		return Snapshot{}, wrapRPCError("take snapshot "+name, err)

@@ -84,27 +84,35 @@ func (i *images) openNow(name, snapshot string) (*openImage, error) {
 func (o *openImage) Size() storage.Bytes { return storage.Bytes(o.size) }
 
 func (o *openImage) ReadAt(ctx context.Context, p []byte, offset uint64) error {
-	return o.transfer(ctx, "read", p, offset, func() (int, error) { return o.image.ReadAt(p, int64(offset)) })
+	return o.transfer(ctx, "read", len(p), offset, func() (int, error) { return o.image.ReadAt(p, int64(offset)) })
 }
 
 func (o *openImage) WriteAt(ctx context.Context, p []byte, offset uint64) error {
 	if o.snapshot != "" {
 		return fault.New(fault.Unsupported, "write image %s@%s: a snapshot is read-only", o.path, o.snapshot)
 	}
-	return o.transfer(ctx, "write", p, offset, func() (int, error) { return o.image.WriteAt(p, int64(offset)) })
+	return o.transfer(ctx, "write", len(p), offset, func() (int, error) { return o.image.WriteAt(p, int64(offset)) })
 }
 
-func (o *openImage) transfer(ctx context.Context, verb string, p []byte, offset uint64, fn func() (int, error)) error {
-	if offset > o.size || uint64(len(p)) > o.size-offset {
+// Discard implements ceph.Discarder.
+func (o *openImage) Discard(ctx context.Context, offset uint64, length int) error {
+	return o.transfer(ctx, "discard in", length, offset, func() (int, error) {
+		_, err := o.image.Discard(offset, uint64(length))
+		return length, err
+	})
+}
+
+func (o *openImage) transfer(ctx context.Context, verb string, length int, offset uint64, fn func() (int, error)) error {
+	if offset > o.size || uint64(length) > o.size-offset {
 		return fault.New(fault.Range, "%s image %s: %d bytes at offset %d exceed the image size of %d bytes",
-			verb, o.path, len(p), offset, o.size)
+			verb, o.path, length, offset, o.size)
 	}
 	what := verb + " image " + o.path
 	done := make(chan error, 1)
 	o.calls.Go(func() {
 		n, err := fn()
-		if err == nil && n < len(p) {
-			err = fault.New(fault.Unavailable, "transferred only %d of %d bytes at offset %d", n, len(p), offset)
+		if err == nil && n < length {
+			err = fault.New(fault.Unavailable, "transferred only %d of %d bytes at offset %d", n, length, offset)
 		}
 		done <- err
 	})

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/csi/kms"
+	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
@@ -25,7 +27,8 @@ type Checker struct {
 	Secrets map[string]string // the credentials for Ceph
 }
 
-// Records lists all volumes and snapshots. It returns an error rather than an incomplete list.
+// Records lists all volumes and snapshots, except standby copies whose keys belong to another cluster. It returns an error rather than an
+// incomplete list.
 func (c Checker) Records(ctx context.Context) ([]volumeapi.Record, error) {
 	inventory, err := c.Volumes.Records(ctx)
 	if err != nil {
@@ -34,7 +37,7 @@ func (c Checker) Records(ctx context.Context) ([]volumeapi.Record, error) {
 	if len(inventory.Problems) > 0 {
 		return nil, fault.New(fault.Unavailable, "cannot list all volumes: %s", strings.Join(inventory.Problems, "; "))
 	}
-	return inventory.Records, nil
+	return slices.DeleteFunc(inventory.Records, func(r volumeapi.Record) bool { return r.Context[volumeid.SenderKey] != "" }), nil
 }
 
 // Encrypted lists the encrypted volumes and snapshots.
