@@ -141,6 +141,7 @@ bench: build ## ratios to bare librbd and the manager, of disk images to cp and 
 	@tests/deps.sh test
 	go test -run '^$$' -bench Shares -benchtime 1x -timeout 30m ./tests/machines
 	go test -run '^$$' -bench Backup -benchtime 1x -timeout 3h ./tests/machines
+	go test -run '^$$' -bench Mirror -benchtime 1x -timeout 30m ./tests/standalone
 	HOLDFAST_TEST_LONG=1 HOLDFAST_TEST_SYSTEM=1 HOLDFAST_BACKUP_FILES=2048 go test -v -timeout 1h -run 'TestBackupsOfClaims/only_changed' ./tests/kube/backup
 	@tests/bench.sh
 	@tests/bench.sh -parts growth

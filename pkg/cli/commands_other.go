@@ -45,6 +45,7 @@ func poolCommand() *cobra.Command        { return linuxOnly("pool") }
 func coordinatorCommand() *cobra.Command { return linuxOnly("coordinator") }
 func notifyCommand() *cobra.Command      { return linuxOnly("notify") }
 func supportCommand() *cobra.Command     { return linuxOnly("support") }
+func mirrorCommand() *cobra.Command      { return linuxOnly("mirror") }
 func backupCommand() *cobra.Command      { return linuxOnly("backup") }
 func shareCommand() *cobra.Command       { return linuxOnly("share") }
 func bucketCommand() *cobra.Command      { return linuxOnly("bucket") }

@@ -42,6 +42,9 @@ func findExportSource(cmd *cobra.Command, from string) (s exportSource, err erro
 		}
 		r, err := volumeops.RecordOf(ctx, c, "volume", s.volume.Driver, s.volume.ID)
 		s.block, s.encrypted = r.Block, r.Encryption != ""
+		if r.Context[volumeid.StandbyCopy] != "" {
+			return fault.New(fault.Precondition, "volume %s is a standby copy, which may be half updated: export a clone of its snapshot", r.Name)
+		}
 		return err
 	})
 	if err == nil && s.encrypted && s.byVolume {

@@ -87,6 +87,7 @@ func keptSecrets(holdfast string, plan machineapi.RotationPlan) (list []keptSecr
 		{"the keys of S3 users", "run `{} bucket user rotate NAME` for each user of `{} bucket user list`"},
 		{"the passwords of SMB users", "run `{} share user password NAME` for each"},
 		{"the passwords and logins of backup targets", "change the logins at the provider, and run `{} backup target add` for a new repository"},
+		{"the keys of links to mirror peers", "run `holdfast mirror invite` and `holdfast mirror connect` again, both with --replace"},
 		{"the secrets of notification targets", "revoke them at the provider, and run `{} notify add` again"},
 		{"the logins of the web page", "run `{} ui logout --all`"},
 		{"the passwords and second factors of the web page's accounts", "run `{} ui account password NAME --reset-totp` for each"},

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/csi/kms"
+	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/headroom"
@@ -171,7 +172,8 @@ func encryptedRecords(ctx context.Context, c *csiclient.Client, driver storage.D
 	}
 	wanted := slices.DeleteFunc(all, func(r volumeapi.Record) bool {
 		mine := id == "" || r.ID == id || r.Kind == "snapshot" && r.Origin != nil && r.Origin.ID == id
-		return r.Encryption == "" || r.State != "ready" || !mine
+		isOfPeer := id == "" && r.Context[volumeid.SenderKey] != "" // a standby copy that is still locked
+		return r.Encryption == "" || r.State != "ready" || !mine || isOfPeer
 	})
 	if id != "" && len(wanted) == 0 {
 		return nil, fault.New(fault.Precondition, "volume %s is not encrypted: there is no key to wrap", name)

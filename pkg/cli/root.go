@@ -89,7 +89,7 @@ func New(streams Streams, version string) *cobra.Command {
 		clusterOnly(backupCommand()), clusterOnly(bucketCommand()), disksCommand())
 	addGroup(root, groupSetup, preflightCommand(), upCommand(), downCommand(), clusterOnly(inviteCommand()), joinCommand(),
 		clusterOnly(nodesCommand()), clusterOnly(osdCommand()), clusterOnly(poolCommand()), addPlanNamespaceFlag(planCommand()),
-		clientCommand(), notifyCommand(), keysCommand(), clusterOnly(upgradeCommand()))
+		clientCommand(), clusterOnly(mirrorCommand()), notifyCommand(), keysCommand(), clusterOnly(upgradeCommand()))
 	addGroup(root, groupRare, clusterOnly(leaveCommand()), rescueCommand(), clusterOnly(networkCommand()), supportCommand(),
 		watchdogCommand(), clusterOnly(benchCommand()), clusterOnly(coordinatorCommand()), agentCommand(), clusterOnly(policyCommand()))
 	for _, tool := range cephToolCommands() {

@@ -14,8 +14,8 @@ const (
 	verbSpellings = "delete,remove,rm expand,grow umount,unmount list,ls"
 	nounSpellings = "account,accounts address,addresses agent,agents backup,backups bucket,buckets certificate,certificates client,clients " +
 		"completion,completions coordinator,coordinators disk,disks file,files group,groups image,images key,keys layout,layouts " +
-		"manifest,manifests network,networks node,nodes orphan,orphans osd,osds password,passwords placement,placements plan,plans " +
-		"policy,policies pool,pools share,shares snapshot,snapshots takeover,takeovers target,targets token,tokens user,users " +
+		"manifest,manifests mirror,mirrors network,networks node,nodes orphan,orphans osd,osds password,passwords placement,placements " +
+		"plan,plans policy,policies pool,pools share,shares snapshot,snapshots takeover,takeovers target,targets token,tokens user,users " +
 		"version,versions volume,volumes"
 )
 

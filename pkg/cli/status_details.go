@@ -21,6 +21,7 @@ func printResources(w io.Writer, s *localapi.Status, wide bool) {
 		storage.Bytes(c.Used), storage.Bytes(c.Total), storage.Bytes(c.HostFree), fullestOSD(s.OSDs.List))
 	fmt.Fprintf(w, "volumes:  %s rbd, %s cephfs\n", count(s.Volumes.RBD), count(s.Volumes.CephFS))
 	printBackups(w, s)
+	printMirrors(w, s)
 	printS3(w, s.S3)
 	fmt.Fprintf(w, "OSDs:     %d, %d up, %d in\n", s.OSDs.Total, s.OSDs.Up, s.OSDs.In)
 	if s.AgeSeconds >= 0 {

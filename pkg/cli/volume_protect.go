@@ -10,8 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -22,8 +24,8 @@ func volumeProtect() *cobra.Command {
 	var request backupapi.ProtectRequest
 	cmd := &cobra.Command{
 		Use: "protect NAME", Short: "Take snapshots and backups of a volume on a schedule",
-		Long: "A rule keeps one snapshot or backup for each of the last N hours, days, weeks, months and years. Its shortest period is also " +
-			"the " +
+		Long: "A rule keeps one snapshot or backup for each of the last N hours, days, weeks, months and years; for snapshots also " +
+			"quarters of an hour. Its shortest period is also the " +
 			"schedule: daily=7,weekly=4 runs once a day, and keeps the last 7 days and the last 4 weeks. The first run starts at once," +
 			" unless the current period has a backup already.\n\n" +
 			"Only what the schedule has created expires. If a rule keeps less, the command shows what it will delete, and asks on a " +
@@ -34,6 +36,7 @@ func volumeProtect() *cobra.Command {
 		Example: "  holdfast volume protect data --snapshots hourly=24,daily=7,weekly=4 --backups daily=30,monthly=12 --to usb\n" +
 			"  holdfast volume protect data --at 02:30 --exclude /cache --exclude '*.tmp' --bandwidth-limit 5MiB/s\n" +
 			"  holdfast volume protect db --before 'pg_dumpall -U postgres -f /mnt/db/dump.sql'\n" +
+			"  holdfast volume protect data --snapshots quarter-hourly=8,daily=7 --mirror office\n" +
 			"  holdfast volume protect data --backups none",
 		Args: cobra.ExactArgs(1), ValidArgsFunction: completeFirst(completeVolumes),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -53,18 +56,38 @@ func volumeProtect() *cobra.Command {
 				return err
 			}
 			request.Volume = args[0]
-			return protectVolume(cmd, request)
+			return protectAndMirror(cmd, request)
 		},
 	}
 	flags := cmd.Flags()
 	flags.String("snapshots", "", "`RULE` for snapshots, such as hourly=24,daily=7, or none")
 	flags.String("backups", "", "`RULE` for backups, such as daily=30,monthly=12, or none")
 	flags.StringVar(&request.Target, "to", "", "`TARGET` of the backups (default: the only one)")
+	flags.String("mirror", "", "keep a standby copy at `PEER`, on the schedule of the snapshots or else hourly; none stops that")
 	addBackupOptions(cmd)
 	flags.BoolVar(&request.DryRun, "dry-run", false, "only show the rules that the volume would have, and what they would delete")
 	flags.Bool("yes", false, "do not ask on a terminal if the rule keeps less")
 	addOutputFlag(cmd)
 	return cmd
+}
+
+// protectAndMirror checks the mirror first, so that a mistake in it changes no rule.
+func protectAndMirror(cmd *cobra.Command, request backupapi.ProtectRequest) error {
+	mirror := mirrorapi.VolumeRequest{Volume: request.Volume, DryRun: true}
+	if mirror.Peer, _ = cmd.Flags().GetString("mirror"); mirror.Peer == "" {
+		return protectVolume(cmd, request)
+	}
+	if request.Type == "cephfs" {
+		return fault.New(fault.Unsupported, "only RBD volumes can be mirrored: back up a CephFS volume instead")
+	}
+	if _, err := callSupervisor(cmd, mirrorapi.Protect, mirror); err != nil {
+		return err
+	}
+	if err := protectVolume(cmd, request); err != nil {
+		return err
+	}
+	mirror.DryRun = request.DryRun
+	return protectWithMirror(cmd, mirror)
 }
 
 func protectVolume(cmd *cobra.Command, request backupapi.ProtectRequest) error {
@@ -168,13 +191,20 @@ func readBackupOptions(cmd *cobra.Command, request *backupapi.ProtectRequest) (e
 			}
 		}
 	}
-	if text := changed("bandwidth-limit"); text != nil {
-		request.BandwidthLimit = new(storage.Bytes)
-		if *text != "none" {
-			if *request.BandwidthLimit, err = parseRate(*text); err != nil {
-				return fmt.Errorf("--bandwidth-limit: %w", err)
-			}
+	request.BandwidthLimit, err = readBandwidthLimit(cmd)
+	return err
+}
+
+// readBandwidthLimit returns nil without the flag, and zero for no limit.
+func readBandwidthLimit(cmd *cobra.Command) (limit *storage.Bytes, err error) {
+	if text, _ := cmd.Flags().GetString("bandwidth-limit"); cmd.Flags().Changed("bandwidth-limit") {
+		limit = new(storage.Bytes)
+		if text != "none" {
+			*limit, err = parseRate(text)
 		}
 	}
-	return nil
+	if err != nil {
+		return nil, fmt.Errorf("--bandwidth-limit: %w", err)
+	}
+	return limit, nil
 }

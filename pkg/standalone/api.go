@@ -108,6 +108,7 @@ func (s *Supervisor) localHandler() http.Handler {
 	s.registerClients(mux)
 	s.registerMachines(mux)
 	s.protection.Register(mux)
+	s.mirrors.Register(mux)
 	s.shares.Register(mux)
 	mux.HandleFunc("POST "+localapi.PathYieldAgent, s.processes.handleYieldAgent)
 	mux.Handle("POST "+overview.PathSettings, overview.Handle(s.ui.Change))

@@ -75,6 +75,7 @@ func (s *Supervisor) assemble() {
 	s.sharing = &mounts.Shared{Machine: mounts.Machine{Name: s.state.Member, Dir: s.dir, AttachDir: s.attachDir(), Connect: s.access.connect}}
 	s.settings = newSettingsSync(s.installation, s.access, s.life)
 	s.notifier, s.protection, s.shares = s.newNotifier(), s.newProtection(), s.newShares()
+	s.mirrors = s.newMirroring()
 	s.startup.awaitShares, s.startup.restoreSettings = s.shares.Await, s.settings.restore
 	s.observer.restartDaemons = s.follower.restartDaemons
 

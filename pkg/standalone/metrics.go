@@ -88,6 +88,7 @@ func (s *Supervisor) sources() []metrics.Source {
 		s.figures(st).Tell(v)
 		setHostMetrics(v, st)
 		setBackupMetrics(v, st)
+		setMirrorMetrics(v, st)
 		s.reportProbes(v)
 	})}}
 	add := func(name string, within time.Duration, labels map[string]string) {

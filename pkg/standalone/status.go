@@ -72,6 +72,7 @@ func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration)
 		f.unexported.volumes, f.lockedErr = 0, cmp.Or(f.lockedErr, errKeysUntested)
 	}
 	st.Protected, f.backups = s.protection.Status()
+	st.Mirrors, f.mirrors = s.mirrors.Status()
 	f.shares = s.shareChecks(f)
 	s.fill(st, seen)
 	st.S3 = s.s3.Status()

@@ -42,7 +42,8 @@ var layers = [][]string{
 		"pkg/internal/supervisor/shares", "pkg/internal/shares/shareserver", "pkg/internal/shares/sharestore", "pkg/internal/shares/claimshare",
 		"pkg/internal/backups/browse", "pkg/internal/machines/volumeops", "pkg/internal/webui/uitasks",
 		"pkg/internal/backups/snapdiff", "pkg/internal/backups/claimdiff", "pkg/internal/webui/accounts", "pkg/internal/disks/usbdisk",
-		"pkg/internal/kube/takeoversteps", "pkg/internal/kube/monstore", "pkg/internal/kube/cephcsi"},
+		"pkg/internal/kube/takeoversteps", "pkg/internal/kube/monstore", "pkg/internal/kube/cephcsi",
+		"pkg/internal/backups/mirror", "pkg/internal/backups/mirror/rbdcopy", "pkg/internal/backups/mirror/mirrorapi"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
@@ -59,13 +60,13 @@ var layers = [][]string{
 		"pkg/internal/kube/progress", "pkg/internal/kube/optional", "pkg/internal/backups/restic", "pkg/internal/disks/osdhold",
 		"pkg/internal/files/filelock", "pkg/internal/files/pathid", "pkg/internal/machines/datadir", "pkg/internal/keys/keyexport",
 		"pkg/internal/supervisor/wait", "pkg/internal/shares/shareapi", "pkg/internal/shares/floating",
-		"pkg/internal/shares/sharefiles", "pkg/internal/shares/debianservers"},
+		"pkg/internal/shares/sharefiles", "pkg/internal/shares/debianservers", "pkg/internal/backups/mirror/link"},
 	// Pure: no files, no network, no clock, no randomness.
 	{"csi/capability", "csi/parameter", "csi/topology", "csi/volumeid", "pkg/coordinator/fsm", "pkg/crush", "pkg/disk/signature",
 		"pkg/executor", "pkg/fleet", "pkg/flight", "pkg/health", "pkg/keylock", "pkg/layout", "pkg/obs/alerts", "pkg/obs/codes", "pkg/partition",
 		"pkg/placement", "pkg/placement/osdmap", "pkg/plan", "pkg/poll", "pkg/stack", "pkg/vdisk/content", "pkg/internal/admin/cephjson",
 		"pkg/internal/text/sizes", "pkg/internal/backups/retention", "pkg/internal/admin/cephconf", "pkg/internal/shares/share",
-		"pkg/internal/admin/crushtypes", "pkg/internal/backups/changes", "pkg/internal/kube/takeoverstate"},
+		"pkg/internal/admin/crushtypes", "pkg/internal/backups/changes", "pkg/internal/kube/takeoverstate", "pkg/internal/backups/mirror/frames"},
 	// The domain.
 	{"pkg/fault", "pkg/internal/admin/pgstate", "pkg/internal/text/plural", "pkg/internal/text/shell", "pkg/storage"},
 }
@@ -156,10 +157,12 @@ var neighbours = map[string][]string{
 		"csi/server", "pkg/metrics", "pkg/rpc/agentapi", "pkg/rpc/localapi", "pkg/rpc/volumeapi", "pkg/internal/webui/overview",
 	},
 
-	"pkg/rpc/volumeapi":          {"pkg/csiclient", "pkg/rpc/agentapi", "pkg/internal/webui/overview", "pkg/internal/keys/keyexport"},
-	"pkg/rpc/localapi":           {"pkg/internal/webui/overview", "pkg/internal/machines/machineapi"},
-	"pkg/internal/machines/peer": {"pkg/internal/machines/machineapi", "pkg/internal/shares/shareapi"},
-	"pkg/smart":                  {"pkg/internal/webui/overview"},
+	"pkg/rpc/volumeapi":                     {"pkg/csiclient", "pkg/rpc/agentapi", "pkg/internal/webui/overview", "pkg/internal/keys/keyexport"},
+	"pkg/rpc/localapi":                      {"pkg/internal/webui/overview", "pkg/internal/machines/machineapi"},
+	"pkg/internal/machines/peer":            {"pkg/internal/machines/machineapi", "pkg/internal/shares/shareapi"},
+	"pkg/internal/backups/mirror/rbdcopy":   {"pkg/internal/backups/mirror"},
+	"pkg/internal/backups/mirror/mirrorapi": {"pkg/internal/backups/mirror"},
+	"pkg/smart":                             {"pkg/internal/webui/overview"},
 	"pkg/internal/admin/cluster": {"pkg/internal/webui/uibackend", "pkg/internal/admin/reconcile", "pkg/internal/supervisor/members",
 		"pkg/internal/supervisor/rotation", "pkg/internal/supervisor/mounts", "pkg/internal/shares/sharestore",
 		"pkg/internal/kube/crushlabels", "pkg/internal/kube/cephclaims", "pkg/internal/kube/externalceph"},
@@ -167,7 +170,7 @@ var neighbours = map[string][]string{
 	"pkg/internal/machines/sizing": {"pkg/cephd", "pkg/osd", "pkg/preflight", "pkg/internal/supervisor/child"},
 
 	"pkg/kubejoin": {"pkg/internal/machines/clientfile", "pkg/internal/backups/claimdiff"},
-	"csi/rbd":      {"pkg/internal/backups/snapdiff"},
+	"csi/rbd":      {"pkg/internal/backups/snapdiff", "pkg/internal/backups/mirror/rbdcopy"},
 	"pkg/ledger":   {"pkg/cephd", "pkg/internal/admin/support", "pkg/machine"},
 	"pkg/osd": {"pkg/internal/admin/cluster", "pkg/internal/webui/uibackend", "pkg/machine",
 		"pkg/rescue", "pkg/internal/kube/cephclaims"},

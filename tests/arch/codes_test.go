@@ -23,7 +23,7 @@ var checkSources = map[codes.Kind]*regexp.Regexp{
 
 const (
 	sharedChecks  = `/agent/|/coordinator/|/survey/|/cluster/|/notify/([^n]|n[^o])`
-	machineChecks = `|/standalone/([^m]|m[^e]|me[^m])|/protect/|/localapi/|/notify/notifier|/rotation/report|/supervisor/shares/`
+	machineChecks = `|/standalone/([^m]|m[^e]|me[^m])|/protect/|/mirror/|/localapi/|/notify/notifier|/rotation/report|/supervisor/shares/`
 )
 
 func TestEachKindOfClusterReportsEachHealthCodeOrStatesWhyNot(t *testing.T) {

@@ -139,7 +139,7 @@ func longParts() []part {
 			name: "standalone", shows: "`holdfast up` and its life, also of two clusters on one machine; its settings against the operator's",
 			minutes: 18, cores: 0.5,
 			run: []command{
-				test("-timeout 1h -skip TestRescue|TestAddress|TestClient|TestIncident", "./tests/standalone"),
+				test("-timeout 1h -skip TestRescue|TestAddress|TestClient|TestIncident|TestMirror", "./tests/standalone"),
 				test("-timeout 1h -run ConfigureCephAlike", "./pkg/operator"),
 			},
 		},

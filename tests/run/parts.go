@@ -79,7 +79,7 @@ var concurrent = []string{
 	"./pkg/smart", "./pkg/stack/live", "./pkg/standalone",
 	"./pkg/internal/files/pathid", "./pkg/internal/machines/datadir", "./pkg/internal/keys/keyexport", "./pkg/internal/disks/osdfile",
 	"./pkg/internal/disks/bay", "./pkg/internal/files/filelock", "./pkg/internal/disks/nas", "./pkg/internal/webui/overview",
-	"./pkg/internal/webui/uibackend", "./pkg/ui",
+	"./pkg/internal/webui/uibackend", "./pkg/ui", "./pkg/internal/backups/mirror/...",
 }
 
 // computing lists the remaining, CPU-bound packages. The race detector would slow them tenfold, so only `make test-long PARTS=race` uses it

@@ -62,7 +62,11 @@ func systemParts() []part {
 		},
 		{
 			name: "standalone", shows: "`holdfast up` with dead disks, rescue and clients, and what Prometheus sees of it", minutes: 10, cores: 0.45,
-			run: []command{test("-timeout 40m -skip "+lifeTests+"|"+incidentTests, "./tests/standalone")},
+			run: []command{test("-timeout 40m -skip "+lifeTests+"|^TestMirror|"+incidentTests, "./tests/standalone")},
+		},
+		{
+			name: "mirrors", shows: "volumes are mirrored between two clusters, fail over and come back", minutes: 6, cores: 0.6,
+			run: []command{test("-timeout 30m -run ^TestMirror", "./tests/standalone")},
 		},
 		{
 			name: "incidents", shows: "what the status and the notifications report about a full volume, a lost OSD and a dead supervisor",

@@ -24,14 +24,14 @@ import (
 
 // cluster is a data directory and the program that manages it.
 type cluster struct {
-	t        *testing.T
+	t        testing.TB
 	dir      string
 	holdfast string
 	network  string // the network namespace of all commands; "" for the test's own
 }
 
 // need skips the test if the suite cannot run. In CI it fails the test instead.
-func need(t *testing.T) {
+func need(t testing.TB) {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		realceph.Missing(t, "needs root")
@@ -42,7 +42,7 @@ func need(t *testing.T) {
 }
 
 // newCluster returns a cluster directory with a path short enough for sockets, and cleans up when the test ends.
-func newCluster(t *testing.T) *cluster {
+func newCluster(t testing.TB) *cluster {
 	t.Helper()
 	need(t)
 	dir := scratch.Dir(t, "s")

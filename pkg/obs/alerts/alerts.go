@@ -82,6 +82,7 @@ func All() []Alert {
 		{"HoldfastBackup", Warning, "30m", []codes.Code{
 			codes.BackupFailed, codes.BackupLate, codes.BackupTestFailed, codes.BackupEmpty, codes.SnapshotFailed, codes.BackupCommandsLost,
 		}, ""},
+		{"HoldfastMirror", Warning, "30m", []codes.Code{codes.MirrorFailed, codes.MirrorLate, codes.MirrorDiverged, codes.MirrorLocked}, ""},
 		{"HoldfastFullSoon", Warning, "3h", []codes.Code{codes.PoolNearFull}, fullSoonQuery},
 	}
 }

@@ -87,6 +87,11 @@ const (
 
 	BackupCommandsLost Code = "HF-BACKUP-COMMANDS-LOST"
 
+	MirrorLate     Code = "HF-MIRROR-LATE"
+	MirrorFailed   Code = "HF-MIRROR-FAILED"
+	MirrorDiverged Code = "HF-MIRROR-DIVERGED"
+	MirrorLocked   Code = "HF-MIRROR-LOCKED"
+
 	ShareDown Code = "HF-SHARE-DOWN"
 )
 

@@ -16,6 +16,8 @@ func (c Code) Successors() []Code {
 		VolumeFull:      {VolumeDown},
 		DiskWorn:        {DiskFailing, DiskGone},
 		DiskFailing:     {DiskGone, OSDDiskDead},
+		MirrorLate:      {MirrorDiverged},
+		MirrorFailed:    {MirrorDiverged},
 		ArrayDegraded:   {ArrayDown},
 	}[c]
 }

@@ -13,7 +13,7 @@ func texts() map[Code]Text {
 		mountTexts(), volumeTexts(),
 		savedKeyTexts(), securityTexts(),
 		diskTexts(), stackTexts(),
-		planTexts(),
+		planTexts(), mirrorTexts(),
 		backupTexts(),
 	} {
 		maps.Copy(all, subject)

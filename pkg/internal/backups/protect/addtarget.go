@@ -60,7 +60,7 @@ func (x *session) checkNewTarget(ctx context.Context, r backupapi.AddRequest) er
 		return fault.New(fault.Invalid, "%s is in the cluster's data directory, and would be lost with it: choose another disk", r.Location)
 	}
 	if r.Untrusted && !filepath.IsAbs(r.Location) && x.RequireFormat != nil { // the released versions with format 1 ignore Untrusted
-		if err := x.RequireFormat(ctx, NewestFormat); err != nil {
+		if err := x.RequireFormat(ctx, optionsFormat); err != nil {
 			return fmt.Errorf("all machines must support targets of the web page: %w", err)
 		}
 	}

@@ -46,10 +46,10 @@ func (t target) snapshotName(r *volumeapi.Record) string {
 	return t.keptPrefix() + strings.ToLower(rand.Text()[:8])
 }
 
-// whyNoIndex returns "" unless a machine is known to be too old for backups with an index. The versions that do not read NewestFormat
+// whyNoIndex returns "" unless a machine is known to be too old for backups with an index. The versions that do not read optionsFormat
 // restore all of a backup's paths, and fail because of the index.
 func (x *session) whyNoIndex(ctx context.Context) string {
-	if x.RequireFormat != nil && errors.Is(x.RequireFormat(ctx, NewestFormat), fault.Precondition) {
+	if x.RequireFormat != nil && errors.Is(x.RequireFormat(ctx, optionsFormat), fault.Precondition) {
 		return "no snapshot is kept while a machine runs an older Holdfast"
 	}
 	return ""

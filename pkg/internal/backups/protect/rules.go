@@ -126,10 +126,15 @@ func (x *session) applyRequest(ctx context.Context, v *volumeState, request back
 	case snapshots.Total() > retention.MaxSnapshots:
 		err = fault.New(fault.Invalid, "the rule keeps %d snapshots, but the limit is %d: keep older states as backups",
 			snapshots.Total(), retention.MaxSnapshots)
+	case backups.QuarterHourly > 0:
+		err = fault.New(fault.Invalid, "the shortest period for backups is hourly")
 	case !backups.IsZero():
 		t, err = x.findTarget(ctx, cmp.Or(request.Target, v.Target))
 	case request.Target != "":
 		err = fault.New(fault.Invalid, "--to needs a rule for backups, such as --backups daily=30")
+	}
+	if err == nil && snapshots.QuarterHourly > 0 && v.Snapshots.QuarterHourly == 0 && x.RequireFormat != nil {
+		err = x.RequireFormat(ctx, NewestFormat)
 	}
 	if err == nil {
 		v.setRules(snapshots, backups, t.Name, x.Now())
@@ -190,10 +195,10 @@ func (x *session) refuseMountPaths(ctx context.Context, r *volumeapi.Record, pat
 }
 
 func (x *session) requireFormatOf(ctx context.Context, v volumeState) error {
-	if !v.needsNewestFormat() || x.RequireFormat == nil {
+	if !v.hasOptions() || x.RequireFormat == nil {
 		return nil
 	}
-	if err := x.RequireFormat(ctx, NewestFormat); err != nil {
+	if err := x.RequireFormat(ctx, optionsFormat); err != nil {
 		return fmt.Errorf("all machines must be able to follow a time of day, excluded paths, a bandwidth limit and commands: %w", err)
 	}
 	return nil

@@ -37,7 +37,7 @@ func (v volumeState) backupDue(target string, now time.Time) bool {
 	if h.Damaged { // each attempt reads the whole volume, and then the backup
 		pause = failedTestInterval
 	}
-	return v.Restoring == nil && (v.Backups.Due(h.Last, v.Options.At.Shift(v.local(now))) || h.Error != "") &&
+	return v.Restoring == nil && !v.Standby && (v.Backups.Due(h.Last, v.Options.At.Shift(v.local(now))) || h.Error != "") &&
 		elapsed(h.Failed, now, pause)
 }
 
@@ -216,7 +216,8 @@ func (x *session) runByHand(ctx context.Context, request backupapi.RunRequest) (
 func (x *session) volumesToRun(ctx context.Context, request backupapi.RunRequest) (list []volumeState, err error) {
 	if request.Volume == "" {
 		all, err := x.view(ctx)
-		if list = slices.DeleteFunc(all.volumes, func(v volumeState) bool { return v.Backups.IsZero() }); err == nil && len(list) == 0 {
+		list = slices.DeleteFunc(all.volumes, func(v volumeState) bool { return v.Backups.IsZero() || v.Standby })
+		if err == nil && len(list) == 0 {
 			err = fault.New(fault.NotFound, "no volume has a rule for backups: name a volume, or see `%s`", x.Command("volume", "protect", "--help"))
 		}
 		return list, err

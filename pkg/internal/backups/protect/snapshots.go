@@ -38,6 +38,9 @@ func (x *session) tendVolume(ctx context.Context, all view, v volumeState) error
 	case r == nil || v.ID != lineageOf(r):
 		return x.forgetVolume(ctx, v)
 	}
+	if isStandby := r.Context[volumeid.StandbyCopy] != ""; isStandby != v.Standby {
+		return x.editVolume(ctx, v, func(v *volumeState) { v.Standby, v.SnapshotsSince, v.BackupsSince = isStandby, x.Now(), x.Now() })
+	}
 	return errors.Join(x.releaseKept(ctx, all, v, r), x.takeSnapshots(ctx, v, r))
 }
 
@@ -56,7 +59,7 @@ func (x *session) forgetVolume(ctx context.Context, v volumeState) error {
 }
 
 func (x *session) takeSnapshots(ctx context.Context, v volumeState, r *volumeapi.Record) error {
-	if !v.snapshotsNeedWork(x.Now()) {
+	if v.Standby || !v.snapshotsNeedWork(x.Now()) {
 		return nil
 	}
 	return x.hold(ctx, v.key(), nil, func(ctx context.Context) error {

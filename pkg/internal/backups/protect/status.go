@@ -35,7 +35,7 @@ func (s *Service) refresh(ctx context.Context) (v view, err error) {
 func (v view) rows(now time.Time) []localapi.Protected {
 	list := []localapi.Protected{}
 	for _, s := range v.volumes {
-		if !s.Snapshots.IsZero() || !s.Backups.IsZero() || len(s.History) > 0 || s.needsNewestFormat() || s.CommandsLost {
+		if !s.Snapshots.IsZero() || !s.Backups.IsZero() || len(s.History) > 0 || s.hasOptions() || s.CommandsLost {
 			list = append(list, v.rowsOf(s, now)...)
 		}
 	}
@@ -83,13 +83,16 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []localapi.Protected) {
 				row.Error = "the target is missing: add it again"
 			}
 		}
+		if s.Standby {
+			row.Late, row.Error, row.SnapshotError, row.Warning = false, "", "", "the schedules pause while the volume is a standby copy"
+		}
 		list = append(list, row)
 	}
 	return list
 }
 
 func (v volumeState) shownOptions() *localapi.BackupOptions {
-	if !v.needsNewestFormat() {
+	if !v.hasOptions() {
 		return nil
 	}
 	o := &localapi.BackupOptions{Exclude: v.Options.Exclude, BandwidthLimit: int64(v.Options.BandwidthLimit), CommandsOn: v.Commands.Machine}

@@ -26,9 +26,11 @@ const (
 	indexObject = "index"
 	// format is the version of the objects and of the stored targets.
 	format = 1
-	// NewestFormat is the version of the state of a volume that has options or commands. Older programs refuse it. They would otherwise back
+	// optionsFormat is the version of the state of a volume that has options or commands. Older programs refuse it. They would otherwise back
 	// the volume up without these, and then drop them.
-	NewestFormat = 2
+	optionsFormat = 2
+	// NewestFormat is that of a volume with quarter-hourly snapshots. The programs that read it also know standby copies.
+	NewestFormat = 3
 
 	leaseTTL     = 30 * time.Second
 	leaseRetry   = 200 * time.Millisecond
@@ -48,6 +50,8 @@ type volumeState struct {
 	Commands  commandsRef    `json:"commands,omitzero"`
 	// CommandsLost stays set until the user sets or removes the commands.
 	CommandsLost bool `json:"commands_lost,omitempty"`
+	// Standby pauses the schedules while the volume is the standby copy of a mirror.
+	Standby bool `json:"standby,omitempty"`
 	// Offset is the time zone of the schedule, in seconds east of UTC. All machines must agree on when a day starts.
 	Offset         int       `json:"offset,omitempty"`
 	SnapshotsSince time.Time `json:"snapshots_since,omitzero"`
@@ -98,7 +102,7 @@ func (v volumeState) driver() storage.Driver { return backup.DriverOf(v.Type) }
 
 func (v volumeState) local(now time.Time) time.Time { return now.In(time.FixedZone("", v.Offset)) }
 
-func (v volumeState) needsNewestFormat() bool {
+func (v volumeState) hasOptions() bool {
 	return !v.Options.IsZero() || v.Commands != commandsRef{}
 }
 
@@ -151,8 +155,10 @@ type envelope[T any] struct {
 }
 
 func encode[T any](value T) ([]byte, error) {
-	if v, ok := any(value).(volumeState); ok && v.needsNewestFormat() {
+	if v, ok := any(value).(volumeState); ok && v.Snapshots.QuarterHourly > 0 {
 		return json.Marshal(envelope[T]{NewestFormat, value})
+	} else if ok && v.hasOptions() {
+		return json.Marshal(envelope[T]{optionsFormat, value})
 	}
 	return json.Marshal(envelope[T]{format, value})
 }

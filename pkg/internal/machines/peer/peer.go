@@ -71,6 +71,10 @@ func (m Method[Request, Response]) Call(ctx context.Context, c *http.Client, req
 	if err != nil {
 		return response, err
 	}
+	return readResponse[Response](got)
+}
+
+func readResponse[Response any](got *http.Response) (response Response, err error) {
 	defer got.Body.Close()
 	data, err := io.ReadAll(io.LimitReader(got.Body, maxMessage))
 	if err != nil {
@@ -88,7 +92,11 @@ func post(ctx context.Context, c *http.Client, path string, request any) (*http.
 	if err != nil {
 		return nil, fmt.Errorf("encode the request: %w", err)
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://holdfast"+path, bytes.NewReader(body))
+	return postBody(ctx, c, path, bytes.NewReader(body))
+}
+
+func postBody(ctx context.Context, c *http.Client, path string, body io.Reader) (*http.Response, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://holdfast"+path, body)
 	if err != nil {
 		return nil, fmt.Errorf("create the request: %w", err)
 	}

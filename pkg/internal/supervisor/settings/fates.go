@@ -42,6 +42,9 @@ func All() []Setting {
 			"coordinator rebalance", "up --disk", "up --osds", "up --osd-size",
 			"join --disk", "join --osds", "join --osd-size", "rados", "rbd",
 		}},
+		{OnOSDs, "mirrors, and the limits of their peers", "", []string{
+			"mirror promote", "mirror demote", "mirror unlock", "mirror set", "mirror remove",
+		}},
 		{OnOSDs, "the encryption of the network", "", []string{"network encrypt"}},
 
 		{InCopy, "backup targets with their passwords", "no backup runs until you add each with `holdfast backup target add NAME LOCATION " +
@@ -68,6 +71,8 @@ func All() []Setting {
 
 		{InDirectory, "the keys of Ceph users and the CA", "give Kubernetes, Prometheus and other clients the new csi/kubernetes.yaml, " +
 			"ceph.conf and certificates", []string{"keys rotate", "coordinator certificate"}},
+		{InDirectory, "the keys of links to mirror peers", "repeat `holdfast mirror invite` and `holdfast mirror connect` with --replace",
+			[]string{"mirror invite", "mirror connect"}},
 		{InDirectory, "the mount points of volumes", "run `holdfast volume mount`; to delete an old one, first run `chattr -i` on it",
 			[]string{"volume mount", "volume umount"}},
 		{InDirectory, "the commands of backups (--before, --after)", "`holdfast backup status` names the volumes that had some", nil},

@@ -44,6 +44,7 @@ type Overview struct {
 	Daemons    []Daemon `json:"daemons"`
 	// Machines is only set on a member of a cluster of several machines.
 	Machines *localapi.Machines `json:"machines,omitempty"`
+	Mirrors  []localapi.Mirror  `json:"mirrors,omitempty"`
 	// Protected lists the volumes that have a schedule or a backup. On Kubernetes, their names are those of their claims.
 	Protected     []localapi.Protected `json:"protected,omitempty"`
 	BackupTargets []BackupTarget       `json:"backup_targets,omitempty"`

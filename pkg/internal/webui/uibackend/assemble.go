@@ -79,7 +79,7 @@ func addNodes(o *overview.Overview, nodes []overview.Node, status localapi.Statu
 	}
 	slices.SortFunc(o.Nodes, func(a, b overview.Node) int { return cmp.Compare(a.Name, b.Name) })
 	o.Health, o.Verdict, o.Checks, o.Machines = status.Health, status.Verdict, status.Checks, status.Machines
-	o.Protected = status.Protected
+	o.Protected, o.Mirrors = status.Protected, status.Mirrors
 }
 
 // restrictApprovals prevents the web page from approving an OSD's deletion if the plan has no disk whose serial number the user would

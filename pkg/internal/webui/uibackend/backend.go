@@ -25,7 +25,7 @@ import (
 
 // Cluster holds the part of an Overview that also appears in the cluster's status.
 type Cluster struct {
-	Status        localapi.Status // only Health, Verdict, Checks, Machines and Protected are used
+	Status        localapi.Status // only Health, Verdict, Checks, Machines, Protected and Mirrors are used
 	Snapshot      cluster.Snapshot
 	Daemons       []overview.Daemon
 	Targets       []overview.Target

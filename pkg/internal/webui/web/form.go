@@ -82,11 +82,17 @@ func (f field) Completes(what string) field {
 	return f
 }
 
+// quarterHourly has a field only in a rule that uses it.
+const quarterHourly = "quarter-hourly"
+
 func periods() []string { return []string{"hourly", "daily", "weekly", "monthly", "yearly"} }
 
 // Rule returns a field for each period of a rule.
 func (f form) Rule(prefix, text string) (fields []field) {
 	r, _ := retention.Parse(text) // the backend has formatted it
+	if r.QuarterHourly > 0 {
+		fields = append(fields, f.Input("number", prefix+"-"+quarterHourly, "period."+quarterHourly, r.QuarterHourly))
+	}
 	for i, count := range []int{r.Hourly, r.Daily, r.Weekly, r.Monthly, r.Yearly} {
 		fields = append(fields, f.Input("number", prefix+"-"+periods()[i], "period."+periods()[i], count))
 	}

@@ -52,6 +52,9 @@ func (v *view) parseSchedule(to *overview.Schedule, form url.Values) error {
 		if sent && len(parts) < len(periods()) {
 			return errors.New(v.language.text("error.numbers"))
 		}
+		if form.Has(prefix + "-" + quarterHourly) {
+			parts = append(parts, quarterHourly+"="+strings.TrimSpace(form.Get(prefix+"-"+quarterHourly)))
+		}
 		*rule = strings.Join(parts, ",")
 	}
 	return nil
@@ -64,6 +67,9 @@ func (v *view) RuleText(text string) string {
 		return text
 	}
 	var parts []string
+	if r.QuarterHourly > 0 {
+		parts = append(parts, v.language.text("rule."+quarterHourly, r.QuarterHourly))
+	}
 	for i, count := range []int{r.Hourly, r.Daily, r.Weekly, r.Monthly, r.Yearly} {
 		if count > 0 {
 			parts = append(parts, v.language.text("rule."+periods()[i], count))

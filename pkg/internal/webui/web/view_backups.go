@@ -151,3 +151,12 @@ func (v *view) USBChoices() (list []usbChoice) {
 	}
 	return list
 }
+
+// Mirror returns the mirror of the volume's page, or nil.
+func (v *view) Mirror() *localapi.Mirror {
+	volume := v.Volume()
+	if i := slices.IndexFunc(v.Mirrors, func(m localapi.Mirror) bool { return m.Volume == volume.Name }); i >= 0 && !volume.Shared {
+		return &v.Mirrors[i]
+	}
+	return nil
+}

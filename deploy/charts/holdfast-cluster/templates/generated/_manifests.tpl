@@ -738,6 +738,48 @@ spec:
       for: 30m
       labels:
         severity: warning
+    - alert: HoldfastMirror
+      annotations:
+        fix: '{{ "{{" }} if eq $labels.code "HF-MIRROR-FAILED" }}Fix the cause in the message.
+          The transfer resumes automatically; `holdfast mirror run NAME` resumes it
+          now.{{ "{{" }} else if eq $labels.code "HF-MIRROR-LATE" }}Start the machine that
+          has the link, or repair the network. If transfers take too long, raise the
+          bandwidth limit. If the other cluster is lost, `holdfast mirror promote
+          NAME --force` makes the copy usable.{{ "{{" }} else if eq $labels.code "HF-MIRROR-DIVERGED"
+          }}Unmount the volume in the cluster that had it before the promotion, where
+          it then becomes the copy. To keep that one instead, leave it mounted, and
+          run `holdfast mirror demote NAME` in the other cluster. The volume that
+          becomes the copy keeps its content in a snapshot.{{ "{{" }} else if eq $labels.code
+          "HF-MIRROR-LOCKED" }}Run `holdfast keys export FILE` in the other cluster,
+          and `holdfast mirror unlock NAME --keys FILE` in this one. This cluster''s
+          administrators can then read the volume.{{ "{{" }} end }}'
+        impact: '{{ "{{" }} if eq $labels.code "HF-MIRROR-FAILED" }}The newest complete copy
+          is unchanged. If the primary''s cluster is lost, the changes since the newest
+          complete copy are lost with it.{{ "{{" }} else if eq $labels.code "HF-MIRROR-LATE"
+          }}If the primary''s cluster is lost, the changes since the newest complete
+          copy are lost with it.{{ "{{" }} else if eq $labels.code "HF-MIRROR-DIVERGED" }}Nothing
+          is mirrored, and each cluster lacks the other''s writes.{{ "{{" }} else if eq $labels.code
+          "HF-MIRROR-LOCKED" }}If that cluster is lost together with its passphrase,
+          the copy is useless.{{ "{{" }} end }}'
+        runbook_url: '{{ "{{" }} if eq $labels.code "HF-MIRROR-FAILED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mirror-failed{{ "{{" }}
+          else if eq $labels.code "HF-MIRROR-LATE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mirror-late{{ "{{" }}
+          else if eq $labels.code "HF-MIRROR-DIVERGED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mirror-diverged{{ "{{" }}
+          else if eq $labels.code "HF-MIRROR-LOCKED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mirror-locked{{ "{{" }}
+          end }}'
+        summary: '{{ "{{" }} if eq $labels.code "HF-MIRROR-FAILED" }}The last transfer of
+          a mirrored volume failed. Common causes are a link that is down, and the
+          receiver''s limit on space.{{ "{{" }} else if eq $labels.code "HF-MIRROR-LATE" }}The
+          standby copy of a mirrored volume is overdue by half of its period (at least
+          an hour, at most a day), or the state of the mirrors cannot be read.{{ "{{" }} else
+          if eq $labels.code "HF-MIRROR-DIVERGED" }}A mirrored volume is a primary
+          in both clusters, because its copy was promoted with --force.{{ "{{" }} else if
+          eq $labels.code "HF-MIRROR-LOCKED" }}The standby copy of an encrypted volume
+          opens only with the passphrase of the other cluster.{{ "{{" }} end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-MIRROR-FAILED|HF-MIRROR-LATE|HF-MIRROR-DIVERGED|HF-MIRROR-LOCKED"})
+        > 0
+      for: 30m
+      labels:
+        severity: warning
     - alert: HoldfastFullSoon
       annotations:
         fix: '1. Delete unneeded volumes and snapshots: `holdfast volume delete NAME`.

@@ -1,0 +1,108 @@
+// Package frames is the format in which a mirror sends the differences between two snapshots of a block volume.
+//
+// A stream has extents in ascending order, then samples, then an end. The Reader's input is untrusted: it accepts nothing outside of the
+// volume, and its memory is fixed.
+package frames
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"io"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+)
+
+// Kind is the first byte of a frame. The offset and the length follow as big-endian integers of 8 and 4 bytes, and then the payload.
+type Kind byte
+
+// The kinds of frames.
+const (
+	Data   Kind = 1 // the payload is the extent's content
+	Zero   Kind = 2
+	Sample Kind = 3 // the payload is the SHA-256 of an extent of the complete snapshot
+	End    Kind = 4
+)
+
+// The limits of a stream.
+const (
+	MaxLength  = 4 << 20
+	MaxSamples = 64
+)
+
+const headerSize = 13
+
+// Frame describes an extent, in bytes.
+type Frame struct {
+	Kind    Kind
+	Offset  uint64
+	Length  uint32
+	Payload []byte
+}
+
+// End returns the offset after the extent.
+func (f Frame) End() uint64 { return f.Offset + uint64(f.Length) }
+
+// Write encodes a frame.
+func Write(w io.Writer, f Frame) error {
+	header := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64([]byte{byte(f.Kind)}, f.Offset), f.Length)
+	if _, err := w.Write(header); err != nil || len(f.Payload) == 0 {
+		return err
+	}
+	_, err := w.Write(f.Payload)
+	return err
+}
+
+// Reader decodes a stream.
+type Reader struct {
+	in             io.Reader
+	position, size uint64
+	samples        int
+	buffer         []byte
+}
+
+// NewReader returns a Reader for a stream that continues at an offset of a volume.
+func NewReader(in io.Reader, from, size uint64) *Reader {
+	return &Reader{in: in, position: from, size: size}
+}
+
+// Next returns the next frame, whose payload is valid until the next call. A stream that stops before its End is fault.Unavailable.
+func (r *Reader) Next() (Frame, error) {
+	var header [headerSize]byte
+	if err := r.read(header[:]); err != nil {
+		return Frame{}, err
+	}
+	f := Frame{Kind: Kind(header[0]), Offset: binary.BigEndian.Uint64(header[1:]), Length: binary.BigEndian.Uint32(header[9:])}
+	payload := 0
+	switch {
+	case f.Kind == End:
+		return Frame{Kind: End}, nil
+	case f.Length == 0 || f.Length > MaxLength || f.Offset > r.size || uint64(f.Length) > r.size-f.Offset:
+		return Frame{}, fault.New(fault.Invalid, "the stream has an extent of %d bytes at offset %d, for a volume of %d bytes",
+			f.Length, f.Offset, r.size)
+	case f.Kind == Sample && r.samples < MaxSamples:
+		r.samples, payload = r.samples+1, sha256.Size
+	case f.Kind != Data && f.Kind != Zero || f.Offset < r.position || r.samples > 0:
+		return Frame{}, fault.New(fault.Invalid, "the stream has an unexpected frame of kind %d at offset %d", f.Kind, f.Offset)
+	case f.Kind == Data:
+		r.position, payload = f.End(), int(f.Length)
+	default:
+		r.position = f.End()
+	}
+	if payload > len(r.buffer) {
+		r.buffer = make([]byte, payload)
+	}
+	f.Payload = r.buffer[:payload]
+	return f, r.read(f.Payload)
+}
+
+func (r *Reader) read(into []byte) error {
+	_, err := io.ReadFull(r.in, into)
+	if errors.Is(err, io.EOF) {
+		err = io.ErrUnexpectedEOF
+	}
+	if err != nil {
+		return fault.New(fault.Unavailable, "the transfer was interrupted: %v", err)
+	}
+	return nil
+}

@@ -1,0 +1,105 @@
+// Package mirrorapi has the calls about mirrors that the CLI sends to the supervisor's socket.
+package mirrorapi
+
+import (
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// The calls.
+const (
+	Status  peer.Method[peer.None, Overview]     = "/v1/mirror/status"
+	Invite  peer.Method[PeerRequest, Invitation] = "/v1/mirror/invite"
+	Connect peer.Method[PeerRequest, Peer]       = "/v1/mirror/connect"
+	Set     peer.Method[PeerRequest, Change]     = "/v1/mirror/set"
+	Remove  peer.Method[PeerRequest, Overview]   = "/v1/mirror/remove" // returns the peer and its mirrors
+
+	Protect peer.Method[VolumeRequest, []localapi.Mirror] = "/v1/mirror/protect"
+	Unlock  peer.Method[UnlockRequest, localapi.Mirror]   = "/v1/mirror/unlock"
+	Run     peer.Stream[VolumeRequest, localapi.Mirror]   = "/v1/mirror/run"
+	Promote peer.Stream[VolumeRequest, localapi.Mirror]   = "/v1/mirror/promote"
+	Demote  peer.Stream[VolumeRequest, localapi.Mirror]   = "/v1/mirror/demote"
+)
+
+// NoPeer stops a volume's mirror.
+const NoPeer = "none"
+
+// DefaultPort is the port on which a cluster that invites listens.
+const DefaultPort = "7490"
+
+// PeerRequest adds or changes a peer. A setting that is nil keeps its value, or gets the default.
+type PeerRequest struct {
+	Name    string `json:"name"`
+	Replace bool   `json:"replace,omitempty"`
+	DryRun  bool   `json:"dry_run,omitempty"`
+	Listen  string `json:"listen,omitempty"`
+	// Address is where the cluster that connects reaches the one that invites.
+	Address string `json:"address,omitempty"`
+	Token   []byte `json:"token,omitempty"`
+
+	Space          *storage.Bytes  `json:"space,omitempty"`
+	Keep           *retention.Rule `json:"keep,omitempty"`
+	BandwidthLimit *storage.Bytes  `json:"bandwidth_limit,omitempty"`
+}
+
+// Peer is another cluster.
+type Peer struct {
+	Name string `json:"name"`
+	// Machine is the machine of this cluster that has the link.
+	Machine   string   `json:"machine"`
+	Listen    string   `json:"listen,omitempty"`
+	Addresses []string `json:"addresses,omitempty"`
+	// InvitedUntil is set until the peer has connected.
+	InvitedUntil time.Time `json:"invited_until,omitzero"`
+	// Link is "connected", or else the reason.
+	Link string `json:"link"`
+
+	// Space limits the peer's copies with their snapshots, before replication. Keep is the rule for those snapshots.
+	Space storage.Bytes `json:"space_bytes"`
+	Used  storage.Bytes `json:"used_bytes"`
+	Keep  string        `json:"keep"`
+	// AcceptsVolumes is false if the peer may only send back the volumes that it got from this cluster.
+	AcceptsVolumes bool          `json:"accepts_volumes"`
+	BandwidthLimit storage.Bytes `json:"bandwidth_limit,omitempty"`
+}
+
+// Connected is the value of Peer.Link for a link that works.
+const Connected = "connected"
+
+// Change is a peer with its new settings.
+type Change struct {
+	Peer
+
+	KeepsLess bool `json:"keeps_less,omitempty"`
+}
+
+// Invitation is a peer that has yet to connect.
+type Invitation struct {
+	Peer
+
+	Token string `json:"token"`
+}
+
+// Overview has the peers and the mirrors of a cluster.
+type Overview struct {
+	Peers   []Peer            `json:"peers"`
+	Mirrors []localapi.Mirror `json:"mirrors"`
+}
+
+// VolumeRequest names a volume.
+type VolumeRequest struct {
+	Volume string `json:"volume"`
+	Peer   string `json:"peer,omitempty"` // for Protect
+	Force  bool   `json:"force,omitempty"`
+	DryRun bool   `json:"dry_run,omitempty"`
+}
+
+// UnlockRequest has the passphrases that the other cluster may have used.
+type UnlockRequest struct {
+	Volume      string   `json:"volume"`
+	Passphrases [][]byte `json:"passphrases"`
+}

@@ -1,0 +1,169 @@
+package rbdcopy
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/frames"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// writer applies frames that do not overlap, concurrently.
+type writer struct {
+	image  ceph.OpenImage
+	free   buffers
+	writes sync.WaitGroup
+
+	mu     sync.Mutex
+	failed error
+}
+
+func (v *Volume) openWriter(ctx context.Context) (*writer, error) {
+	if v.Mirror() == "" {
+		return nil, errNotACopy
+	}
+	image, err := v.images.Open(ctx, v.BackendName(), "")
+	return &writer{image: image, free: newBuffers()}, err
+}
+
+func (w *writer) err() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.failed
+}
+
+// flush waits until all frames are on the OSDs.
+func (w *writer) flush() error {
+	w.writes.Wait()
+	return w.err()
+}
+
+func (w *writer) close() error { return errors.Join(w.flush(), w.image.Close()) }
+
+// put starts to apply a frame. The write is not cancelled with ctx, so that flush knows its outcome; Ceph's timeouts limit it.
+func (w *writer) put(ctx context.Context, f frames.Frame) error {
+	buffer, err := w.free.take(ctx, int(f.Length))
+	if err = cmp.Or(err, w.err()); err != nil {
+		return err
+	}
+	copy(buffer, f.Payload)
+	w.writes.Go(func() {
+		err := w.apply(context.WithoutCancel(ctx), f, buffer)
+		w.mu.Lock()
+		w.failed = cmp.Or(w.failed, err)
+		w.mu.Unlock()
+		w.free <- buffer
+	})
+	return nil
+}
+
+func (w *writer) apply(ctx context.Context, f frames.Frame, buffer []byte) error {
+	if discarder, ok := w.image.(ceph.Discarder); ok && f.Kind == frames.Zero {
+		if err := discarder.Discard(ctx, f.Offset, len(buffer)); err != nil {
+			return err
+		}
+	}
+	if f.Kind == frames.Zero {
+		if err := w.image.ReadAt(ctx, buffer, f.Offset); err != nil || isZero(buffer) {
+			return err
+		}
+		clear(buffer)
+	}
+	return w.image.WriteAt(ctx, buffer, f.Offset)
+}
+
+// Revert gives a copy the content of one of its snapshots, or empties it. It writes only where they differ, and can be repeated.
+func (v *Volume) Revert(ctx context.Context, snapshot string) (err error) {
+	var from ceph.OpenImage
+	if snapshot != "" {
+		if from, err = v.images.Open(ctx, v.BackendName(), snapshot); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, from.Close()) }()
+	}
+	w, err := v.openWriter(ctx)
+	if err != nil {
+		return err
+	}
+	err = v.readChanged(ctx, Span{Since: snapshot}, 0, from, func(f frames.Frame) error { return w.put(ctx, f) })
+	return cmp.Or(err, w.close())
+}
+
+// ErrDiffers is returned if a sample of the result differs from the sender's snapshot.
+var ErrDiffers = fault.New(fault.Aborted, "the copy differs from its source, so the next transfer sends all of the volume")
+
+// Transfer is a stream on its way into a copy.
+type Transfer struct {
+	In io.Reader
+	// From is the offset at which the stream continues, and Size the size of the sender's image.
+	From, Size uint64
+	// Charge is called before data is written. Its error ends the transfer.
+	Charge func(storage.Bytes) error
+	// Checkpoint is called now and then, and at the end, with the offset up to which the stream is on the OSDs.
+	Checkpoint func(offset uint64) error
+}
+
+const checkpointInterval = 3 * time.Second
+
+// Receive applies a stream. It returns nil only if the stream was complete, and its samples match.
+func (v *Volume) Receive(ctx context.Context, t Transfer) (err error) {
+	w, err := v.openWriter(ctx)
+	if err != nil {
+		return err
+	}
+	reached, saved := t.From, time.Now()
+	defer func() {
+		if failed := w.close(); failed != nil {
+			err = cmp.Or(err, failed)
+		} else {
+			err = cmp.Or(err, t.Checkpoint(reached))
+		}
+	}()
+	for in := frames.NewReader(t.In, t.From, t.Size); ; {
+		f, err := in.Next()
+		switch {
+		case err != nil || f.Kind == frames.End:
+			return err
+		case f.Kind == frames.Sample:
+			if err := w.compare(ctx, f); err != nil {
+				return err
+			}
+			continue
+		case f.Kind == frames.Data:
+			if err := t.Charge(Cost(f.Offset, uint64(f.Length))); err != nil {
+				return err
+			}
+		}
+		if err := w.put(ctx, f); err != nil {
+			return err
+		}
+		reached = f.End()
+		if time.Since(saved) > checkpointInterval {
+			if err := w.flush(); err != nil {
+				return err
+			}
+			if err := t.Checkpoint(reached); err != nil {
+				return err
+			}
+			saved = time.Now()
+		}
+	}
+}
+
+func (w *writer) compare(ctx context.Context, sample frames.Frame) error {
+	if err := w.flush(); err != nil {
+		return err
+	}
+	sum, err := checksum(ctx, w.image, sample.Offset, sample.Length)
+	if err == nil && !bytes.Equal(sum, sample.Payload) {
+		return ErrDiffers
+	}
+	return err
+}

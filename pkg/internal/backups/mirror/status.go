@@ -1,0 +1,160 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// lastView is the state for Status, which must not wait for the cluster.
+type lastView struct {
+	mu      sync.Mutex
+	view    view
+	failure error
+	since   time.Time // of the failure
+}
+
+// note updates a mirror between two passes.
+func (l *lastView) note(m mirror) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.view.mirrors = slices.Clone(l.view.mirrors)
+	if i := slices.IndexFunc(l.view.mirrors, func(old mirror) bool { return old.key() == m.key() }); i >= 0 {
+		l.view.mirrors[i] = m
+	}
+}
+
+func (s *Service) refresh(ctx context.Context) (v view, err error) {
+	connecting, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	c, err := s.Connect(connecting)
+	if err == nil {
+		v, err = newStore(c, "").view(ctx)
+	}
+	s.known.mu.Lock()
+	defer s.known.mu.Unlock()
+	if err == nil {
+		s.known.view, s.known.failure, s.known.since = v, nil, time.Time{}
+	} else if ctx.Err() == nil {
+		s.known.failure, s.known.since = err, cmp.Or(s.known.since, time.Now())
+	}
+	return v, err
+}
+
+func (s *Service) overview(v view) mirrorapi.Overview {
+	o := mirrorapi.Overview{Peers: []mirrorapi.Peer{}, Mirrors: []localapi.Mirror{}}
+	for _, p := range v.Peers {
+		o.Peers = append(o.Peers, s.describePeer(v, p))
+	}
+	for _, m := range v.mirrors {
+		if !m.Stopped {
+			o.Mirrors = append(o.Mirrors, s.describe(v, m))
+		}
+	}
+	slices.SortFunc(o.Mirrors, func(a, b localapi.Mirror) int { return cmp.Compare(a.Volume, b.Volume) })
+	return o
+}
+
+func (s *Service) describePeer(v view, p peerState) mirrorapi.Peer {
+	shown := mirrorapi.Peer{
+		Name: p.Name, Machine: p.Machine, Listen: p.Listen, Addresses: p.Addresses, InvitedUntil: p.InvitedUntil, Link: mirrorapi.Connected,
+		Space: p.Space, Keep: p.Keep.String(), AcceptsVolumes: p.AcceptsVolumes, BandwidthLimit: p.BandwidthLimit,
+	}
+	for _, m := range v.mirrorsOf(p.Name) {
+		shown.Used += m.used()
+	}
+	switch _, err := s.links.client(p.Name); {
+	case p.isInvited() && s.Now().After(p.InvitedUntil):
+		shown.Link = "the invitation has expired"
+	case p.Machine != s.Machine:
+		shown.Link = "only " + p.Machine + " knows"
+	case p.isInvited():
+		shown.Link = "invited"
+	case err != nil:
+		shown.Link = err.Error()
+	}
+	return shown
+}
+
+func (s *Service) describe(v view, m mirror) localapi.Mirror {
+	isPrimary, newest := m.Role != standby && m.Role != promoting, m.restorable()
+	if isPrimary {
+		newest = m.newest()
+	}
+	row := localapi.Mirror{
+		Volume: m.Volume, Peer: m.Peer, Role: localapi.MirrorCopy, Period: m.Period.PeriodName(), Complete: newest.Time, Snapshot: newest.Name,
+		Used: m.used(), Diverged: m.Diverged, Locked: m.Locked, Error: m.Error,
+	}
+	for _, p := range m.Points {
+		if p.Unsent {
+			row.Unsent = p.Name
+		}
+	}
+	if isPrimary {
+		row.Role, row.LastSent = localapi.MirrorPrimary, m.LastSent
+	}
+	if t := m.Transfer; t != nil && t.Size > 0 {
+		row.Percent = new(int(100 * t.Offset / t.Size))
+	}
+	switch {
+	case v.peer(m.Peer) == nil:
+		row.Note, row.Error = "its peer was removed", ""
+	case m.Orphaned:
+		row.Note = "its peer no longer mirrors it"
+		fallthrough
+	default:
+		row.Late = m.Period.Late(cmp.Or(newest.Time, m.Since), s.Now())
+	}
+	return row
+}
+
+// unreadableAfter is how long the state may be unreadable before that is a fault of its own.
+const unreadableAfter = 10 * time.Minute
+
+// Status returns the last known mirrors and their problems. It does not wait for the cluster.
+func (s *Service) Status() (rows []localapi.Mirror, checks []localapi.Check) {
+	s.known.mu.Lock()
+	v, failure, since := s.known.view, s.known.failure, s.known.since
+	s.known.mu.Unlock()
+	// There is one check for each code, because notifications and alerts identify a problem by its code.
+	problems := map[codes.Code][]string{}
+	note := func(applies bool, code codes.Code, format string, args ...any) {
+		if applies {
+			problems[code] = append(problems[code], fmt.Sprintf(format, args...))
+		}
+	}
+	note(errors.Is(failure, fault.Precondition) || errors.Is(failure, fault.Unsupported) ||
+		failure != nil && len(v.mirrors) > 0 && time.Since(since) > unreadableAfter,
+		codes.MirrorLate, "the state of the mirrors is unknown: %v", failure)
+	rows = s.overview(v).Mirrors
+	for _, r := range rows {
+		age := "it has no complete copy yet"
+		if !r.Complete.IsZero() {
+			age = "its newest complete copy is from " + plural.Ago(r.Complete, s.Now())
+		}
+		note(r.Diverged, codes.MirrorDiverged, "volume %s is a primary here and at %s, and neither gets the other's writes", r.Volume, r.Peer)
+		note(r.Error != "", codes.MirrorFailed, "the mirror of volume %s has failed, and %s: %s", r.Volume, age, r.Error)
+		note(r.Late && !r.Diverged, codes.MirrorLate, "the mirror of volume %s is overdue: %s", r.Volume, age)
+		note(r.Locked, codes.MirrorLocked, "the standby copy %s cannot be used without the passphrase of %s", r.Volume, r.Peer)
+	}
+	for _, code := range []codes.Code{codes.MirrorDiverged, codes.MirrorFailed, codes.MirrorLate, codes.MirrorLocked} {
+		if list := problems[code]; len(list) > 0 {
+			c := localapi.Check{Code: string(code), Severity: localapi.HealthWarn, Message: list[0], Action: s.Command("explain", string(code))}
+			if len(list) > 1 {
+				c.Message += fmt.Sprintf(" (and %d more)", len(list)-1)
+			}
+			checks = append(checks, c)
+		}
+	}
+	return rows, checks
+}

@@ -1,0 +1,193 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/csi/kms"
+	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// findMirror ignores the mirror of an earlier volume of that name, which the next pass drops.
+func (x *session) findMirror(ctx context.Context, name string) (v view, m mirror, err error) {
+	if v, err = x.view(ctx); err != nil {
+		return v, m, err
+	}
+	for _, m := range v.mirrors {
+		if j := (&job{session: x, m: m}); m.Volume == name && !m.Stopped {
+			if err := j.findVolume(ctx); err != nil || j.volume != nil {
+				return v, m, err
+			}
+		}
+	}
+	return v, m, fault.New(fault.NotFound, "volume %q is not mirrored: `%s` lists those that are", name, x.Command("mirror", "status"))
+}
+
+// requireLink refuses a command that needs the link on a machine that does not have it.
+func (x *session) requireLink(v view, m mirror) error {
+	switch p := v.peer(m.Peer); {
+	case p == nil:
+		return fault.New(fault.NotFound, "peer %s was removed", m.Peer)
+	case p.Machine != x.Machine:
+		return fault.New(fault.Precondition, "%s has the link to peer %s: run the command there", p.Machine, p.Name)
+	}
+	return nil
+}
+
+// protect starts or stops a volume's mirror.
+func (x *session) protect(ctx context.Context, request mirrorapi.VolumeRequest) (rows []localapi.Mirror, err error) {
+	v, m, err := x.findMirror(ctx, request.Volume)
+	if err != nil && !errors.Is(err, fault.NotFound) {
+		return nil, err
+	}
+	switch exists := err == nil; {
+	case !exists && request.Peer == mirrorapi.NoPeer:
+		return nil, nil
+	case !exists:
+		if m, err = x.newMirror(ctx, v, request); err == nil && !request.DryRun {
+			err = x.startMirror(ctx, m)
+		}
+		return []localapi.Mirror{x.describe(v, m)}, err
+	case request.Peer == m.Peer:
+		return []localapi.Mirror{x.describe(v, m)}, nil
+	case m.Role != primary:
+		return nil, fault.New(fault.Precondition, "volume %s is a standby copy: stop its mirror in the other cluster, or promote it", m.Volume)
+	case request.Peer != mirrorapi.NoPeer:
+		return nil, fault.New(fault.Precondition, "volume %s already has a copy at %s: use `--mirror none` first", m.Volume, m.Peer)
+	case request.DryRun:
+		return nil, nil
+	}
+	if _, err := x.edit(ctx, m.key(), func(m *mirror) error {
+		if m.Role != primary {
+			return fault.New(fault.Busy, "volume %s is being handed over to %s", m.Volume, m.Peer)
+		}
+		m.Stopped = true
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	return nil, x.dropStopped(ctx, m.key())
+}
+
+func (x *session) dropStopped(ctx context.Context, key string) error {
+	err := x.withMirror(ctx, key, true, func(j *job, ctx context.Context) error {
+		if !j.m.Stopped {
+			return nil
+		}
+		return j.tend(ctx)
+	})
+	if errors.Is(err, errNoMirror) {
+		return nil
+	}
+	return err
+}
+
+func (x *session) startMirror(ctx context.Context, m mirror) error {
+	if err := x.dropStopped(ctx, m.key()); err != nil { // an interrupted command may have left it
+		return err
+	}
+	return x.create(ctx, m)
+}
+
+func (x *session) newMirror(ctx context.Context, v view, request mirrorapi.VolumeRequest) (m mirror, err error) {
+	if v.peer(request.Peer) == nil {
+		return m, x.errNoPeer(request.Peer)
+	}
+	volume, err := x.volumes.Volume(ctx, request.Volume)
+	if errors.Is(err, fault.NotFound) {
+		if _, err := x.csi.Find(ctx, request.Volume, ""); err != nil {
+			return m, err
+		}
+		return m, fault.New(fault.Unsupported, "only RBD volumes that Holdfast has created can be mirrored, by their names: back up %q instead",
+			request.Volume)
+	}
+	if err != nil || volume.State != record.Ready || volume.Mirror() != "" {
+		return m, cmp.Or(err, fault.New(fault.Precondition, "volume %s is not ready", request.Volume))
+	}
+	// The ID is the same if the mirror is stopped and started again, so that the peer continues with its copy.
+	id := fmt.Sprintf("%.16x", sha256.Sum256(fmt.Append(nil, x.FSID, "/", volume.Name, "/", volume.Created.UnixNano())))
+	m = mirror{ID: id, Peer: request.Peer, Volume: volume.Name, Created: volume.Created, Role: primary, IsOrigin: true, Since: x.Now().UTC()}
+	if i := slices.IndexFunc(v.mirrors, func(old mirror) bool { return old.key() == m.key() && old.Volume != m.Volume }); i >= 0 {
+		return m, fault.New(fault.Exists, "peer %s has promoted its copy of the volume, and sends it back as %s: delete that volume first",
+			m.Peer, v.mirrors[i].Volume)
+	}
+	m.Period = (&job{session: x, m: m}).period()
+	return m, nil
+}
+
+func (x *session) runNow(ctx context.Context, request mirrorapi.VolumeRequest) (row localapi.Mirror, err error) {
+	v, m, err := x.findMirror(ctx, request.Volume)
+	if err = cmp.Or(err, x.requireLink(v, m)); err != nil {
+		return row, err
+	}
+	x.progress("waiting for the volume's turn")
+	err = x.withMirror(ctx, m.key(), true, func(j *job, ctx context.Context) error {
+		err := j.finishTransition(ctx)
+		if err == nil && j.m.Role == primary && j.volume != nil {
+			err = j.tendPrimary(ctx, true)
+		}
+		row = x.describe(v, j.m)
+		if err == nil && (j.m.Role != primary || j.volume == nil) {
+			return fault.New(fault.Precondition, "volume %s is a standby copy: run the command in the other cluster", m.Volume)
+		}
+		return err
+	})
+	return row, err
+}
+
+// unlock wraps the keys of a copy and its snapshots with this cluster's passphrase. A later change of the sender's passphrase does not
+// affect them, because the volume's own key stays the same.
+func (x *session) unlock(ctx context.Context, request mirrorapi.UnlockRequest) (row localapi.Mirror, err error) {
+	v, m, err := x.findMirror(ctx, request.Volume)
+	if err != nil {
+		return row, err
+	}
+	secrets, err := x.csi.Secrets("")
+	if err != nil {
+		return row, err
+	}
+	if m.newest().Key == "" {
+		return row, fault.New(fault.Precondition, "volume %s has no complete copy yet", m.Volume)
+	}
+	err = x.unlockRecord(ctx, record.KindVolume, m.Volume, secrets, request.Passphrases)
+	// The snapshots are listed after that, because a new one gets the volume's key. They may open even if a sender has damaged the volume.
+	m, unread := x.edit(ctx, m.key(), func(m *mirror) error {
+		m.Locked = m.Locked && err != nil
+		return nil
+	})
+	for _, p := range m.Points {
+		if failed := x.unlockRecord(ctx, record.KindSnapshot, p.Name, secrets, request.Passphrases); !errors.Is(failed, fault.NotFound) {
+			err = cmp.Or(err, failed)
+		}
+	}
+	return x.describe(v, m), cmp.Or(err, unread)
+}
+
+func (x *session) unlockRecord(ctx context.Context, kind, name string, own map[string]string, passphrases [][]byte) error {
+	r, err := x.volumes.Record(ctx, kind, name)
+	if err != nil || r.Context[volumeid.SenderKey] == "" {
+		return err
+	}
+	for _, passphrase := range append(slices.Clone(passphrases), nil) {
+		request := volumeapi.RewrapRequest{ID: r.Handle(storage.ClusterID(x.FSID)).String(), Secrets: maps.Clone(own)}
+		request.Secrets[kms.OldPassphrase] = string(passphrase)
+		if err = x.csi.Admin().CheckKey(ctx, request); err == nil {
+			_, err = x.csi.Admin().Rewrap(ctx, request)
+		}
+		if !errors.Is(err, fault.Denied) {
+			return err
+		}
+	}
+	return fault.New(fault.Denied, "the passphrase does not open %s %s: use the one that the other cluster had when it sent that", kind, name)
+}
