@@ -164,7 +164,8 @@ func newRookFixture(t *testing.T, b bed, hostNetwork bool) *rookFixture {
 }
 
 func (f *rookFixture) createKeys(t *testing.T) {
-	f.entities = append(daemon.Entities(nil)[:2], daemon.Entity{Name: "client.writer", Caps: f.WriterCaps},
+	f.entities = daemon.Entities(nil)[:2]
+	f.entities = append(f.entities, daemon.Entity{Name: "client.writer", Caps: f.WriterCaps},
 		daemon.Entity{Name: "client.rgw.s3.a", Caps: daemon.Caps{"mon": "allow rw", "osd": "allow rwx"}})
 	for _, d := range f.Daemons[3:10] {
 		caps := daemon.CapsOf(daemon.Ref{Kind: daemon.Kind(d.Kind)})

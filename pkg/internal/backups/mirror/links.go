@@ -194,7 +194,7 @@ func (l *links) keepDialing(p *peerLink, d link.Direction) {
 
 // use returns when a connection has closed. It replaces the link's earlier connection of that direction.
 func (l *links) use(p *peerLink, c *link.Conn, isForOwnCalls bool) {
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	l.mu.Lock()
 	old := p.conns[c.Direction]
 	p.conns[c.Direction] = c

@@ -197,7 +197,7 @@ func (x *session) register(ctx context.Context, p peerState, token link.Token) e
 		if err != nil {
 			return fmt.Errorf("%w. Check the firewall, or set another --address", err)
 		}
-		defer c.Close()
+		defer func() { _ = c.Close() }()
 		client, err := c.Client(ctx)
 		if err == nil && isPairing {
 			_, err = callPair.Call(ctx, client, own.Public())

@@ -71,10 +71,6 @@ func (m Method[Request, Response]) Call(ctx context.Context, c *http.Client, req
 	if err != nil {
 		return response, err
 	}
-	return readResponse[Response](got)
-}
-
-func readResponse[Response any](got *http.Response) (response Response, err error) {
 	defer got.Body.Close()
 	data, err := io.ReadAll(io.LimitReader(got.Body, maxMessage))
 	if err != nil {

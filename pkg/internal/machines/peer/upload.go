@@ -22,8 +22,6 @@ func (m Upload[Request]) Handle(mux *http.ServeMux, serve func(context.Context, 
 			Fail(w, fault.New(fault.Invalid, "read the request: %w", err))
 		} else if err := serve(r.Context(), request, r.Body); err != nil {
 			Fail(w, err)
-		} else {
-			_, _ = io.WriteString(w, "{}") // fails only if the caller has disconnected
 		}
 	})
 }
@@ -35,8 +33,8 @@ func (m Upload[Request]) Call(ctx context.Context, c *http.Client, request Reque
 		return fmt.Errorf("encode the request: %w", err)
 	}
 	got, err := postBody(ctx, c, string(m)+"?request="+url.QueryEscape(string(text)), body)
-	if err == nil {
-		_, err = readResponse[None](got)
+	if err != nil {
+		return err
 	}
-	return err
+	return got.Body.Close() // only a success has the status OK
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // rookSecret has the cluster's ID, and the keys of the monitors and of the administrator.
-const rookSecret = "rook-ceph-mon"
+const rookSecret = "rook-ceph-mon" //nolint:gosec // a name
 
 // rookKeys returns these two keys by their entities.
 func (s *step) rookKeys(ctx context.Context) (map[string]string, error) {

@@ -241,7 +241,8 @@ func (v *Volume) Send(ctx context.Context, out io.Writer, s Span, from uint64, p
 		return frames.Write(out, f)
 	})
 	for i := 0; i < samples && err == nil; i++ { // the first one covers the superblock or the LUKS header
-		f := frames.Frame{Kind: frames.Sample, Length: sampleLength, Offset: min(uint64(i), 1) * rand.Uint64N(size/sampleLength) * sampleLength}
+		block := min(uint64(i), 1) * rand.Uint64N(size/sampleLength) //nolint:gosec // the choice is no secret
+		f := frames.Frame{Kind: frames.Sample, Offset: block * sampleLength, Length: sampleLength}
 		if f.Payload, err = checksum(ctx, image, f.Offset, f.Length); err == nil {
 			err = frames.Write(out, f)
 		}
