@@ -62,6 +62,9 @@ func emitProtected(cmd *cobra.Command, list []localapi.Protected) error {
 		if p.Options != nil {
 			notes = append(notes, "backups of "+p.Volume+": "+describeOptions(*p.Options))
 		}
+		if p.Paused {
+			notes = append(notes, "the schedules of "+p.Volume+" pause while it is a standby copy")
+		}
 		if p.ReadAll != "" {
 			notes = append(notes, readAllNote(p.Volume, p.Target, p.ReadAll))
 		}

@@ -201,6 +201,9 @@ func mirrorPromote() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := mirrorapi.VolumeRequest{Volume: args[0], Force: force}
 			return changeRole(cmd, mirrorapi.Promote, request, func(m localapi.Mirror) string {
+				if force && m.Complete.IsZero() {
+					return fmt.Sprintf("use %s with its own last content, because it has no complete copy from %s", m.Volume, m.Peer)
+				}
 				if force {
 					return fmt.Sprintf("use the copy of %s from %s (%s ago), without anything that %s has written since", m.Volume,
 						localTime(m.Complete), time.Since(m.Complete).Round(time.Second), m.Peer)

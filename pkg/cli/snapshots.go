@@ -154,6 +154,9 @@ func snapshotDelete() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withClient(cmd, func(ctx context.Context, c *csiclient.Client, driver storage.Driver) error {
 				s, err := volumeops.FindSnapshot(ctx, c, driver, args[0])
+				if err == nil {
+					err = volumeOperations(cmd, c).CheckSnapshotDeletion(ctx, s)
+				}
 				if err != nil {
 					return err
 				}

@@ -74,7 +74,8 @@ func volumeProtect() *cobra.Command {
 // protectAndMirror checks the mirror first, so that a mistake in it changes no rule.
 func protectAndMirror(cmd *cobra.Command, request backupapi.ProtectRequest) error {
 	mirror := mirrorapi.VolumeRequest{Volume: request.Volume, DryRun: true}
-	if mirror.Peer, _ = cmd.Flags().GetString("mirror"); mirror.Peer == "" {
+	mirror.Peer, _ = cmd.Flags().GetString("mirror")
+	if !cmd.Flags().Changed("mirror") {
 		return protectVolume(cmd, request)
 	}
 	if request.Type == "cephfs" {

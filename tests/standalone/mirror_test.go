@@ -216,6 +216,7 @@ func startEncryptedMirror(a, b mirrorSite) {
 	}
 	b.refused([]string{"standby copy"}, "image", "export", "data", filepath.Join(b.t.TempDir(), "data.raw"))
 	b.refused([]string{"mirror unlock"}, "volume", "clone", "--from-snapshot", copied.Snapshot, "drill")
+	b.refused([]string{"newest complete"}, "volume", "snapshot", "delete", copied.Snapshot, "--dry-run")
 	b.refused([]string{"mirror unlock"}, "mirror", "promote", "data", "--yes")
 	b.await("the status asks for the passphrase", func(st *localapi.Status) bool { return check(st, "HF-MIRROR-LOCKED") })
 	own, keys := filepath.Join(b.t.TempDir(), "own"), filepath.Join(b.t.TempDir(), "keys")
@@ -263,6 +264,7 @@ func promoteByForce(a, b mirrorSite) {
 		b.t.Errorf("the preview lacks the age: %s", preview)
 	}
 	b.must("mirror", "promote", "data", "--force", "--yes")
+	forced := time.Now()
 	b.wantFiles("data", "forced", "b forced one two unsent")
 	var office struct{ Peers []struct{ Listen string } }
 	b.decode(&office, "mirror", "status")
@@ -275,10 +277,14 @@ func promoteByForce(a, b mirrorSite) {
 	}
 	a.must("volume", "umount", "data")
 	old := a.awaitMirror("data", "the old primary is the copy", func(m localapi.Mirror) bool { return m.Role == localapi.MirrorCopy })
-	b.awaitMirror("data", "the way back has begun", func(m localapi.Mirror) bool { return !m.Diverged })
-	if m := b.send("data", a); m.LastSent > 16*storage.MiB {
-		a.t.Errorf("the way back has sent %s", m.LastSent)
+	if old.Snapshot == old.Unsent {
+		a.t.Errorf("the discarded content counts as a copy: %+v", old)
 	}
+	back := b.awaitMirror("data", "the way back has run", func(m localapi.Mirror) bool { return !m.Diverged && m.Complete.After(forced) })
+	if back.LastSent > 16*storage.MiB {
+		a.t.Errorf("the way back has sent %s", back.LastSent)
+	}
+	b.send("data", a)
 	a.must("volume", "clone", "--from-snapshot", old.Unsent, "unsent")
 	a.wantFiles("unsent", "", "b late one two unsent")
 	a.must("mirror", "promote", "data", "--yes")

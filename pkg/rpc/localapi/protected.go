@@ -38,6 +38,8 @@ type Protected struct {
 	Options *BackupOptions `json:"options,omitempty"`
 	// Surplus is only set by a dry run that names a rule, a target or a time of day.
 	Surplus *Surplus `json:"surplus,omitempty"`
+	// Paused is set while the volume is the standby copy of a mirror.
+	Paused bool `json:"paused,omitempty"`
 }
 
 // Surplus counts the scheduled snapshots and backups that exist, but would be gone after the next run of a volume's rules.

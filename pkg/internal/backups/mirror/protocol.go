@@ -40,9 +40,14 @@ type side struct {
 	Role   role   `json:"role,omitempty"`
 	Term   int    `json:"term,omitempty"`
 	Newest string `json:"newest,omitempty"` // the key of a point
+	// IsDemoted is set for a copy that has received nothing since its demotion.
+	IsDemoted bool `json:"demoted,omitempty"`
+	IsInUse   bool `json:"in_use,omitempty"`
 }
 
-func (m mirror) side() side { return side{m.Role, m.Term, m.newest().Key} }
+func (j *job) side() side {
+	return side{j.m.Role, j.m.Term, j.m.newest().Key, last(j.m.Points).Unsent, j.volume != nil && len(j.volume.Published) > 0}
+}
 
 // offer describes a point that the primary wants to send.
 type offer struct {
@@ -78,13 +83,16 @@ type upload struct {
 }
 
 const (
-	maxTerm = 1 << 30
-	maxText = 400
+	maxTerm       = 1 << 30
+	maxText       = 400
+	maxVolumeName = 128 // CSI's limit, in bytes
 )
 
 var (
 	idPattern = regexp.MustCompile(`^[0-9A-Za-z]{16,64}$`)
-	// namePattern matches the names of peers, and the names of volumes that a peer may choose.
+	// volumePattern matches the names that a peer may give a volume.
+	volumePattern = regexp.MustCompile(`^[\pL\pN][\pL\pN\pM ._+:@-]*$`)
+	// namePattern matches the names of peers.
 	namePattern = regexp.MustCompile(`^[\pL\pN][\pL\pN._-]{0,62}$`)
 )
 
@@ -161,7 +169,11 @@ func (s *Service) handlerFor(caller peerState) http.Handler {
 			return side{}, errNoMirror
 		}
 		m, _, err := load[mirror](ctx, x.store, mirrorKey(p.Name, id))
-		return m.side(), err
+		j := &job{session: x, m: m}
+		if err == nil && m.Role == primary {
+			err = j.findVolume(ctx)
+		}
+		return j.side(), err
 	}))
 	callBegin.Handle(mux, serve(s, caller, (*session).begin))
 	callHandOver.Handle(mux, serve(s, caller, (*session).handOver))

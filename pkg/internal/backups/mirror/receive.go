@@ -48,10 +48,10 @@ func (x *session) begin(ctx context.Context, p peerState, o offer) (at position,
 			at, err = j.prepareCopy(ctx, o)
 			return err
 		})
-		if err != nil {
+		if err != nil && j.m.ID != "" {
 			return j.report(ctx, err)
 		}
-		return nil
+		return err
 	})
 	return at, err
 }
@@ -71,7 +71,8 @@ func (x *session) admit(ctx context.Context, p peerState, o offer) error {
 		return fault.New(fault.Exhausted, "it accepts at most %d volumes from one peer", maxCopies)
 	}
 	for _, name := range []string{o.Volume, p.Name + "-" + o.Volume, p.Name + "-" + strings.ToLower(o.ID[:8])} {
-		if !namePattern.MatchString(name) || slices.ContainsFunc(v.mirrors, func(m mirror) bool { return m.Volume == name }) {
+		if !volumePattern.MatchString(name) || len(name) > maxVolumeName ||
+			slices.ContainsFunc(v.mirrors, func(m mirror) bool { return m.Volume == name }) {
 			continue
 		}
 		if err := x.csi.CheckNameFree(ctx, record.KindVolume, "", name); err == nil {
@@ -229,7 +230,7 @@ func (j *job) commit(ctx context.Context, t transfer, admit func(storage.Bytes) 
 		if m.Role != standby {
 			return errNotStandby
 		}
-		m.Transfer, m.NeedsAll, m.Locked = nil, false, j.volume.IsLocked()
+		m.Transfer, m.NeedsAll, m.HadCopy, m.Locked = nil, false, true, j.volume.IsLocked()
 		return nil
 	})
 	if err != nil {

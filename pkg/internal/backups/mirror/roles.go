@@ -74,8 +74,12 @@ func (x *session) checkPromotion(ctx context.Context, v view, m mirror, isForced
 	case isForced:
 		return nil
 	}
-	if err = x.requireLink(v, m); err == nil {
-		_, err = (&job{session: x, m: m}).askPeer(ctx)
+	var other side
+	if err = x.requireLink(ctx, v, m); err == nil {
+		other, err = (&job{session: x, m: m}).askPeer(ctx)
+	}
+	if other.IsInUse {
+		return fault.New(fault.Busy, "volume %s is in use at %s: unmount it there first", m.Volume, m.Peer)
 	}
 	if errors.Is(err, fault.Unavailable) || errors.Is(err, fault.NotFound) || errors.Is(err, fault.Denied) {
 		return fault.New(fault.Unavailable, "%v. If that cluster is lost, add --force", err)
@@ -148,7 +152,7 @@ func (x *session) handOver(ctx context.Context, p peerState, id string) (result 
 		if err == nil && j.m.Role == primary {
 			err = j.sendLast(ctx)
 		}
-		result = j.m.side()
+		result = j.side()
 		return err
 	})
 	return result, err
@@ -241,14 +245,19 @@ func (j *job) finishDemotion(ctx context.Context) error {
 // demote gives up this cluster's volume in favour of the peer's, whichever was promoted later.
 func (x *session) demote(ctx context.Context, request mirrorapi.VolumeRequest) (row localapi.Mirror, err error) {
 	v, m, err := x.findMirror(ctx, request.Volume)
-	if err = cmp.Or(err, x.requireLink(v, m)); err != nil {
+	if err == nil {
+		err = x.requireLink(ctx, v, m)
+	}
+	if err != nil {
 		return row, err
 	}
 	err = x.withMirror(ctx, m.key(), true, func(j *job, ctx context.Context) error {
 		other, err := j.askPeer(ctx)
 		row = x.describe(v, j.m)
 		switch {
-		case err != nil || j.m.Role == standby:
+		case j.m.Role == standby:
+			return fault.New(fault.Precondition, "volume %s is already the copy", m.Volume)
+		case err != nil:
 			return err
 		case other.Role != primary || j.volume == nil:
 			return fault.New(fault.Precondition, "peer %s has no primary of the volume: to move it, run `holdfast mirror promote` there", m.Peer)

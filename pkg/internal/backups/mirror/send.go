@@ -51,7 +51,7 @@ func (j *job) tendPrimary(ctx context.Context, isByHand bool) error {
 		return err
 	}
 	isWaiting := j.Now().Before(j.m.RetryAt) && j.m.RetryAt.Sub(j.Now()) <= retryAfter
-	if !isByHand && (isWaiting || !isDue && other.Newest == newest.Key && j.m.Error == "") {
+	if !isByHand && (isWaiting || !isDue && other.Newest == newest.Key && !other.IsDemoted && j.m.Error == "") {
 		return nil
 	}
 	return j.report(ctx, j.sendPresent(ctx))

@@ -90,6 +90,8 @@ type mirror struct {
 
 	Points   []point   `json:"points,omitempty"` // oldest first
 	Transfer *transfer `json:"transfer,omitempty"`
+	// HadCopy is set once a transfer was complete, so that the loss of all snapshots is reported at once.
+	HadCopy bool `json:"had_copy,omitempty"`
 	// NeedsAll is set on a copy whose samples have differed.
 	NeedsAll bool `json:"needs_all,omitempty"`
 	// IsOrigin is set in the cluster that began the mirror. There, the space that the volume had when it became a copy is Own, and does not
@@ -154,10 +156,17 @@ func (m mirror) newest() (found point) {
 	return found
 }
 
-// restorable returns the point that a promotion returns to, or the zero value.
-func (m mirror) restorable() (found point) {
+// restorable returns the point that a promotion returns to, or the zero value. Without a common one, it is the volume's own last content.
+func (m mirror) restorable() point {
+	if newest := m.newest(); newest.Key != "" {
+		return newest
+	}
+	return m.unsent()
+}
+
+func (m mirror) unsent() (found point) {
 	for _, p := range m.Points {
-		if (p.Common || p.Unsent) && p.Snapshot != "" {
+		if p.Unsent && p.Snapshot != "" {
 			found = p
 		}
 	}

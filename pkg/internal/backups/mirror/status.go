@@ -87,20 +87,12 @@ func (s *Service) describePeer(v view, p peerState) mirrorapi.Peer {
 }
 
 func (s *Service) describe(v view, m mirror) localapi.Mirror {
-	isPrimary, newest := m.Role != standby && m.Role != promoting, m.restorable()
-	if isPrimary {
-		newest = m.newest()
-	}
+	newest := m.newest()
 	row := localapi.Mirror{
 		Volume: m.Volume, Peer: m.Peer, Role: localapi.MirrorCopy, Period: m.Period.PeriodName(), Complete: newest.Time, Snapshot: newest.Name,
-		Used: m.used(), Diverged: m.Diverged, Locked: m.Locked, Error: m.Error,
+		Used: m.used(), Diverged: m.Diverged, Locked: m.Locked, Unsent: m.unsent().Name, Error: m.Error,
 	}
-	for _, p := range m.Points {
-		if p.Unsent {
-			row.Unsent = p.Name
-		}
-	}
-	if isPrimary {
+	if m.Role != standby && m.Role != promoting {
 		row.Role, row.LastSent = localapi.MirrorPrimary, m.LastSent
 	}
 	if t := m.Transfer; t != nil && t.Size > 0 {
@@ -113,7 +105,7 @@ func (s *Service) describe(v view, m mirror) localapi.Mirror {
 		row.Note = "its peer no longer mirrors it"
 		fallthrough
 	default:
-		row.Late = m.Period.Late(cmp.Or(newest.Time, m.Since), s.Now())
+		row.Late = m.Period.Late(cmp.Or(newest.Time, m.Since), s.Now()) || m.Role == standby && m.restorable().Key == "" && m.HadCopy
 	}
 	return row
 }

@@ -34,14 +34,18 @@ func (x *session) findMirror(ctx context.Context, name string) (v view, m mirror
 	return v, m, fault.New(fault.NotFound, "volume %q is not mirrored: `%s` lists those that are", name, x.Command("mirror", "status"))
 }
 
-// requireLink refuses a command that needs the link on a machine that does not have it.
-func (x *session) requireLink(v view, m mirror) error {
+// requireLink refuses a command that needs the link on a machine that does not have it. It waits for a link that is about to return.
+func (x *session) requireLink(ctx context.Context, v view, m mirror) error {
 	switch p := v.peer(m.Peer); {
 	case p == nil:
 		return fault.New(fault.NotFound, "peer %s was removed", m.Peer)
 	case p.Machine != x.Machine:
 		return fault.New(fault.Precondition, "%s has the link to peer %s: run the command there", p.Machine, p.Name)
 	}
+	_ = retryFor(ctx, 2*redialPause, func(context.Context) error { // the command reports the failure
+		_, err := x.links.client(m.Peer)
+		return err
+	})
 	return nil
 }
 
@@ -128,10 +132,12 @@ func (x *session) newMirror(ctx context.Context, v view, request mirrorapi.Volum
 
 func (x *session) runNow(ctx context.Context, request mirrorapi.VolumeRequest) (row localapi.Mirror, err error) {
 	v, m, err := x.findMirror(ctx, request.Volume)
-	if err = cmp.Or(err, x.requireLink(v, m)); err != nil {
+	if err == nil {
+		err = x.requireLink(ctx, v, m)
+	}
+	if err != nil {
 		return row, err
 	}
-	x.progress("waiting for the volume's turn")
 	err = x.withMirror(ctx, m.key(), true, func(j *job, ctx context.Context) error {
 		err := j.finishTransition(ctx)
 		if err == nil && j.m.Role == primary && j.volume != nil {
@@ -159,6 +165,9 @@ func (x *session) unlock(ctx context.Context, request mirrorapi.UnlockRequest) (
 	}
 	if m.newest().Key == "" {
 		return row, fault.New(fault.Precondition, "volume %s has no complete copy yet", m.Volume)
+	}
+	if r, err := x.volumes.Record(ctx, record.KindVolume, m.Volume); err == nil && r.Encryption == nil {
+		return row, fault.New(fault.Precondition, "volume %s is not encrypted", m.Volume)
 	}
 	err = x.unlockRecord(ctx, record.KindVolume, m.Volume, secrets, request.Passphrases)
 	// The snapshots are listed after that, because a new one gets the volume's key. They may open even if a sender has damaged the volume.
@@ -189,5 +198,5 @@ func (x *session) unlockRecord(ctx context.Context, kind, name string, own map[s
 			return err
 		}
 	}
-	return fault.New(fault.Denied, "the passphrase does not open %s %s: use the one that the other cluster had when it sent that", kind, name)
+	return fault.New(fault.Denied, "the passphrase does not open %s %s: if it has changed, export the keys again", kind, name)
 }

@@ -84,7 +84,7 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []localapi.Protected) {
 			}
 		}
 		if s.Standby {
-			row.Late, row.Error, row.SnapshotError, row.Warning = false, "", "", "the schedules pause while the volume is a standby copy"
+			row.Late, row.Error, row.SnapshotError, row.Paused = false, "", "", true
 		}
 		list = append(list, row)
 	}

@@ -8,6 +8,9 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -54,6 +57,21 @@ func FindSnapshot(ctx context.Context, c *csiclient.Client, driver storage.Drive
 	default:
 		return Snapshot{}, fault.New(fault.Invalid, "both an rbd and a cephfs snapshot are named %q: use --type rbd or --type cephfs", name)
 	}
+}
+
+// CheckSnapshotDeletion refuses the snapshot that a mirror's copy would be promoted from.
+func (o Volumes) CheckSnapshotDeletion(ctx context.Context, s Snapshot) error {
+	if o.Supervisor == nil || s.Driver != storage.RBD {
+		return nil
+	}
+	all, _ := mirrorapi.Status.Call(ctx, o.Supervisor, peer.None{}) // a cluster without a supervisor has no mirrors
+	for _, m := range all.Mirrors {
+		if m.Role == localapi.MirrorCopy && m.Snapshot == s.Name {
+			return fault.New(fault.Denied, "snapshot %s is the newest complete state of the copy %s, which a failover needs. It can be "+
+				"deleted after the next transfer", s.Name, m.Volume)
+		}
+	}
+	return nil
 }
 
 // RecordOf returns the admin API's record, which has fields that CSI responses lack. It returns the zero value if there is none.
