@@ -161,6 +161,10 @@ func alertCases() []alertCase {
 		{"a volume was wiped", "HoldfastBackup", codes.BackupEmpty, backupsHave(codes.BackupEmpty)},
 		{"a snapshot fails", "HoldfastBackup", codes.SnapshotFailed, backupsHave(codes.SnapshotFailed)},
 		{"a backup's commands are lost", "HoldfastBackup", codes.BackupCommandsLost, backupsHave(codes.BackupCommandsLost)},
+		{"a mirror fails", "HoldfastMirror", codes.MirrorFailed, mirrorsHave(codes.MirrorFailed)},
+		{"a mirror is late", "HoldfastMirror", codes.MirrorLate, mirrorsHave(codes.MirrorLate)},
+		{"a mirror has two primaries", "HoldfastMirror", codes.MirrorDiverged, mirrorsHave(codes.MirrorDiverged)},
+		{"a copy lacks its passphrase", "HoldfastMirror", codes.MirrorLocked, mirrorsHave(codes.MirrorLocked)},
 		{"a pool fills up", "HoldfastFullSoon", "", func(c *scene) { c.fill(75); c.later = func() { c.fill(80) } }},
 	}
 }
@@ -184,6 +188,21 @@ func (stoppedShares) Checks() []localapi.Check {
 
 func backupsHave(code codes.Code) func(*scene) {
 	return func(c *scene) { c.s.protection = troubledBackups{code: code} }
+}
+
+type troubledMirrors struct {
+	mirroring
+
+	code codes.Code
+}
+
+func (m troubledMirrors) Status() ([]localapi.Mirror, []localapi.Check) {
+	return []localapi.Mirror{{Volume: "data", Peer: "office", Role: localapi.MirrorPrimary, Complete: time.Now()}},
+		[]localapi.Check{{Code: string(m.code), Severity: localapi.HealthWarn}}
+}
+
+func mirrorsHave(code codes.Code) func(*scene) {
+	return func(c *scene) { c.s.mirrors = troubledMirrors{code: code} }
 }
 
 func TestEveryCodeOfEveryAlertHasACase(t *testing.T) {
