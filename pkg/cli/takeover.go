@@ -79,7 +79,7 @@ func checkNoTakeover(cmd *cobra.Command) error {
 	case err != nil:
 		return err
 	}
-	return fault.New(fault.Precondition, "the take-over in the namespace %s has begun: continue it with `kubectl holdfast takeover %s`",
+	return fault.New(fault.Precondition, "the take-over in the namespace %s has started: continue it with `kubectl holdfast takeover %s`",
 		t.Namespace(), shell.Quote(string(t.Request)))
 }
 

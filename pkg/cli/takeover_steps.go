@@ -145,7 +145,7 @@ func takeoverBack() *cobra.Command {
 func takeoverFinish() *cobra.Command {
 	var token string
 	cmd := &cobra.Command{
-		Use: "finish", Short: "End the way back, and hand pools, users and bucket claims to Holdfast", Args: cobra.NoArgs,
+		Use: "finish", Short: "Make the take-over final, and hand pools, users and bucket claims to Holdfast", Args: cobra.NoArgs,
 		Long: "The command deletes Rook's resources without their data, and recreates the classes under their names with Holdfast's " +
 			"drivers. The monitors and some other daemons restart once more. Existing volumes stay with ceph-csi until `takeover volumes`.",
 		Example: "  kubectl holdfast takeover finish --dry-run\n  kubectl holdfast takeover finish --token 8be04d51c6a7",
@@ -177,7 +177,7 @@ func takeoverFinish() *cobra.Command {
 
 func confirmFinish(cmd *cobra.Command, t *takeoversteps.Takeover, given string) (bool, error) {
 	token := takeover.TokenOf(t.Plan, takeoverstate.Finish)
-	fmt.Fprintln(cmd.ErrOrStderr(), "This ends the way back to Rook. Stop any GitOps tool from applying Rook's resources and classes first.")
+	fmt.Fprintln(cmd.ErrOrStderr(), "This cannot be undone. Stop any GitOps tool from applying Rook's resources and classes first.")
 	if !isDryRun(cmd) {
 		err := confirmTakeover(cmd, given, token, t.Namespace())
 		return err == nil, err

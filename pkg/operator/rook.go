@@ -83,7 +83,7 @@ func describeTakeover(s takeoverstate.State) string {
 		return progress.JoinTasks(fmt.Sprintf("take-over from Rook (%s): Holdfast runs %d of %d daemons", s.Request, s.Status.Swapped,
 			len(s.Plan.Daemons)), s.Status.Message)
 	case s.Request == takeoverstate.Back:
-		return "Rook's daemons run again: complete the way back with `kubectl holdfast takeover back`"
+		return "Rook's daemons run again: complete their return with `kubectl holdfast takeover back`"
 	}
 	return "Holdfast runs all daemons, but replaces no disk or monitor and applies no change until `kubectl holdfast takeover finish`"
 }

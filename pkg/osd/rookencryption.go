@@ -45,7 +45,7 @@ const (
 	rookHeaderFile = "rook-luks-header"
 )
 
-// Run runs the command check, take or return. Each can be interrupted and repeated. Only check may run beside the OSD.
+// Run runs the command check, take or return. Each can be interrupted and repeated. Only check may run while the OSD does.
 func (e RookEncryption) Run(ctx context.Context, verb string) error {
 	switch verb {
 	case "check":
@@ -72,7 +72,7 @@ func (e RookEncryption) Run(ctx context.Context, verb string) error {
 	return e.label(ctx, d, mapperName(e.UUID), signature.SubsystemOfOSD+e.FSID)
 }
 
-// giveBack also succeeds if the disk is dead or the record is lost, because the way back of all other daemons waits for it.
+// giveBack also succeeds if the disk is dead or the record is lost, because the return of all other daemons waits for it.
 func (e RookEncryption) giveBack(ctx context.Context) error {
 	v, unknown := e.load()
 	parts, _ := e.Disks.Parts(ctx) // an error is about a device that does not respond
@@ -169,7 +169,7 @@ func (e RookEncryption) find(ctx context.Context, mapping string) (storage.Disk,
 	return d, nil
 }
 
-// cryptMappings returns the names of the open LUKS volumes. It asks the kernel, because an interrupted rename leaves an outdated node.
+// cryptMappings returns the names of the open LUKS volumes. It queries the kernel, because an interrupted rename leaves an outdated node.
 func cryptMappings() (names []string) {
 	dirs, _ := filepath.Glob("/sys/block/dm-*/dm") // fails only for a bad pattern
 	for _, dir := range dirs {

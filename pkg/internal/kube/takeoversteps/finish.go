@@ -46,7 +46,7 @@ func (t *Takeover) CheckFinish() error {
 	return fault.New(fault.Precondition, "not all daemons work with Holdfast: run `kubectl holdfast takeover start`, which shows the reason")
 }
 
-// Finish ends the way back, and hands Rook's resources to Holdfast.
+// Finish makes the take-over final, and hands Rook's resources to Holdfast.
 func (t *Takeover) Finish(ctx context.Context) (Remains, error) {
 	if err := t.request(ctx, takeoverstate.Finish, t.CheckFinish); err != nil {
 		return Remains{}, err

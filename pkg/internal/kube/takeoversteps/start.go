@@ -33,10 +33,10 @@ func (t *Takeover) Start(ctx context.Context) error {
 	)
 }
 
-// CheckNotFinished returns an error if there is no way back any more.
+// CheckNotFinished returns an error if the take-over can no longer be undone.
 func (t *Takeover) CheckNotFinished() error {
 	if t.Request == takeoverstate.Finish {
-		return fault.New(fault.Precondition, "`kubectl holdfast takeover finish` has ended the way back to Rook; repeat it if it was interrupted")
+		return fault.New(fault.Precondition, "`kubectl holdfast takeover finish` has made the take-over final; repeat it if it was interrupted")
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ type movable struct {
 
 const (
 	keyOriginal = "original"
-	// The labels of the ConfigMaps with the original objects. Those of moved volumes are the way back to ceph-csi.
+	// The labels of the ConfigMaps with the original objects. Those of moved volumes allow a return to ceph-csi.
 	labelMoving = "moving"
 	labelMoved  = "moved"
 )
@@ -81,7 +81,7 @@ func (t *Takeover) findMovable(ctx context.Context) (all []movable, err error) {
 	}
 	snapshots, err := t.findSnapshots(ctx)
 	for _, m := range slices.Concat(volumes, snapshots) {
-		if !slices.ContainsFunc(all, func(begun movable) bool { return begun.Object == m.Object }) {
+		if !slices.ContainsFunc(all, func(started movable) bool { return started.Object == m.Object }) {
 			all = append(all, m)
 		}
 	}
@@ -309,7 +309,7 @@ func reclaimPolicy(policy string) fields {
 	return fields{"spec": fields{"persistentVolumeReclaimPolicy": policy}}
 }
 
-// deleteVolume checks for users again once the deletion has begun, because Kubernetes attaches no such volume.
+// deleteVolume checks for users again once the deletion has started, because Kubernetes attaches no such volume.
 func (t *Takeover) deleteVolume(ctx context.Context, target string, pv *cephcsi.PersistentVolume) (stays string, err error) {
 	if stays, err := t.whyUsed(ctx, pv); err != nil || stays != "" {
 		return stays, err

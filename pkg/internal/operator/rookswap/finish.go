@@ -37,7 +37,7 @@ func (s *step) finish(ctx context.Context) error {
 	if err := s.KeepKeys(ctx, s.cluster, s.id); err != nil {
 		return err
 	}
-	// With this pool, no host moves in the CRUSH map without an approval. There is no way back any more, so a refusal must not keep the
+	// With this pool, no host moves in the CRUSH map without an approval. `takeover back` no longer works, so a refusal must not keep the
 	// operator from repairs; the pools' resources repeat the attempt, and report it.
 	err := cephcluster.EnsureRecordsPool(ctx, s.ceph)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, fault.Unavailable) {

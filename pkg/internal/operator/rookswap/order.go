@@ -60,7 +60,7 @@ func (v *view) movesOf(daemons []takeoverstate.Daemon, isBack bool) (moves []mov
 	return moves
 }
 
-// decide completes a swap that has begun before it begins another one.
+// decide completes a swap that has started before it starts another one.
 func (v *view) decide(daemons []takeoverstate.Daemon, isBack bool) decision {
 	moves := v.movesOf(daemons, isBack)
 	for _, m := range moves {

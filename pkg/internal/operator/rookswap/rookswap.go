@@ -59,7 +59,7 @@ type Controller struct {
 const (
 	stepInterval = 2 * time.Second
 	stepTimeout  = 2 * time.Minute
-	// dialTimeout is short, because the way back must also proceed without a quorum.
+	// dialTimeout is short, because `takeover back` must also proceed without a quorum.
 	dialTimeout = 10 * time.Second
 )
 
