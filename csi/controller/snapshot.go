@@ -233,6 +233,9 @@ func (s *Server) DeleteSnapshot(ctx context.Context, request *csi.DeleteSnapshot
 		if n := len(held.Record.Users); n > 0 {
 			return nil, fault.New(fault.Precondition, "snapshot %q is used by %d read-only volumes: delete them first", held.Record.Name, n)
 		}
+		if err := s.checkDeletionOfSnapshot(work, site, held.Record); err != nil {
+			return nil, err
+		}
 		if err := s.dropSnapshot(work, site, held); err != nil {
 			return nil, held.Outcome(err)
 		}

@@ -1,8 +1,11 @@
 package controller
 
 import (
+	"context"
+	"errors"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/command"
@@ -15,7 +18,7 @@ func refuseStandby(r *record.Record) error {
 		return nil
 	}
 	return fault.New(fault.Precondition, "volume %q is the standby copy of a volume in another cluster: clone one of its snapshots "+
-		"to read it, or use it here after `holdfast mirror promote %s`", r.Name, command.Quote(r.Name))
+		"to read it, or use it here after `holdfast mirror promote %s`, or a VolumeRestore with fromMirror", r.Name, command.Quote(r.Name))
 }
 
 // checkSnapshotOfStandby allows only the mirror to take a snapshot of its copy.
@@ -33,4 +36,23 @@ func checkCopyOfStandby(source *record.Record) error {
 			source.Name)
 	}
 	return refuseStandby(source)
+}
+
+// checkDeletionOfSnapshot reads the volume's record only for a snapshot that a mirror has taken.
+func (s *Server) checkDeletionOfSnapshot(ctx context.Context, site clustermap.Site, snapshot *record.Record) error {
+	if snapshot.Owner[strings.TrimPrefix(volumeid.StandbyCopy, ownerPrefix)] == "" || snapshot.State != record.Ready {
+		return nil
+	}
+	h, err := s.handle(snapshot.Origin.Handle)
+	if err != nil {
+		return err
+	}
+	volume, err := s.readRecord(ctx, site, record.KindVolume, h)
+	if errors.Is(err, fault.NotFound) || err == nil && volume.State != record.Ready {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return volumeid.CheckSnapshotDeletion(snapshot.Name, volume.Context)
 }

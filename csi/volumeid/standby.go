@@ -1,5 +1,7 @@
 package volumeid
 
+import "github.com/holdfast-storage/holdfast/pkg/fault"
+
 // These keys of a volume's context mark the standby copy of a volume in another cluster. Its snapshots inherit them.
 const (
 	// StandbyCopy has the ID of the mirror. Only that mirror may change the volume, and only its snapshots are consistent. As a parameter, the
@@ -7,4 +9,15 @@ const (
 	StandbyCopy = "csi.storage.k8s.io/holdfast/standby-copy"
 	// SenderKey is set while the key of an encrypted copy is wrapped with the other cluster's passphrase.
 	SenderKey = "csi.storage.k8s.io/holdfast/sender-key"
+	// NewestCopy has the name of the snapshot that a promotion returns to.
+	NewestCopy = "csi.storage.k8s.io/holdfast/newest-copy"
 )
+
+// CheckSnapshotDeletion refuses the snapshot that a standby copy would be promoted from. The context is that of the snapshot's volume.
+func CheckSnapshotDeletion(snapshot string, volumeContext map[string]string) error {
+	if volumeContext[StandbyCopy] == "" || volumeContext[NewestCopy] != snapshot {
+		return nil
+	}
+	return fault.New(fault.Precondition, "snapshot %q is the newest complete state of a standby copy, which a failover needs. It can be "+
+		"deleted after the next transfer, or after its volume", snapshot)
+}

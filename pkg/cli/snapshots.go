@@ -155,7 +155,7 @@ func snapshotDelete() *cobra.Command {
 			return withClient(cmd, func(ctx context.Context, c *csiclient.Client, driver storage.Driver) error {
 				s, err := volumeops.FindSnapshot(ctx, c, driver, args[0])
 				if err == nil {
-					err = volumeOperations(cmd, c).CheckSnapshotDeletion(ctx, s)
+					err = s.CheckDeletion(ctx, c)
 				}
 				if err != nil {
 					return err

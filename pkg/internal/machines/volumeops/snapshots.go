@@ -8,9 +8,6 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -59,19 +56,16 @@ func FindSnapshot(ctx context.Context, c *csiclient.Client, driver storage.Drive
 	}
 }
 
-// CheckSnapshotDeletion refuses the snapshot that a mirror's copy would be promoted from.
-func (o Volumes) CheckSnapshotDeletion(ctx context.Context, s Snapshot) error {
-	if o.Supervisor == nil || s.Driver != storage.RBD {
+// CheckDeletion lets a preview show a refusal of the CSI controller.
+func (s Snapshot) CheckDeletion(ctx context.Context, c *csiclient.Client) error {
+	if s.Volume == "" {
 		return nil
 	}
-	all, _ := mirrorapi.Status.Call(ctx, o.Supervisor, peer.None{}) // a cluster without a supervisor has no mirrors
-	for _, m := range all.Mirrors {
-		if m.Role == localapi.MirrorCopy && m.Snapshot == s.Name {
-			return fault.New(fault.Denied, "snapshot %s is the newest complete state of the copy %s, which a failover needs. It can be "+
-				"deleted after the next transfer", s.Name, m.Volume)
-		}
+	volume, err := RecordOf(ctx, c, "volume", s.Driver, s.Volume)
+	if err != nil {
+		return err
 	}
-	return nil
+	return volumeid.CheckSnapshotDeletion(s.Name, volume.Context)
 }
 
 // RecordOf returns the admin API's record, which has fields that CSI responses lack. It returns the zero value if there is none.

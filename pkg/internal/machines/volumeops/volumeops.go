@@ -30,7 +30,7 @@ type Volumes struct {
 	Client *csiclient.Client
 	// Command is the start of the command lines in messages, such as "holdfast --data-dir /srv/c".
 	Command string
-	// Supervisor reaches the supervisor, for the volumes' shares and mirrors. It may be nil.
+	// Supervisor reaches the supervisor, for the volumes' shares. It may be nil.
 	Supervisor *http.Client
 }
 
