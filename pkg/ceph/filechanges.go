@@ -10,6 +10,7 @@ import (
 type FileComparer interface {
 	// ChangedFiles takes the paths of the volume's root in both snapshots, relative to the file system's root. It returns fault.NotFound if
 	// a snapshot is deleted before it has finished. It adds to progress for each object that it has compared, also after ctx is done.
+	// The later path may be the volume's root itself, if no client has the volume mounted.
 	ChangedFiles(ctx context.Context, since, snapshot string, progress *atomic.Int64) (FileChanges, error)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
@@ -25,7 +26,7 @@ func mirrorCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "mirror", Short: "Keep standby copies of volumes in a second cluster, and fail over to them",
 		Long: "Run `holdfast mirror invite` in the cluster that can be reached, and `holdfast mirror connect` in the other. " +
-			"`holdfast volume protect NAME --mirror PEER` then sends an RBD volume's changes on the schedule of its snapshots.",
+			"`holdfast volume protect NAME --mirror PEER` then sends a volume's changes on the schedule of its snapshots.",
 	}
 	cmd.AddCommand(mirrorInvite(), mirrorConnect(), mirrorStatus(), mirrorRun(), mirrorUnlock(), mirrorPromote(), mirrorDemote(), mirrorSet(),
 		mirrorRemove())
@@ -96,6 +97,7 @@ func printMirrorNotes(cmd *cobra.Command, list []localapi.Mirror) {
 		note(cmp.Or(m.Error, m.Note) != "", cmp.Or(m.Error, m.Note))
 		note(m.Diverged, "it is a primary in both clusters: see `holdfast explain HF-MIRROR-DIVERGED`")
 		note(m.Locked, fmt.Sprintf("it needs the other cluster's passphrase: see `%s mirror unlock --help`", self(cmd)))
+		note(m.Omitted > 0, fmt.Sprintf("the copy lacks its device files (%d), which Ceph's library cannot create", m.Omitted))
 		note(m.Unsent != "", "the snapshot "+m.Unsent+" has its content from before it became the copy; delete that when you no longer need it")
 	}
 }
@@ -195,12 +197,15 @@ func mirrorPromote() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "promote VOLUME", Short: "Use a standby copy in this cluster, and mirror it back", Args: cobra.ExactArgs(1),
 		Long: "The volume must be unmounted in the other cluster, which sends its last changes and then has the copy. Nothing is lost.\n\n" +
-			"With --force, the other cluster is not asked, and the volume has the content of its newest complete copy. When that cluster " +
+			"With --force, the other cluster is not contacted, and the volume has the content of its newest complete copy. When that cluster " +
 			"returns, it keeps its later writes in a snapshot.",
 		Example: "  holdfast mirror promote data\n  holdfast mirror promote data --force", ValidArgsFunction: completeFirst(completeVolumes),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := mirrorapi.VolumeRequest{Volume: args[0], Force: force}
 			return changeRole(cmd, mirrorapi.Promote, request, func(m localapi.Mirror) string {
+				if m.Role == localapi.MirrorPrimary && m.Diverged {
+					return fmt.Sprintf("keep %s in this cluster, and make the volume at %s its copy once that is unmounted", m.Volume, m.Peer)
+				}
 				if force && m.Complete.IsZero() {
 					return fmt.Sprintf("use %s with its own last content, because it has no complete copy from %s", m.Volume, m.Peer)
 				}
@@ -212,7 +217,7 @@ func mirrorPromote() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "do not ask the other cluster, because it is lost")
+	cmd.Flags().BoolVar(&force, "force", false, "do not contact the other cluster, because it is lost")
 	addConfirmationFlags(cmd)
 	return cmd
 }
@@ -272,6 +277,9 @@ func changeRole(
 	if agreed && m.Role == localapi.MirrorPrimary {
 		fmt.Fprintf(cmd.ErrOrStderr(), "next: %s volume mount %s PATH\n      %[1]s volume protect %[2]s # this cluster's own schedules\n",
 			self(cmd), shell.Quote(m.Volume))
+		if m.Type == backup.TypeCephFS {
+			fmt.Fprintf(cmd.ErrOrStderr(), "      %s share add %s --smb --write USER\n", self(cmd), shell.Quote(m.Volume))
+		}
 	}
 	return err
 }

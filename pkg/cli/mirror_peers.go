@@ -96,7 +96,7 @@ func mirrorConnect() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "connect PEER", Short: "Connect to a cluster that has invited this one", Args: cobra.ExactArgs(1),
 		Long: "The command asks for the token of `holdfast mirror invite`, or reads it from standard input. PEER is this cluster's name for " +
-			"the other one. This machine opens all connections, also for the way back, so it can be behind NAT.",
+			"the other one. This machine opens all connections, also for a failback, so it can be behind NAT.",
 		Example: "  holdfast mirror connect office\n  holdfast mirror connect office --bandwidth-limit 5MiB/s",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request, err := readPeerRequest(cmd, args[0])

@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
@@ -73,13 +72,10 @@ func volumeProtect() *cobra.Command {
 
 // protectAndMirror checks the mirror first, so that a mistake in it changes no rule.
 func protectAndMirror(cmd *cobra.Command, request backupapi.ProtectRequest) error {
-	mirror := mirrorapi.VolumeRequest{Volume: request.Volume, DryRun: true}
+	mirror := mirrorapi.VolumeRequest{Volume: request.Volume, Driver: backup.DriverOf(request.Type), DryRun: true}
 	mirror.Peer, _ = cmd.Flags().GetString("mirror")
 	if !cmd.Flags().Changed("mirror") {
 		return protectVolume(cmd, request)
-	}
-	if request.Type == "cephfs" {
-		return fault.New(fault.Unsupported, "only RBD volumes can be mirrored: back up a CephFS volume instead")
 	}
 	if _, err := callSupervisor(cmd, mirrorapi.Protect, mirror); err != nil {
 		return err

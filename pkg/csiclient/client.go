@@ -216,26 +216,31 @@ func (r *Request) source() *csi.VolumeContentSource {
 	}
 }
 
+// ForCSI returns the request in CSI's form. Its own parameters override the defaults.
+func (r *Request) ForCSI(defaults, secrets map[string]string) *csi.CreateVolumeRequest {
+	parameters := map[string]string{}
+	maps.Copy(parameters, defaults)
+	maps.Copy(parameters, r.Parameters)
+	return &csi.CreateVolumeRequest{
+		Name: r.Name, Parameters: parameters, Secrets: secrets,
+		CapacityRange:       &csi.CapacityRange{RequiredBytes: int64(r.Bytes)},
+		VolumeCapabilities:  []*csi.VolumeCapability{capability(r.Driver, r.Block, r.Filesystem, r.ReadOnly)},
+		VolumeContentSource: r.source(),
+	}
+}
+
 // Create creates a volume, or returns the existing one with that name.
 func (c *Client) Create(ctx context.Context, r Request) (Volume, error) {
 	parameters := map[string]string{}
 	if err := readYAML(filepath.Join(c.dir, "csi", files[r.Driver]+"-params.yaml"), &parameters); err != nil {
 		return Volume{}, err
 	}
-	for key, value := range r.Parameters {
-		parameters[key] = value
-	}
 	if r.FromVolume != "" {
 		if err := c.sync(ctx, r.FromVolume); err != nil {
 			return Volume{}, err
 		}
 	}
-	response, err := c.controller(r.Driver).CreateVolume(ctx, &csi.CreateVolumeRequest{
-		Name: r.Name, Parameters: parameters, Secrets: c.secrets["CreateVolumeSecret"],
-		CapacityRange:       &csi.CapacityRange{RequiredBytes: int64(r.Bytes)},
-		VolumeCapabilities:  []*csi.VolumeCapability{capability(r.Driver, r.Block, r.Filesystem, r.ReadOnly)},
-		VolumeContentSource: r.source(),
-	})
+	response, err := c.controller(r.Driver).CreateVolume(ctx, r.ForCSI(parameters, c.secrets["CreateVolumeSecret"]))
 	if err != nil {
 		return Volume{}, wrapRPCError("create volume "+r.Name, err)
 	}

@@ -5,12 +5,14 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/protect"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // mirroring has the methods of mirror.Service that the supervisor calls.
@@ -22,21 +24,21 @@ type mirroring interface {
 
 func (s *Supervisor) newMirroring() *mirror.Service {
 	requireFormat := s.requireFormat(func(r members.Report) int { return r.BackupFormat })
-	return mirror.New(mirror.Config{
-		DataDir: s.dir, FSID: s.state.FSID, Machine: s.state.NodeName, Connect: s.access.connect,
+	return mirror.New(mirror.OnMachine(s.dir, mirror.Config{
+		FSID: s.state.FSID, Machine: s.state.NodeName, Connect: s.access.connect,
 		Ready:          func() bool { return s.state.CSI && s.life.isUp() },
 		RequireSupport: func(ctx context.Context) error { return requireFormat(ctx, protect.NewestFormat) },
-		Schedule: func(volume string) (rule retention.Rule) {
+		Schedule: func(driver storage.Driver, volume string) (rule retention.Rule) {
 			rows, _ := s.protection.Status()
 			for _, row := range rows {
-				if row.Volume == volume && row.Type == "rbd" && rule.IsZero() {
+				if row.Volume == volume && row.Type == backup.TypeOf(driver) && rule.IsZero() {
 					rule, _ = retention.Parse(row.Snapshots) // the service has formatted it
 				}
 			}
 			return rule
 		},
 		Command: facts{dir: s.dir}.command, Now: time.Now, Log: s.tools.Log,
-	})
+	}))
 }
 
 func setMirrorMetrics(v metrics.Values, st *localapi.Status) {

@@ -165,7 +165,7 @@ func (s mirrorSite) files(volume, write string) string {
 	}
 	var names []string
 	entries, _ := os.ReadDir(dir)
-	for _, e := range entries {
+	for _, e := range slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !e.Type().IsRegular() }) {
 		if text, _ := os.ReadFile(filepath.Join(dir, e.Name())); string(text) == e.Name() {
 			names = append(names, e.Name())
 		}

@@ -104,7 +104,7 @@ func identifySnapshots(fs *cephfs.MountInfo, since, snapshot string) (root uint6
 		return 0, ids, err
 	}
 	ids = [2]rados.SnapID{rados.SnapID(earlier.Dev), rados.SnapID(later.Dev)} // libcephfs reports the snapshot as the device
-	if earlier.Inode != later.Inode || ids[0] == 0 || ids[0] >= ids[1] || ids[1] >= rados.SnapHead {
+	if earlier.Inode != later.Inode || ids[0] == 0 || ids[0] >= ids[1] || ids[1] > rados.SnapHead {
 		return 0, ids, fault.New(fault.Invalid, "the paths are not an earlier and a later snapshot of one directory")
 	}
 	return uint64(later.Inode), ids, nil

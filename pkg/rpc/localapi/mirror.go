@@ -15,8 +15,11 @@ const (
 // Mirror describes a volume that is mirrored to another cluster, or the standby copy of one.
 type Mirror struct {
 	Volume string `json:"volume"`
-	Peer   string `json:"peer"`
-	Role   string `json:"role"`
+	Type   string `json:"type"` // rbd or cephfs
+	// Claim is NAMESPACE/NAME if the volume belongs to a claim, in this cluster or the other.
+	Claim string `json:"claim,omitempty"`
+	Peer  string `json:"peer"`
+	Role  string `json:"role"`
 	// Period is how often the volume is sent, such as "hourly".
 	Period string `json:"period"`
 	// Complete is the time of the data in the newest complete copy. It is zero if there is none. Snapshot has that data in this cluster.
@@ -35,7 +38,9 @@ type Mirror struct {
 	Locked bool `json:"locked,omitempty"`
 	// Unsent names the snapshot with the writes that the peer had not received when this volume became a copy.
 	Unsent string `json:"unsent_snapshot,omitempty"`
-	Error  string `json:"error,omitempty"`
+	// Omitted counts the device files that the last transfer from this cluster could not copy.
+	Omitted int    `json:"omitted_devices,omitempty"`
+	Error   string `json:"error,omitempty"`
 	// Note explains why a copy gets no more updates.
 	Note string `json:"note,omitempty"`
 }

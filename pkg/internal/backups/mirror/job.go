@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/rbdcopy"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/volumes"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -26,7 +26,7 @@ type job struct {
 	m mirror
 	// peer is nil if it was removed, and volume if it does not exist.
 	peer   *peerState
-	volume *rbdcopy.Volume
+	volume *volumes.Volume
 	// isUnready is set instead of volume during its creation, or a deletion that may still fail.
 	isUnready bool
 }
@@ -55,7 +55,7 @@ func (x *session) withMirror(ctx context.Context, key string, mayWait bool, do f
 }
 
 func (j *job) findVolume(ctx context.Context) error {
-	v, err := j.volumes.Volume(ctx, j.m.Volume)
+	v, err := j.volumes.Volume(ctx, j.m.driver(), j.m.Volume)
 	if errors.Is(err, fault.NotFound) {
 		return nil
 	}
@@ -147,10 +147,13 @@ func (j *job) finishTransition(ctx context.Context) error {
 	return nil
 }
 
-// drop forgets a mirror. The history of a copy stays, as ordinary snapshots.
+// drop forgets a mirror. On machines, the history of a copy stays, as ordinary snapshots.
 func (j *job) drop(ctx context.Context) error {
-	if err := j.deletePoints(ctx, func(p point) bool { return !p.History }); err != nil {
+	if err := j.deletePoints(ctx, func(p point) bool { return !p.History || j.IsKubernetes && (j.volume == nil || !p.Unsent) }); err != nil {
 		return err
+	}
+	if j.IsKubernetes && len(j.m.Points) > 0 { // the unsent writes must stay reachable
+		return j.save(ctx, func(m *mirror) { m.Stopped = true })
 	}
 	j.Log.Info("a volume is no longer mirrored", obs.KeyName, j.m.Volume)
 	key := j.m.key()
@@ -162,11 +165,11 @@ func (j *job) drop(ctx context.Context) error {
 func (j *job) snapshot(ctx context.Context, name string) (*record.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*callTimeout) // it first writes the cached data
 	defer cancel()
-	v := csiclient.Volume{ID: j.volume.Handle(storage.ClusterID(j.FSID)).String(), Driver: storage.RBD}
+	v := csiclient.Volume{ID: j.volume.Handle(storage.ClusterID(j.FSID)).String(), Driver: j.m.driver()}
 	if _, err := j.csi.SnapshotWith(ctx, v, name, map[string]string{volumeid.StandbyCopy: j.m.ID}); err != nil {
 		return nil, err
 	}
-	return j.volumes.Record(ctx, record.KindSnapshot, name)
+	return j.volumes.Record(ctx, j.m.driver(), record.KindSnapshot, name)
 }
 
 // addPoint takes a snapshot. The point counts only if finish succeeds, in the same write.
@@ -202,9 +205,9 @@ func (j *job) deletePoints(ctx context.Context, matches func(point) bool) (err e
 		if !matches(p) {
 			continue
 		}
-		r, failed := j.volumes.Record(ctx, record.KindSnapshot, p.Name)
+		r, failed := j.volumes.Record(ctx, j.m.driver(), record.KindSnapshot, p.Name)
 		if failed == nil {
-			failed = j.csi.DeleteSnapshot(ctx, csiclient.Snapshot{ID: r.Handle(storage.ClusterID(j.FSID)).String(), Driver: storage.RBD})
+			failed = j.csi.DeleteSnapshot(ctx, csiclient.Snapshot{ID: r.Handle(storage.ClusterID(j.FSID)).String(), Driver: j.m.driver()})
 		}
 		if failed == nil || errors.Is(failed, fault.NotFound) {
 			gone = append(gone, p.Name)
@@ -219,16 +222,14 @@ func (j *job) forgetPoints(ctx context.Context, names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	return j.save(ctx, func(m *mirror) {
-		m.Points = slices.DeleteFunc(m.Points, func(p point) bool { return slices.Contains(names, p.Name) })
-	})
+	return j.save(ctx, func(m *mirror) { m.forget(func(p point) bool { return slices.Contains(names, p.Name) }) })
 }
 
 // dropMissingPoints forgets the snapshots that a user has deleted, and deletes those that were never finished.
 func (j *job) dropMissingPoints(ctx context.Context) error {
 	var gone []string
 	for _, p := range j.m.Points {
-		r, err := j.volumes.Record(ctx, record.KindSnapshot, p.Name)
+		r, err := j.volumes.Record(ctx, j.m.driver(), record.KindSnapshot, p.Name)
 		if err != nil && !errors.Is(err, fault.NotFound) {
 			return err
 		}

@@ -4,27 +4,23 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/time/rate"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/link"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // links has this machine's connections to its peers.
 type links struct {
-	dir        string // has a key for each link
+	keys       Keys
 	handlerFor func(peerState) http.Handler
 	connected  func()
 	updating   sync.Mutex
@@ -56,9 +52,9 @@ const (
 	burst = 64 << 10
 )
 
-func newLinks(dataDir string, handlerFor func(peerState) http.Handler, connected func()) *links {
+func newLinks(keys Keys, handlerFor func(peerState) http.Handler, connected func()) *links {
 	return &links{
-		dir: filepath.Join(daemon.Paths{Dir: dataDir}.Keys(), "mirror"), handlerFor: handlerFor, connected: connected,
+		keys: keys, handlerFor: handlerFor, connected: connected,
 		peers: map[string]*peerLink{}, listeners: map[string]context.CancelFunc{},
 	}
 }
@@ -76,22 +72,22 @@ func (l *links) start(ctx context.Context) func() {
 	}
 }
 
+var errKeyLost = fault.New(fault.Precondition, "the link's key is lost: replace the link, with a new invitation")
+
 func (l *links) readKey(id string) (link.Key, error) {
-	text, err := os.ReadFile(filepath.Join(l.dir, id))
-	if err != nil {
-		return link.Key{}, fault.New(fault.Precondition, "this machine has lost the link's key: invite and connect again, with --replace")
+	text, err := l.keys.Read(id)
+	if errors.Is(err, fault.NotFound) {
+		err = errKeyLost
 	}
-	return link.ParseKey(string(text))
+	if err != nil {
+		return link.Key{}, err
+	}
+	return link.ParseKey(text.Reveal())
 }
 
 func (l *links) writeKey(id string, key link.Key) error {
-	if err := os.MkdirAll(l.dir, 0o700); err != nil {
-		return fmt.Errorf("store the link's key: %w", err)
-	}
-	return durable.WriteFile(filepath.Join(l.dir, id), []byte(key.Reveal()), 0o600)
+	return l.keys.Write(id, storage.NewSecret(key.Reveal()))
 }
-
-func (l *links) removeKey(id string) { _ = os.Remove(filepath.Join(l.dir, id)) } // the key no longer opens anything
 
 // update starts and stops links and listeners.
 func (l *links) update(wanted []peerState) {
@@ -102,7 +98,7 @@ func (l *links) update(wanted []peerState) {
 	}
 	for name, p := range l.peers {
 		now := (&index{Peers: wanted}).peer(name)
-		if !isSameLink(now, p.peerState) || now.Listen != p.Listen || !slices.Equal(now.Addresses, p.Addresses) {
+		if !isSameLink(now, p.peerState) || now.Listen != p.Listen || !slices.Equal(now.Addresses, p.Addresses) || p.as.Other == nil {
 			p.stop()
 			delete(l.peers, name)
 		}

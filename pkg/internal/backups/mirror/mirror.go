@@ -1,5 +1,5 @@
-// Package mirror keeps standby copies of RBD volumes in another cluster, and serves `holdfast mirror`. It runs in the supervisor of every
-// machine. The machine on which a peer was added has its link, and does its transfers.
+// Package mirror keeps standby copies of volumes in another cluster. It runs in the supervisor of every machine, and in the leading
+// operator. The machine on which a peer was added has its link, and does its transfers.
 //
 // The primary takes a snapshot, and sends its differences from the last one that both clusters have. The receiver then takes a snapshot of
 // its own. Only such snapshots count: a promotion first returns the copy to the newest.
@@ -13,23 +13,29 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net/http"
 	"sync"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/rbdcopy"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/volumes"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Config describes the machine on which a Service runs.
+// Config describes the machine or the operator in which a Service runs.
 type Config struct {
-	DataDir string
+	Keys Keys
+	// Open returns the CSI controllers, which the caller closes.
+	Open func(context.Context) (Controller, error)
+	// Place decides about a new copy of a peer. The volume's name and its claim are the peer's words.
+	Place func(ctx context.Context, peer, id, volume string, claim *mirrorapi.Claim) (Placement, error)
+	// IsKubernetes changes the advice. Snapshots are then deleted with their mirror, because no object shows them to users.
+	IsKubernetes bool
+
 	FSID    string
 	Machine string
 	Connect func(context.Context) (ceph.Cluster, error)
@@ -38,7 +44,7 @@ type Config struct {
 	// RequireSupport returns an error unless all machines are known to protect standby copies.
 	RequireSupport func(context.Context) error
 	// Schedule returns a volume's rule for snapshots.
-	Schedule func(volume string) retention.Rule
+	Schedule func(driver storage.Driver, volume string) retention.Rule
 	// Command returns a command line for advice.
 	Command func(words ...string) string
 	Now     func() time.Time
@@ -60,7 +66,7 @@ type Service struct {
 	links *links
 	meter meter
 	known lastView
-	wake  chan struct{}
+	loop  wait.Loop
 	// running has the keys of the mirrors that have a job, and slots a channel for each peer that limits its jobs.
 	running sync.Map
 	slots   sync.Map
@@ -70,8 +76,8 @@ type Service struct {
 
 // New returns a service that does nothing until Run is called.
 func New(c Config) *Service {
-	s := &Service{Config: c, wake: make(chan struct{}, 1)}
-	s.links = newLinks(c.DataDir, s.handlerFor, s.wakeUp)
+	s := &Service{Config: c, loop: wait.NewLoop()}
+	s.links = newLinks(c.Keys, s.handlerFor, s.loop.Wake)
 	return s
 }
 
@@ -80,26 +86,15 @@ func (s *Service) Run(ctx context.Context) {
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
 	defer s.links.start(ctx)()
-	for {
-		pause := time.Second
-		if s.Ready() {
-			s.pass(ctx, &jobs)
-			pause = passInterval
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.wake:
-		case <-time.After(pause):
-		}
-	}
+	s.loop.Run(ctx, passInterval, s.Ready, func() { s.pass(ctx, &jobs) })
 }
 
-func (s *Service) wakeUp() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
+// advice chooses the words for this kind of cluster.
+func (s *Service) advice(onMachines, onKubernetes string) string {
+	if s.IsKubernetes {
+		return onKubernetes
 	}
+	return onMachines
 }
 
 func (s *Service) pass(ctx context.Context, jobs *sync.WaitGroup) {
@@ -155,8 +150,8 @@ type session struct {
 	*Service
 	store
 
-	volumes  rbdcopy.Cluster
-	csi      *csiclient.Client
+	volumes  volumes.Cluster
+	csi      Controller
 	progress func(string)
 }
 
@@ -170,45 +165,11 @@ func (s *Service) withSession(ctx context.Context, do func(*session) error) erro
 	if err != nil {
 		return err
 	}
-	client, err := csiclient.Open(s.DataDir)
+	client, err := s.Open(ctx)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	holder := "mirror on " + s.Machine
-	return do(&session{s, newStore(c, holder), rbdcopy.Cluster{Ceph: c, Holder: holder}, client, func(string) {}})
-}
-
-// Register adds the calls of the CLI.
-func (s *Service) Register(mux *http.ServeMux) {
-	mirrorapi.Status.Handle(mux, func(ctx context.Context, _ peer.None) (mirrorapi.Overview, error) {
-		v, err := s.refresh(ctx)
-		return s.overview(v), err
-	})
-	mirrorapi.Invite.Handle(mux, quiet(command(s, (*session).invite)))
-	mirrorapi.Connect.Handle(mux, quiet(command(s, (*session).connect)))
-	mirrorapi.Set.Handle(mux, quiet(command(s, (*session).setPeer)))
-	mirrorapi.Remove.Handle(mux, quiet(command(s, (*session).removePeer)))
-	mirrorapi.Protect.Handle(mux, quiet(command(s, (*session).protect)))
-	mirrorapi.Unlock.Handle(mux, quiet(command(s, (*session).unlock)))
-	mirrorapi.Run.Handle(mux, command(s, (*session).runNow))
-	mirrorapi.Promote.Handle(mux, command(s, (*session).promote))
-	mirrorapi.Demote.Handle(mux, command(s, (*session).demote))
-}
-
-func command[Q, A any](s *Service, do func(*session, context.Context, Q) (A, error)) func(context.Context, Q, func(string)) (A, error) {
-	return func(ctx context.Context, request Q, progress func(string)) (response A, err error) {
-		defer s.wakeUp()
-		err = s.withSession(ctx, func(x *session) (err error) {
-			x.progress = progress
-			response, err = do(x, ctx, request)
-			return err
-		})
-		_, _ = s.refresh(ctx) // the next pass tries again
-		return response, err
-	}
-}
-
-func quiet[Q, A any](do func(context.Context, Q, func(string)) (A, error)) func(context.Context, Q) (A, error) {
-	return func(ctx context.Context, request Q) (A, error) { return do(ctx, request, func(string) {}) }
+	return do(&session{s, newStore(c, holder), volumes.Cluster{Ceph: c, Holder: holder}, client, func(string) {}})
 }

@@ -26,6 +26,9 @@ const (
 	connectTimeout = 30 * time.Second
 )
 
+// DefaultKeep returns the default rule for the snapshots of copies.
+func DefaultKeep() retention.Rule { return retention.Rule{Hourly: 24, Daily: 7, Weekly: 4} }
+
 // newPeer returns a peer with its settings. One that replaces another keeps its settings and its mirrors.
 func (x *session) newPeer(ctx context.Context, request mirrorapi.PeerRequest, id string) (p peerState, err error) {
 	if !namePattern.MatchString(request.Name) || request.Name == mirrorapi.NoPeer {
@@ -41,7 +44,7 @@ func (x *session) newPeer(ctx context.Context, request mirrorapi.PeerRequest, id
 		if request.Space == nil && (i < 0 || pools[i].MaxAvail == 0) {
 			return p, cmp.Or(err, fault.New(fault.Precondition, "the cluster's free space is unknown: set the peer's limit with --space"))
 		}
-		p = peerState{Name: request.Name, Keep: retention.Rule{Hourly: 24, Daily: 7, Weekly: 4}}
+		p = peerState{Name: request.Name, Keep: DefaultKeep()}
 		if i >= 0 {
 			p.Space = pools[i].MaxAvail / 2
 		}
@@ -82,7 +85,7 @@ func (x *session) storePeer(ctx context.Context, p peerState) (view, error) {
 		return view{}, err
 	}
 	if replaced != "" && replaced != p.Link {
-		x.links.removeKey(replaced)
+		x.Keys.Remove(replaced)
 	}
 	return x.updateLinks(ctx)
 }
@@ -184,18 +187,19 @@ func (x *session) connect(ctx context.Context, request mirrorapi.PeerRequest) (n
 // register uses a token up. The key is stored first, so that the command can be repeated after any interruption.
 func (x *session) register(ctx context.Context, p peerState, token link.Token) error {
 	own, err := x.links.readKey(p.Link)
-	if err != nil {
+	if errors.Is(err, errKeyLost) {
 		own = link.NewKey()
-		if err := x.links.writeKey(p.Link, own); err != nil {
-			return err
-		}
+		err = x.links.writeKey(p.Link, own)
+	}
+	if err != nil {
+		return err
 	}
 	attempt := func(ctx context.Context, key link.Key, isPairing bool) error {
 		ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
 		defer cancel()
 		c, err := link.Dial(ctx, p.Addresses, link.Credentials{Own: key, Other: token.Other}, link.FromDialer)
 		if err != nil {
-			return fmt.Errorf("%w. Check the firewall, or set another --address", err)
+			return fmt.Errorf("%w. Check the firewall, or set another %s", err, x.advice("--address", "spec.address"))
 		}
 		defer func() { _ = c.Close() }()
 		client, err := c.Client(ctx)
@@ -205,7 +209,7 @@ func (x *session) register(ctx context.Context, p peerState, token link.Token) e
 			_, err = callHello.Call(ctx, client, false)
 		}
 		if errors.Is(err, fault.Unavailable) { // TLS 1.3 refuses a client's key after the handshake
-			return fault.New(fault.Denied, "the token was not accepted (%v): it works once, so create another with `holdfast mirror invite`", err)
+			return fault.New(fault.Denied, "the token was not accepted (%v): it works once, so create another invitation", err)
 		}
 		return err
 	}
@@ -237,7 +241,8 @@ func retryFor(ctx context.Context, limit time.Duration, attempt func(context.Con
 }
 
 func (x *session) errNoPeer(name string) error {
-	return fault.New(fault.NotFound, "there is no peer %q: `%s` lists the peers", name, x.Command("mirror", "status"))
+	return fault.New(fault.NotFound, "there is no peer %q: `%s` lists the peers", name,
+		x.advice(x.Command("mirror", "status"), "kubectl get mirrorpeers --all-namespaces"))
 }
 
 func (x *session) setPeer(ctx context.Context, request mirrorapi.PeerRequest) (result mirrorapi.Change, err error) {
@@ -282,7 +287,7 @@ func (x *session) removePeer(ctx context.Context, request mirrorapi.PeerRequest)
 		return nil
 	})
 	if err == nil {
-		x.links.removeKey(p.Link)
+		x.Keys.Remove(p.Link)
 		_, err = x.updateLinks(ctx)
 	}
 	return removed, err

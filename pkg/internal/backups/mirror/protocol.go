@@ -3,7 +3,6 @@ package mirror
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"regexp"
@@ -15,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/luks"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/link"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -55,13 +55,16 @@ type offer struct {
 	Term   int            `json:"term"`
 	Period retention.Rule `json:"period"`
 
-	Volume string       `json:"volume"`
-	Block  bool         `json:"block,omitempty"`
-	FsType string       `json:"fs_type,omitempty"`
-	Secret *kms.Wrapped `json:"wrapped_key,omitempty"`
+	Volume  string           `json:"volume"`
+	Claim   *mirrorapi.Claim `json:"claim,omitempty"`
+	IsFiles bool             `json:"files,omitempty"`
+	Block   bool             `json:"block,omitempty"`
+	FsType  string           `json:"fs_type,omitempty"`
+	Secret  *kms.Wrapped     `json:"wrapped_key,omitempty"`
 
-	Key  string        `json:"key"`
-	Size storage.Bytes `json:"size"` // with the LUKS header
+	Key    string        `json:"key"`
+	Size   storage.Bytes `json:"size"` // with the LUKS header
+	Length uint64        `json:"length,omitempty"`
 	// Age replaces a time, because the clocks may differ.
 	Age time.Duration `json:"age"`
 	// Bases are the keys of the primary's other points.
@@ -104,7 +107,8 @@ func (o offer) check() error {
 	}
 	if _, err := retention.Parse(o.Period.String()); err != nil || o.Period.IsZero() || !idPattern.MatchString(o.ID) ||
 		!idPattern.MatchString(o.Key) || o.Term < 0 || o.Term > maxTerm || o.Size < least || o.Age < 0 ||
-		o.FsType != "" && o.FsType != "ext4" && o.FsType != "xfs" ||
+		o.FsType != "" && o.FsType != "ext4" && o.FsType != "xfs" || o.IsFiles && (o.Block || o.FsType != "" || o.Secret != nil) ||
+		o.Claim != nil && !o.Claim.IsValid() ||
 		o.Secret != nil && (!namePattern.MatchString(o.Secret.KMS) || len(o.Secret.Key) > 4096) {
 		return fault.New(fault.Invalid, "the description of the volume is invalid")
 	}
@@ -219,7 +223,7 @@ func (x *session) withPeersMirror(ctx context.Context, p peerState, id string, d
 }
 
 func (x *session) pair(ctx context.Context, caller peerState, key []byte) (peer.None, error) {
-	defer x.wakeUp()
+	defer x.loop.Wake()
 	_, err := update(ctx, x.store, indexObject, func(i *index) error {
 		p := i.peer(caller.Name)
 		if !isSameLink(p, caller) || !x.Now().Before(p.InvitedUntil) || !link.IsPublicKey(key) {
@@ -237,6 +241,5 @@ func (x *session) hello(ctx context.Context, caller peerState, callBack bool) (n
 		defer cancel()
 		_, err = call(ctx, x.Service, caller.Name, callHello, false)
 	}
-	_, unready := x.csi.NodeID(ctx)
-	return none, errors.Join(err, unready)
+	return none, err
 }

@@ -6,27 +6,20 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/rbdcopy"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/content"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// A copy costs space even without data: records, and object maps that grow with its size.
-const (
-	maxCopies = 256
-	// maxThinness is how many times a volume may be larger than the peer's space.
-	maxThinness = 100
-)
+// maxCopies exists because a copy costs space even without data.
+const maxCopies = 256
 
 var errNotStandby = fault.New(fault.Precondition, "its copy has been promoted")
 
@@ -34,8 +27,8 @@ func (x *session) begin(ctx context.Context, p peerState, o offer) (at position,
 	if err := o.check(); err != nil {
 		return at, err
 	}
-	if o.Size/maxThinness > p.Space {
-		return at, errNoSpace(p)
+	if o.Size/content.MaxThinness > p.Space {
+		return at, x.errNoSpace(p)
 	}
 	if err := x.admit(ctx, p, o); err != nil {
 		return at, err
@@ -43,6 +36,9 @@ func (x *session) begin(ctx context.Context, p peerState, o offer) (at position,
 	err = x.withPeersMirror(ctx, p, o.ID, func(j *job, ctx context.Context) error {
 		if j.m.Role != standby {
 			return errNotStandby
+		}
+		if j.m.IsFiles != o.IsFiles {
+			return fault.New(fault.Invalid, "the volume and its copy differ in their type")
 		}
 		err := j.interruptible(ctx, func(ctx context.Context) (err error) {
 			at, err = j.prepareCopy(ctx, o)
@@ -65,26 +61,32 @@ func (x *session) admit(ctx context.Context, p peerState, o offer) error {
 	case err != nil || slices.ContainsFunc(own, func(m mirror) bool { return m.ID == o.ID }):
 		return err
 	case !p.AcceptsVolumes:
-		return fault.New(fault.Denied, "it accepts no new volumes from this cluster: run `holdfast mirror set %s --space SIZE` there",
-			shell.Quote(p.Name))
+		return fault.New(fault.Denied, "it accepts no new volumes from this cluster: %s there", x.adviceOnSpace(p))
 	case len(own) >= maxCopies:
 		return fault.New(fault.Exhausted, "it accepts at most %d volumes from one peer", maxCopies)
 	}
-	for _, name := range []string{o.Volume, p.Name + "-" + o.Volume, p.Name + "-" + strings.ToLower(o.ID[:8])} {
+	place, err := x.Place(ctx, p.Name, o.ID, o.Volume, o.Claim)
+	if err != nil {
+		return err
+	}
+	for _, name := range place.Names {
 		if !volumePattern.MatchString(name) || len(name) > maxVolumeName ||
 			slices.ContainsFunc(v.mirrors, func(m mirror) bool { return m.Volume == name }) {
 			continue
 		}
-		if err := x.csi.CheckNameFree(ctx, record.KindVolume, "", name); err == nil {
-			return x.create(ctx, mirror{ID: o.ID, Peer: p.Name, Volume: name, Role: standby, Since: x.Now().UTC(), Period: o.Period.Shortest()})
-		} else if !errors.Is(err, fault.Exists) {
+		if found, err := x.volumesNamed(ctx, name); err != nil {
 			return err
+		} else if len(found) == 0 {
+			return x.create(ctx, mirror{
+				ID: o.ID, Peer: p.Name, Volume: name, IsFiles: o.IsFiles, Claim: place.Claim, Role: standby, Since: x.Now().UTC(),
+				Period: o.Period.Shortest(),
+			})
 		}
 	}
 	return fault.New(fault.Exists, "it has no free name for the copy")
 }
 
-// prepareCopy returns the copy to the base of a transfer, unless that transfer has begun.
+// prepareCopy returns the copy to the base of a transfer, unless that transfer has started.
 func (j *job) prepareCopy(ctx context.Context, o offer) (at position, err error) {
 	if err := j.ensureCopy(ctx, o); err != nil {
 		return at, err
@@ -102,7 +104,7 @@ func (j *job) prepareCopy(ctx context.Context, o offer) (at position, err error)
 			base = p
 		}
 	}
-	next := transfer{Key: o.Key, Base: base.Key, Size: uint64(o.Size), Time: j.Now().Add(-o.Age).UTC(), Secret: o.Secret}
+	next := transfer{Key: o.Key, Base: base.Key, Size: uint64(o.Size), Length: o.Length, Time: j.Now().Add(-o.Age).UTC(), Secret: o.Secret}
 	if t := j.m.Transfer; t != nil && t.Key == next.Key && t.Base == next.Base && t.Size == next.Size {
 		next.Offset = t.Offset
 	} else if err := j.resetCopy(ctx, base, o.Size); err != nil {
@@ -111,11 +113,15 @@ func (j *job) prepareCopy(ctx context.Context, o offer) (at position, err error)
 	if err := j.measure(ctx); err != nil {
 		return at, err
 	}
-	if next.Space, _, err = j.volume.Measure(ctx, rbdcopy.Span{Since: last(points).Snapshot}); err != nil {
+	next.Space, _, err = j.volume.Content().Measure(ctx, content.Span{Since: last(points).Snapshot}, j.m.Transfer.Space)
+	if err != nil {
 		return at, err
 	}
 	return position{Base: base.Key, Offset: next.Offset}, j.save(ctx, func(m *mirror) {
 		m.Transfer, m.Term, m.Period, m.Orphaned, m.Error = &next, max(m.Term, o.Term), o.Period.Shortest(), false, ""
+		if m.Claim != nil && o.Claim != nil && !m.IsOrigin { // a peer cannot move a copy to another namespace
+			m.Claim.Claim = o.Claim.Claim
+		}
 	})
 }
 
@@ -128,18 +134,21 @@ func last(points []point) point {
 
 // resetCopy also undoes the writes of any other program, which a difference would not notice.
 func (j *job) resetCopy(ctx context.Context, base point, size storage.Bytes) error {
-	err := j.save(ctx, func(m *mirror) {
-		if m.Transfer != nil {
-			m.Transfer = &transfer{Space: m.Transfer.Space}
-		}
-	})
+	space := cmp.Or(j.m.Transfer, &transfer{}).Space
+	note := func() error { return j.save(ctx, func(m *mirror) { m.Transfer = &transfer{Space: space} }) }
+	err := note()
 	if err == nil {
 		err = j.volume.Grow(ctx, size)
 	}
-	if err == nil {
-		err = j.volume.Revert(ctx, base.Snapshot)
+	if err != nil {
+		return err
 	}
-	return err
+	written, err := j.volume.Content().Revert(ctx, base.Snapshot)
+	space += written
+	if err == nil && j.m.IsFiles {
+		space = min(space, base.Whole)
+	}
+	return errors.Join(err, note())
 }
 
 func (j *job) ensureCopy(ctx context.Context, o offer) error {
@@ -152,8 +161,8 @@ func (j *job) ensureCopy(ctx context.Context, o offer) error {
 	if len(j.m.Points) > 0 || j.m.Transfer != nil { // the user has deleted the copy
 		return errors.Join(fault.New(fault.Aborted, "its copy was deleted, so the next transfer creates another"), j.drop(ctx))
 	}
-	_, err := j.csi.Create(ctx, csiclient.Request{
-		Name: j.m.Volume, Driver: storage.RBD, Bytes: o.Size, Block: o.Block, Filesystem: o.FsType,
+	err := j.csi.CreateCopy(ctx, j.m.Peer, csiclient.Request{
+		Name: j.m.Volume, Driver: j.m.driver(), Bytes: o.Size, Block: o.Block, Filesystem: o.FsType,
 		Parameters: map[string]string{volumeid.StandbyCopy: j.m.ID},
 	})
 	if err == nil {
@@ -181,9 +190,10 @@ func (j *job) receive(ctx context.Context, u upload, body io.ReadCloser) error {
 	charge, release := j.meter.open(*j.peer, v.mirrorsOf(j.m.Peer), j.m)
 	defer release()
 	space := t.Space
-	err = j.interruptible(ctx, func(ctx context.Context) error {
+	var files content.Summary
+	err = j.interruptible(ctx, func(ctx context.Context) (err error) {
 		defer context.AfterFunc(ctx, func() { _ = body.Close() })()
-		return j.volume.Receive(ctx, rbdcopy.Transfer{
+		files, err = j.volume.Content().Receive(ctx, content.Transfer{
 			In: body, From: t.Offset, Size: t.Size,
 			Charge: func(more storage.Bytes) error {
 				err := charge(more)
@@ -200,12 +210,14 @@ func (j *job) receive(ctx context.Context, u upload, body io.ReadCloser) error {
 				})
 			},
 		})
+		return err
 	})
-	if errors.Is(err, rbdcopy.ErrDiffers) {
-		err = errors.Join(err, j.save(ctx, func(m *mirror) { m.NeedsAll, m.Transfer = true, &transfer{Space: space} }))
-	}
 	if err == nil {
-		err = j.commit(ctx, *t, func(measured storage.Bytes) error { return charge(measured - space) })
+		p := point{Key: t.Key, Time: t.Time, Space: space, Whole: files.Space}
+		err = j.commit(ctx, p, t.Secret, func(measured storage.Bytes) error { return charge(measured - space) })
+	}
+	if err != nil {
+		err = j.noteFailedTransfer(ctx, err, space)
 	}
 	if errors.Is(err, fault.Unavailable) { // the sender resumes, and reports the link
 		return err
@@ -213,19 +225,34 @@ func (j *job) receive(ctx context.Context, u upload, body io.ReadCloser) error {
 	return j.report(ctx, err)
 }
 
+// noteFailedTransfer records all space that was charged, also since the last checkpoint.
+func (j *job) noteFailedTransfer(ctx context.Context, failure error, space storage.Bytes) error {
+	if errors.Is(failure, errOverLimit) {
+		failure = j.errNoSpace(*j.peer)
+	}
+	return errors.Join(failure, j.save(ctx, func(m *mirror) {
+		if errors.Is(failure, content.ErrDiffers) {
+			m.NeedsAll, m.Transfer = true, &transfer{}
+		}
+		if m.Transfer != nil {
+			m.Transfer.Space = space
+		}
+	}))
+}
+
 // commit measures the space first, because a revert and a partial discard write without a charge.
-func (j *job) commit(ctx context.Context, t transfer, admit func(storage.Bytes) error) error {
-	space, _, err := j.volume.Measure(ctx, rbdcopy.Span{Since: last(j.usable()).Snapshot})
+func (j *job) commit(ctx context.Context, p point, key *kms.Wrapped, admit func(storage.Bytes) error) (err error) {
+	p.Common, p.History, p.After = true, true, new(last(j.usable()).Snapshot)
+	p.Space, _, err = j.volume.Content().Measure(ctx, content.Span{Since: *p.After}, min(p.Space, p.Whole))
 	if err == nil {
-		err = admit(space)
+		err = admit(p.Space)
 	}
 	if err == nil {
-		err = j.volume.SetKey(ctx, t.Secret)
+		err = j.volume.SetKey(ctx, key)
 	}
 	if err != nil {
 		return err
 	}
-	p := point{Key: t.Key, Time: t.Time, Common: true, History: true, Space: space, After: new(last(j.usable()).Snapshot)}
 	err = j.addPoint(ctx, p, func(m *mirror) error {
 		if m.Role != standby {
 			return errNotStandby
@@ -243,8 +270,8 @@ func (j *job) commit(ctx context.Context, t transfer, admit func(storage.Bytes) 
 // expire applies the receiver's rule, by the receiver's clock. However often a peer sends, it only replaces the snapshots of the current
 // periods.
 func (j *job) expire(ctx context.Context) error {
-	if j.peer == nil {
-		return nil
+	if err := j.volume.Pin(ctx, j.m.newest().Name); err != nil || j.peer == nil {
+		return err
 	}
 	candidates := slices.DeleteFunc(slices.Clone(j.m.Points), func(p point) bool { return p.Unsent || j.Now().Before(p.KeptUntil) })
 	expired := retention.Expired(j.peer.Keep, candidates, func(p point) time.Time { return p.Taken }, j.Now())
@@ -260,7 +287,7 @@ func (j *job) measure(ctx context.Context) error {
 	after := ""
 	for _, p := range j.usable() {
 		if p.After == nil || *p.After != after {
-			space, _, err := j.volume.Measure(ctx, rbdcopy.Span{Since: after, Until: p.Snapshot})
+			space, _, err := j.volume.Content().Measure(ctx, content.Span{Since: after, Until: p.Snapshot}, p.Space)
 			if err == nil {
 				err = j.save(ctx, func(m *mirror) {
 					if i := slices.IndexFunc(m.Points, func(stored point) bool { return stored.Name == p.Name }); i >= 0 {
@@ -290,51 +317,4 @@ func (j *job) tendCopy(ctx context.Context) error {
 		return err
 	}
 	return j.save(ctx, func(m *mirror) { m.Term, m.Orphaned = max(m.Term, other.Term), other.Role == "" })
-}
-
-// meter enforces a peer's space across its concurrent transfers.
-type meter struct {
-	mu     sync.Mutex
-	used   map[string]map[string]storage.Bytes // by peer and mirror
-	active map[string]bool
-}
-
-func errNoSpace(p peerState) error {
-	return fault.New(fault.Exhausted, "the copies would need more than their limit of %s: in the receiving cluster, run "+
-		"`holdfast mirror set %s --space SIZE`, or delete snapshots of the copies", p.Space, shell.Quote(p.Name))
-}
-
-// open begins a transfer to one of a peer's mirrors.
-func (m *meter) open(p peerState, all []mirror, own mirror) (charge func(storage.Bytes) error, release func()) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.used == nil {
-		m.used, m.active = map[string]map[string]storage.Bytes{}, map[string]bool{}
-	}
-	used := map[string]storage.Bytes{}
-	for _, other := range all {
-		used[other.key()] = other.used()
-		if m.active[other.key()] {
-			used[other.key()] = m.used[p.Name][other.key()]
-		}
-	}
-	m.used[p.Name], m.active[own.key()] = used, true
-	charge = func(more storage.Bytes) error {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		total := more
-		for _, space := range m.used[p.Name] {
-			total += space
-		}
-		if total > p.Space {
-			return errNoSpace(p)
-		}
-		m.used[p.Name][own.key()] += more
-		return nil
-	}
-	return charge, func() {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		delete(m.active, own.key())
-	}
 }

@@ -10,8 +10,8 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/content"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/rbdcopy"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -22,10 +22,13 @@ func (x *session) promote(ctx context.Context, request mirrorapi.VolumeRequest) 
 		return row, err
 	}
 	m.Points = slices.DeleteFunc(m.Points, func(p point) bool { // the preview must not show the age of a deleted snapshot
-		_, err := x.volumes.Record(ctx, record.KindSnapshot, p.Name)
+		_, err := x.volumes.Record(ctx, m.driver(), record.KindSnapshot, p.Name)
 		return errors.Is(err, fault.NotFound)
 	})
 	row = x.describe(v, m)
+	if m.Role == primary && m.Diverged && request.Force {
+		return x.prevail(ctx, v, m, request.DryRun)
+	}
 	isResumed := m.Role == promoting || m.Role == handingOver && request.Force
 	if !isResumed {
 		err = x.checkPromotion(ctx, v, m, request.Force)
@@ -50,11 +53,29 @@ func (x *session) promote(ctx context.Context, request mirrorapi.VolumeRequest) 
 		return nil
 	})
 	if errors.Is(err, errNoMirror) && v.peer(m.Peer) == nil { // a pass has finished the promotion, and dropped the mirror
-		if volume, failed := x.volumes.Volume(ctx, m.Volume); failed == nil && volume.Mirror() == "" {
+		if volume, failed := x.volumes.Volume(ctx, m.driver(), m.Volume); failed == nil && volume.Mirror() == "" {
 			row.Role, err = localapi.MirrorPrimary, nil
 		}
 	}
 	return row, err
+}
+
+// prevail promotes one of two primaries again, so that the other one becomes the copy.
+func (x *session) prevail(ctx context.Context, v view, m mirror, isDryRun bool) (row localapi.Mirror, err error) {
+	if err := x.requireLink(ctx, v, m); err != nil {
+		return row, err
+	}
+	other, err := (&job{session: x, m: m}).askPeer(ctx)
+	if err == nil && !isDryRun {
+		m, err = x.edit(ctx, m.key(), func(m *mirror) error {
+			if m.Role != primary {
+				return fault.New(fault.Aborted, "volume %s has just become the copy", m.Volume)
+			}
+			m.Term = min(max(m.Term, other.Term), maxTerm-1) + 1
+			return nil
+		})
+	}
+	return x.describe(v, m), err
 }
 
 // checkPromotion comes before the other cluster gives up its volume.
@@ -62,15 +83,15 @@ func (x *session) checkPromotion(ctx context.Context, v view, m mirror, isForced
 	if m.Role != standby {
 		return fault.New(fault.Precondition, "volume %s is already the primary", m.Volume)
 	}
-	volume, err := x.volumes.Volume(ctx, m.Volume)
+	volume, err := x.volumes.Volume(ctx, m.driver(), m.Volume)
 	switch {
 	case m.restorable().Key == "":
 		return fault.New(fault.Precondition, "volume %s has no complete copy yet", m.Volume)
 	case err != nil:
 		return err
 	case volume.IsLocked():
-		return fault.New(fault.Precondition, "volume %s needs the other cluster's passphrase: run `%s` first", m.Volume,
-			x.Command("mirror", "unlock", m.Volume))
+		return fault.New(fault.Precondition, "volume %s needs the other cluster's passphrase: %s first", m.Volume,
+			x.advice("run `"+x.Command("mirror", "unlock", m.Volume)+"`", "set spec.passphraseSecretName of the MirrorPeer"))
 	case isForced:
 		return nil
 	}
@@ -79,12 +100,16 @@ func (x *session) checkPromotion(ctx context.Context, v view, m mirror, isForced
 		other, err = (&job{session: x, m: m}).askPeer(ctx)
 	}
 	if other.IsInUse {
-		return fault.New(fault.Busy, "volume %s is in use at %s: unmount it there first", m.Volume, m.Peer)
+		return fault.New(fault.Busy, "volume %s is in use at %s: unmount it there first, or stop its pods and shares", m.Volume, m.Peer)
 	}
 	if errors.Is(err, fault.Unavailable) || errors.Is(err, fault.NotFound) || errors.Is(err, fault.Denied) {
-		return fault.New(fault.Unavailable, "%v. If that cluster is lost, add --force", err)
+		return fault.New(fault.Unavailable, "%v. If that cluster is lost, %s", err, x.adviceOnForce())
 	}
 	return err
+}
+
+func (s *Service) adviceOnForce() string {
+	return s.advice("add --force", "create a VolumeRestore with spec.fromMirror.force")
 }
 
 // beginPromotion does not hold the mirror's lease, because the peer's last transfer needs it. The new role interrupts any other transfer.
@@ -93,7 +118,7 @@ func (x *session) beginPromotion(ctx context.Context, m mirror, isForced bool) (
 	if !isForced {
 		x.progress("waiting for the last changes from " + m.Peer)
 		if other, err = call(ctx, x.Service, m.Peer, callHandOver, m.ID); errors.Is(err, fault.NotFound) {
-			return fault.New(fault.Precondition, "peer %s no longer mirrors the volume: add --force to use the copy as it is", m.Peer)
+			return fault.New(fault.Precondition, "peer %s no longer mirrors the volume: to use the copy as it is, %s", m.Peer, x.adviceOnForce())
 		} else if err != nil {
 			return err
 		}
@@ -107,7 +132,8 @@ func (x *session) beginPromotion(ctx context.Context, m mirror, isForced bool) (
 			return fault.New(fault.Aborted, "another command is promoting the volume")
 		}
 		if !isForced && (other.Role != standby || other.Newest != m.restorable().Key) {
-			return fault.New(fault.Precondition, "peer %s has another state of the volume, as a copy too: promote it there, or add --force", m.Peer)
+			return fault.New(fault.Precondition, "peer %s has another state of the volume, as a copy too: promote it there, or %s", m.Peer,
+				x.adviceOnForce())
 		}
 		m.Role, m.Term = promoting, min(max(m.Term, other.Term), maxTerm-1)+1
 		return nil
@@ -126,7 +152,7 @@ func (j *job) finishPromotion(ctx context.Context) error {
 		if err := j.save(ctx, func(m *mirror) { m.Created, m.Transfer = j.volume.Created, nil }); err != nil {
 			return err
 		}
-		if err := j.volume.Revert(ctx, newest.Snapshot); err != nil {
+		if _, err := j.volume.Content().Revert(ctx, newest.Snapshot); err != nil {
 			return j.report(ctx, err)
 		}
 		if err := j.volume.Unmark(ctx); err != nil {
@@ -217,6 +243,7 @@ func (j *job) becomeCopy(ctx context.Context) error {
 	if err == nil {
 		j.m = now
 		j.Log.Info("a mirrored volume became the standby copy", obs.KeyName, j.m.Volume)
+		_ = j.volume.Pin(ctx, j.m.newest().Name) // each pass repeats it
 	}
 	return err
 }
@@ -231,7 +258,7 @@ func (j *job) finishDemotion(ctx context.Context) error {
 	}
 	newest, differs := last(j.usable()), true
 	if err == nil && newest.Unsent {
-		_, differs, err = j.volume.Measure(ctx, rbdcopy.Span{Since: newest.Snapshot})
+		_, differs, err = j.volume.Content().Measure(ctx, content.Span{Since: newest.Snapshot}, 0)
 	}
 	if err == nil && differs {
 		err = j.addPoint(ctx, point{Key: rand.Text(), Time: j.Now().UTC(), Unsent: true, History: true}, func(*mirror) error { return nil })

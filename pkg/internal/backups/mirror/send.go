@@ -15,7 +15,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/rbdcopy"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/content"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -27,7 +27,7 @@ func (j *job) period() retention.Rule {
 	if j.m.IsOrigin || fallback.IsZero() {
 		fallback = retention.Rule{Hourly: 1}
 	}
-	return cmp.Or(j.Schedule(j.m.Volume).Shortest(), fallback)
+	return cmp.Or(j.m.Protection.Schedule, j.Schedule(j.m.driver(), j.m.Volume).Shortest(), fallback)
 }
 
 // tendPrimary sends what is due. It takes no snapshot while the peer is away, so none pile up.
@@ -36,7 +36,13 @@ func (j *job) tendPrimary(ctx context.Context, isByHand bool) error {
 		return err
 	}
 	newest := j.m.newest()
-	isDue := isByHand || !last(j.usable()).Common || j.m.Period.Due(newest.Time, j.Now())
+	if err := j.deletePoints(ctx, func(p point) bool { // on machines, users delete the history of a promoted copy
+		return j.IsKubernetes && p.History && !p.Unsent && p.Key != newest.Key && j.Now().Sub(j.m.Since) > handedOverLife
+	}); err != nil {
+		return j.report(ctx, err)
+	}
+	isDue := isByHand || newest.Time.Before(j.m.Requested) && j.m.Requested.Before(j.Now()) ||
+		!j.m.Protection.IsSuspended && (!last(j.usable()).Common || j.m.Period.Due(newest.Time, j.Now()))
 	other, err := j.askPeer(ctx)
 	if err != nil && isDue {
 		return j.report(ctx, err)
@@ -50,8 +56,9 @@ func (j *job) tendPrimary(ctx context.Context, isByHand bool) error {
 	if err := j.save(ctx, func(m *mirror) { m.Term, m.Diverged = max(m.Term, other.Term), false }); err != nil {
 		return err
 	}
+	isCurrent := other.Newest == newest.Key && !other.IsDemoted && j.m.Error == ""
 	isWaiting := j.Now().Before(j.m.RetryAt) && j.m.RetryAt.Sub(j.Now()) <= retryAfter
-	if !isByHand && (isWaiting || !isDue && other.Newest == newest.Key && !other.IsDemoted && j.m.Error == "") {
+	if !isByHand && (isWaiting || !isDue && (isCurrent || j.m.Protection.IsSuspended)) {
 		return nil
 	}
 	return j.report(ctx, j.sendPresent(ctx))
@@ -66,7 +73,7 @@ func (j *job) meetPrimary(ctx context.Context, other side) error {
 		return err
 	}
 	if other.Term <= j.m.Term || len(j.volume.Published) > 0 || j.m.newest().Key == "" {
-		return fault.New(fault.Precondition, "volume %s is a primary in both clusters: `%s` says what to do", j.m.Volume,
+		return fault.New(fault.Precondition, "volume %s is a primary in both clusters: `%s` has the next step", j.m.Volume,
 			j.Command("explain", "HF-MIRROR-DIVERGED"))
 	}
 	if err := j.save(ctx, func(m *mirror) { m.Role = demoting }); err != nil {
@@ -101,17 +108,19 @@ func (j *job) send(ctx context.Context, p point) error {
 	if err != nil {
 		return err
 	}
-	sent := j.m.LastSent
+	sent, files := j.m.LastSent, content.Summary{Space: p.Whole, Omitted: j.m.Omitted}
 	if !at.Done {
-		if sent, err = j.upload(ctx, p, uint64(o.Size), at); err != nil {
+		if sent, files, err = j.upload(ctx, p, o, at); err != nil {
 			return err
 		}
 	}
 	err = j.save(ctx, func(m *mirror) {
 		for i := range m.Points {
-			m.Points[i].Common = m.Points[i].Common || m.Points[i].Key == p.Key
+			if m.Points[i].Key == p.Key {
+				m.Points[i].Common, m.Points[i].Whole = true, files.Space
+			}
 		}
-		m.Transfer, m.LastSent = nil, sent
+		m.Transfer, m.LastSent, m.Omitted = nil, sent, files.Omitted
 	})
 	if err != nil {
 		return err
@@ -121,34 +130,37 @@ func (j *job) send(ctx context.Context, p point) error {
 }
 
 func (j *job) offerOf(ctx context.Context, p point) (o offer, err error) {
-	r, err := j.volumes.Record(ctx, record.KindSnapshot, p.Name)
+	r, err := j.volumes.Record(ctx, j.m.driver(), record.KindSnapshot, p.Name)
 	if err != nil {
 		return o, err
 	}
 	o = offer{
-		ID: j.m.ID, Term: j.m.Term, Period: j.period(), Volume: j.m.Volume, Block: r.Block, FsType: r.FsType, Secret: j.volume.Encryption,
+		ID: j.m.ID, Term: j.m.Term, Period: j.period(), Volume: j.m.Volume, Claim: j.m.Claim, IsFiles: j.m.IsFiles,
 		Key: p.Key, Age: max(0, j.Now().Sub(p.Time)),
+	}
+	if !o.IsFiles {
+		o.Block, o.FsType, o.Secret = r.Block, r.FsType, j.volume.Encryption
 	}
 	for _, base := range j.usable() {
 		if base.Key != p.Key {
 			o.Bases = append(o.Bases, base.Key)
 		}
 	}
-	o.Size, err = j.volume.SizeOf(ctx, p.Snapshot)
+	o.Size, o.Length, err = j.volume.Content().Describe(ctx, p.Snapshot)
 	return o, err
 }
 
 // upload returns the size of the stream.
-func (j *job) upload(ctx context.Context, p point, size uint64, at position) (storage.Bytes, error) {
-	span, points := rbdcopy.Span{Until: p.Snapshot}, j.usable()
+func (j *job) upload(ctx context.Context, p point, o offer, at position) (_ storage.Bytes, files content.Summary, _ error) {
+	span, points := content.Span{Until: p.Snapshot}, j.usable()
 	if i := slices.IndexFunc(points, func(base point) bool { return base.Key == at.Base }); i >= 0 {
 		span.Since = points[i].Snapshot
 	} else if at.Base != "" {
-		return 0, peerError{fault.New(fault.Invalid, "it has asked for the changes since an unknown snapshot"), j.m.Peer}
+		return 0, files, peerError{fault.New(fault.Invalid, "it has asked for the changes since an unknown snapshot"), j.m.Peer}
 	}
 	client, err := j.links.client(j.m.Peer)
 	if err != nil {
-		return 0, peerError{err, j.m.Peer}
+		return 0, files, peerError{err, j.m.Peer}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -160,11 +172,12 @@ func (j *job) upload(ctx context.Context, p point, size uint64, at position) (st
 	name := j.m.Peer
 	request := upload{ID: j.m.ID, Key: p.Key, Base: at.Base, Offset: at.Offset}
 	reading.Go(func() {
-		failed = j.volume.Send(ctx, out, span, at.Offset, func(offset uint64) {
+		files, failed = j.volume.Content().Send(ctx, out, span, at.Offset, func(offset uint64) {
 			if time.Since(shown) > 2*time.Second {
 				shown = time.Now()
-				j.progress(fmt.Sprintf("at %d%% of the volume, %s sent", 100*offset/size, out.sent))
-				_ = j.save(ctx, func(m *mirror) { m.Transfer, m.Error = &transfer{Key: p.Key, Size: size, Offset: offset}, "" }) // only for the status
+				t := &transfer{Key: p.Key, Size: uint64(o.Size), Length: o.Length, Offset: offset}
+				j.progress(fmt.Sprintf("at %d%% of the volume, %s sent", t.percent(), out.sent))
+				_ = j.save(ctx, func(m *mirror) { m.Transfer, m.Error = t, "" }) // only for the status
 			}
 		})
 		_ = pipe.CloseWithError(failed)
@@ -174,12 +187,12 @@ func (j *job) upload(ctx context.Context, p point, size uint64, at position) (st
 	_ = body.Close()
 	reading.Wait()
 	if failed != nil && !errors.Is(failed, context.Canceled) && !errors.Is(failed, io.ErrClosedPipe) {
-		return 0, fmt.Errorf("read volume %s: %w", j.m.Volume, failed)
+		return 0, files, fmt.Errorf("read volume %s: %w", j.m.Volume, failed)
 	}
 	if err != nil {
-		return 0, peerError{err, name}
+		return 0, files, peerError{err, name}
 	}
-	return out.sent, nil
+	return out.sent, files, nil
 }
 
 type throttledWriter struct {

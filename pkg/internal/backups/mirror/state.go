@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -13,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -79,7 +81,14 @@ type mirror struct {
 	ID     string `json:"id"`
 	Peer   string `json:"peer"`
 	Volume string `json:"volume"`
-	// Created tells the volume from a later one of its name, also after a rollback. A copy is recognised by its mark.
+	// IsFiles is set for a CephFS volume.
+	IsFiles bool `json:"files,omitempty"`
+	// Claim is set if the volume is, or once was, that of a claim.
+	Claim      *mirrorapi.Claim     `json:"claim,omitempty"`
+	Protection mirrorapi.Protection `json:"protection,omitzero"`
+	// Requested is the time of the last new Trigger.
+	Requested time.Time `json:"requested,omitzero"`
+	// Created distinguishes the volume from a later one of its name, also after a rollback. A copy is recognised by its mark.
 	Created time.Time `json:"created,omitzero"`
 	Role    role      `json:"role"`
 	// Term grows with each promotion. Of two primaries, the one with the lower term becomes the copy.
@@ -103,6 +112,7 @@ type mirror struct {
 	Diverged bool          `json:"diverged,omitempty"`
 	Orphaned bool          `json:"orphaned,omitempty"` // the peer no longer mirrors the volume
 	LastSent storage.Bytes `json:"last_sent,omitempty"`
+	Omitted  int           `json:"omitted,omitempty"`
 	Error    string        `json:"error,omitempty"`
 	RetryAt  time.Time     `json:"retry_at,omitzero"`
 }
@@ -129,6 +139,8 @@ type point struct {
 	// Space is what the point adds to the one whose snapshot is After.
 	Space storage.Bytes `json:"space,omitempty"`
 	After *string       `json:"after,omitempty"`
+	// Whole is the most that all of its files need. It is zero for a block volume.
+	Whole storage.Bytes `json:"whole,omitempty"`
 }
 
 // transfer is an unfinished transfer. On a copy, the volume has the content of Key below Offset, and that of Base or Key above it.
@@ -137,14 +149,42 @@ type transfer struct {
 	Base   string        `json:"base,omitempty"`
 	Size   uint64        `json:"size"`
 	Offset uint64        `json:"offset"`
+	Length uint64        `json:"length,omitempty"` // an estimate of the last Offset
 	Time   time.Time     `json:"time,omitzero"`
 	Space  storage.Bytes `json:"space,omitempty"`
 	Secret *kms.Wrapped  `json:"wrapped_key,omitempty"`
 }
 
+func (t transfer) percent() int {
+	return int(min(100*float64(t.Offset)/float64(cmp.Or(t.Length, t.Size)), 100))
+}
+
 func mirrorKey(peer, id string) string { return "mirror/" + peer + "/" + id }
 
 func (m mirror) key() string { return mirrorKey(m.Peer, m.ID) }
+
+func (m mirror) driver() storage.Driver {
+	if m.IsFiles {
+		return storage.CephFS
+	}
+	return storage.RBD
+}
+
+// forget removes points. The data that one has added may still be in the next.
+func (m *mirror) forget(matches func(point) bool) {
+	var inherited storage.Bytes
+	for i, p := range m.Points {
+		p.Space += inherited
+		if p.Whole > 0 {
+			p.Space = min(p.Space, p.Whole)
+		}
+		m.Points[i], inherited = p, 0
+		if matches(p) && m.IsFiles { // the space of a block volume is measured again
+			inherited = p.Space
+		}
+	}
+	m.Points = slices.DeleteFunc(m.Points, matches)
+}
 
 // newest returns the newest point that both clusters had, or the zero value.
 func (m mirror) newest() (found point) {
@@ -310,12 +350,7 @@ func (st store) hold(ctx context.Context, key string, mayWait bool, work func(co
 	if err != nil {
 		return err
 	}
-	held, keeper := ceph.Keep(ctx, st.objects, key, lease)
-	defer keeper.Release(ctx, false)
-	if err = work(held); err != nil && keeper.Lost() != nil {
-		return keeper.Lost()
-	}
-	return err
+	return ceph.WithLease(ctx, st.objects, key, lease, work)
 }
 
 // view is the whole state at one time.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
@@ -51,6 +52,31 @@ func (s *Service) refresh(ctx context.Context) (v view, err error) {
 	return v, err
 }
 
+// Overview reads the peers and the mirrors.
+func (s *Service) Overview(ctx context.Context) (mirrorapi.Overview, error) {
+	v, err := s.refresh(ctx)
+	return s.overview(v), err
+}
+
+// Details returns the last known mirrors, including the stopped ones that still have snapshots.
+func (s *Service) Details() (list []mirrorapi.Details) {
+	s.known.mu.Lock()
+	v := s.known.view
+	s.known.mu.Unlock()
+	for _, m := range v.mirrors {
+		d := mirrorapi.Details{
+			Mirror: s.describe(v, m), ID: m.ID, Driver: m.driver(), Of: m.Claim, Protection: m.Protection, IsStopped: m.Stopped,
+		}
+		for _, p := range m.Points {
+			if p.Snapshot != "" && (p.Common || p.Unsent) {
+				d.History = append(d.History, mirrorapi.Snapshot{Name: p.Name, Time: p.Time, IsUnsent: p.Unsent})
+			}
+		}
+		list = append(list, d)
+	}
+	return list
+}
+
 func (s *Service) overview(v view) mirrorapi.Overview {
 	o := mirrorapi.Overview{Peers: []mirrorapi.Peer{}, Mirrors: []localapi.Mirror{}}
 	for _, p := range v.Peers {
@@ -67,8 +93,8 @@ func (s *Service) overview(v view) mirrorapi.Overview {
 
 func (s *Service) describePeer(v view, p peerState) mirrorapi.Peer {
 	shown := mirrorapi.Peer{
-		Name: p.Name, Machine: p.Machine, Listen: p.Listen, Addresses: p.Addresses, InvitedUntil: p.InvitedUntil, Link: mirrorapi.Connected,
-		Space: p.Space, Keep: p.Keep.String(), AcceptsVolumes: p.AcceptsVolumes, BandwidthLimit: p.BandwidthLimit,
+		Name: p.Name, Machine: p.Machine, LinkID: p.Link, Listen: p.Listen, Addresses: p.Addresses, InvitedUntil: p.InvitedUntil,
+		Link: mirrorapi.Connected, Space: p.Space, Keep: p.Keep.String(), AcceptsVolumes: p.AcceptsVolumes, BandwidthLimit: p.BandwidthLimit,
 	}
 	for _, m := range v.mirrorsOf(p.Name) {
 		shown.Used += m.used()
@@ -91,12 +117,16 @@ func (s *Service) describe(v view, m mirror) localapi.Mirror {
 	row := localapi.Mirror{
 		Volume: m.Volume, Peer: m.Peer, Role: localapi.MirrorCopy, Period: m.Period.PeriodName(), Complete: newest.Time, Snapshot: newest.Name,
 		Used: m.used(), Diverged: m.Diverged, Locked: m.Locked, Unsent: m.unsent().Name, Error: m.Error,
+		Type: backup.TypeOf(m.driver()), Omitted: m.Omitted,
+	}
+	if m.Claim != nil {
+		row.Claim = m.Claim.Namespace + "/" + m.Claim.Name
 	}
 	if m.Role != standby && m.Role != promoting {
 		row.Role, row.LastSent = localapi.MirrorPrimary, m.LastSent
 	}
 	if t := m.Transfer; t != nil && t.Size > 0 {
-		row.Percent = new(int(100 * t.Offset / t.Size))
+		row.Percent = new(t.percent())
 	}
 	switch {
 	case v.peer(m.Peer) == nil:
@@ -129,7 +159,14 @@ func (s *Service) Status() (rows []localapi.Mirror, checks []localapi.Check) {
 		failure != nil && len(v.mirrors) > 0 && time.Since(since) > unreadableAfter,
 		codes.MirrorLate, "the state of the mirrors is unknown: %v", failure)
 	rows = s.overview(v).Mirrors
-	for _, r := range rows {
+	for i, r := range rows {
+		if s.IsKubernetes {
+			r.Volume = r.Claim
+			if slices.ContainsFunc(rows[:i], func(other localapi.Mirror) bool { return other.Claim == r.Claim }) {
+				r.Volume += " (" + rows[i].Volume + ")"
+			}
+			rows[i].Volume = r.Volume
+		}
 		age := "it has no complete copy yet"
 		if !r.Complete.IsZero() {
 			age = "its newest complete copy is from " + plural.Ago(r.Complete, s.Now())

@@ -6,16 +6,15 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
+	"time"
 
-	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -63,12 +62,24 @@ func (x *session) protect(ctx context.Context, request mirrorapi.VolumeRequest) 
 			err = x.startMirror(ctx, m)
 		}
 		return []localapi.Mirror{x.describe(v, m)}, err
+	case request.Driver != "" && request.Driver != m.driver():
+		return nil, fault.New(fault.Exists, "a volume of the other type is mirrored under the name %s", m.Volume)
 	case request.Peer == m.Peer:
-		return []localapi.Mirror{x.describe(v, m)}, nil
+		if request.Claim != nil {
+			m, err = x.edit(ctx, m.key(), func(m *mirror) error {
+				if trigger := request.Protection.Trigger; trigger != "" && trigger != m.Protection.Trigger {
+					m.Requested, m.RetryAt = x.Now().UTC(), time.Time{}
+				}
+				m.Claim, m.Protection = request.Claim, request.Protection
+				return nil
+			})
+		}
+		return []localapi.Mirror{x.describe(v, m)}, err
 	case m.Role != primary:
 		return nil, fault.New(fault.Precondition, "volume %s is a standby copy: stop its mirror in the other cluster, or promote it", m.Volume)
 	case request.Peer != mirrorapi.NoPeer:
-		return nil, fault.New(fault.Precondition, "volume %s already has a copy at %s: use `--mirror none` first", m.Volume, m.Peer)
+		return nil, fault.New(fault.Precondition, "volume %s already has a copy at %s: %s first", m.Volume, m.Peer,
+			x.advice("use `--mirror none`", "remove spec.mirror from the other VolumeProtection"))
 	case request.DryRun:
 		return nil, nil
 	}
@@ -101,33 +112,61 @@ func (x *session) startMirror(ctx context.Context, m mirror) error {
 	if err := x.dropStopped(ctx, m.key()); err != nil { // an interrupted command may have left it
 		return err
 	}
-	return x.create(ctx, m)
+	if err := x.create(ctx, m); err != nil {
+		return err
+	}
+	_, err := x.edit(ctx, m.key(), func(stored *mirror) error { // a stopped mirror stays while it has unsent writes
+		stored.Stopped = false
+		return nil
+	})
+	return err
 }
 
 func (x *session) newMirror(ctx context.Context, v view, request mirrorapi.VolumeRequest) (m mirror, err error) {
 	if v.peer(request.Peer) == nil {
 		return m, x.errNoPeer(request.Peer)
 	}
-	volume, err := x.volumes.Volume(ctx, request.Volume)
-	if errors.Is(err, fault.NotFound) {
-		if _, err := x.csi.Find(ctx, request.Volume, ""); err != nil {
-			return m, err
-		}
-		return m, fault.New(fault.Unsupported, "only RBD volumes that Holdfast has created can be mirrored, by their names: back up %q instead",
+	found, err := x.volumesNamed(ctx, request.Volume)
+	found = slices.DeleteFunc(found, func(r *record.Record) bool { return request.Driver != "" && r.Driver != request.Driver })
+	switch {
+	case err != nil:
+		return m, err
+	case len(found) == 0:
+		return m, fault.New(fault.NotFound, "there is no volume %q: only volumes that Holdfast has created in this cluster can be mirrored",
 			request.Volume)
+	case len(found) > 1:
+		return m, fault.New(fault.Invalid, "both an rbd and a cephfs volume are named %q: use --type rbd or --type cephfs", request.Volume)
+	case found[0].State != record.Ready || found[0].ReadOnly || found[0].Context[volumeid.StandbyCopy] != "":
+		return m, fault.New(fault.Precondition, "volume %s is not ready, or is read-only", request.Volume)
 	}
-	if err != nil || volume.State != record.Ready || volume.Mirror() != "" {
-		return m, cmp.Or(err, fault.New(fault.Precondition, "volume %s is not ready", request.Volume))
-	}
+	volume := found[0]
 	// The ID is the same if the mirror is stopped and started again, so that the peer continues with its copy.
 	id := fmt.Sprintf("%.16x", sha256.Sum256(fmt.Append(nil, x.FSID, "/", volume.Name, "/", volume.Created.UnixNano())))
-	m = mirror{ID: id, Peer: request.Peer, Volume: volume.Name, Created: volume.Created, Role: primary, IsOrigin: true, Since: x.Now().UTC()}
+	m = mirror{
+		ID: id, Peer: request.Peer, Volume: volume.Name, IsFiles: volume.Driver == storage.CephFS, Created: volume.Created, Role: primary,
+		IsOrigin: true, Since: x.Now().UTC(), Claim: request.Claim, Protection: request.Protection,
+	}
+	if i := slices.IndexFunc(v.mirrors, func(old mirror) bool { return old.Volume == m.Volume && old.Stopped && old.Peer == m.Peer }); i >= 0 {
+		m.ID = v.mirrors[i].ID
+	}
 	if i := slices.IndexFunc(v.mirrors, func(old mirror) bool { return old.key() == m.key() && old.Volume != m.Volume }); i >= 0 {
 		return m, fault.New(fault.Exists, "peer %s has promoted its copy of the volume, and sends it back as %s: delete that volume first",
 			m.Peer, v.mirrors[i].Volume)
 	}
 	m.Period = (&job{session: x, m: m}).period()
 	return m, nil
+}
+
+// volumesNamed returns the volumes of both drivers that have a name.
+func (x *session) volumesNamed(ctx context.Context, name string) (found []*record.Record, err error) {
+	for _, driver := range csiclient.Drivers {
+		if r, err := x.volumes.Record(ctx, driver, record.KindVolume, name); err == nil {
+			found = append(found, r)
+		} else if !errors.Is(err, fault.NotFound) {
+			return nil, err
+		}
+	}
+	return found, nil
 }
 
 func (x *session) runNow(ctx context.Context, request mirrorapi.VolumeRequest) (row localapi.Mirror, err error) {
@@ -159,42 +198,33 @@ func (x *session) unlock(ctx context.Context, request mirrorapi.UnlockRequest) (
 	if err != nil {
 		return row, err
 	}
-	secrets, err := x.csi.Secrets("")
-	if err != nil {
-		return row, err
-	}
 	if m.newest().Key == "" {
 		return row, fault.New(fault.Precondition, "volume %s has no complete copy yet", m.Volume)
 	}
-	if r, err := x.volumes.Record(ctx, record.KindVolume, m.Volume); err == nil && r.Encryption == nil {
+	if r, err := x.volumes.Record(ctx, m.driver(), record.KindVolume, m.Volume); err == nil && r.Encryption == nil {
 		return row, fault.New(fault.Precondition, "volume %s is not encrypted", m.Volume)
 	}
-	err = x.unlockRecord(ctx, record.KindVolume, m.Volume, secrets, request.Passphrases)
+	err = x.unlockRecord(ctx, m.Peer, record.KindVolume, m.Volume, request.Passphrases)
 	// The snapshots are listed after that, because a new one gets the volume's key. They may open even if a sender has damaged the volume.
 	m, unread := x.edit(ctx, m.key(), func(m *mirror) error {
 		m.Locked = m.Locked && err != nil
 		return nil
 	})
 	for _, p := range m.Points {
-		if failed := x.unlockRecord(ctx, record.KindSnapshot, p.Name, secrets, request.Passphrases); !errors.Is(failed, fault.NotFound) {
+		if failed := x.unlockRecord(ctx, m.Peer, record.KindSnapshot, p.Name, request.Passphrases); !errors.Is(failed, fault.NotFound) {
 			err = cmp.Or(err, failed)
 		}
 	}
 	return x.describe(v, m), cmp.Or(err, unread)
 }
 
-func (x *session) unlockRecord(ctx context.Context, kind, name string, own map[string]string, passphrases [][]byte) error {
-	r, err := x.volumes.Record(ctx, kind, name)
+func (x *session) unlockRecord(ctx context.Context, peer, kind, name string, passphrases [][]byte) error {
+	r, err := x.volumes.Record(ctx, storage.RBD, kind, name)
 	if err != nil || r.Context[volumeid.SenderKey] == "" {
 		return err
 	}
 	for _, passphrase := range append(slices.Clone(passphrases), nil) {
-		request := volumeapi.RewrapRequest{ID: r.Handle(storage.ClusterID(x.FSID)).String(), Secrets: maps.Clone(own)}
-		request.Secrets[kms.OldPassphrase] = string(passphrase)
-		if err = x.csi.Admin().CheckKey(ctx, request); err == nil {
-			_, err = x.csi.Admin().Rewrap(ctx, request)
-		}
-		if !errors.Is(err, fault.Denied) {
+		if err := x.csi.Rewrap(ctx, peer, r.Handle(storage.ClusterID(x.FSID)).String(), passphrase); !errors.Is(err, fault.Denied) {
 			return err
 		}
 	}

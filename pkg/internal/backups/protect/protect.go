@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/disks/usbdisk"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/keylock"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -72,7 +73,7 @@ type Service struct {
 	Config
 
 	usb      *usbdisk.Mounter
-	wake     chan struct{}
+	wake     wait.Loop
 	mounting sync.Mutex // keeps a new mount point from being taken for a stale one
 	// commanding is held for reading while commands run, so that a file that is in use is not taken for a stale one.
 	commanding sync.RWMutex
@@ -97,7 +98,7 @@ type Service struct {
 // New returns a service that does nothing until it is called.
 func New(c Config) *Service {
 	return &Service{
-		Config: c, wake: make(chan struct{}, 1), jobs: map[*job]bool{}, restoring: keylock.New(), browsed: map[string]*browsed{},
+		Config: c, wake: wait.NewLoop(), jobs: map[*job]bool{}, restoring: keylock.New(), browsed: map[string]*browsed{},
 		usb: &usbdisk.Mounter{Finder: usbdisk.Finder{Disks: disk.Config{FSID: c.FSID}, Run: c.Runner}},
 	}
 }
@@ -158,26 +159,7 @@ func (s *Service) Run(ctx context.Context) {
 		s.unmountDisks(0)
 	}()
 	jobs.Go(func() { s.unmountIdleDisks(ctx) })
-	for {
-		pause := time.Second
-		if s.Ready() {
-			s.pass(ctx, &jobs)
-			pause = passInterval
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.wake:
-		case <-time.After(pause):
-		}
-	}
-}
-
-func (s *Service) wakeUp() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	s.wake.Run(ctx, passInterval, s.Ready, func() { s.pass(ctx, &jobs) })
 }
 
 // pass starts the work that is due. Snapshots and each target have a job of their own, so that a long backup delays nothing else.

@@ -221,7 +221,7 @@ func (x *session) restoreVolume(
 	if err != nil {
 		return err
 	}
-	defer x.wakeUp()
+	defer x.wake.Wake()
 	return x.updateVolume(ctx, b.Volume.Type, request.Name, func(v *volumeState) error {
 		if v.Restoring == nil || v.Restoring.Token != mark.Token {
 			return fault.New(fault.Aborted, "the lease of the restore expired, and another machine has removed the volume")

@@ -106,7 +106,7 @@ func (x *session) protect(ctx context.Context, request backupapi.ProtectRequest)
 		err = change(&result)
 	} else {
 		err = x.updateVolume(ctx, result.Type, result.Name, change)
-		x.wakeUp()
+		x.wake.Wake()
 	}
 	rows := all.rowsOf(result, x.Now())
 	if o := rows[0].Options; o != nil {

@@ -189,7 +189,7 @@ func (x *session) runByHand(ctx context.Context, request backupapi.RunRequest) (
 	if err != nil {
 		return nil, err
 	}
-	defer x.wakeUp() // for the first test
+	defer x.wake.Wake() // for the first test
 	for _, v := range volumes {
 		t, failed := x.findTarget(ctx, cmp.Or(request.Target, v.Target))
 		if on := v.Commands.Machine; on != "" && on != x.Machine {

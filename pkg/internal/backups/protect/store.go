@@ -245,12 +245,7 @@ func (st store) hold(ctx context.Context, name string, waiting func(), work func
 	if err != nil {
 		return err
 	}
-	held, keeper := ceph.Keep(ctx, st.objects, name, lease)
-	defer keeper.Release(ctx, false)
-	if err = work(held); err != nil && keeper.Lost() != nil {
-		return keeper.Lost()
-	}
-	return err
+	return ceph.WithLease(ctx, st.objects, name, lease, work)
 }
 
 // errRemove makes update remove the object.

@@ -83,3 +83,34 @@ func Repeat(ctx context.Context, interval time.Duration, job func() error, repor
 		}
 	}
 }
+
+// Loop repeats a pass, and can be woken between two.
+type Loop chan struct{}
+
+// NewLoop returns a Loop.
+func NewLoop() Loop { return make(Loop, 1) }
+
+// Run calls pass whenever ready returns true, until ctx is done.
+func (l Loop) Run(ctx context.Context, interval time.Duration, ready func() bool, pass func()) {
+	for {
+		pause := time.Second
+		if ready() {
+			pass()
+			pause = interval
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-l:
+		case <-time.After(pause):
+		}
+	}
+}
+
+// Wake starts the next pass early.
+func (l Loop) Wake() {
+	select {
+	case l <- struct{}{}:
+	default:
+	}
+}

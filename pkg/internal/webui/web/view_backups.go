@@ -155,7 +155,9 @@ func (v *view) USBChoices() (list []usbChoice) {
 // Mirror returns the mirror of the volume's page, or nil.
 func (v *view) Mirror() *localapi.Mirror {
 	volume := v.Volume()
-	if i := slices.IndexFunc(v.Mirrors, func(m localapi.Mirror) bool { return m.Volume == volume.Name }); i >= 0 && !volume.Shared {
+	if i := slices.IndexFunc(v.Mirrors, func(m localapi.Mirror) bool {
+		return (m.Volume == volume.Name || m.Volume == volume.Claim) && (m.Type == "cephfs") == volume.Shared
+	}); i >= 0 {
 		return &v.Mirrors[i]
 	}
 	return nil

@@ -7,10 +7,10 @@ package frames
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"io"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/content"
 )
 
 // Kind is the first byte of a frame. The offset and the length follow as big-endian integers of 8 and 4 bytes, and then the payload.
@@ -69,7 +69,7 @@ func NewReader(in io.Reader, from, size uint64) *Reader {
 // Next returns the next frame, whose payload is valid until the next call. A stream that stops before its End is fault.Unavailable.
 func (r *Reader) Next() (Frame, error) {
 	var header [headerSize]byte
-	if err := r.read(header[:]); err != nil {
+	if err := content.ReadFull(r.in, header[:]); err != nil {
 		return Frame{}, err
 	}
 	f := Frame{Kind: Kind(header[0]), Offset: binary.BigEndian.Uint64(header[1:]), Length: binary.BigEndian.Uint32(header[9:])}
@@ -93,16 +93,5 @@ func (r *Reader) Next() (Frame, error) {
 		r.buffer = make([]byte, payload)
 	}
 	f.Payload = r.buffer[:payload]
-	return f, r.read(f.Payload)
-}
-
-func (r *Reader) read(into []byte) error {
-	_, err := io.ReadFull(r.in, into)
-	if errors.Is(err, io.EOF) {
-		err = io.ErrUnexpectedEOF
-	}
-	if err != nil {
-		return fault.New(fault.Unavailable, "the transfer was interrupted: %v", err)
-	}
-	return nil
+	return f, content.ReadFull(r.in, f.Payload)
 }

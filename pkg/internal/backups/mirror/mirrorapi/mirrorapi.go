@@ -2,8 +2,11 @@
 package mirrorapi
 
 import (
+	"encoding/json"
+	"regexp"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -51,6 +54,7 @@ type Peer struct {
 	Name string `json:"name"`
 	// Machine is the machine of this cluster that has the link.
 	Machine   string   `json:"machine"`
+	LinkID    string   `json:"-"`
 	Listen    string   `json:"listen,omitempty"`
 	Addresses []string `json:"addresses,omitempty"`
 	// InvitedUntil is set until the peer has connected.
@@ -96,6 +100,57 @@ type VolumeRequest struct {
 	Peer   string `json:"peer,omitempty"` // for Protect
 	Force  bool   `json:"force,omitempty"`
 	DryRun bool   `json:"dry_run,omitempty"`
+	// Driver is needed only if both drivers have a volume of that name.
+	Driver storage.Driver `json:"driver,omitempty"`
+
+	// The operator sets these.
+	Claim      *Claim     `json:"-"`
+	Protection Protection `json:"-"`
+}
+
+// Protection has the settings of the VolumeProtection that has started a mirror, or adopted a promoted one.
+type Protection struct {
+	Owner       string         `json:"owner"`
+	Schedule    retention.Rule `json:"schedule"`
+	IsSuspended bool           `json:"suspended,omitempty"`
+	// Trigger requests a transfer with each new value.
+	Trigger string `json:"trigger,omitempty"`
+}
+
+// Claim describes a PersistentVolumeClaim well enough to create it in another cluster.
+type Claim struct {
+	backup.Claim
+
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+}
+
+var claimName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$`)
+
+// IsValid checks a peer's claim. The operator checks the labels before it uses them.
+func (c Claim) IsValid() bool {
+	text, _ := json.Marshal(c) // it has only strings
+	return claimName.MatchString(c.Namespace) && claimName.MatchString(c.Name) && len(text) <= 16<<10
+}
+
+// Details is what the operator needs of a mirror.
+type Details struct {
+	localapi.Mirror
+
+	ID         string
+	Driver     storage.Driver
+	Of         *Claim
+	Protection Protection
+	History    []Snapshot // oldest first
+
+	IsStopped bool
+}
+
+// Snapshot is a complete state of a mirrored volume.
+type Snapshot struct {
+	Name     string
+	Time     time.Time
+	IsUnsent bool
 }
 
 // UnlockRequest has the passphrases that the other cluster may have used.

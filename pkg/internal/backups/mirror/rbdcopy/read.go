@@ -1,3 +1,6 @@
+// Package rbdcopy reads the differences between snapshots of an RBD volume, and writes them to its standby copy.
+//
+// Invariant: it writes only to a volume that has the mirror's mark. Encrypted volumes are copied as ciphertext, with their LUKS header.
 package rbdcopy
 
 import (
@@ -13,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/content"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/frames"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -29,18 +33,22 @@ const (
 	sampleLength = 16 << 10
 )
 
-// Span names two snapshots as Ceph does. An empty Since means an empty volume, and an empty Until the present content.
-type Span struct{ Since, Until string }
+// Volume implements content.Volume.
+type Volume struct {
+	Images ceph.Images
+	Image  string
+	IsCopy bool
+}
 
 // eachExtent calls fn for the changed extents after an offset, in ascending order and in whole granules.
-func (v *Volume) eachExtent(ctx context.Context, s Span, from uint64, fn func(ceph.Extent) error) error {
-	size, err := v.images.Size(ctx, v.BackendName()) // the volume may have grown since its record was read
+func (v *Volume) eachExtent(ctx context.Context, s content.Span, from uint64, fn func(ceph.Extent) error) error {
+	size, err := v.Images.Size(ctx, v.Image) // the volume may have grown since its record was read
 	if err != nil {
 		return err
 	}
 	for start := from; start < uint64(size); start += window {
 		var listed, sorted []ceph.Extent
-		err := v.images.Diff(ctx, v.BackendName(), s.Since, s.Until, start, start+window, func(e ceph.Extent) error {
+		err := v.Images.Diff(ctx, v.Image, s.Since, s.Until, start, start+window, func(e ceph.Extent) error {
 			first, end := max(e.Offset/granule*granule, start), min((e.Offset+e.Length+granule-1)/granule*granule, start+window, uint64(size))
 			if first < end {
 				listed = merge(listed, ceph.Extent{Offset: first, Length: end - first, Zero: e.Zero})
@@ -84,17 +92,12 @@ func merge(list []ceph.Extent, e ceph.Extent) []ceph.Extent {
 	return list
 }
 
-// Cost returns the space that an extent occupies, before replication.
-func Cost(offset, length uint64) storage.Bytes {
-	return storage.Bytes((offset+length+granule-1)/granule-offset/granule) * granule
-}
-
-// Measure returns the space of the data that was written in a span, and whether anything has changed.
-func (v *Volume) Measure(ctx context.Context, s Span) (space storage.Bytes, differs bool, err error) {
+// Measure needs no estimate.
+func (v *Volume) Measure(ctx context.Context, s content.Span, _ storage.Bytes) (space storage.Bytes, differs bool, err error) {
 	err = v.eachExtent(ctx, s, 0, func(e ceph.Extent) error {
 		differs = true
 		if !e.Zero {
-			space += Cost(e.Offset, e.Length)
+			space += content.Cost(e.Offset, e.Length)
 		}
 		return nil
 	})
@@ -103,7 +106,7 @@ func (v *Volume) Measure(ctx context.Context, s Span) (space storage.Bytes, diff
 
 // readChanged calls fn, in order, with the content that an image has where a span has changed. A nil image is empty. It reads the extents
 // that Ceph calls zero too, because those of a clone may show its parent.
-func (v *Volume) readChanged(ctx context.Context, s Span, from uint64, image ceph.OpenImage, fn func(frames.Frame) error) error {
+func (v *Volume) readChanged(ctx context.Context, s content.Span, from uint64, image ceph.OpenImage, fn func(frames.Frame) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	ordered, free := make(chan chan frames.Frame, inFlight), newBuffers()
 	group.Go(func() error {
@@ -216,18 +219,22 @@ func checksum(ctx context.Context, image ceph.OpenImage, offset uint64, length u
 	return sum[:], nil
 }
 
-// SizeOf returns the size of a snapshot's image. Its record may have an earlier size, if the volume grew at that moment.
-func (v *Volume) SizeOf(ctx context.Context, snapshot string) (storage.Bytes, error) {
-	image, err := v.images.Open(ctx, v.BackendName(), snapshot)
+// Describe returns the size of a snapshot's image. Its record may have an earlier size, if the volume grew at that moment.
+func (v *Volume) Describe(ctx context.Context, snapshot string) (storage.Bytes, uint64, error) {
+	image, err := v.Images.Open(ctx, v.Image, snapshot)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	return image.Size(), image.Close()
+	return image.Size(), uint64(image.Size()), image.Close()
 }
 
-// Send writes the stream that turns one snapshot into the other, from an offset on. progress gets the offset that has been reached.
-func (v *Volume) Send(ctx context.Context, out io.Writer, s Span, from uint64, progress func(uint64)) (err error) {
-	image, err := v.images.Open(ctx, v.BackendName(), s.Until)
+// Send implements content.Volume.
+func (v *Volume) Send(ctx context.Context, out io.Writer, s content.Span, from uint64, progress func(uint64)) (content.Summary, error) {
+	return content.Summary{}, v.send(ctx, out, s, from, progress)
+}
+
+func (v *Volume) send(ctx context.Context, out io.Writer, s content.Span, from uint64, progress func(uint64)) (err error) {
+	image, err := v.Images.Open(ctx, v.Image, s.Until)
 	if err != nil {
 		return err
 	}

@@ -5,12 +5,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"sync"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/content"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/frames"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -26,10 +25,10 @@ type writer struct {
 }
 
 func (v *Volume) openWriter(ctx context.Context) (*writer, error) {
-	if v.Mirror() == "" {
-		return nil, errNotACopy
+	if !v.IsCopy {
+		return nil, content.ErrNotACopy
 	}
-	image, err := v.images.Open(ctx, v.BackendName(), "")
+	image, err := v.Images.Open(ctx, v.Image, "")
 	return &writer{image: image, free: newBuffers()}, err
 }
 
@@ -79,11 +78,15 @@ func (w *writer) apply(ctx context.Context, f frames.Frame, buffer []byte) error
 	return w.image.WriteAt(ctx, buffer, f.Offset)
 }
 
-// Revert gives a copy the content of one of its snapshots, or empties it. It writes only where they differ, and can be repeated.
-func (v *Volume) Revert(ctx context.Context, snapshot string) (err error) {
+// Revert implements content.Volume.
+func (v *Volume) Revert(ctx context.Context, snapshot string) (storage.Bytes, error) {
+	return 0, v.revert(ctx, snapshot)
+}
+
+func (v *Volume) revert(ctx context.Context, snapshot string) (err error) {
 	var from ceph.OpenImage
 	if snapshot != "" {
-		if from, err = v.images.Open(ctx, v.BackendName(), snapshot); err != nil {
+		if from, err = v.Images.Open(ctx, v.Image, snapshot); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, from.Close()) }()
@@ -92,28 +95,18 @@ func (v *Volume) Revert(ctx context.Context, snapshot string) (err error) {
 	if err != nil {
 		return err
 	}
-	err = v.readChanged(ctx, Span{Since: snapshot}, 0, from, func(f frames.Frame) error { return w.put(ctx, f) })
+	err = v.readChanged(ctx, content.Span{Since: snapshot}, 0, from, func(f frames.Frame) error { return w.put(ctx, f) })
 	return cmp.Or(err, w.close())
-}
-
-// ErrDiffers is returned if a sample of the result differs from the sender's snapshot.
-var ErrDiffers = fault.New(fault.Aborted, "the copy differs from its source, so the next transfer sends all of the volume")
-
-// Transfer is a stream on its way into a copy.
-type Transfer struct {
-	In io.Reader
-	// From is the offset at which the stream continues, and Size the size of the sender's image.
-	From, Size uint64
-	// Charge is called before data is written. Its error ends the transfer.
-	Charge func(storage.Bytes) error
-	// Checkpoint is called now and then, and at the end, with the offset up to which the stream is on the OSDs.
-	Checkpoint func(offset uint64) error
 }
 
 const checkpointInterval = 3 * time.Second
 
-// Receive applies a stream. It returns nil only if the stream was complete, and its samples match.
-func (v *Volume) Receive(ctx context.Context, t Transfer) (err error) {
+// Receive implements content.Volume.
+func (v *Volume) Receive(ctx context.Context, t content.Transfer) (content.Summary, error) {
+	return content.Summary{}, v.receive(ctx, t)
+}
+
+func (v *Volume) receive(ctx context.Context, t content.Transfer) (err error) {
 	w, err := v.openWriter(ctx)
 	if err != nil {
 		return err
@@ -137,7 +130,7 @@ func (v *Volume) Receive(ctx context.Context, t Transfer) (err error) {
 			}
 			continue
 		case f.Kind == frames.Data:
-			if err := t.Charge(Cost(f.Offset, uint64(f.Length))); err != nil {
+			if err := t.Charge(content.Cost(f.Offset, uint64(f.Length))); err != nil {
 				return err
 			}
 		}
@@ -163,7 +156,7 @@ func (w *writer) compare(ctx context.Context, sample frames.Frame) error {
 	}
 	sum, err := checksum(ctx, w.image, sample.Offset, sample.Length)
 	if err == nil && !bytes.Equal(sum, sample.Payload) {
-		return ErrDiffers
+		return content.ErrDiffers
 	}
 	return err
 }

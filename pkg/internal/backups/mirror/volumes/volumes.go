@@ -1,16 +1,16 @@
-// Package rbdcopy reads the differences between snapshots of an RBD volume, and writes them to its standby copy.
+// Package volumes reads and changes the records of mirrored volumes, and opens their content.
 //
-// Invariant: it writes only to a volume that has the mirror's mark. The CSI controller publishes no such volume, and Mark refuses one that
-// is published. Encrypted volumes are copied as ciphertext, with their LUKS header.
-package rbdcopy
+// Invariant: a standby copy has the mirror's mark. The CSI controller publishes no such volume, and Mark refuses one that is published.
+package volumes
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/holdfast-storage/holdfast/csi/cephfs"
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/csi/luks"
@@ -19,6 +19,9 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/content"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/filecopy"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/rbdcopy"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -29,8 +32,8 @@ type Cluster struct {
 	Holder string
 }
 
-func (c Cluster) store(kind string) *record.Store {
-	namespace := record.Namespace(storage.RBD, "")
+func (c Cluster) store(driver storage.Driver, kind string) *record.Store {
+	namespace := record.Namespace(driver, "")
 	if kind == record.KindSnapshot {
 		namespace += record.SnapshotSuffix
 	}
@@ -38,24 +41,32 @@ func (c Cluster) store(kind string) *record.Store {
 }
 
 // Record returns the record of a volume or snapshot in any state, or fault.NotFound.
-func (c Cluster) Record(ctx context.Context, kind, name string) (*record.Record, error) {
-	return c.store(kind).Read(ctx, volumeid.Hash(storage.RBD, kind, name))
+func (c Cluster) Record(ctx context.Context, driver storage.Driver, kind, name string) (*record.Record, error) {
+	return c.store(driver, kind).Read(ctx, volumeid.Hash(driver, kind, name))
 }
 
 // Volume is a volume as it was when its record was read.
 type Volume struct {
 	*record.Record
 
-	Pool    ceph.PoolInfo
 	cluster Cluster
-	images  ceph.Images
+	// One of these is set.
+	images ceph.Images
+	group  filecopy.Group
 }
 
 // Volume returns a volume in any state, or fault.NotFound.
-func (c Cluster) Volume(ctx context.Context, name string) (*Volume, error) {
-	r, err := c.Record(ctx, record.KindVolume, name)
+func (c Cluster) Volume(ctx context.Context, driver storage.Driver, name string) (*Volume, error) {
+	r, err := c.Record(ctx, driver, record.KindVolume, name)
 	if err != nil {
 		return nil, err
+	}
+	if driver == storage.CephFS {
+		group, ok := c.Ceph.Subvolumes(r.Context["fsName"], r.Group).(filecopy.Group)
+		if !ok {
+			return nil, fault.New(fault.Unsupported, "the files of volume %s cannot be read", name)
+		}
+		return &Volume{Record: r, cluster: c, group: group}, nil
 	}
 	pools, err := c.Ceph.Pools(ctx)
 	if err != nil {
@@ -65,11 +76,19 @@ func (c Cluster) Volume(ctx context.Context, name string) (*Volume, error) {
 	if i < 0 {
 		return nil, fault.New(fault.NotFound, "the pool of volume %s does not exist", name)
 	}
-	return &Volume{r, pools[i], c, c.Ceph.Images(pools[i].Name, r.Context["radosNamespace"])}, nil
+	return &Volume{Record: r, cluster: c, images: c.Ceph.Images(pools[i].Name, r.Context["radosNamespace"])}, nil
 }
 
-// ImageSize returns the size of a volume or snapshot with its LUKS header.
-func ImageSize(r *record.Record) storage.Bytes {
+// Content opens the volume's data, with the size and the mark that it has now.
+func (v *Volume) Content() content.Volume {
+	if v.group != nil {
+		return filecopy.Volume{Group: v.group, Path: cmp.Or(v.MovedTo, v.Context["subvolumePath"]), Quota: v.Size, IsCopy: v.Mirror() != ""}
+	}
+	return &rbdcopy.Volume{Images: v.images, Image: v.BackendName(), IsCopy: v.Mirror() != ""}
+}
+
+// imageSize returns the size of a volume or snapshot with its LUKS header.
+func imageSize(r *record.Record) storage.Bytes {
 	if r.Encryption != nil {
 		return r.Size + luks.HeaderSize
 	}
@@ -84,7 +103,7 @@ func (v *Volume) IsLocked() bool { return v.Context[volumeid.SenderKey] != "" }
 
 // edit changes the volume's record under its lease.
 func (v *Volume) edit(ctx context.Context, change func(context.Context, *record.Record) error) error {
-	work, held, err := v.cluster.store(record.KindVolume).Hold(ctx, volumeid.Hash(storage.RBD, record.KindVolume, v.Name))
+	work, held, err := v.cluster.store(v.Driver, record.KindVolume).Hold(ctx, volumeid.Hash(v.Driver, record.KindVolume, v.Name))
 	if err != nil {
 		return err
 	}
@@ -117,24 +136,37 @@ func (v *Volume) Mark(ctx context.Context, mirror string) error {
 func (v *Volume) Unmark(ctx context.Context) error {
 	return v.edit(ctx, func(_ context.Context, r *record.Record) error {
 		delete(r.Context, volumeid.StandbyCopy)
+		delete(r.Context, volumeid.NewestCopy)
 		return nil
 	})
 }
 
-var errNotACopy = errors.New("the volume is not a standby copy")
+// Pin makes the CSI controller refuse the deletion of one snapshot of a copy.
+func (v *Volume) Pin(ctx context.Context, snapshot string) error {
+	if v.Context[volumeid.NewestCopy] == snapshot {
+		return nil
+	}
+	return v.edit(ctx, func(_ context.Context, r *record.Record) error {
+		r.Context[volumeid.NewestCopy] = snapshot
+		return nil
+	})
+}
 
-// Grow enlarges a copy until its image has this size.
+// Grow enlarges a copy until it has this size with its LUKS header.
 func (v *Volume) Grow(ctx context.Context, size storage.Bytes) error {
-	if size <= ImageSize(v.Record) {
+	if size <= imageSize(v.Record) {
 		return nil
 	}
 	return v.edit(ctx, func(ctx context.Context, r *record.Record) error {
 		if r.Context[volumeid.StandbyCopy] == "" {
-			return errNotACopy
+			return content.ErrNotACopy
 		}
-		backend := &rbd.Backend{}
-		wanted := max(r.Size, backend.Round(size-(ImageSize(r)-r.Size)))
-		_, err := backend.Expand(ctx, clustermap.Site{Cluster: v.cluster.Ceph}, r, wanted)
+		round, expand := new(rbd.Backend).Round, new(rbd.Backend).Expand
+		if r.Driver == storage.CephFS {
+			round, expand = new(cephfs.Backend).Round, new(cephfs.Backend).Expand
+		}
+		wanted := max(r.Size, round(size-(imageSize(r)-r.Size)))
+		_, err := expand(ctx, clustermap.Site{Cluster: v.cluster.Ceph}, r, wanted)
 		r.Size = wanted
 		return err
 	})
@@ -148,7 +180,7 @@ func (v *Volume) SetKey(ctx context.Context, key *kms.Wrapped) error {
 	return v.edit(ctx, func(ctx context.Context, r *record.Record) error {
 		switch {
 		case r.Context[volumeid.StandbyCopy] == "":
-			return errNotACopy
+			return content.ErrNotACopy
 		case r.Encryption == nil:
 			r.Size -= luks.HeaderSize
 			r.Parameters["encrypted"], r.Context["encrypted"] = "true", "true"
