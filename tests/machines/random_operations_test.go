@@ -26,6 +26,7 @@ func operations() []operation {
 		{"snapshot", 8, snapshotStep}, {"clone-snapshot", 6, cloneSnapshotStep}, {"rollback", 8, rollbackStep},
 		{"delete-snapshot", 3, deleteSnapshotStep},
 		{"backup", 5, backupStep}, {"restore", 6, restoreStep}, {"delete-backup", 1, deleteBackupStep}, {"share", 3, shareStep},
+		{"mirror", 3, mirrorStep},
 
 		{"down", 2, downStep}, {"maintenance", 2, maintenanceStep}, {"leave", 1, leaveStep},
 		{"add-osd", 1, addOSDStep}, {"remove-osd", 3, removeOSDStep}, {"rotate-keys", 1, rotateKeysStep}, {"encrypt", 1, encryptStep},

@@ -47,6 +47,7 @@ type randomRun struct {
 	snapshots, backups  []*savedCopy
 	mounts              []*mountPoint
 	sharedFiles         []string
+	standby             *machine // the second cluster, once a step needs it
 	fault               *fault
 	spareDisks          map[*machine]*spareDisk
 	slowHeartbeatsUntil time.Duration // until when Ceph may report the heartbeats that a fault has delayed

@@ -100,3 +100,13 @@ func TestRandomStepsThatAreRarelyDrawn(t *testing.T) {
 		t.Errorf("after %d of %d steps, the model reports %q", len(r.steps), len(steps), found)
 	}
 }
+
+func TestRandomStepsWithMirrors(t *testing.T) {
+	long.Only(t)
+	t.Parallel()
+	steps := parseSteps(t, "create v1 m1 cephfs\ncreate v2 m1 encrypted\nmirror v1 m1 failover kill=1s\nmirror v2 m1 failover kill=500ms")
+	r := newRandomRun(t, 1)
+	if found := r.run(func() { r.replay(steps) }); len(found) > 0 || len(r.steps) != len(steps) {
+		t.Errorf("after %d of %d steps, the model reports %q", len(r.steps), len(steps), found)
+	}
+}
