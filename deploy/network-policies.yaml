@@ -67,8 +67,17 @@ spec:
     - from: [{podSelector: {matchLabels: {app.kubernetes.io/name: holdfast-operator}}}]
       ports: [{port: 9288}]
 ---
-# The operator accepts only metrics scrapes (9286) and the web page's requests (9287), and the CSI controllers only metrics scrapes (9287).
-# All use mutual TLS.
+# The other cluster of a MirrorPeer may be anywhere. It authenticates with mutual TLS, and nothing listens without spec.invite.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: holdfast-mirrors, namespace: holdfast-system}
+spec:
+  podSelector: {matchLabels: {app.kubernetes.io/name: holdfast-operator}}
+  policyTypes: [Ingress]
+  ingress: [{ports: [{port: 7490}]}]
+---
+# Otherwise the operator accepts only metrics scrapes (9286) and the web page's requests (9287), and the CSI controllers only metrics
+# scrapes (9287). All use mutual TLS.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: holdfast-others, namespace: holdfast-system}

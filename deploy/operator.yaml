@@ -84,6 +84,9 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses] # a class whose volumes are CephFS snapshots, so that a backup needs no copy
     verbs: [create]
+  - apiGroups: [""]
+    resources: [persistentvolumes] # for a promoted standby copy; the policy holdfast-mirror-volumes denies all others
+    verbs: [create]
 ---
 # Users with the roles admin or edit in a namespace may protect and restore its claims. They can already run pods that read those claims.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -184,6 +187,15 @@ rules:
     verbs: [list, create, patch]
   - apiGroups: [events.k8s.io]
     resources: [events]
+    verbs: [create, patch]
+  - apiGroups: [holdfast.io]
+    resources: [mirrorpeers]
+    verbs: [get, list]
+  - apiGroups: [holdfast.io]
+    resources: [mirrorpeers/status]
+    verbs: [patch]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices] # to send a mirror's peer to the leading operator
     verbs: [create, patch]
   - apiGroups: [csi.ceph.io]
     resources: [cephconnections] # after a take-over from Rook, to give ceph-csi the addresses of new monitors
@@ -471,6 +483,28 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata: {name: holdfast-backup-volumes}
 spec: {policyName: holdfast-backup-volumes, validationActions: [Deny]}
+---
+# The operator creates only volumes of Holdfast's drivers, so it cannot give a pod a directory of its node.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: holdfast-mirror-volumes}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], resources: [persistentvolumes], operations: [CREATE]}
+  matchConditions:
+    - {name: operator, expression: "request.userInfo.username.matches('^system:serviceaccount:[^:]+:holdfast-operator$')"}
+  validations:
+    - expression: >-
+        object.metadata.name.startsWith('holdfast-mirror-') &&
+        object.spec.?csi.?driver.orValue('') in ['rbd.csi.holdfast.io', 'cephfs.csi.holdfast.io']
+      message: Holdfast's operator may create only the volumes of standby copies
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: holdfast-mirror-volumes}
+spec: {policyName: holdfast-mirror-volumes, validationActions: [Deny]}
 ---
 # Outside its own namespace, the operator changes only one finalizer of claims, and the annotation that makes a pending claim bind.
 apiVersion: admissionregistration.k8s.io/v1

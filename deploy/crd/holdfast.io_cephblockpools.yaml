@@ -143,7 +143,8 @@ spec:
                 x-kubernetes-preserve-unknown-fields: true
                 x-kubernetes-validations:
                 - message: 'mirroring.enabled: mirroring pools to another Ceph cluster
-                    is not supported: leave it out'
+                    is not supported: leave it out, and mirror claims with a MirrorPeer
+                    and spec.mirror of a VolumeProtection'
                   rule: '!has(self.enabled) || !self.enabled'
               parameters:
                 additionalProperties:

@@ -143,7 +143,8 @@ spec:
                       x-kubernetes-preserve-unknown-fields: true
                       x-kubernetes-validations:
                       - message: 'mirroring.enabled: mirroring pools to another Ceph
-                          cluster is not supported: leave it out'
+                          cluster is not supported: leave it out, and mirror claims
+                          with a MirrorPeer and spec.mirror of a VolumeProtection'
                         rule: '!has(self.enabled) || !self.enabled'
                     name:
                       description: Name is appended to the file system's name to form
@@ -482,7 +483,8 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                     x-kubernetes-validations:
                     - message: 'mirroring.enabled: mirroring pools to another Ceph
-                        cluster is not supported: leave it out'
+                        cluster is not supported: leave it out, and mirror claims
+                        with a MirrorPeer and spec.mirror of a VolumeProtection'
                       rule: '!has(self.enabled) || !self.enabled'
                   parameters:
                     additionalProperties:
@@ -1955,7 +1957,8 @@ spec:
                 x-kubernetes-preserve-unknown-fields: true
                 x-kubernetes-validations:
                 - message: 'spec.mirroring.enabled: mirroring file systems to another
-                    Ceph cluster is not supported: leave it out'
+                    Ceph cluster is not supported: leave it out, and mirror claims
+                    with a MirrorPeer and spec.mirror of a VolumeProtection'
                   rule: '!has(self.enabled) || !self.enabled'
               preserveFilesystemOnDelete:
                 type: boolean

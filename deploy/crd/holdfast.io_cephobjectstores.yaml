@@ -161,7 +161,8 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                     x-kubernetes-validations:
                     - message: 'mirroring.enabled: mirroring pools to another Ceph
-                        cluster is not supported: leave it out'
+                        cluster is not supported: leave it out, and mirror claims
+                        with a MirrorPeer and spec.mirror of a VolumeProtection'
                       rule: '!has(self.enabled) || !self.enabled'
                   parameters:
                     additionalProperties:
@@ -1769,7 +1770,8 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                     x-kubernetes-validations:
                     - message: 'mirroring.enabled: mirroring pools to another Ceph
-                        cluster is not supported: leave it out'
+                        cluster is not supported: leave it out, and mirror claims
+                        with a MirrorPeer and spec.mirror of a VolumeProtection'
                       rule: '!has(self.enabled) || !self.enabled'
                   parameters:
                     additionalProperties:

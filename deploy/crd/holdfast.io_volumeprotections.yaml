@@ -258,6 +258,26 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                 type: object
+              mirror:
+                description: MirrorSpec keeps a standby copy of each claim in another
+                  cluster.
+                properties:
+                  peer:
+                    description: Peer names a MirrorPeer that lists this namespace.
+                    pattern: ^[a-z0-9-]{1,40}$
+                    type: string
+                  schedule:
+                    description: Schedule defaults to the shortest period of spec.snapshots,
+                      or else to hourly.
+                    enum:
+                    - quarter-hourly
+                    - hourly
+                    - daily
+                    - weekly
+                    type: string
+                required:
+                - peer
+                type: object
               repository:
                 description: Repository stores the backups. The first backup creates
                   it if needed.
@@ -372,8 +392,8 @@ spec:
             - selector
             type: object
             x-kubernetes-validations:
-            - message: 'spec: want snapshots, or a repository for backups'
-              rule: has(self.snapshots) || has(self.repository)
+            - message: 'spec: want snapshots, or a repository for backups, or a mirror'
+              rule: has(self.snapshots) || has(self.repository) || has(self.mirror)
             - message: 'spec.repository: is required for spec.backups'
               rule: '!has(self.backups) || has(self.repository)'
             - message: 'spec.backupOptions.at: a rule with hourly backups has no time
@@ -447,6 +467,44 @@ spec:
                         that restored samples of this claim.
                       format: date-time
                       type: string
+                    mirror:
+                      description: Mirror is set if the claim is mirrored. While it
+                        is the copy, its snapshots and backups pause.
+                      properties:
+                        claim:
+                          description: Claim is NAMESPACE/NAME. The claim of a copy
+                            may not exist here.
+                          type: string
+                        complete:
+                          description: Complete is the time of the data in the newest
+                            complete copy.
+                          format: date-time
+                          type: string
+                        id:
+                          type: string
+                        message:
+                          type: string
+                        peer:
+                          type: string
+                        percent:
+                          description: Percent is the progress of a transfer.
+                          type: integer
+                        reason:
+                          description: Reason and Message describe a problem, or why
+                            a copy gets no more updates.
+                          type: string
+                        role:
+                          description: Role is primary or copy. It is empty if the
+                            mirror could not start.
+                          type: string
+                        unsentSnapshot:
+                          description: UnsentSnapshot has the content that the volume
+                            had when the peer's promotion made it the copy. It never
+                            expires.
+                          type: string
+                      required:
+                      - peer
+                      type: object
                     name:
                       type: string
                     readAll:

@@ -37,7 +37,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          VolumeRestore creates a claim from a backup. The claim appears only when it is complete, and no existing claim is changed. Deleting a
+          VolumeRestore creates a claim from a backup or a standby copy. No pod can use an incomplete claim, and none is overwritten. Deleting a
           VolumeRestore cancels a restore in progress, and does not delete the restored claim.
         properties:
           apiVersion:
@@ -136,6 +136,38 @@ spec:
                 - name
                 - storageClassName
                 type: object
+              fromMirror:
+                description: FromMirror selects a standby copy of this namespace.
+                  It is promoted, unless clone is set.
+                properties:
+                  claimName:
+                    description: ClaimName is the name of the claim or volume in the
+                      other cluster. It defaults to the new claim's.
+                    maxLength: 253
+                    type: string
+                  clone:
+                    description: Clone creates an independent claim, and the mirror
+                      continues. spec.backup.at selects an earlier state.
+                    type: boolean
+                  force:
+                    description: Force promotes the newest complete copy without the
+                      other cluster. The Ready condition first shows its age, and
+                      how to confirm.
+                    type: boolean
+                  id:
+                    description: ID is needed only if several copies have that name.
+                    maxLength: 64
+                    type: string
+                  unsent:
+                    description: Unsent clones the writes that this cluster had not
+                      sent when the other one was promoted by force.
+                    type: boolean
+                type: object
+                x-kubernetes-validations:
+                - message: a clone needs no force
+                  rule: '!self.?force.orValue(false) || !self.?clone.orValue(false)'
+                - message: unsent writes can only be cloned
+                  rule: '!self.?unsent.orValue(false) || self.?clone.orValue(false)'
               job:
                 description: BackupJobSpec configures the Jobs that back up, test
                   and restore.
@@ -297,11 +329,17 @@ spec:
                 type: object
             required:
             - claim
-            - repository
             type: object
             x-kubernetes-validations:
             - message: 'spec: cannot be changed: create another VolumeRestore'
               rule: self == oldSelf
+            - message: 'spec: want either a repository or fromMirror'
+              rule: has(self.repository) != has(self.fromMirror)
+            - message: 'spec.fromMirror: a copy has its own size, and only a clone
+                can select an earlier state, with spec.backup.at'
+              rule: '!has(self.fromMirror) || !has(self.claim.size) && !self.?backup.?volume.hasValue()
+                && !self.?backup.?id.hasValue() && (self.fromMirror.?clone.orValue(false)
+                || !self.?backup.?at.hasValue())'
           status:
             default: {}
             description: VolumeRestoreStatus is the progress of a restore.
@@ -416,12 +454,19 @@ spec:
                 description: Interruptions counts the Jobs that stopped without a
                   result. The third one fails the restore.
                 type: integer
+              mirrorSource:
+                description: MirrorSource is the standby copy's volume, or the snapshot
+                  that is cloned.
+                type: string
               observedGeneration:
                 default: -1
                 description: ObservedGeneration is the generation that the conditions
                   describe. It is -1 until the operator has acted on the object.
                 format: int64
                 type: integer
+              promoted:
+                description: Promoted is true once the copy has become the primary.
+                type: boolean
               run:
                 description: BackupRun is a Job with its temporary objects. The operator
                   records it before it creates them, and removes the record after

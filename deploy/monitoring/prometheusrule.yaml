@@ -532,10 +532,12 @@ spec:
           }}Unmount the volume in the cluster that had it before the promotion, where
           it then becomes the copy. To keep that one instead, leave it mounted, and
           run `holdfast mirror demote NAME` in the other cluster. The volume that
-          becomes the copy keeps its content in a snapshot.{{ else if eq $labels.code
-          "HF-MIRROR-LOCKED" }}Run `holdfast keys export FILE` in the other cluster,
-          and `holdfast mirror unlock NAME --keys FILE` in this one. This cluster''s
-          administrators can then read the volume.{{ end }}'
+          becomes the copy keeps its content in a snapshot. On Kubernetes, stop its
+          pods, or keep it with a VolumeRestore that has spec.fromMirror.force.{{
+          else if eq $labels.code "HF-MIRROR-LOCKED" }}Run `holdfast keys export FILE`
+          in the other cluster, and `holdfast mirror unlock NAME --keys FILE` in this
+          one. This cluster''s administrators can then read the volume. On Kubernetes,
+          set spec.passphraseSecretName of the MirrorPeer.{{ end }}'
         impact: '{{ if eq $labels.code "HF-MIRROR-FAILED" }}The newest complete copy
           is unchanged. If the primary''s cluster is lost, the changes since the newest
           complete copy are lost with it.{{ else if eq $labels.code "HF-MIRROR-LATE"

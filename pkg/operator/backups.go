@@ -26,9 +26,9 @@ func RunBackupJob(ctx context.Context, request string, log *slog.Logger) error {
 }
 
 // setUpBackups adds the controllers of VolumeProtections and VolumeRestores. They need no CephCluster.
-func setUpBackups(manager ctrl.Manager, api client.Client, c Config) (*claimbackup.Controller, error) {
+func setUpBackups(manager ctrl.Manager, api client.Client, c Config, copies claimbackup.Mirrors) (*claimbackup.Controller, error) {
 	backups := &claimbackup.Controller{
-		Client: api, Image: c.Image, CephNamespace: c.Namespace, Log: c.Log, Now: time.Now,
+		Client: api, Image: c.Image, CephNamespace: c.Namespace, Log: c.Log, Now: time.Now, Mirrors: copies,
 		Ceph: claimdiff.Ceph{Client: api, Namespace: c.Namespace, Dialer: c.Dialer},
 		Emit: func(ctx context.Context, regarding corev1.ObjectReference, eventType, reason, text string) {
 			event := workloads.NewEvent(regarding.Namespace, regarding, "Reconcile", workloads.Event{Type: eventType, Reason: reason, Text: text},

@@ -137,7 +137,11 @@ func setUpTenantKinds(manager ctrl.Manager, c *clusterReconciler) error {
 		return fmt.Errorf("reach Kubernetes: %w", err)
 	}
 	api = client.WithFieldOwner(api, string(workloads.FieldOwner))
-	if c.backups, err = setUpBackups(manager, api, c.Config); err != nil {
+	copies, err := setUpMirrors(manager, api, c)
+	if err != nil {
+		return err
+	}
+	if c.backups, err = setUpBackups(manager, api, c.Config, copies); err != nil {
 		return err
 	}
 	if c.shares, err = setUpShares(manager, api, c); err != nil || c.Pod == "" { // outside a pod, the metrics' port would be the machine's

@@ -26,6 +26,7 @@ func (c *clusterReconciler) pageData() page.Data {
 			return report
 		},
 		Protected: func(ctx context.Context) ([]localapi.Protected, error) { return c.backups.ForPage(ctx) },
+		Mirrors:   func() []localapi.Mirror { return c.backups.MirrorsForPage() },
 		Shares:    func(ctx context.Context) ([]overview.Share, error) { return c.shares.ForPage(ctx) },
 		OpenStore: func(
 			ctx context.Context, conn ceph.Cluster, objects pods.Cluster, id identity.Identity, store *v1alpha1.CephObjectStore,

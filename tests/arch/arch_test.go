@@ -26,7 +26,7 @@ var layers = [][]string{
 		"pkg/internal/operator/observe", "pkg/internal/operator/workloads", "pkg/internal/operator/identity", "pkg/internal/operator/approval",
 		"pkg/internal/operator/notifications", "pkg/internal/operator/page", "pkg/internal/operator/keys",
 		"pkg/internal/operator/disruption", "pkg/internal/operator/recovery", "pkg/internal/operator/resources",
-		"pkg/internal/operator/rookswap"},
+		"pkg/internal/operator/rookswap", "pkg/internal/operator/mirrors"},
 	// Drivers, which combine adapters.
 	{"csi/attach", "csi/cephfs", "csi/imageio", "csi/rbd", "csi/registration", "pkg/cephd", "pkg/internal/admin/cluster",
 		"pkg/internal/admin/support",
@@ -43,7 +43,8 @@ var layers = [][]string{
 		"pkg/internal/backups/browse", "pkg/internal/machines/volumeops", "pkg/internal/webui/uitasks",
 		"pkg/internal/backups/snapdiff", "pkg/internal/backups/claimdiff", "pkg/internal/webui/accounts", "pkg/internal/disks/usbdisk",
 		"pkg/internal/kube/takeoversteps", "pkg/internal/kube/monstore", "pkg/internal/kube/cephcsi",
-		"pkg/internal/backups/mirror", "pkg/internal/backups/mirror/rbdcopy", "pkg/internal/backups/mirror/mirrorapi"},
+		"pkg/internal/backups/mirror", "pkg/internal/backups/mirror/rbdcopy", "pkg/internal/backups/mirror/mirrorapi",
+		"pkg/internal/backups/mirror/filecopy", "pkg/internal/backups/mirror/volumes"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
@@ -66,7 +67,8 @@ var layers = [][]string{
 		"pkg/executor", "pkg/fleet", "pkg/flight", "pkg/health", "pkg/keylock", "pkg/layout", "pkg/obs/alerts", "pkg/obs/codes", "pkg/partition",
 		"pkg/placement", "pkg/placement/osdmap", "pkg/plan", "pkg/poll", "pkg/stack", "pkg/vdisk/content", "pkg/internal/admin/cephjson",
 		"pkg/internal/text/sizes", "pkg/internal/backups/retention", "pkg/internal/admin/cephconf", "pkg/internal/shares/share",
-		"pkg/internal/admin/crushtypes", "pkg/internal/backups/changes", "pkg/internal/kube/takeoverstate", "pkg/internal/backups/mirror/frames"},
+		"pkg/internal/admin/crushtypes", "pkg/internal/backups/changes", "pkg/internal/kube/takeoverstate", "pkg/internal/backups/mirror/frames",
+		"pkg/internal/backups/mirror/content", "pkg/internal/files/filetree"},
 	// The domain.
 	{"pkg/fault", "pkg/internal/admin/pgstate", "pkg/internal/text/plural", "pkg/internal/text/shell", "pkg/storage"},
 }
@@ -93,7 +95,7 @@ var neighbours = map[string][]string{
 
 	"pkg/internal/backups/backup": {"pkg/internal/backups/backupapi", "pkg/internal/backups/backupjob",
 		"pkg/internal/backups/claimbackup", "pkg/internal/backups/protect", "pkg/internal/backups/browse", "pkg/internal/webui/uitasks",
-		"pkg/internal/backups/claimdiff"},
+		"pkg/internal/backups/claimdiff", "pkg/internal/backups/mirror", "pkg/internal/backups/mirror/mirrorapi"},
 	"pkg/internal/backups/snapdiff":  {"pkg/internal/backups/protect", "pkg/internal/backups/claimdiff"},
 	"pkg/internal/backups/backupapi": {"pkg/internal/backups/protect", "pkg/internal/supervisor/page", "pkg/internal/webui/uitasks"},
 	"pkg/internal/backups/backupjob": {"pkg/internal/backups/claimbackup"},
@@ -161,8 +163,13 @@ var neighbours = map[string][]string{
 		"pkg/internal/keys/keyexport"},
 	"pkg/rpc/localapi":                      {"pkg/internal/webui/overview", "pkg/internal/machines/machineapi"},
 	"pkg/internal/machines/peer":            {"pkg/internal/machines/machineapi", "pkg/internal/shares/shareapi"},
-	"pkg/internal/backups/mirror/rbdcopy":   {"pkg/internal/backups/mirror"},
-	"pkg/internal/backups/mirror/mirrorapi": {"pkg/internal/backups/mirror", "pkg/internal/machines/volumeops"},
+	"pkg/internal/backups/mirror/rbdcopy":   {"pkg/internal/backups/mirror/volumes"},
+	"pkg/internal/backups/mirror/filecopy":  {"pkg/internal/backups/mirror/volumes"},
+	"pkg/internal/backups/mirror/volumes":   {"pkg/internal/backups/mirror"},
+	"pkg/internal/backups/mirror/mirrorapi": {"pkg/internal/backups/mirror"},
+	"pkg/internal/backups/mirror/content":   {"pkg/internal/backups/mirror/frames"},
+	"csi/cephfs":                            {"pkg/internal/backups/mirror/volumes"},
+	"csi/controller":                        {"pkg/internal/operator/mirrors"}, // its sockets are in another pod
 	"pkg/smart":                             {"pkg/internal/webui/overview"},
 	"pkg/internal/admin/cluster": {"pkg/internal/webui/uibackend", "pkg/internal/admin/reconcile", "pkg/internal/supervisor/members",
 		"pkg/internal/supervisor/rotation", "pkg/internal/supervisor/mounts", "pkg/internal/shares/sharestore",
@@ -171,7 +178,7 @@ var neighbours = map[string][]string{
 	"pkg/internal/machines/sizing": {"pkg/cephd", "pkg/osd", "pkg/preflight", "pkg/internal/supervisor/child"},
 
 	"pkg/kubejoin": {"pkg/internal/machines/clientfile", "pkg/internal/backups/claimdiff"},
-	"csi/rbd":      {"pkg/internal/backups/snapdiff", "pkg/internal/backups/mirror/rbdcopy"},
+	"csi/rbd":      {"pkg/internal/backups/snapdiff", "pkg/internal/backups/mirror/volumes"},
 	"pkg/ledger":   {"pkg/cephd", "pkg/internal/admin/support", "pkg/machine"},
 	"pkg/osd": {"pkg/internal/admin/cluster", "pkg/internal/webui/uibackend", "pkg/machine",
 		"pkg/rescue", "pkg/internal/kube/cephclaims"},

@@ -18,7 +18,7 @@ import (
 var checkSources = map[codes.Kind]*regexp.Regexp{
 	codes.OneMachine: regexp.MustCompile(sharedChecks + machineChecks),
 	codes.Members:    regexp.MustCompile(sharedChecks + machineChecks + `|/standalone/member|/members/|/exposure|/pagecache\.go`),
-	codes.Kubernetes: regexp.MustCompile(sharedChecks + `|/operator/|/claimbackup/|/claimshare/`),
+	codes.Kubernetes: regexp.MustCompile(sharedChecks + `|/operator/|/claimbackup/|/claimshare/|/mirror/`),
 }
 
 const (

@@ -328,7 +328,12 @@ func longParts() []part {
 		{
 			name: "kube-backup", minutes: 14, cores: 1, holds: "kubernetes",
 			shows: "claims that are backed up, deleted and restored; a machine's backup, a wrong password, a killed Job, a restricted namespace",
-			run:   []command{test("-timeout 1h", "./tests/kube/backup")},
+			run:   []command{test("-timeout 1h -skip TestMirrors", "./tests/kube/backup")},
+		},
+		{
+			name: "kube-mirror", minutes: 15, cores: 1.3, holds: "kubernetes",
+			shows: "claims and a machine's volumes are mirrored both ways, cloned, promoted and deleted; other tenants are refused",
+			run:   []command{test("-timeout 1h -run TestMirrors", "./tests/kube/backup")},
 		},
 		{
 			name: "specs-rbd", shows: "Kubernetes' own storage specs on RBD (HOLDFAST_CONFORMANCE=EXPRESSION for some)", minutes: 45, cores: 2,

@@ -15,7 +15,8 @@ func AddToScheme(scheme *runtime.Scheme) error {
 		&CephBlockPoolList{},
 		&CephFilesystemSubVolumeGroup{}, &CephFilesystemSubVolumeGroupList{}, &CephClient{}, &CephClientList{},
 		&CephObjectStore{}, &CephObjectStoreList{}, &CephObjectStoreUser{}, &CephObjectStoreUserList{},
-		&VolumeProtection{}, &VolumeProtectionList{}, &VolumeRestore{}, &VolumeRestoreList{}, &Share{}, &ShareList{})
+		&VolumeProtection{}, &VolumeProtectionList{}, &VolumeRestore{}, &VolumeRestoreList{}, &Share{}, &ShareList{},
+		&MirrorPeer{}, &MirrorPeerList{})
 	metav1.AddToGroupVersion(scheme, Version)
 	return nil
 }

@@ -154,7 +154,7 @@ type StorageConfig struct {
 // RefusedOfPool contains the unsupported fields of Rook's pools.
 type RefusedOfPool struct {
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="mirroring.enabled: mirroring pools to another Ceph cluster is not supported: leave it out"
+	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="mirroring.enabled: mirroring pools to another Ceph cluster is not supported: leave it out, and mirror claims with a MirrorPeer and spec.mirror of a VolumeProtection"
 	Mirroring *Off `json:"mirroring,omitempty"`
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="!self",message="enableCrushUpdates: changes of failureDomain and deviceClass are always applied: leave it out"
@@ -197,7 +197,7 @@ type RefusedOfReplicated struct {
 // RefusedOfFilesystem contains the unsupported fields of Rook's CephFilesystem.
 type RefusedOfFilesystem struct {
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="spec.mirroring.enabled: mirroring file systems to another Ceph cluster is not supported: leave it out"
+	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="spec.mirroring.enabled: mirroring file systems to another Ceph cluster is not supported: leave it out, and mirror claims with a MirrorPeer and spec.mirror of a VolumeProtection"
 	Mirroring *Off `json:"mirroring,omitempty"`
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self",message="spec.preserveFilesystemOnDelete: the file system is always preserved when its CephFilesystem is deleted: leave it out"

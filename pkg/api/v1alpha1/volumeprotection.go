@@ -59,7 +59,7 @@ type VolumeProtectionList struct {
 
 // VolumeProtectionSpec selects claims, and specifies their snapshots and backups.
 //
-// +kubebuilder:validation:XValidation:rule="has(self.snapshots) || has(self.repository)",message="spec: want snapshots, or a repository for backups"
+// +kubebuilder:validation:XValidation:rule="has(self.snapshots) || has(self.repository) || has(self.mirror)",message="spec: want snapshots, or a repository for backups, or a mirror"
 // +kubebuilder:validation:XValidation:rule="!has(self.backups) || has(self.repository)",message="spec.repository: is required for spec.backups"
 // +kubebuilder:validation:XValidation:rule="!has(self.backupOptions) || !has(self.backupOptions.at) || self.?backups.?hourly.orValue(0) == 0",message="spec.backupOptions.at: a rule with hourly backups has no time of day"
 type VolumeProtectionSpec struct {
@@ -80,6 +80,8 @@ type VolumeProtectionSpec struct {
 	//
 	// +optional
 	Repository *BackupRepository `json:"repository,omitempty"`
+	// +optional
+	Mirror *MirrorSpec `json:"mirror,omitempty"`
 	// VolumeSnapshotClassName is the class of the snapshots, for the claims of its driver. By default the operator chooses a class.
 	//
 	// +optional
@@ -232,6 +234,10 @@ type ProtectedClaim struct {
 	//
 	// +optional
 	LastTest *metav1.Time `json:"lastTest,omitempty"`
+	// Mirror is set if the claim is mirrored. While it is the copy, its snapshots and backups pause.
+	//
+	// +optional
+	Mirror *ClaimMirror `json:"mirror,omitempty"`
 }
 
 // BackupRepositoryStatus is the state of a VolumeProtection's repository.

@@ -15,7 +15,7 @@ const (
 	ReasonRestoreFailed   = "RestoreFailed"   // final; create another VolumeRestore to try again
 )
 
-// VolumeRestore creates a claim from a backup. The claim appears only when it is complete, and no existing claim is changed. Deleting a
+// VolumeRestore creates a claim from a backup or a standby copy. No pod can use an incomplete claim, and none is overwritten. Deleting a
 // VolumeRestore cancels a restore in progress, and does not delete the restored claim.
 //
 // +kubebuilder:metadata:annotations="holdfast.io/holds=all objects of its kind, and so the restores in progress"
@@ -48,8 +48,14 @@ type VolumeRestoreList struct {
 }
 
 // VolumeRestoreSpec specifies a backup, and the claim to create from it.
+//
+// +kubebuilder:validation:XValidation:rule="has(self.repository) != has(self.fromMirror)",message="spec: want either a repository or fromMirror"
+// +kubebuilder:validation:XValidation:rule="!has(self.fromMirror) || !has(self.claim.size) && !self.?backup.?volume.hasValue() && !self.?backup.?id.hasValue() && (self.fromMirror.?clone.orValue(false) || !self.?backup.?at.hasValue())",message="spec.fromMirror: a copy has its own size, and only a clone can select an earlier state, with spec.backup.at"
 type VolumeRestoreSpec struct {
-	Repository BackupRepository `json:"repository"`
+	// +optional
+	Repository BackupRepository `json:"repository,omitzero"`
+	// +optional
+	FromMirror *FromMirror `json:"fromMirror,omitempty"`
 	// Backup selects the backup. By default it is the newest backup of the volume that has the new claim's name.
 	//
 	// +optional
@@ -140,6 +146,14 @@ type VolumeRestoreStatus struct {
 	//
 	// +optional
 	VolumeName string `json:"volumeName,omitempty"`
+	// MirrorSource is the standby copy's volume, or the snapshot that is cloned.
+	//
+	// +optional
+	MirrorSource string `json:"mirrorSource,omitempty"`
+	// Promoted is true once the copy has become the primary.
+	//
+	// +optional
+	Promoted bool `json:"promoted,omitempty"`
 	// Changed describes the metadata that could not be restored.
 	//
 	// +optional

@@ -21,7 +21,6 @@ func WhyNotReported(c Code, kind Kind) string {
 		kubelet = "kubelet has the condition and the usage of each mounted volume"
 		noSpec  = "`holdfast osd prepare` waits for its OSD"
 		alone   = "it needs a second machine"
-		mirrors = "the operator does not mirror volumes"
 	)
 	return map[Kind]map[Code]string{
 		OneMachine: {
@@ -48,7 +47,6 @@ func WhyNotReported(c Code, kind Kind) string {
 			BackupCommandsLost: "a VolumeProtection has no commands",
 			KeysExposed:        "the operator does not know why a node is gone",
 			KeysRotating:       "there is no `holdfast keys rotate`",
-			MirrorLate:         mirrors, MirrorFailed: mirrors, MirrorDiverged: mirrors, MirrorLocked: mirrors,
 			NetworkUnencrypted: "the encryption is chosen when the cluster is created",
 		},
 	}[kind][c]

@@ -2,12 +2,14 @@ package codes
 
 func mirrorTexts() map[Code]Text {
 	const lost = "If the primary's cluster is lost, the changes since the newest complete copy are lost with it."
+	const objects = " On Kubernetes, see status.mirrors of the MirrorPeer."
 	return map[Code]Text{
 		MirrorLate: {
 			Meaning: "The standby copy of a mirrored volume is overdue by half of its period (at least an hour, at most a day), or the state of " +
 				"the mirrors cannot be read.",
-			Impact:   lost,
-			Diagnose: "`holdfast mirror status` shows the link, the age of each copy, and the progress of a transfer. Run it in both clusters.",
+			Impact: lost,
+			Diagnose: "`holdfast mirror status` shows the link, the age of each copy, and the progress of a transfer. Run it in both clusters." +
+				objects,
 			Fix: "Start the machine that has the link, or repair the network. If transfers take too long, raise the bandwidth limit. If the " +
 				"other cluster is lost, `holdfast mirror promote NAME --force` makes the copy usable.",
 			Verify: "`holdfast mirror status` shows a recent copy.",
@@ -15,25 +17,25 @@ func mirrorTexts() map[Code]Text {
 		MirrorFailed: {
 			Meaning:  "The last transfer of a mirrored volume failed. Common causes are a link that is down, and the receiver's limit on space.",
 			Impact:   "The newest complete copy is unchanged. " + lost,
-			Diagnose: "`holdfast mirror status` shows the error.",
+			Diagnose: "`holdfast mirror status` shows the error." + objects,
 			Fix:      "Fix the cause in the message. The transfer resumes automatically; `holdfast mirror run NAME` resumes it now.",
 			Verify:   "`holdfast mirror status` shows a recent copy and no error.",
 		},
 		MirrorDiverged: {
 			Meaning:  "A mirrored volume is a primary in both clusters, because its copy was promoted with --force.",
 			Impact:   "Nothing is mirrored, and each cluster lacks the other's writes.",
-			Diagnose: "`holdfast mirror status` names the volume. Decide in which cluster it should stay.",
+			Diagnose: "`holdfast mirror status` names the volume. Decide in which cluster it should stay." + objects,
 			Fix: "Unmount the volume in the cluster that had it before the promotion, where it then becomes the copy. To keep that one " +
 				"instead, leave it mounted, and run `holdfast mirror demote NAME` in the other cluster. The volume that becomes the copy keeps " +
-				"its content in a snapshot.",
+				"its content in a snapshot. On Kubernetes, stop its pods, or keep it with a VolumeRestore that has spec.fromMirror.force.",
 			Verify: "`holdfast mirror status` shows one primary and one copy.",
 		},
 		MirrorLocked: {
 			Meaning:  "The standby copy of an encrypted volume opens only with the passphrase of the other cluster.",
 			Impact:   "If that cluster is lost together with its passphrase, the copy is useless.",
-			Diagnose: "`holdfast mirror status` names the copy.",
+			Diagnose: "`holdfast mirror status` names the copy." + objects,
 			Fix: "Run `holdfast keys export FILE` in the other cluster, and `holdfast mirror unlock NAME --keys FILE` in this one. This " +
-				"cluster's administrators can then read the volume.",
+				"cluster's administrators can then read the volume. On Kubernetes, set spec.passphraseSecretName of the MirrorPeer.",
 			Verify: "`holdfast status` shows no HF-MIRROR-LOCKED.",
 		},
 	}

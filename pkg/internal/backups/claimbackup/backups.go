@@ -97,7 +97,7 @@ func (p *protection) step(ctx context.Context, r run) (*backupjob.Report, error)
 	}
 	request.Backup = backup.Backup{Time: r.Started.UTC(), Scheduled: r.Scheduled, Volume: backup.Volume{
 		Cluster: backupjob.Writer(p.Namespace, string(namespace.UID), p.Name), Name: status.Name, Type: status.Type,
-		Lineage: string(status.UID), Snapshots: ruleOf(p.Spec.Snapshots), Backups: ruleOf(p.Spec.Backups), Options: optionsOf(p.Spec),
+		Lineage: string(status.UID), Snapshots: RuleOf(p.Spec.Snapshots), Backups: RuleOf(p.Spec.Backups), Options: optionsOf(p.Spec),
 	}}
 	claim, err := p.claimSnapshot(ctx, r, snapshot, &request.Backup.Volume)
 	if err != nil {
@@ -165,10 +165,7 @@ func (p *protection) claimSnapshot(
 		size = restoreSize
 	}
 	volume.Bytes, volume.Raw = storage.Bytes(size.Value()), isBlock(source)
-	volume.Claim.Request, volume.Claim.Labels = source.Spec.Resources.Requests.Storage().String(), source.Labels
-	for _, mode := range source.Spec.AccessModes {
-		volume.Claim.AccessModes = append(volume.Claim.AccessModes, string(mode))
-	}
+	volume.Claim = Describe(source)
 	if class.Parameters[backupjob.EncryptedParameter] == "true" { // the other parameters describe this cluster
 		volume.Parameters = map[string]string{backupjob.EncryptedParameter: "true"}
 	}

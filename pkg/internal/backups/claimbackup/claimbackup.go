@@ -37,10 +37,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
-// The intervals between reconciles: without work, and during a run.
+// The intervals between reconciles: without work, during a run, and for the status of mirrors.
 const (
-	idleInterval = time.Minute
-	busyInterval = 3 * time.Second
+	idleInterval   = time.Minute
+	busyInterval   = 3 * time.Second
+	mirrorInterval = 15 * time.Second
 )
 
 // maxConcurrent is how many objects of a kind are reconciled at the same time.
@@ -54,9 +55,10 @@ type Controller struct {
 	// CephNamespace is the operator's namespace, which has the Ceph cluster.
 	CephNamespace string
 	// Ceph lets backups skip the unchanged files. It may be nil.
-	Ceph Ceph
-	Log  *slog.Logger
-	Now  func() time.Time
+	Ceph    Ceph
+	Mirrors Mirrors // may be nil if no object has a mirror
+	Log     *slog.Logger
+	Now     func() time.Time
 	// Emit creates an Event. eventType is Normal or Warning.
 	Emit func(ctx context.Context, regarding corev1.ObjectReference, eventType, reason, text string)
 

@@ -198,7 +198,7 @@ func testFailures(b *bed) {
 		b.wantNothingTemporary()
 	}
 	wantCodes(b.t, p, codes.BackupFailed, codes.BackupLate)
-	page, err := metricsOf(b.t.Context(), []v1alpha1.VolumeProtection{*p})
+	page, err := metricsOf(b.t.Context(), []v1alpha1.VolumeProtection{*p}, nil)
 	must(b.t, err)
 	var text strings.Builder
 	must(b.t, page.Write(&text))

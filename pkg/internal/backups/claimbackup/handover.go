@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
@@ -61,12 +59,7 @@ func (s *restore) rebind(ctx context.Context, volume *corev1.PersistentVolume, c
 		return err
 	}
 	if claim == nil {
-		claim = &corev1.PersistentVolumeClaim{Spec: s.claimSpec(class.Provisioner), ObjectMeta: metav1.ObjectMeta{
-			Namespace: s.Namespace, Name: s.Spec.Claim.Name, Labels: s.claimLabels(), Annotations: map[string]string{},
-		}}
-		maps.Copy(claim.Annotations, s.Spec.Claim.Annotations)
-		claim.Annotations[annotationRestore] = s.Name
-		claim.Spec.VolumeName = volume.Name
+		claim = s.claimFor(class, volume.Name)
 		if err := s.Client.Create(ctx, claim); err != nil {
 			return fmt.Errorf("create the claim %s: %w", claim.Name, err)
 		}

@@ -35,8 +35,11 @@ func describeLate(c v1alpha1.ProtectedClaim) string {
 
 // problemsOf returns the problems in a status, the most urgent first.
 func problemsOf(p *v1alpha1.VolumeProtection) []problem {
-	var failed, late, snapshots []problem
+	var failed, late, snapshots, mirrors []problem
 	for _, c := range p.Status.Claims {
+		if m := c.Mirror; m != nil && m.Reason != "" && p.Spec.Mirror != nil { // Mirrors has the checks of those that have started
+			mirrors = append(mirrors, problem{map[bool]codes.Code{true: codes.MirrorFailed}[m.Role == ""], m.Reason, m.Message, c.Name})
+		}
 		if c.BackupFailure != nil {
 			failed = append(failed, problem{codes.BackupFailed, v1alpha1.ReasonBackupFailed, c.BackupFailure.Message, c.Name})
 		}
@@ -54,7 +57,7 @@ func problemsOf(p *v1alpha1.VolumeProtection) []problem {
 	if f := p.Status.Repository.TestFailure; f != nil {
 		failed = append(failed, problem{codes.BackupTestFailed, v1alpha1.ReasonBackupTestFailed, f.Message, ""})
 	}
-	return slices.Concat(failed, late, snapshots)
+	return slices.Concat(failed, late, snapshots, mirrors)
 }
 
 // noticesOf returns the problems that leave the object ready, because its backups work.
@@ -83,6 +86,8 @@ func stalledProblem(p *v1alpha1.VolumeProtection) []problem {
 		return nil
 	case p.Spec.Backups != nil:
 		return []problem{{code: codes.BackupFailed}}
+	case p.Spec.Snapshots == nil && p.Spec.Mirror != nil:
+		return []problem{{code: codes.MirrorFailed}}
 	}
 	return []problem{{code: codes.SnapshotFailed}}
 }
@@ -91,8 +96,9 @@ func checkMessages() map[codes.Code]string {
 	return map[codes.Code]string{
 		codes.BackupFailed: "the last backup failed", codes.BackupLate: "the backup is overdue",
 		codes.BackupTestFailed: "the test of the backups failed", codes.SnapshotFailed: "a scheduled snapshot failed",
-		codes.BackupEmpty: "the last backup found a volume empty that had files before",
-		codes.BackupLocal: "the backups are stored in this cluster, and would be lost with it",
+		codes.BackupEmpty:  "the last backup found a volume empty that had files before",
+		codes.BackupLocal:  "the backups are stored in this cluster, and would be lost with it",
+		codes.MirrorFailed: "the mirror cannot start",
 	}
 }
 
@@ -111,6 +117,7 @@ func checksOf(list []v1alpha1.VolumeProtection) (checks []localapi.Check) {
 			subjects[found.code], first[found.code] = append(subjects[found.code], subject), cmp.Or(first[found.code], &p)
 		}
 	}
+	delete(subjects, "")
 	for _, code := range slices.Sorted(maps.Keys(subjects)) {
 		names := subjects[code]
 		message := checkMessages()[code] + ": " + strings.Join(names[:min(len(names), maxNamed)], ", ")
@@ -164,11 +171,28 @@ func (c *Controller) Checks(ctx context.Context) ([]localapi.Check, error) {
 	if err != nil {
 		return nil, err
 	}
-	return checksOf(list), nil
+	_, ofMirrors, err := c.mirrorStatus()
+	return joinChecks(ofMirrors, checksOf(list)), err
+}
+
+func (c *Controller) mirrorStatus() ([]localapi.Mirror, []localapi.Check, error) {
+	if c == nil || c.Mirrors == nil {
+		return nil, nil, nil
+	}
+	return c.Mirrors.Status()
+}
+
+// joinChecks keeps the first check of each code.
+func joinChecks(first, second []localapi.Check) []localapi.Check {
+	return append(first, slices.DeleteFunc(second, func(c localapi.Check) bool {
+		return slices.ContainsFunc(first, func(other localapi.Check) bool { return other.Code == c.Code })
+	})...)
 }
 
 // Codes returns the health codes that Checks can report.
-func Codes() []codes.Code { return slices.Sorted(maps.Keys(checkMessages())) }
+func Codes() []codes.Code {
+	return append(slices.Sorted(maps.Keys(checkMessages())), codes.MirrorLate, codes.MirrorDiverged, codes.MirrorLocked)
+}
 
 // Metrics returns the metrics of each claim's backups, and the health checks from which the alerts are computed, including those of
 // the caller. It returns none in a standby operator.
@@ -180,17 +204,23 @@ func (c *Controller) Metrics(ctx context.Context, others ...localapi.Check) (met
 	if err != nil {
 		return nil, err
 	}
-	return metricsOf(ctx, list, others...)
+	mirrors, ofMirrors, _ := c.mirrorStatus() // a new leader has no series of mirrors until it knows them
+	return metricsOf(ctx, list, mirrors, append(ofMirrors, others...)...)
 }
 
 // metricsOf uses the name of the VolumeProtection as the label target.
-func metricsOf(ctx context.Context, list []v1alpha1.VolumeProtection, others ...localapi.Check) (metrics.Families, error) {
+func metricsOf(
+	ctx context.Context, list []v1alpha1.VolumeProtection, mirrors []localapi.Mirror, others ...localapi.Check,
+) (metrics.Families, error) {
 	page, err := metrics.Own(func(_ context.Context, v metrics.Values) {
 		var cluster metrics.Cluster
-		for _, check := range append(checksOf(list), others...) {
+		for _, check := range joinChecks(others, checksOf(list)) {
 			cluster.Checks = append(cluster.Checks, metrics.Check{Code: check.Code, Severity: check.Severity})
 		}
 		cluster.Tell(v)
+		for _, m := range mirrors {
+			metrics.Mirror{Volume: m.Volume, Peer: m.Peer, Role: m.Role, Complete: m.Complete, Late: m.Late, Failed: m.Error != ""}.Tell(v)
+		}
 		for _, p := range list {
 			for _, claim := range p.Status.Claims {
 				if p.Spec.Repository != nil {

@@ -35,7 +35,7 @@ func (p *protection) isKept(snapshot string) bool {
 
 // releaseSnapshots stops keeping the snapshots that are useless or in the way, and deletes all that are not kept.
 func (p *protection) releaseSnapshots(ctx context.Context) error {
-	unscheduled := ruleOf(p.Spec.Backups).IsZero()
+	unscheduled := RuleOf(p.Spec.Backups).IsZero()
 	for i := range p.Status.Claims {
 		claim := &p.Status.Claims[i]
 		if claim.KeptSnapshot == "" {

@@ -7,8 +7,10 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
@@ -35,6 +37,15 @@ func checkMetadata(claim v1alpha1.RestoredClaim) error {
 		return fault.As(fault.Precondition, errs.ToAggregate())
 	}
 	return nil
+}
+
+// Describe returns what a restore needs of a claim.
+func Describe(claim *corev1.PersistentVolumeClaim) backup.Claim {
+	described := backup.Claim{Request: claim.Spec.Resources.Requests.Storage().String(), Labels: claim.Labels}
+	for _, mode := range claim.Spec.AccessModes {
+		described.AccessModes = append(described.AccessModes, string(mode))
+	}
+	return described
 }
 
 // originalClaim ignores the values that Kubernetes would refuse.
@@ -102,4 +113,14 @@ func (s *restore) claimSpec(driver string) corev1.PersistentVolumeClaimSpec {
 		StorageClassName: &wanted.StorageClassName, AccessModes: wanted.AccessModes, VolumeMode: &mode,
 		Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: *size}},
 	}
+}
+
+func (s *restore) claimFor(class *storagev1.StorageClass, volume string) *corev1.PersistentVolumeClaim {
+	claim := &corev1.PersistentVolumeClaim{Spec: s.claimSpec(class.Provisioner), ObjectMeta: metav1.ObjectMeta{
+		Namespace: s.Namespace, Name: s.Spec.Claim.Name, Labels: s.claimLabels(), Annotations: map[string]string{},
+	}}
+	maps.Copy(claim.Annotations, s.Spec.Claim.Annotations)
+	claim.Annotations[annotationRestore] = s.Name
+	claim.Spec.VolumeName = volume
+	return claim
 }

@@ -37,12 +37,18 @@ func rowsOf(list []v1alpha1.VolumeProtection) (rows []localapi.Protected) {
 		for _, claim := range p.Status.Claims {
 			rows = append(rows, localapi.Protected{
 				Volume: p.Namespace + "/" + claim.Name, Type: claim.Type, Target: p.Name,
-				Snapshots: ruleOf(p.Spec.Snapshots).String(), Backups: ruleOf(p.Spec.Backups).String(),
+				Snapshots: RuleOf(p.Spec.Snapshots).String(), Backups: RuleOf(p.Spec.Backups).String(),
 				LastSnapshot: timeOf(claim.LastSnapshot), LastBackup: timeOf(claim.LastBackup), LastTest: timeOf(claim.LastTest),
 				Late: claim.BackupLate, Emptied: claim.Wiped, Error: advice(claim.BackupFailure != nil || len(stalledProblem(&p)) > 0),
 				SnapshotError: advice(claim.SnapshotError != ""), TestError: advice(p.Status.Repository.TestFailure != nil),
 			})
 		}
 	}
+	return rows
+}
+
+// MirrorsForPage returns nothing while the mirrors are unknown.
+func (c *Controller) MirrorsForPage() []localapi.Mirror {
+	rows, _, _ := c.mirrorStatus() // the cluster's status has the warning
 	return rows
 }

@@ -57,6 +57,8 @@ func (c *Controller) reconcileProtection(ctx context.Context, request ctrl.Reque
 		return ctrl.Result{}, failure
 	case p.busy || object.Status.Run != nil:
 		return ctrl.Result{RequeueAfter: busyInterval}, nil
+	case object.Spec.Mirror != nil:
+		return ctrl.Result{RequeueAfter: mirrorInterval}, nil
 	}
 	return ctrl.Result{RequeueAfter: idleInterval}, nil
 }
@@ -68,17 +70,26 @@ func (p *protection) reconcile(ctx context.Context) error {
 		}
 		return err
 	}
+	unknown := p.reconcileMirrors(ctx)
+	return errors.Join(p.reconcileSchedules(ctx), unknown)
+}
+
+func (p *protection) reconcileSchedules(ctx context.Context) error {
 	snapshots, err := p.listSnapshots(ctx)
-	if optional.IsMissing(err) {
+	if optional.IsMissing(err) && p.Spec.Snapshots == nil && p.Spec.Repository == nil {
+		return nil
+	} else if optional.IsMissing(err) {
 		return errNoSnapshots
 	} else if err != nil {
 		return err
 	}
 	for i := range p.Status.Claims {
-		p.reconcileSnapshots(ctx, &p.Status.Claims[i], snapshots[string(p.Status.Claims[i].UID)])
+		if !isStandby(p.Status.Claims[i]) {
+			p.reconcileSnapshots(ctx, &p.Status.Claims[i], snapshots[string(p.Status.Claims[i].UID)])
+		}
 	}
 	released := p.releaseSnapshots(ctx)
-	if err := optionsOf(p.Spec).Check(ruleOf(p.Spec.Backups)); err != nil {
+	if err := optionsOf(p.Spec).Check(RuleOf(p.Spec.Backups)); err != nil {
 		return fmt.Errorf("spec.backupOptions: %w", err)
 	}
 	return errors.Join(p.reconcileBackups(ctx), released)
@@ -147,7 +158,7 @@ func (p *protection) statusOf(claim string) *v1alpha1.ProtectedClaim {
 
 // updateLateness runs even if the reconcile has failed, because backups become late in exactly that case.
 func (p *protection) updateLateness() {
-	now, rule := p.now(), ruleOf(p.Spec.Backups)
+	now, rule := p.now(), RuleOf(p.Spec.Backups)
 	for i := range p.Status.Claims {
 		claim := &p.Status.Claims[i]
 		if rule.IsZero() {
@@ -159,7 +170,7 @@ func (p *protection) updateLateness() {
 		if last == nil {
 			last = claim.ScheduledSince
 		}
-		late := !p.Spec.Suspend && rule.Late(timeOf(last), now)
+		late := !p.Spec.Suspend && !isStandby(*claim) && rule.Late(timeOf(last), now)
 		if late && !claim.BackupLate {
 			message := "claim " + claim.Name + ": " + describeLate(*claim)
 			p.events = append(p.events, event{corev1.EventTypeWarning, v1alpha1.ReasonBackupLate, message})

@@ -54,6 +54,8 @@ func (c *Controller) reconcileRestore(ctx context.Context, request ctrl.Request)
 		return ctrl.Result{}, nil
 	case s.reason() == v1alpha1.ReasonClaimExists:
 		return ctrl.Result{RequeueAfter: idleInterval}, nil
+	case s.reason() == v1alpha1.ReasonCopyUnavailable || s.reason() == v1alpha1.ReasonConfirmationRequired:
+		return ctrl.Result{RequeueAfter: mirrorInterval}, nil
 	}
 	return ctrl.Result{RequeueAfter: busyInterval}, nil
 }
@@ -82,6 +84,9 @@ func (s *restore) setState(reason, message string) {
 }
 
 func (s *restore) reconcile(ctx context.Context) error {
+	if s.Spec.FromMirror != nil {
+		return s.restoreFromMirror(ctx)
+	}
 	if s.Status.Run != nil {
 		r := run{Controller: s.Controller, BackupRun: s.Status.Run, owner: s.VolumeRestore, repository: s.Spec.Repository, spec: s.Spec.Job}
 		switch {

@@ -42,7 +42,7 @@ func nextRun(p *v1alpha1.VolumeProtection, now time.Time) *v1alpha1.BackupRun {
 	if p.Spec.Repository == nil {
 		return nil
 	}
-	rule, request := ruleOf(p.Spec.Backups), p.Annotations[v1alpha1.BackupNow]
+	rule, request := RuleOf(p.Spec.Backups), p.Annotations[v1alpha1.BackupNow]
 	retryLimit := maxBackupRetry
 	if p.Status.Repository.Damaged { // each attempt also reads the backup back
 		retryLimit = maxTestRetry
@@ -51,6 +51,9 @@ func nextRun(p *v1alpha1.VolumeProtection, now time.Time) *v1alpha1.BackupRun {
 	for _, c := range slices.SortedStableFunc(slices.Values(p.Status.Claims), func(a, b v1alpha1.ProtectedClaim) int {
 		return lastAttempt(a).Compare(lastAttempt(b))
 	}) {
+		if isStandby(c) {
+			continue
+		}
 		due := !p.Spec.Suspend && rule.Due(timeOf(c.LastScheduledBackup), optionsOf(p.Spec).At.Shift(now))
 		r := &v1alpha1.BackupRun{Action: backupjob.Backup, Claims: []string{c.Name}, Scheduled: due, Request: request}
 		if request != "" && request != c.BackupRequest {

@@ -62,7 +62,8 @@ func errNotReady(snapshot *unstructured.Unstructured) error {
 		cmp.Or(text(snapshot, "status", "error", "message"), "check that the snapshot controller and the CSI controller are running"))
 }
 
-func ruleOf(rule *v1alpha1.RetentionRule) retention.Rule {
+// RuleOf converts a rule, which may be nil.
+func RuleOf(rule *v1alpha1.RetentionRule) retention.Rule {
 	if rule == nil {
 		return retention.Rule{}
 	}
@@ -106,7 +107,7 @@ func (p *protection) createSnapshot(ctx context.Context, object metav1.ObjectMet
 
 // reconcileSnapshots takes a claim's snapshot if one is due, and deletes the expired ones. Only snapshots that are ready count.
 func (p *protection) reconcileSnapshots(ctx context.Context, status *v1alpha1.ProtectedClaim, all []*unstructured.Unstructured) {
-	now, rule := p.now(), ruleOf(p.Spec.Snapshots)
+	now, rule := p.now(), RuleOf(p.Spec.Snapshots)
 	var ready, pending []*unstructured.Unstructured
 	status.LastSnapshot = nil
 	for _, snapshot := range all {

@@ -62,6 +62,7 @@ func needsNewSpec(reason string) bool {
 func isFailedRun(reason string) bool {
 	return slices.Contains([]string{
 		v1alpha1.ReasonBackupFailed, v1alpha1.ReasonBackupLate, v1alpha1.ReasonBackupTestFailed, v1alpha1.ReasonSnapshotFailed,
+		v1alpha1.ReasonMirrorFailed, v1alpha1.ReasonMirrorLate, v1alpha1.ReasonMirrorDiverged,
 	}, reason)
 }
 

@@ -118,7 +118,7 @@ func (c *conversion) convertSecurity(security *node) {
 		c.drop(security, "kms", "it is not set")
 	}
 	cephx := security.get("cephx")
-	c.drop(cephx, "rbdMirrorPeer", "Holdfast does not mirror pools")
+	c.drop(cephx, "rbdMirrorPeer", "Holdfast does not mirror pools, and a MirrorPeer gets no Ceph key")
 	if ciphers := cephx.take("allowedCiphers"); !ciphers.isZero() {
 		c.warn(ciphers, "this field is dropped: the monitors allow all key types (docs/ceph-upgrades.md)")
 	}

@@ -98,6 +98,10 @@ func (c *conversion) convertObjectStore(spec *node) {
 		gateway.service gateway.disableMultisiteSyncTraffic gateway.readAffinity`)
 }
 
+const mirrorAdvice = "Mirrors need no daemon: each peer's Secret becomes a MirrorPeer with a new token, snapshotSchedules and " +
+	"VolumeReplications become spec.mirror of a VolumeProtection, and a VolumeRestore with fromMirror promotes a copy. " +
+	"Both clusters need Holdfast, and the first transfer sends everything"
+
 func (c *conversion) dropDisabledMirroring(spec *node) {
 	if !spec.get("mirroring", "enabled").isTrue() {
 		c.drop(spec, "mirroring", "it is not enabled")

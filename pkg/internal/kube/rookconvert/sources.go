@@ -87,6 +87,10 @@ func (c *conversion) classify(document *node, in *inputs) {
 	case kind == "StorageClass" && strings.HasSuffix(document.get("provisioner").str(), "nfs.csi.ceph.com"):
 		c.note(document, Warning, "the StorageClass %s is not converted, because Holdfast has no CSI driver for NFS: use a CephFS class, "+
 			"and create a Share for each claim that other machines mount", name)
+	case group == "ceph.rook.io" && (kind == "CephRBDMirror" || kind == "CephFilesystemMirror"):
+		c.refuse(document, "Holdfast has no %s: remove it from the input. %s", kind, mirrorAdvice)
+	case group == "replication.storage.openshift.io":
+		c.note(document, Warning, "the %s %s is not converted. %s", kind, name, mirrorAdvice)
 	case group == "ceph.rook.io":
 		c.refuse(document, "Holdfast has no %s: remove it from the input if you do not need it", kind)
 	case slices.Contains(kinds, kind) && group != "holdfast.io":

@@ -61,6 +61,7 @@ type Data struct {
 	// Health returns a report whose most severe checks come first.
 	Health    func(context.Context, *v1alpha1.CephCluster, observe.Observation) cephcluster.Report
 	Protected func(context.Context) ([]localapi.Protected, error)
+	Mirrors   func() []localapi.Mirror
 	Shares    func(context.Context) ([]overview.Share, error)
 	OpenStore func(context.Context, ceph.Cluster, pods.Cluster, identity.Identity, *v1alpha1.CephObjectStore) (*objectstore.Store, error)
 }

@@ -79,6 +79,7 @@ func (s *uiSources) readCluster(ctx context.Context) (c uibackend.Cluster, err e
 	c.Targets = uibackend.Targets(s.Notifier.Targets(ctx, cluster))
 	c.Status, c.Snapshot = localapi.Status{Health: string(report.Health), Verdict: report.Verdict, Checks: report.Checks}, seen.Snapshot
 	c.Status.Protected, c.BackupsError = s.Data.Protected(ctx)
+	c.Status.Mirrors = s.Data.Mirrors()
 	for _, source := range approval.PoolPlans(ctx, s.Client, cluster.Namespace) {
 		for _, p := range source.Plans {
 			c.Plans = append(c.Plans, overview.Plan{ID: plan.ID(p.ID), Subject: p.Subject, What: p.What, Phase: p.Phase, Approval: p.Approval})

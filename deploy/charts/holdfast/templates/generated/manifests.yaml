@@ -351,7 +351,7 @@ spec:
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
                 x-kubernetes-validations:
-                - message: 'mirroring.enabled: mirroring pools to another Ceph cluster is not supported: leave it out'
+                - message: 'mirroring.enabled: mirroring pools to another Ceph cluster is not supported: leave it out, and mirror claims with a MirrorPeer and spec.mirror of a VolumeProtection'
                   rule: '!has(self.enabled) || !self.enabled'
               parameters:
                 additionalProperties:
@@ -6129,7 +6129,7 @@ spec:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                       x-kubernetes-validations:
-                      - message: 'mirroring.enabled: mirroring pools to another Ceph cluster is not supported: leave it out'
+                      - message: 'mirroring.enabled: mirroring pools to another Ceph cluster is not supported: leave it out, and mirror claims with a MirrorPeer and spec.mirror of a VolumeProtection'
                         rule: '!has(self.enabled) || !self.enabled'
                     name:
                       description: Name is appended to the file system's name to form the pool's name. The defaults are data0, data1 and so on.
@@ -6387,7 +6387,7 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                     x-kubernetes-validations:
-                    - message: 'mirroring.enabled: mirroring pools to another Ceph cluster is not supported: leave it out'
+                    - message: 'mirroring.enabled: mirroring pools to another Ceph cluster is not supported: leave it out, and mirror claims with a MirrorPeer and spec.mirror of a VolumeProtection'
                       rule: '!has(self.enabled) || !self.enabled'
                   parameters:
                     additionalProperties:
@@ -7745,7 +7745,7 @@ spec:
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
                 x-kubernetes-validations:
-                - message: 'spec.mirroring.enabled: mirroring file systems to another Ceph cluster is not supported: leave it out'
+                - message: 'spec.mirroring.enabled: mirroring file systems to another Ceph cluster is not supported: leave it out, and mirror claims with a MirrorPeer and spec.mirror of a VolumeProtection'
                   rule: '!has(self.enabled) || !self.enabled'
               preserveFilesystemOnDelete:
                 type: boolean
@@ -8261,7 +8261,7 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                     x-kubernetes-validations:
-                    - message: 'mirroring.enabled: mirroring pools to another Ceph cluster is not supported: leave it out'
+                    - message: 'mirroring.enabled: mirroring pools to another Ceph cluster is not supported: leave it out, and mirror claims with a MirrorPeer and spec.mirror of a VolumeProtection'
                       rule: '!has(self.enabled) || !self.enabled'
                   parameters:
                     additionalProperties:
@@ -9737,7 +9737,7 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                     x-kubernetes-validations:
-                    - message: 'mirroring.enabled: mirroring pools to another Ceph cluster is not supported: leave it out'
+                    - message: 'mirroring.enabled: mirroring pools to another Ceph cluster is not supported: leave it out, and mirror claims with a MirrorPeer and spec.mirror of a VolumeProtection'
                       rule: '!has(self.enabled) || !self.enabled'
                   parameters:
                     additionalProperties:
@@ -10343,6 +10343,302 @@ spec:
         x-kubernetes-validations:
         - message: 'metadata.name: holdfast-admin and claim.* are reserved for Holdfast''s own users: choose another name'
           rule: self.metadata.name != 'holdfast-admin' && !self.metadata.name.startsWith('claim.')
+    served: true
+    storage: true
+    subresources:
+      status: {}
+{{- end }}
+{{- if .Values.crds.enabled }}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.21.0
+    holdfast.io/holds: all objects of its kind, and so the links to other clusters
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
+  name: mirrorpeers.holdfast.io
+spec:
+  group: holdfast.io
+  names:
+    categories:
+    - holdfast
+    kind: MirrorPeer
+    listKind: MirrorPeerList
+    plural: mirrorpeers
+    singular: mirrorpeer
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.used
+      name: Used
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: State
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: |-
+          MirrorPeer links this cluster to another one, with or without Kubernetes, so that each can keep standby copies of the other's volumes.
+          Deleting it revokes the peer, and keeps the copies.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: MirrorPeerSpec specifies a link, and its limits.
+            properties:
+              address:
+                description: Address is the HOST:PORT at which the cluster that invites is reached. It defaults to that of the Service, or of the token.
+                maxLength: 300
+                type: string
+              bandwidthLimit:
+                anyOf:
+                - type: integer
+                - type: string
+                description: BandwidthLimit is the most bytes that this cluster sends to the peer in a second, such as 5Mi.
+                pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                x-kubernetes-int-or-string: true
+              invite:
+                description: Invite makes this the cluster that listens. The other one may be behind NAT.
+                properties:
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    description: Annotations configure the load balancer.
+                    type: object
+                  nodePort:
+                    description: NodePort defaults to a free one.
+                    format: int32
+                    type: integer
+                  serviceType:
+                    description: ServiceType defaults to LoadBalancer.
+                    enum:
+                    - LoadBalancer
+                    - NodePort
+                    - ClusterIP
+                    type: string
+                type: object
+              keep:
+                description: 'Keep is the rule for the snapshots of the copies. The default is {hourly: 24, daily: 7, weekly: 4}.'
+                properties:
+                  daily:
+                    maximum: 10000
+                    minimum: 0
+                    type: integer
+                  hourly:
+                    maximum: 10000
+                    minimum: 0
+                    type: integer
+                  monthly:
+                    maximum: 10000
+                    minimum: 0
+                    type: integer
+                  weekly:
+                    maximum: 10000
+                    minimum: 0
+                    type: integer
+                  yearly:
+                    maximum: 10000
+                    minimum: 0
+                    type: integer
+                type: object
+                x-kubernetes-validations:
+                - message: 'want the number to keep for at least one period, as in {daily: 7}'
+                  rule: self.?hourly.orValue(0) + self.?daily.orValue(0) + self.?weekly.orValue(0) + self.?monthly.orValue(0) + self.?yearly.orValue(0) > 0
+              namespaces:
+                description: |-
+                  Namespaces may send claims to the peer, and get the copies of the peer's namespaces of the same names. The first one also gets the
+                  copies of volumes that have no claim.
+                items:
+                  pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
+                  type: string
+                maxItems: 256
+                minItems: 1
+                type: array
+                x-kubernetes-list-type: atomic
+              passphraseSecretName:
+                description: |-
+                  PassphraseSecretName names a Secret in this namespace whose values are the other cluster's passphrases, or files of `holdfast keys
+                  export`. The operator uses them once for each encrypted copy, which it then stores under the passphrase of the StorageClass.
+                maxLength: 253
+                type: string
+              space:
+                anyOf:
+                - type: integer
+                - type: string
+                description: Space limits the peer's copies and their snapshots in this cluster, before replication. That includes the changes that it sends back.
+                pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                x-kubernetes-int-or-string: true
+              storageClassNames:
+                description: StorageClassNames has a class of RBD and one of CephFS for the peer's copies. Without one, copies of that type are refused.
+                items:
+                  type: string
+                maxItems: 2
+                type: array
+                x-kubernetes-list-type: set
+              tokenSecretName:
+                description: |-
+                  TokenSecretName names a Secret in this namespace, whose key "token" has the other cluster's invitation. A new token replaces the link.
+                  With spec.invite, the operator creates the Secret.
+                maxLength: 253
+                minLength: 1
+                type: string
+            required:
+            - namespaces
+            - space
+            - tokenSecretName
+            type: object
+            x-kubernetes-validations:
+            - message: 'spec.invite: cannot be added or removed: create the MirrorPeer again'
+              rule: has(self.invite) == has(oldSelf.invite)
+            - message: 'spec.address: is required for a NodePort'
+              rule: self.?invite.?serviceType.orValue(”) != 'NodePort' || has(self.address)
+          status:
+            default: {}
+            description: MirrorPeerStatus is the observed state of a link.
+            properties:
+              conditions:
+                items:
+                  description: Condition contains details for one aspect of the current state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: |-
+                        lastTransitionTime is the last time the condition transitioned from one status to another.
+                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: |-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: |-
+                        observedGeneration represents the .metadata.generation that the condition was set based upon.
+                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                        with respect to the current state of the instance.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      description: |-
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                        Producers of specific condition types may define expected values and meanings for this field,
+                        and whether the values are considered a guaranteed API.
+                        The value should be a CamelCase string.
+                        This field may not be empty.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              deleteRequest:
+                description: DeleteRequest is the last value of the annotation holdfast.io/delete-copy that was carried out.
+                type: string
+              mirrors:
+                description: Mirrors are the volumes that this cluster sends to the peer, and the copies that it gets.
+                items:
+                  description: ClaimMirror is the state of a mirrored volume in this cluster.
+                  properties:
+                    claim:
+                      description: Claim is NAMESPACE/NAME. The claim of a copy may not exist here.
+                      type: string
+                    complete:
+                      description: Complete is the time of the data in the newest complete copy.
+                      format: date-time
+                      type: string
+                    id:
+                      type: string
+                    message:
+                      type: string
+                    peer:
+                      type: string
+                    percent:
+                      description: Percent is the progress of a transfer.
+                      type: integer
+                    reason:
+                      description: Reason and Message describe a problem, or why a copy gets no more updates.
+                      type: string
+                    role:
+                      description: Role is primary or copy. It is empty if the mirror could not start.
+                      type: string
+                    unsentSnapshot:
+                      description: UnsentSnapshot has the content that the volume had when the peer's promotion made it the copy. It never expires.
+                      type: string
+                  required:
+                  - peer
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
+              observedGeneration:
+                default: -1
+                description: ObservedGeneration is the generation that the conditions describe. It is -1 until the operator has acted on the object.
+                format: int64
+                type: integer
+              renewRequest:
+                description: RenewRequest is the last value of the annotation holdfast.io/renew-invitation that was carried out.
+                type: string
+              used:
+                anyOf:
+                - type: integer
+                - type: string
+                description: Used is the part of spec.space that the copies occupy.
+                pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                x-kubernetes-int-or-string: true
+            type: object
+        required:
+        - spec
+        type: object
+        x-kubernetes-validations:
+        - message: 'metadata.name: use at most 40 letters, digits and dashes, and not ''none'''
+          rule: self.metadata.name.matches('^[a-z0-9-]{1,40}$') && self.metadata.name != 'none'
     served: true
     storage: true
     subresources:
@@ -11010,6 +11306,24 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                 type: object
+              mirror:
+                description: MirrorSpec keeps a standby copy of each claim in another cluster.
+                properties:
+                  peer:
+                    description: Peer names a MirrorPeer that lists this namespace.
+                    pattern: ^[a-z0-9-]{1,40}$
+                    type: string
+                  schedule:
+                    description: Schedule defaults to the shortest period of spec.snapshots, or else to hourly.
+                    enum:
+                    - quarter-hourly
+                    - hourly
+                    - daily
+                    - weekly
+                    type: string
+                required:
+                - peer
+                type: object
               repository:
                 description: Repository stores the backups. The first backup creates it if needed.
                 properties:
@@ -11111,8 +11425,8 @@ spec:
             - selector
             type: object
             x-kubernetes-validations:
-            - message: 'spec: want snapshots, or a repository for backups'
-              rule: has(self.snapshots) || has(self.repository)
+            - message: 'spec: want snapshots, or a repository for backups, or a mirror'
+              rule: has(self.snapshots) || has(self.repository) || has(self.mirror)
             - message: 'spec.repository: is required for spec.backups'
               rule: '!has(self.backups) || has(self.repository)'
             - message: 'spec.backupOptions.at: a rule with hourly backups has no time of day'
@@ -11174,6 +11488,37 @@ spec:
                       description: LastTest is the time of the last successful test that restored samples of this claim.
                       format: date-time
                       type: string
+                    mirror:
+                      description: Mirror is set if the claim is mirrored. While it is the copy, its snapshots and backups pause.
+                      properties:
+                        claim:
+                          description: Claim is NAMESPACE/NAME. The claim of a copy may not exist here.
+                          type: string
+                        complete:
+                          description: Complete is the time of the data in the newest complete copy.
+                          format: date-time
+                          type: string
+                        id:
+                          type: string
+                        message:
+                          type: string
+                        peer:
+                          type: string
+                        percent:
+                          description: Percent is the progress of a transfer.
+                          type: integer
+                        reason:
+                          description: Reason and Message describe a problem, or why a copy gets no more updates.
+                          type: string
+                        role:
+                          description: Role is primary or copy. It is empty if the mirror could not start.
+                          type: string
+                        unsentSnapshot:
+                          description: UnsentSnapshot has the content that the volume had when the peer's promotion made it the copy. It never expires.
+                          type: string
+                      required:
+                      - peer
+                      type: object
                     name:
                       type: string
                     readAll:
@@ -11423,7 +11768,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          VolumeRestore creates a claim from a backup. The claim appears only when it is complete, and no existing claim is changed. Deleting a
+          VolumeRestore creates a claim from a backup or a standby copy. No pod can use an incomplete claim, and none is overwritten. Deleting a
           VolumeRestore cancels a restore in progress, and does not delete the restored claim.
         properties:
           apiVersion:
@@ -11512,6 +11857,32 @@ spec:
                 - name
                 - storageClassName
                 type: object
+              fromMirror:
+                description: FromMirror selects a standby copy of this namespace. It is promoted, unless clone is set.
+                properties:
+                  claimName:
+                    description: ClaimName is the name of the claim or volume in the other cluster. It defaults to the new claim's.
+                    maxLength: 253
+                    type: string
+                  clone:
+                    description: Clone creates an independent claim, and the mirror continues. spec.backup.at selects an earlier state.
+                    type: boolean
+                  force:
+                    description: Force promotes the newest complete copy without the other cluster. The Ready condition first shows its age, and how to confirm.
+                    type: boolean
+                  id:
+                    description: ID is needed only if several copies have that name.
+                    maxLength: 64
+                    type: string
+                  unsent:
+                    description: Unsent clones the writes that this cluster had not sent when the other one was promoted by force.
+                    type: boolean
+                type: object
+                x-kubernetes-validations:
+                - message: a clone needs no force
+                  rule: '!self.?force.orValue(false) || !self.?clone.orValue(false)'
+                - message: unsent writes can only be cloned
+                  rule: '!self.?unsent.orValue(false) || self.?clone.orValue(false)'
               job:
                 description: BackupJobSpec configures the Jobs that back up, test and restore.
                 properties:
@@ -11668,11 +12039,14 @@ spec:
                 type: object
             required:
             - claim
-            - repository
             type: object
             x-kubernetes-validations:
             - message: 'spec: cannot be changed: create another VolumeRestore'
               rule: self == oldSelf
+            - message: 'spec: want either a repository or fromMirror'
+              rule: has(self.repository) != has(self.fromMirror)
+            - message: 'spec.fromMirror: a copy has its own size, and only a clone can select an earlier state, with spec.backup.at'
+              rule: '!has(self.fromMirror) || !has(self.claim.size) && !self.?backup.?volume.hasValue() && !self.?backup.?id.hasValue() && (self.fromMirror.?clone.orValue(false) || !self.?backup.?at.hasValue())'
           status:
             default: {}
             description: VolumeRestoreStatus is the progress of a restore.
@@ -11783,11 +12157,17 @@ spec:
               interruptions:
                 description: Interruptions counts the Jobs that stopped without a result. The third one fails the restore.
                 type: integer
+              mirrorSource:
+                description: MirrorSource is the standby copy's volume, or the snapshot that is cloned.
+                type: string
               observedGeneration:
                 default: -1
                 description: ObservedGeneration is the generation that the conditions describe. It is -1 until the operator has acted on the object.
                 format: int64
                 type: integer
+              promoted:
+                description: Promoted is true once the copy has become the primary.
+                type: boolean
               run:
                 description: BackupRun is a Job with its temporary objects. The operator records it before it creates them, and removes the record after them.
                 properties:
@@ -12096,6 +12476,9 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses] # a class whose volumes are CephFS snapshots, so that a backup needs no copy
     verbs: [create]
+  - apiGroups: [""]
+    resources: [persistentvolumes] # for a promoted standby copy; the policy holdfast-mirror-volumes denies all others
+    verbs: [create]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -12194,6 +12577,15 @@ rules:
     verbs: [list, create, patch]
   - apiGroups: [events.k8s.io]
     resources: [events]
+    verbs: [create, patch]
+  - apiGroups: [holdfast.io]
+    resources: [mirrorpeers]
+    verbs: [get, list]
+  - apiGroups: [holdfast.io]
+    resources: [mirrorpeers/status]
+    verbs: [patch]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices] # to send a mirror's peer to the leading operator
     verbs: [create, patch]
   - apiGroups: [csi.ceph.io]
     resources: [cephconnections] # after a take-over from Rook, to give ceph-csi the addresses of new monitors
@@ -12471,6 +12863,27 @@ spec: {policyName: holdfast-backup-volumes, validationActions: [Deny]}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
+metadata: {name: holdfast-mirror-volumes}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], resources: [persistentvolumes], operations: [CREATE]}
+  matchConditions:
+    - {name: operator, expression: "request.userInfo.username.matches('^system:serviceaccount:[^:]+:holdfast-operator$')"}
+  validations:
+    - expression: >-
+        object.metadata.name.startsWith('holdfast-mirror-') &&
+        object.spec.?csi.?driver.orValue('') in ['rbd.csi.holdfast.io', 'cephfs.csi.holdfast.io']
+      message: Holdfast's operator may create only the volumes of standby copies
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: holdfast-mirror-volumes}
+spec: {policyName: holdfast-mirror-volumes, validationActions: [Deny]}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
 metadata: {name: holdfast-shared-claims}
 spec:
   failurePolicy: Fail
@@ -12602,6 +13015,16 @@ spec:
     - ports: [{port: 445}, {port: 2049}]
     - from: [{podSelector: {matchLabels: {app.kubernetes.io/name: holdfast-operator}}}]
       ports: [{port: 9288}]
+{{- end }}
+{{- if .Values.networkPolicies.enabled }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: holdfast-mirrors, namespace: {{ .Release.Namespace | quote }}}
+spec:
+  podSelector: {matchLabels: {app.kubernetes.io/name: holdfast-operator}}
+  policyTypes: [Ingress]
+  ingress: [{ports: [{port: 7490}]}]
 {{- end }}
 {{- if .Values.networkPolicies.enabled }}
 ---

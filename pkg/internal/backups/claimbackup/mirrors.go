@@ -1,0 +1,185 @@
+package claimbackup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// Mirrors keeps standby copies in other clusters.
+type Mirrors interface {
+	// Protect starts the mirror that a VolumeProtection specifies, and returns the claim's mirror, or nil. An error means that it is unknown.
+	Protect(context.Context, *v1alpha1.VolumeProtection, *corev1.PersistentVolumeClaim) (*v1alpha1.ClaimMirror, error)
+	// Status does not wait for Ceph.
+	Status() ([]localapi.Mirror, []localapi.Check, error)
+	Copies
+}
+
+// Copies turns the standby copies of a restore's namespace into volumes. Promote and Provision work in the background, and are repeated
+// until they return true.
+type Copies interface {
+	// Find changes nothing. It returns fault.Invalid if the restore can never work.
+	Find(context.Context, *v1alpha1.VolumeRestore, *storagev1.StorageClass) (Copy, error)
+	Promote(context.Context, *v1alpha1.VolumeRestore) (bool, error)
+	// VolumeName returns the name of the PersistentVolume that Provision creates.
+	VolumeName(*v1alpha1.VolumeRestore) string
+	Provision(context.Context, *v1alpha1.VolumeRestore, *storagev1.StorageClass, *corev1.PersistentVolumeClaim) (bool, error)
+}
+
+// Copy describes a standby copy, or one of its snapshots.
+type Copy struct {
+	ID string
+	// Source is the CSI name of the volume or snapshot. Name and Claim describe the original.
+	Source, Name     string
+	Claim            backup.Claim
+	Time             time.Time
+	Bytes            storage.Bytes
+	Block, Encrypted bool
+	// Volume is set if the copy was once the primary of a claim in this cluster.
+	Volume *corev1.PersistentVolume
+}
+
+func isStandby(c v1alpha1.ProtectedClaim) bool {
+	return c.Mirror != nil && c.Mirror.Role == localapi.MirrorCopy
+}
+
+// reconcileMirrors keeps a claim's last state while it is unknown.
+func (p *protection) reconcileMirrors(ctx context.Context) (err error) {
+	for i := 0; p.Mirrors != nil && i < len(p.Status.Claims); i++ {
+		status := &p.Status.Claims[i]
+		state, failed := p.Mirrors.Protect(ctx, p.VolumeProtection, p.claims[status.Name])
+		if state != nil {
+			state.Message = shorten(state.Message)
+		}
+		if failed == nil {
+			status.Mirror = state
+		} else if p.Spec.Mirror != nil {
+			err = failed
+		}
+	}
+	return err
+}
+
+// restoreFromMirror records what it has found before it changes anything. A clone is created after its claim, so the namespace's quota
+// applies. A promotion comes before its claim, so no pod waits for a volume that may never come.
+func (s *restore) restoreFromMirror(ctx context.Context) error {
+	if s.isOver() {
+		return nil
+	}
+	claim, err := s.newClaim(ctx)
+	if err != nil {
+		return err
+	}
+	class, err := s.storageClass(ctx, s.Spec.Claim.StorageClassName)
+	switch {
+	case err != nil:
+	case s.Status.VolumeName == "":
+		err = s.findCopy(ctx, class, claim)
+	case claim != nil && claim.Spec.VolumeName != s.Status.VolumeName:
+		s.reportClaimExists()
+	default:
+		err = s.useCopy(ctx, class, claim)
+	}
+	if errors.Is(err, fault.Invalid) && s.Status.VolumeName == "" {
+		s.setState(v1alpha1.ReasonRestoreFailed, err.Error())
+	} else if err != nil {
+		s.setState(v1alpha1.ReasonCopyUnavailable, err.Error())
+	}
+	return nil
+}
+
+func (s *restore) findCopy(ctx context.Context, class *storagev1.StorageClass, claim *corev1.PersistentVolumeClaim) error {
+	if err := checkMetadata(s.Spec.Claim); err != nil {
+		return fault.As(fault.Invalid, err)
+	}
+	found, err := s.Mirrors.Find(ctx, s.VolumeRestore, class)
+	if err != nil {
+		return err
+	}
+	s.Status.MirrorSource, s.Status.Backup = found.Source, &v1alpha1.FoundBackup{
+		ID: found.ID, Time: metav1.NewTime(found.Time).Rfc3339Copy(), Volume: found.Name, Bytes: int64(found.Bytes), Block: found.Block,
+		Encrypted: found.Encrypted, Claim: originalClaim(found.Claim),
+	}
+	volume, token := s.Mirrors.VolumeName(s.VolumeRestore), fmt.Sprintf("%.8s", s.UID)
+	switch {
+	case found.Volume != nil && (claim == nil || !isBoundTo(found.Volume, claim)):
+		return fault.New(fault.Precondition, "the copy has the PersistentVolume %s: restore to its claim, or retain and delete that volume first",
+			found.Volume.Name)
+	case found.Volume != nil:
+		volume = found.Volume.Name
+	case claim != nil:
+		s.reportClaimExists()
+		return nil
+	default:
+		if err := s.Client.Create(ctx, s.claimOfCopy(class, volume), client.DryRunAll); err != nil {
+			return fmt.Errorf("the claim cannot be created: %w", err)
+		}
+	}
+	if s.Spec.FromMirror.Force && s.Annotations[v1alpha1.ConfirmPromotion] != token {
+		s.setState(v1alpha1.ReasonConfirmationRequired, fmt.Sprintf("the newest complete copy is from %s (%s), and lacks all later writes. "+
+			"To promote it, run `kubectl %s`", found.Time.UTC().Format(time.RFC3339), plural.Ago(found.Time, s.now()),
+			shell.Join("-n", s.Namespace, "annotate", "volumerestore", s.Name, v1alpha1.ConfirmPromotion+"="+token)))
+		return nil
+	}
+	s.Status.VolumeName = volume
+	s.setState(v1alpha1.ReasonRestoring, "waiting for the copy")
+	return nil
+}
+
+func (s *restore) useCopy(ctx context.Context, class *storagev1.StorageClass, claim *corev1.PersistentVolumeClaim) error {
+	if !s.Spec.FromMirror.Clone && !s.Status.Promoted {
+		done, err := s.Mirrors.Promote(ctx, s.VolumeRestore)
+		s.Status.Promoted = done
+		if err == nil {
+			s.setState(v1alpha1.ReasonRestoring, "waiting for the promotion")
+		}
+		return err
+	}
+	if claim != nil && claim.Status.Phase == corev1.ClaimBound {
+		s.setState(v1alpha1.ReasonRestored, fmt.Sprintf("the claim %s has the copy of %s", claim.Name, s.Status.Backup.Volume))
+		return nil
+	}
+	if claim == nil {
+		if !s.Spec.FromMirror.Clone { // the last transfer may have enlarged the volume; the mirror may be gone by now
+			if found, err := s.Mirrors.Find(ctx, s.VolumeRestore, class); err == nil {
+				s.Status.Backup.Bytes, s.Status.Backup.Claim = int64(found.Bytes), originalClaim(found.Claim)
+			}
+		}
+		claim = s.claimOfCopy(class, s.Status.VolumeName)
+		if err := s.Client.Create(ctx, claim); err != nil {
+			return fmt.Errorf("create the claim %s: %w", claim.Name, err)
+		}
+	}
+	_, err := s.Mirrors.Provision(ctx, s.VolumeRestore, class, claim)
+	if err == nil {
+		s.setState(v1alpha1.ReasonRestoring, "waiting for the volume of the claim "+claim.Name)
+	}
+	return err
+}
+
+// claimOfCopy requests the volume's size, or the original's request if Ceph has only rounded that up.
+func (s *restore) claimOfCopy(class *storagev1.StorageClass, volume string) *corev1.PersistentVolumeClaim {
+	claim, found := s.claimFor(class, volume), s.Status.Backup
+	size := cmp.Or(found.Claim, &v1alpha1.OriginalClaim{}).Request
+	if size == nil || size.Value() > found.Bytes || size.Value() < found.Bytes-int64(4*storage.MiB) {
+		size = resource.NewQuantity(found.Bytes, resource.BinarySI)
+	}
+	claim.Spec.Resources.Requests[corev1.ResourceStorage] = *size
+	return claim
+}
