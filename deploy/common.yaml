@@ -10522,7 +10522,7 @@ spec:
             - message: 'spec.invite: cannot be added or removed: create the MirrorPeer again'
               rule: has(self.invite) == has(oldSelf.invite)
             - message: 'spec.address: is required for a NodePort'
-              rule: self.?invite.?serviceType.orValue(”) != 'NodePort' || has(self.address)
+              rule: self.?invite.?serviceType.orValue('LoadBalancer') != 'NodePort' || has(self.address)
           status:
             default: {}
             description: MirrorPeerStatus is the observed state of a link.

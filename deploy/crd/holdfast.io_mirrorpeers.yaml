@@ -172,7 +172,8 @@ spec:
                 again'
               rule: has(self.invite) == has(oldSelf.invite)
             - message: 'spec.address: is required for a NodePort'
-              rule: self.?invite.?serviceType.orValue(”) != 'NodePort' || has(self.address)
+              rule: self.?invite.?serviceType.orValue('LoadBalancer') != 'NodePort'
+                || has(self.address)
           status:
             default: {}
             description: MirrorPeerStatus is the observed state of a link.

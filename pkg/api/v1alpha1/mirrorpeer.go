@@ -65,7 +65,7 @@ type MirrorPeerList struct {
 // MirrorPeerSpec specifies a link, and its limits.
 //
 // +kubebuilder:validation:XValidation:rule="has(self.invite) == has(oldSelf.invite)",message="spec.invite: cannot be added or removed: create the MirrorPeer again"
-// +kubebuilder:validation:XValidation:rule="self.?invite.?serviceType.orValue(”) != 'NodePort' || has(self.address)",message="spec.address: is required for a NodePort"
+// +kubebuilder:validation:XValidation:rule="self.?invite.?serviceType.orValue('LoadBalancer') != 'NodePort' || has(self.address)",message="spec.address: is required for a NodePort"
 type MirrorPeerSpec struct {
 	// TokenSecretName names a Secret in this namespace, whose key "token" has the other cluster's invitation. A new token replaces the link.
 	// With spec.invite, the operator creates the Secret.

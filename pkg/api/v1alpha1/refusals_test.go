@@ -407,7 +407,7 @@ func TestExamplesAreTaken(t *testing.T) {
 	all, seen := servers(t), 0
 	for _, file := range []string{
 		"deploy/cluster.yaml", "deploy/filesystem.yaml", "deploy/objectstore.yaml", "docs/tutorials/ceph-on-kubernetes.md",
-		"docs/guides/object-storage.md", "docs/guides/backups-kubernetes.md",
+		"docs/guides/object-storage.md", "docs/guides/backups-kubernetes.md", "docs/guides/mirroring.md",
 	} {
 		text, err := os.ReadFile("../../../" + file)
 		if err != nil {

@@ -418,6 +418,8 @@ spec: {source: {persistentVolumeClaimName: data}}}`)
 		"create a Job with a hostPath": job(func(_ *batchv1.Job, p *corev1.PodSpec) {
 			p.Volumes[0].VolumeSource = corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/tmp"}}
 		}),
+		"create a volume with a hostPath": b.operator.Create(ctx, b.parse(`{apiVersion: v1, kind: PersistentVolume,
+metadata: {name: holdfast-mirror-a}, spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], hostPath: {path: /tmp}}}`)),
 		"create another class": b.operator.Create(ctx, &storagev1.StorageClass{
 			ObjectMeta: metav1.ObjectMeta{Name: "holdfast-backup-a"}, Provisioner: "cephfs.csi.holdfast.io",
 		}),
