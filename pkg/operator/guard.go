@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -14,7 +15,7 @@ import (
 )
 
 // guardCluster protects the namespace from deletion, because the namespace contains the cluster's keys. It also protects the CephCluster as
-// long as the cluster has volumes.
+// long as the cluster has volumes or standby copies.
 func (c *clusterReconciler) guardCluster(ctx context.Context, cluster *v1alpha1.CephCluster, fsid string) error {
 	var namespace corev1.Namespace
 	if err := c.Get(ctx, client.ObjectKey{Name: cluster.Namespace}, &namespace); err != nil {
@@ -27,5 +28,9 @@ func (c *clusterReconciler) guardCluster(ctx context.Context, cluster *v1alpha1.
 	if err != nil {
 		return err
 	}
-	return workloads.SetDeletionGuard(ctx, c.Client, cluster.DeepCopy(), holds)
+	copies, isKnown := c.backups.DescribeCopies()
+	if holds == "" && !isKnown {
+		return nil
+	}
+	return workloads.SetDeletionGuard(ctx, c.Client, cluster.DeepCopy(), cmp.Or(holds, copies))
 }

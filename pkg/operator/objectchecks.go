@@ -34,6 +34,9 @@ func (c *clusterReconciler) objectChecks(
 	keys := func(ctx context.Context) ([]localapi.Check, error) {
 		return c.recovery.KeyChecks(ctx, client.ObjectKeyFromObject(cluster))
 	}
+	mirrors := func(ctx context.Context) ([]localapi.Check, error) {
+		return c.backups.MirrorChecks(ctx, observe.LastChecks(&cluster.Status, claimbackup.MirrorCodes()...))
+	}
 	for _, source := range []struct {
 		subject string
 		codes   []codes.Code
@@ -44,6 +47,7 @@ func (c *clusterReconciler) objectChecks(
 		{"the keys", []codes.Code{codes.KeysNotExported, codes.KeysMissing}, keys},
 		{"the certificates", []codes.Code{codes.CertificateExpires}, certificates},
 		{"the backups of claims", claimbackup.Codes(), c.backups.Checks},
+		{"the mirrors", claimbackup.MirrorCodes(), mirrors},
 		{"the Shares", []codes.Code{codes.ShareDown, codes.VolumeFull, codes.VolumeNearFull}, c.shares.Checks},
 	} {
 		checks, err := source.read(ctx)

@@ -23,6 +23,7 @@ const (
 	ReasonInvited              = "Invited" // the peer has not used its token yet
 	ReasonNotConnected         = "NotConnected"
 	ReasonFirstCopyPending     = "FirstCopyPending"
+	ReasonMirrorUnknown        = "MirrorUnknown" // a new leader of the operators has not read the mirrors yet
 	ReasonMirrorFailed         = "MirrorFailed"
 	ReasonMirrorLate           = "MirrorLate"
 	ReasonMirrorDiverged       = "MirrorDiverged"

@@ -242,8 +242,9 @@ func testMirrorsLeaveNothing(t *testing.T, b mirrorBed) {
 	b.machine(t, "volume", "protect", "spare", "--mirror", "none")
 	b.system.awaitText(t, "mirrorpeer/nas", "{.status.mirrors}", "shop/spare")
 	id := b.system.kubectl(t, "get", "mirrorpeer/nas", `--output=jsonpath={.status.mirrors[?(@.claim=="shop/spare")].id}`)
-	b.system.kubectl(t, "annotate", "mirrorpeer/nas", v1alpha1.DeleteCopy+"="+id)
 	b.shop.kubectl(t, "delete", "volumerestores,volumeprotections,persistentvolumeclaims", "--all")
+	b.system.awaitText(t, "cephcluster/ceph", "{.metadata.annotations}", "standby copies")
+	b.system.kubectl(t, "annotate", "mirrorpeer/nas", v1alpha1.DeleteCopy+"="+id)
 	eventually(t, "no mirrors and no volumes", func() (bool, string) {
 		left := b.system.kubectl(t, "get", "mirrorpeer/nas", "--output=jsonpath={.status.mirrors}") +
 			b.system.kubectl(t, "get", "persistentvolumes", "--output=name")

@@ -38,7 +38,8 @@ func problemsOf(p *v1alpha1.VolumeProtection) []problem {
 	var failed, late, snapshots, mirrors []problem
 	for _, c := range p.Status.Claims {
 		if m := c.Mirror; m != nil && m.Reason != "" && p.Spec.Mirror != nil { // Mirrors has the checks of those that have started
-			mirrors = append(mirrors, problem{map[bool]codes.Code{true: codes.MirrorFailed}[m.Role == ""], m.Reason, m.Message, c.Name})
+			cannotStart := m.Role == "" && m.Reason == v1alpha1.ReasonMirrorFailed
+			mirrors = append(mirrors, problem{map[bool]codes.Code{true: codes.MirrorFailed}[cannotStart], m.Reason, m.Message, c.Name})
 		}
 		if c.BackupFailure != nil {
 			failed = append(failed, problem{codes.BackupFailed, v1alpha1.ReasonBackupFailed, c.BackupFailure.Message, c.Name})
@@ -164,6 +165,11 @@ func (c *Controller) protections(ctx context.Context) ([]v1alpha1.VolumeProtecti
 
 // Checks returns the health checks of the snapshots and backups in all namespaces. A nil Controller has none.
 func (c *Controller) Checks(ctx context.Context) ([]localapi.Check, error) {
+	all, err := c.checks(ctx)
+	return slices.DeleteFunc(all, isOfMirror), err
+}
+
+func (c *Controller) checks(ctx context.Context) ([]localapi.Check, error) {
 	if c == nil || c.whyOff.Load() != nil {
 		return nil, nil
 	}
@@ -171,8 +177,7 @@ func (c *Controller) Checks(ctx context.Context) ([]localapi.Check, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, ofMirrors, err := c.mirrorStatus()
-	return joinChecks(ofMirrors, checksOf(list)), err
+	return checksOf(list), nil
 }
 
 func (c *Controller) mirrorStatus() ([]localapi.Mirror, []localapi.Check, error) {
@@ -191,7 +196,7 @@ func joinChecks(first, second []localapi.Check) []localapi.Check {
 
 // Codes returns the health codes that Checks can report.
 func Codes() []codes.Code {
-	return append(slices.Sorted(maps.Keys(checkMessages())), codes.MirrorLate, codes.MirrorDiverged, codes.MirrorLocked)
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(checkMessages())), func(c codes.Code) bool { return c == codes.MirrorFailed })
 }
 
 // Metrics returns the metrics of each claim's backups, and the health checks from which the alerts are computed, including those of

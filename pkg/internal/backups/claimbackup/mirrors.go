@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -18,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -59,21 +61,50 @@ func isStandby(c v1alpha1.ProtectedClaim) bool {
 	return c.Mirror != nil && c.Mirror.Role == localapi.MirrorCopy
 }
 
-// reconcileMirrors keeps a claim's last state while it is unknown.
-func (p *protection) reconcileMirrors(ctx context.Context) (err error) {
+// reconcileMirrors keeps a claim's last role while its mirror is unknown.
+func (p *protection) reconcileMirrors(ctx context.Context) {
 	for i := 0; p.Mirrors != nil && i < len(p.Status.Claims); i++ {
 		status := &p.Status.Claims[i]
-		state, failed := p.Mirrors.Protect(ctx, p.VolumeProtection, p.claims[status.Name])
+		state, err := p.Mirrors.Protect(ctx, p.VolumeProtection, p.claims[status.Name])
+		if err != nil {
+			state = status.Mirror
+		}
+		if err != nil && p.Spec.Mirror != nil {
+			state = cmp.Or(state, &v1alpha1.ClaimMirror{Peer: p.Spec.Mirror.Peer})
+			state.Reason, state.Message = v1alpha1.ReasonMirrorUnknown, err.Error()
+		}
 		if state != nil {
 			state.Message = shorten(state.Message)
 		}
-		if failed == nil {
-			status.Mirror = state
-		} else if p.Spec.Mirror != nil {
-			err = failed
-		}
+		status.Mirror = state
 	}
-	return err
+}
+
+// MirrorCodes returns the health codes that MirrorChecks can report.
+func MirrorCodes() []codes.Code {
+	return []codes.Code{codes.MirrorFailed, codes.MirrorLate, codes.MirrorDiverged, codes.MirrorLocked}
+}
+
+// MirrorChecks returns the health checks of the mirrors, including those that cannot start. It returns the last ones while the mirrors
+// are unknown, which their objects report.
+func (c *Controller) MirrorChecks(ctx context.Context, last []localapi.Check) ([]localapi.Check, error) {
+	_, checks, unknown := c.mirrorStatus()
+	if unknown != nil {
+		return last, nil //nolint:nilerr // each new leader starts so, also without mirrors
+	}
+	ofObjects, err := c.checks(ctx)
+	return joinChecks(checks, slices.DeleteFunc(ofObjects, func(c localapi.Check) bool { return !isOfMirror(c) })), err
+}
+
+func isOfMirror(c localapi.Check) bool { return c.Code == string(codes.MirrorFailed) }
+
+// DescribeCopies returns "" if the cluster has no standby copies.
+func (c *Controller) DescribeCopies() (text string, isKnown bool) {
+	rows, _, err := c.mirrorStatus()
+	if rows = slices.DeleteFunc(rows, func(m localapi.Mirror) bool { return m.Role != localapi.MirrorCopy }); len(rows) > 0 {
+		text = fmt.Sprintf("standby copies of other clusters' volumes (%d)", len(rows))
+	}
+	return text, err == nil
 }
 
 // restoreFromMirror records what it has found before it changes anything. A clone is created after its claim, so the namespace's quota
@@ -156,7 +187,7 @@ func (s *restore) useCopy(ctx context.Context, class *storagev1.StorageClass, cl
 		return nil
 	}
 	if claim == nil {
-		if !s.Spec.FromMirror.Clone { // the last transfer may have enlarged the volume; the mirror may be gone by now
+		if !s.Spec.FromMirror.Clone { // the last transfer may have enlarged the volume
 			if found, err := s.Mirrors.Find(ctx, s.VolumeRestore, class); err == nil {
 				s.Status.Backup.Bytes, s.Status.Backup.Claim = int64(found.Bytes), originalClaim(found.Claim)
 			}

@@ -70,11 +70,7 @@ func (p *protection) reconcile(ctx context.Context) error {
 		}
 		return err
 	}
-	unknown := p.reconcileMirrors(ctx)
-	return errors.Join(p.reconcileSchedules(ctx), unknown)
-}
-
-func (p *protection) reconcileSchedules(ctx context.Context) error {
+	p.reconcileMirrors(ctx)
 	snapshots, err := p.listSnapshots(ctx)
 	if optional.IsMissing(err) && p.Spec.Snapshots == nil && p.Spec.Repository == nil {
 		return nil

@@ -147,18 +147,25 @@ func (j *job) finishTransition(ctx context.Context) error {
 	return nil
 }
 
-// drop forgets a mirror. On machines, the history of a copy stays, as ordinary snapshots.
+// drop forgets a mirror. On machines, the history of a copy stays, as ordinary snapshots. On Kubernetes, only the mirror leads to the
+// history, and to a promoted volume that has no claim yet, so it stays as a stopped one.
 func (j *job) drop(ctx context.Context) error {
-	if err := j.deletePoints(ctx, func(p point) bool { return !p.History || j.IsKubernetes && (j.volume == nil || !p.Unsent) }); err != nil {
+	isUnreachable := j.IsKubernetes && j.volume == nil
+	if err := j.deletePoints(ctx, func(p point) bool { return !p.History || isUnreachable || j.isOutdated(p) }); err != nil {
 		return err
 	}
-	if j.IsKubernetes && len(j.m.Points) > 0 { // the unsent writes must stay reachable
+	if j.IsKubernetes && len(j.m.Points) > 0 {
 		return j.save(ctx, func(m *mirror) { m.Stopped = true })
 	}
 	j.Log.Info("a volume is no longer mirrored", obs.KeyName, j.m.Volume)
 	key := j.m.key()
 	j.m = mirror{}
 	return j.remove(ctx, key)
+}
+
+// isOutdated selects the history of a promoted copy that Kubernetes' users cannot delete themselves.
+func (j *job) isOutdated(p point) bool {
+	return j.IsKubernetes && p.History && !p.Unsent && j.Now().Sub(j.m.Since) > handedOverLife
 }
 
 // snapshot takes a snapshot of the volume, or returns the existing one.

@@ -51,7 +51,7 @@ func (x *session) newPeer(ctx context.Context, request mirrorapi.PeerRequest, id
 	} else if p = *old; !request.Replace && !p.isInvited() && p.Link != id {
 		return p, fault.New(fault.Exists, "peer %s exists: choose another name, or add --replace to revoke its key and keep its mirrors", p.Name)
 	}
-	p.Machine, p.Link, p.Listen, p.InvitedUntil = x.Machine, id, "", time.Time{}
+	p.Machine, p.Owner, p.Link, p.Listen, p.InvitedUntil = x.Machine, request.Owner, id, "", time.Time{}
 	return p, p.apply(request)
 }
 

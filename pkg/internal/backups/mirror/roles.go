@@ -29,6 +29,9 @@ func (x *session) promote(ctx context.Context, request mirrorapi.VolumeRequest) 
 	if m.Role == primary && m.Diverged && request.Force {
 		return x.prevail(ctx, v, m, request.DryRun)
 	}
+	if m.Role == primary && request.AcceptPrimary {
+		return row, x.checkOnlyPrimary(ctx, m, request.Force)
+	}
 	isResumed := m.Role == promoting || m.Role == handingOver && request.Force
 	if !isResumed {
 		err = x.checkPromotion(ctx, v, m, request.Force)
@@ -76,6 +79,21 @@ func (x *session) prevail(ctx context.Context, v view, m mirror, isDryRun bool) 
 		})
 	}
 	return x.describe(v, m), err
+}
+
+// checkOnlyPrimary fails if the peer may have been promoted meanwhile, because the volume would then be outdated.
+func (x *session) checkOnlyPrimary(ctx context.Context, m mirror, isForced bool) error {
+	if isForced {
+		return nil
+	}
+	other, err := (&job{session: x, m: m}).askPeer(ctx)
+	if err != nil {
+		return fault.New(fault.Unavailable, "%v. If that cluster is lost, %s", err, x.adviceOnForce())
+	}
+	if other.Role != "" && other.Role != standby {
+		return fault.New(fault.Busy, "%s has a primary too: this volume first becomes the copy, once no pod uses it", m.Peer)
+	}
+	return nil
 }
 
 // checkPromotion comes before the other cluster gives up its volume.
@@ -166,6 +184,7 @@ func (j *job) finishPromotion(ctx context.Context) error {
 func (m *mirror) become(r role, now time.Time) {
 	m.Role, m.Since, m.Transfer, m.Error, m.RetryAt = r, now.UTC(), nil, "", time.Time{}
 	m.Diverged, m.Orphaned, m.NeedsAll, m.Stopped, m.Locked = false, false, false, false, false
+	m.Protection = mirrorapi.Protection{} // a VolumeProtection that still exists adopts the mirror again
 }
 
 // handOver sends the last changes of a volume that nobody uses, and leaves it as a copy. It can be repeated.

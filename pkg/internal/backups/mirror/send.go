@@ -36,9 +36,7 @@ func (j *job) tendPrimary(ctx context.Context, isByHand bool) error {
 		return err
 	}
 	newest := j.m.newest()
-	if err := j.deletePoints(ctx, func(p point) bool { // on machines, users delete the history of a promoted copy
-		return j.IsKubernetes && p.History && !p.Unsent && p.Key != newest.Key && j.Now().Sub(j.m.Since) > handedOverLife
-	}); err != nil {
+	if err := j.deletePoints(ctx, func(p point) bool { return j.isOutdated(p) && p.Key != newest.Key }); err != nil {
 		return j.report(ctx, err)
 	}
 	isDue := isByHand || newest.Time.Before(j.m.Requested) && j.m.Requested.Before(j.Now()) ||

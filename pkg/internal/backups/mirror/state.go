@@ -39,6 +39,7 @@ type index struct {
 type peerState struct {
 	Name    string `json:"name"`
 	Machine string `json:"machine"`
+	Owner   string `json:"owner,omitempty"`
 	// Link is the ID of the link, which names the file with this side's key. Key is the other side's public key.
 	Link string `json:"link"`
 	Key  []byte `json:"key"`

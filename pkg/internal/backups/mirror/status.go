@@ -66,6 +66,7 @@ func (s *Service) Details() (list []mirrorapi.Details) {
 	for _, m := range v.mirrors {
 		d := mirrorapi.Details{
 			Mirror: s.describe(v, m), ID: m.ID, Driver: m.driver(), Of: m.Claim, Protection: m.Protection, IsStopped: m.Stopped,
+			HasPeer: v.peer(m.Peer) != nil,
 		}
 		for _, p := range m.Points {
 			if p.Snapshot != "" && (p.Common || p.Unsent) {
@@ -93,7 +94,7 @@ func (s *Service) overview(v view) mirrorapi.Overview {
 
 func (s *Service) describePeer(v view, p peerState) mirrorapi.Peer {
 	shown := mirrorapi.Peer{
-		Name: p.Name, Machine: p.Machine, LinkID: p.Link, Listen: p.Listen, Addresses: p.Addresses, InvitedUntil: p.InvitedUntil,
+		Name: p.Name, Machine: p.Machine, LinkID: p.Link, Owner: p.Owner, Listen: p.Listen, Addresses: p.Addresses, InvitedUntil: p.InvitedUntil,
 		Link: mirrorapi.Connected, Space: p.Space, Keep: p.Keep.String(), AcceptsVolumes: p.AcceptsVolumes, BandwidthLimit: p.BandwidthLimit,
 	}
 	for _, m := range v.mirrorsOf(p.Name) {

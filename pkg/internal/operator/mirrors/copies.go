@@ -26,7 +26,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/volumes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -74,8 +73,15 @@ func (s *service) choose(r *v1alpha1.VolumeRestore) (mirrorapi.Details, error) {
 	from := r.Spec.FromMirror
 	name, id := cmp.Or(from.ClaimName, r.Spec.Claim.Name), cmp.Or(r.Status.Backup, &v1alpha1.FoundBackup{ID: from.ID}).ID
 	found := slices.DeleteFunc(s.inNamespace(r.Namespace), func(d mirrorapi.Details) bool {
-		return id == "" && d.Of.Name != name || id != "" && d.ID != id || d.IsStopped && !from.Unsent
+		isChosen := from.Clone || r.Status.MirrorSource == "" || r.Status.MirrorSource == d.Volume
+		return id == "" && d.Of.Name != name || id != "" && d.ID != id || !isChosen
 	})
+	isAbandoned := func(d mirrorapi.Details) bool { return d.IsStopped || d.Note != "" }
+	if slices.ContainsFunc(found, func(d mirrorapi.Details) bool { return !isAbandoned(d) }) {
+		found = slices.DeleteFunc(found, isAbandoned)
+	}
+	slices.SortStableFunc(found, func(a, b mirrorapi.Details) int { return b.Complete.Compare(a.Complete) })
+	found = slices.CompactFunc(found, func(a, b mirrorapi.Details) bool { return a.ID == b.ID }) // a peer under two names
 	if len(found) == 0 {
 		return mirrorapi.Details{}, fault.New(fault.NotFound, "the namespace has no standby copy of %s", name)
 	}
@@ -151,15 +157,12 @@ func (c *Controller) Promote(_ context.Context, r *v1alpha1.VolumeRestore) (bool
 		return false, err
 	}
 	d, err := s.choose(r)
-	force := r.Spec.FromMirror.Force
-	if errors.Is(err, fault.NotFound) || err == nil && d.Role == localapi.MirrorPrimary && (!d.Diverged || !force) {
-		return true, nil // without a peer, the mirror stops after its promotion; Provision checks the volume
+	if err != nil || d.IsStopped { // only a primary stops
+		return err == nil, err
 	}
-	if err != nil {
-		return false, err
-	}
+	request := mirrorapi.VolumeRequest{Volume: d.Volume, Force: r.Spec.FromMirror.Force, AcceptPrimary: true}
 	return s.tasks.run("promote/"+string(r.UID), func(ctx context.Context) error {
-		_, err := s.commands.Promote(ctx, mirrorapi.VolumeRequest{Volume: d.Volume, Force: force}, func(string) {})
+		_, err := s.commands.Promote(ctx, request, func(string) {})
 		return err
 	})
 }
@@ -246,8 +249,9 @@ func (s *service) persistentVolumeFor(
 // deleteOnRequest deletes a copy that has no claim, or an unsent snapshot. The mirror then deletes the copy's snapshots.
 func (s *service) deleteOnRequest(ctx context.Context, object *v1alpha1.MirrorPeer) (err error) {
 	wanted, all := object.Annotations[v1alpha1.DeleteCopy], s.mirrors.Details()
-	if wanted != "" && wanted != object.Status.DeleteRequest {
-		i := slices.IndexFunc(all, func(d mirrorapi.Details) bool { return d.Peer == object.Name && (d.ID == wanted || d.Unsent == wanted) })
+	if wanted != "" && wanted != object.Status.DeleteRequest && object.Status.Used != nil { // a new object may come from a saved manifest
+		slices.SortStableFunc(all, func(a, b mirrorapi.Details) int { return a.Complete.Compare(b.Complete) })
+		i := slices.IndexFunc(all, func(d mirrorapi.Details) bool { return isListed(object, d) && (d.ID == wanted || d.Unsent == wanted) })
 		if i < 0 {
 			return fault.New(fault.Invalid, "the annotation %s names nothing in status.mirrors", v1alpha1.DeleteCopy)
 		}

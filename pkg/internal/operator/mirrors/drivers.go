@@ -182,7 +182,7 @@ func (o ownCluster) Cluster(id storage.ClusterID) (clustermap.Cluster, error) {
 		return clustermap.Cluster{}, err
 	}
 	if len(entries) == 0 || entries[0].ID != id && !slices.Contains(entries[0].CephCSI.Aliases, string(id)) {
-		return clustermap.Cluster{}, fault.New(fault.Precondition, "only volumes of the operator's own Ceph cluster can be mirrored")
+		return clustermap.Cluster{}, fault.New(fault.Precondition, "a mirror needs the operator's Ceph cluster, and its default subvolume group")
 	}
 	return entries[0], nil
 }

@@ -182,14 +182,14 @@ func (s *service) pass(outer context.Context) error {
 	if err != nil {
 		return err
 	}
+	for _, p := range stored.Peers { // an object that was deleted and created again has revoked its peer too
+		if !slices.ContainsFunc(objects, func(object v1alpha1.MirrorPeer) bool { return string(object.UID) == p.Owner }) {
+			_, err := s.commands.Remove(ctx, mirrorapi.PeerRequest{Name: p.Name})
+			return err
+		}
+	}
 	for _, object := range objects {
 		err = errors.Join(err, s.reconcilePeer(ctx, &object, stored))
-	}
-	for _, p := range stored.Peers {
-		if !slices.ContainsFunc(objects, func(object v1alpha1.MirrorPeer) bool { return object.Name == p.Name }) {
-			_, failed := s.commands.Remove(ctx, mirrorapi.PeerRequest{Name: p.Name})
-			err = errors.Join(err, failed)
-		}
 	}
 	return errors.Join(err, s.stopUnprotected(ctx))
 }

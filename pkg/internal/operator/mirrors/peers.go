@@ -65,7 +65,7 @@ func (s *service) reconcilePeer(ctx context.Context, object *v1alpha1.MirrorPeer
 	err = errors.Join(err, s.deleteOnRequest(ctx, object))
 	object.Status.Used, object.Status.Mirrors = resource.NewQuantity(int64(stored.Used), resource.BinarySI), nil
 	for _, d := range s.mirrors.Details() {
-		if d.Peer != object.Name || d.Of == nil {
+		if !isListed(object, d) {
 			continue
 		}
 		state := stateOf(d)
@@ -93,14 +93,20 @@ func (s *service) reconcilePeer(ctx context.Context, object *v1alpha1.MirrorPeer
 	return s.writeStatus(ctx, before, object, reason, message)
 }
 
+// isListed includes the mirrors of removed peers, so that their copies can be deleted.
+func isListed(object *v1alpha1.MirrorPeer, d mirrorapi.Details) bool {
+	return d.Of != nil && (d.Peer == object.Name || !d.HasPeer)
+}
+
 func requestOf(object *v1alpha1.MirrorPeer) (mirrorapi.PeerRequest, error) {
 	limit := cmp.Or(object.Spec.BandwidthLimit, &resource.Quantity{}).Value()
 	if limit < 0 || object.Spec.Space.Sign() < 0 {
 		return mirrorapi.PeerRequest{}, fault.New(fault.Invalid, "spec.space and spec.bandwidthLimit must not be negative")
 	}
 	return mirrorapi.PeerRequest{
-		Name: object.Name, Replace: true, Address: object.Spec.Address, Space: new(storage.Bytes(object.Spec.Space.Value())),
-		Keep: new(cmp.Or(claimbackup.RuleOf(object.Spec.Keep), mirror.DefaultKeep())), BandwidthLimit: new(storage.Bytes(limit)),
+		Name: object.Name, Owner: string(object.UID), Replace: true, Address: object.Spec.Address,
+		Space: new(storage.Bytes(object.Spec.Space.Value())),
+		Keep:  new(cmp.Or(claimbackup.RuleOf(object.Spec.Keep), mirror.DefaultKeep())), BandwidthLimit: new(storage.Bytes(limit)),
 	}, nil
 }
 
@@ -156,7 +162,7 @@ func (s *service) invite(ctx context.Context, object *v1alpha1.MirrorPeer, reque
 }
 
 func (s *service) unlock(ctx context.Context, object *v1alpha1.MirrorPeer, d mirrorapi.Details) error {
-	if !d.Locked || object.Spec.PassphraseSecretName == "" {
+	if !d.Locked || d.Peer != object.Name || object.Spec.PassphraseSecretName == "" {
 		return nil
 	}
 	var secret corev1.Secret

@@ -30,7 +30,7 @@ func stateOf(d mirrorapi.Details) *v1alpha1.ClaimMirror {
 	}
 	switch {
 	case d.IsStopped:
-		state.Message = "the mirror has stopped; only the unsent snapshot is left"
+		state.Message = "the mirror has stopped; only its snapshots are left"
 	case d.Diverged:
 		state.Reason, state.Message = v1alpha1.ReasonMirrorDiverged, "both clusters have a primary: see `holdfast explain HF-MIRROR-DIVERGED`"
 	case d.Error != "":
@@ -120,7 +120,8 @@ func (s *service) ensureMirror(
 		},
 	}
 	if request.Volume == "" {
-		return fault.New(fault.Unsupported, "only volumes that Holdfast has created in the operator's Ceph cluster can be mirrored")
+		return fault.New(fault.Unsupported, "only volumes that Holdfast has created in the operator's Ceph cluster can be mirrored, "+
+			"outside of a subvolume group of their own")
 	}
 	if chosen, err := retention.Parse(p.Spec.Mirror.Schedule + "=1"); err == nil {
 		request.Protection.Schedule = chosen

@@ -99,7 +99,8 @@ func (a *applier) changeEntry(ctx context.Context, s step) error {
 	}
 	switch s.Do {
 	case enter:
-		if a.entered = append(a.entered, string(s.Name)); len(a.entered) > maxDepth {
+		a.entered = append(a.entered, string(s.Name))
+		if len(a.path) > len(a.root)+1+maxPath {
 			return errInvalid
 		}
 		if !isKept {

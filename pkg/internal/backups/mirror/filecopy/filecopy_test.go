@@ -180,7 +180,7 @@ func hostileStreams() map[string][]byte {
 		"layout":              {{Do: leave, Attributes: attributes{Xattrs: []xattr{{Name: []byte("ceph.dir.layout.pool")}}}}},
 		"beyond the size":     {named(create, "x"), {Do: write, Offset: 1 << 63, Length: 1, data: []byte{1}}},
 		"no open file":        {{Do: write, Length: 1, data: []byte{1}}},
-		"depth":               slices.Repeat([]step{named(enter, "d")}, maxDepth+1),
+		"depth":               slices.Repeat([]step{named(enter, "d")}, maxPath),
 	} {
 		var stream bytes.Buffer
 		for _, s := range steps {

@@ -70,7 +70,7 @@ const (
 	maxData     = 4 << 20
 	maxName     = 255
 	maxTarget   = 4095
-	maxDepth    = 1024
+	maxPath     = 4096 // of a directory
 	maxFileSize = 1 << 50
 )
 

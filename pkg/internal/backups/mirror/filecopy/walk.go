@@ -16,8 +16,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// maxRemembered limits the entries of a directory, and the files with several names, because both are in memory.
-const maxRemembered = 2 << 20
+// maxMemory limits the listings of the current directories, and the first names of hard links.
+const maxMemory, entryMemory = 256 * storage.MiB, 100
+
+var errTooLarge = fault.New(fault.Exhausted, "the volume has too many hard links, or too many entries in one directory")
 
 // walker finds the steps that turn one directory into another, in the order of the names.
 //
@@ -39,6 +41,8 @@ type walker struct {
 	pending []string
 	linked  map[uint64]firstName
 	buffers [2][]byte
+	// listed and remembered are the memory of the listings, and of linked.
+	listed, remembered storage.Bytes
 }
 
 // firstName is where the walk has first met a file with several names. If isKept, the base has the same inode there.
@@ -114,8 +118,8 @@ func (w *walker) visit(ctx context.Context, name string, e filetree.Entry, old *
 	}
 	if e.Links > 1 && e.Type() != filetree.Symlink { // libcephfs cannot link to a symbolic link
 		w.linked[e.Inode] = firstName{name, old != nil && old.Inode == e.Inode && (e.Type() == filetree.Regular || !p.differs)}
-		if len(w.linked) > maxRemembered {
-			return fault.New(fault.Exhausted, "the volume has more than %d files with hard links", maxRemembered)
+		if w.remembered += entryMemory + storage.Bytes(len(name)); w.listed+w.remembered > maxMemory {
+			return errTooLarge
 		}
 	}
 	w.summary.Space += entryCost(p.attributes)
@@ -167,8 +171,11 @@ func (w *walker) list(dir string) (entries []filetree.Entry, omitted int, err er
 	err = w.tree.List(dir, func(e filetree.Entry) error {
 		if isDevice := e.Type() == filetree.BlockDevice || e.Type() == filetree.CharacterDevice; isDevice && e.Device > filetree.MaxDevice {
 			omitted++
-		} else if entries = append(entries, e); len(entries) > maxRemembered {
-			return fault.New(fault.Exhausted, "the directory has more than %d entries", maxRemembered)
+			return nil
+		}
+		entries, w.listed = append(entries, e), w.listed+entryMemory+storage.Bytes(len(e.Name))
+		if w.listed+w.remembered > maxMemory {
+			return errTooLarge
 		}
 		return nil
 	})
@@ -184,9 +191,10 @@ func find(sorted []filetree.Entry, name string) *filetree.Entry {
 }
 
 func (w *walker) visitDirectory(ctx context.Context, p pair) error {
-	if strings.Count(p.path, "/") >= maxDepth {
-		return withPath(p.path, fault.New(fault.Exhausted, "the directory is nested more than %d deep", maxDepth))
+	if len(p.path) > maxPath {
+		return withPath(p.path, fault.New(fault.Exhausted, "the directory's path is longer than %d bytes", maxPath))
 	}
+	defer func(was storage.Bytes) { w.listed = was }(w.listed)
 	var before []filetree.Entry
 	entries, omitted, err := w.list(path.Join(w.root, p.path))
 	if err == nil && p.old != nil {

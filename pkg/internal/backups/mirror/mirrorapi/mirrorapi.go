@@ -43,6 +43,7 @@ type PeerRequest struct {
 	// Address is where the cluster that connects reaches the one that invites.
 	Address string `json:"address,omitempty"`
 	Token   []byte `json:"token,omitempty"`
+	Owner   string `json:"-"` // the UID of a MirrorPeer
 
 	Space          *storage.Bytes  `json:"space,omitempty"`
 	Keep           *retention.Rule `json:"keep,omitempty"`
@@ -55,6 +56,7 @@ type Peer struct {
 	// Machine is the machine of this cluster that has the link.
 	Machine   string   `json:"machine"`
 	LinkID    string   `json:"-"`
+	Owner     string   `json:"-"`
 	Listen    string   `json:"listen,omitempty"`
 	Addresses []string `json:"addresses,omitempty"`
 	// InvitedUntil is set until the peer has connected.
@@ -103,9 +105,10 @@ type VolumeRequest struct {
 	// Driver is needed only if both drivers have a volume of that name.
 	Driver storage.Driver `json:"driver,omitempty"`
 
-	// The operator sets these.
-	Claim      *Claim     `json:"-"`
-	Protection Protection `json:"-"`
+	// The operator sets these. With AcceptPrimary, a promotion can be repeated.
+	AcceptPrimary bool       `json:"-"`
+	Claim         *Claim     `json:"-"`
+	Protection    Protection `json:"-"`
 }
 
 // Protection has the settings of the VolumeProtection that has started a mirror, or adopted a promoted one.
@@ -143,7 +146,7 @@ type Details struct {
 	Protection Protection
 	History    []Snapshot // oldest first
 
-	IsStopped bool
+	IsStopped, HasPeer bool
 }
 
 // Snapshot is a complete state of a mirrored volume.
