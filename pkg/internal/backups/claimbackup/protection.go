@@ -74,7 +74,8 @@ func (p *protection) reconcile(ctx context.Context) error {
 	snapshots, err := p.listSnapshots(ctx)
 	if optional.IsMissing(err) && p.Spec.Snapshots == nil && p.Spec.Repository == nil {
 		return nil
-	} else if optional.IsMissing(err) {
+	}
+	if optional.IsMissing(err) {
 		return errNoSnapshots
 	} else if err != nil {
 		return err

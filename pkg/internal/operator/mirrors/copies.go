@@ -218,8 +218,7 @@ func (s *service) clone(ctx context.Context, class *storagev1.StorageClass, snap
 	if source.Encryption != nil {
 		request.Parameters["encrypted"] = "true"
 	}
-	_, err = s.drivers.create(ctx, class, request)
-	return err
+	return s.drivers.create(ctx, class, request)
 }
 
 // persistentVolumeFor returns what the provisioner would have created.

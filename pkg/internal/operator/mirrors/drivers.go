@@ -120,20 +120,19 @@ func (d *drivers) CreateCopy(ctx context.Context, peer string, r csiclient.Reque
 		return fault.New(fault.Precondition, "the StorageClass %s encrypts, but a copy has the encryption of its source: choose another class",
 			class.Name)
 	}
-	_, err = d.create(ctx, class, r)
-	return err
+	return d.create(ctx, class, r)
 }
 
-func (d *drivers) create(ctx context.Context, class *storagev1.StorageClass, r csiclient.Request) (*csi.Volume, error) {
+func (d *drivers) create(ctx context.Context, class *storagev1.StorageClass, r csiclient.Request) error {
 	secrets, err := d.secretsOf(ctx, class)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	parameters := map[string]string{}
 	maps.Copy(parameters, class.Parameters)
 	maps.DeleteFunc(parameters, func(key, _ string) bool { return strings.HasPrefix(key, sidecarPrefix) })
-	response, err := d.servers[r.Driver].CreateVolume(ctx, r.ForCSI(parameters, secrets))
-	return response.GetVolume(), err
+	_, err = d.servers[r.Driver].CreateVolume(ctx, r.ForCSI(parameters, secrets))
+	return err
 }
 
 func (d *drivers) SnapshotWith(ctx context.Context, v csiclient.Volume, name string, with map[string]string) (csiclient.Snapshot, error) {

@@ -17,7 +17,7 @@ import (
 )
 
 // keysSecret has this side's key of each link.
-const keysSecret = "holdfast-mirror-keys" //nolint:gosec // it is a name
+const keysSecret = "holdfast-mirror-keys"
 
 // keys implements mirror.Keys.
 type keys struct{ c *Controller }

@@ -141,8 +141,10 @@ func (a *applier) write(s step) error {
 		return errInvalid
 	}
 	err := a.charge(content.Cost(s.Offset, uint64(len(s.data))))
-	for n, done := 0, 0; err == nil && done < len(s.data); done += n {
+	for done := 0; err == nil && done < len(s.data); {
+		var n int
 		n, err = a.file.WriteAt(s.data[done:], int64(s.Offset)+int64(done))
+		done += n
 	}
 	return err
 }
