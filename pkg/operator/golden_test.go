@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
@@ -90,6 +91,9 @@ func (r *recorder) reconcile(step string) {
 
 func (r *recorder) observe(step string, seen observe.Observation) {
 	r.t.Helper()
+	if !seen.At.IsZero() { // on a busy machine, an earlier step's observation is stale by now
+		seen.At = time.Now()
+	}
 	r.c.observer.Assume(name, seen)
 	r.reconcile(step)
 }

@@ -41,7 +41,7 @@ func TestAFailedReadOfKubernetesObjectsClearsNoHealthCheck(t *testing.T) {
 	c := bed(t, store)
 	cluster, api := optest.Cluster(t, c), &failingReads{Client: clientOf(c).Client, err: apierrors.NewServiceUnavailable("etcd has no leader")}
 	clientOf(c).Client, c.backups, c.shares = api, &claimbackup.Controller{Client: api}, &claimshare.Controller{API: api}
-	want := []codes.Code{codes.CertificateExpires, codes.BackupFailed, codes.SnapshotFailed, codes.ShareDown}
+	want := []codes.Code{codes.CertificateExpires, codes.BackupFailed, codes.SnapshotFailed, codes.MirrorLate, codes.ShareDown}
 	for _, code := range append([]codes.Code{codes.MDSDown}, want...) {
 		cluster.Status.Checks = append(cluster.Status.Checks, v1alpha1.StatusCheck{Code: string(code)})
 	}
@@ -51,7 +51,7 @@ func TestAFailedReadOfKubernetesObjectsClearsNoHealthCheck(t *testing.T) {
 	for _, check := range c.objectChecks(t.Context(), cluster, &status) {
 		got = append(got, codes.Code(check.Code))
 	}
-	if diff := cmp.Diff(want, got); diff != "" || len(status.Warnings) != 6 {
+	if diff := cmp.Diff(want, got); diff != "" || len(status.Warnings) != 7 {
 		t.Errorf("while the reads fail, the warnings are %q, and the checks differ:\n%s", status.Warnings, diff)
 	}
 
