@@ -79,6 +79,10 @@ func checkNoTakeover(cmd *cobra.Command) error {
 	case err != nil:
 		return err
 	}
+	if t.CheckNotFinished() != nil {
+		return fault.New(fault.Precondition, "the take-over in the namespace %s is final: `kubectl holdfast takeover finish` shows what is left",
+			t.Namespace())
+	}
 	return fault.New(fault.Precondition, "the take-over in the namespace %s has started: continue it with `kubectl holdfast takeover %s`",
 		t.Namespace(), shell.Quote(string(t.Request)))
 }

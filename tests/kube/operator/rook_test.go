@@ -107,10 +107,13 @@ func (b bed) token(t *testing.T, arguments ...string) string {
 	return "--token=" + report.Token
 }
 
-// layoutOf returns the state that no step may change: the CRUSH map, the monitors' addresses, the period, and the keys of Rook's clients.
+// layoutOf returns the state that no step may change: the CRUSH map, the monitors' addresses, the period, the keys of Rook's clients,
+// and the limits that were set by hand.
 func layoutOf(t *testing.T, b bed) string {
 	return b.inClient(t, `ceph osd tree; ceph mon dump; radosgw-admin --rgw-realm s3 period get | grep -E '"(id|epoch)"'
-		ceph osd pool ls detail | grep -v holdfast | grep -oE '^pool .* pgp_num [0-9]+'; ceph auth get client.writer | sha256sum`)
+		ceph osd pool ls detail | grep -v holdfast | grep -oE '^pool .* pgp_num [0-9]+'; ceph auth get client.writer | sha256sum
+		ceph osd pool ls detail | grep -oE '(max_bytes|compression_mode) \w+'
+		radosgw-admin --rgw-realm s3 user info --uid ann | grep -E '"(max_buckets|max_size|enabled)"'`)
 }
 
 // cephOf returns the state that `back` must restore.
@@ -278,6 +281,7 @@ func (b bed) startReader(t *testing.T, objects string, claims ...string) {
 
 func (s *rookStory) volumes(t *testing.T, b bed) {
 	_, onlyPod, _ := strings.Cut(rookReader, "---")
+	b.kubectl(t, "annotate", "persistentvolume/block", "note=kept")
 	b.startReader(t, onlyPod, "shared")
 	eventually(t, "a preview that leaves only the volume in use", func() (bool, string) {
 		out, _ := b.takeover(t, "", "volumes", "--dry-run")
@@ -303,6 +307,9 @@ func (s *rookStory) volumes(t *testing.T, b bed) {
 	b.kubectl(t, "wait", "pod/reader", "--for=condition=Ready", "--timeout=6m")
 	read := b.kubectl(t, "exec", "reader", "--", "cat", "/block/kept", "/shared/kept", "/restored/kept")
 	policies := b.kubectl(t, "get", "persistentvolumes", "--output=jsonpath={.items[*].spec.persistentVolumeReclaimPolicy}")
+	if note := b.kubectl(t, "get", "persistentvolume/block", "--output=jsonpath={.metadata.annotations.note}"); note != "kept" {
+		t.Errorf("the volume's annotation is %q", note)
+	}
 	if read != "old\nold\nold" || policies != "Delete Delete Delete" {
 		t.Errorf("the volumes have %q, and the policies %s", read, policies)
 	}

@@ -19,6 +19,8 @@ type Limits struct {
 	// Options are pool options by name. Only the compression options are applied. A compression option that is not listed is reset to its
 	// default.
 	Options map[string]string
+	// KeepsOthers leaves a quota of 0, and an option that is not listed, as the pool has it.
+	KeepsOthers bool
 }
 
 // compression maps each compression option of a pool to the value that unsets it.
@@ -41,7 +43,7 @@ func EnsureLimits(ctx context.Context, c cephadmin.Conn, name string, limits Lim
 		field            string
 		current, desired int64
 	}{{"max_bytes", pool.MaxBytes, int64(limits.MaxBytes)}, {"max_objects", pool.MaxObjects, limits.MaxObjects}} {
-		if quota.current == quota.desired {
+		if quota.current == quota.desired || quota.desired == 0 && limits.KeepsOthers {
 			continue
 		}
 		if err := cephadmin.PoolSetQuota(ctx, c, name, quota.field, quota.desired); err != nil {
@@ -51,7 +53,7 @@ func EnsureLimits(ctx context.Context, c cephadmin.Conn, name string, limits Lim
 	for _, option := range slices.Sorted(maps.Keys(compression)) {
 		current, isSet := pool.Options[option]
 		value, desired := limits.Options[option]
-		if isSet == desired && (!isSet || sameValue(fmt.Sprint(current), value)) {
+		if isSet == desired && (!isSet || sameValue(fmt.Sprint(current), value)) || !desired && limits.KeepsOthers {
 			continue
 		}
 		if !desired {

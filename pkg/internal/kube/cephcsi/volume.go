@@ -3,6 +3,7 @@
 package cephcsi
 
 import (
+	"regexp"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
@@ -100,6 +101,8 @@ func (pv *PersistentVolume) WhyNotAdoptable() string {
 	return ""
 }
 
+var driversAnnotation = regexp.MustCompile(`(^|\.)(kubernetes\.io|k8s\.io|ceph\.com|ceph\.io)/`)
+
 // AdoptedCopy returns the volume rewritten for one of Holdfast's drivers, without the old driver's annotations and topology.
 func (pv *PersistentVolume) AdoptedCopy(driver storage.Driver, namespace string) *PersistentVolume {
 	created := *pv
@@ -111,6 +114,11 @@ func (pv *PersistentVolume) AdoptedCopy(driver storage.Driver, namespace string)
 		"pv.kubernetes.io/provisioned-by":                            string(driver),
 		"volume.kubernetes.io/provisioner-deletion-secret-name":      secret("provisioner").Name,
 		"volume.kubernetes.io/provisioner-deletion-secret-namespace": namespace,
+	}
+	for key, value := range pv.Metadata.Annotations {
+		if !driversAnnotation.MatchString(key) {
+			created.Metadata.Annotations[key] = value
+		}
 	}
 	created.Spec.ReclaimPolicy = "Retain"
 	source := *pv.Spec.CSI

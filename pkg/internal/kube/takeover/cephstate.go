@@ -19,6 +19,7 @@ type cephState struct {
 	devices     []cephadmin.OSDDevices
 	filesystems []cephadmin.Filesystem
 	servers     []string // the metadata servers, also the standbys
+	options     []cephadmin.Option
 	storedKeys  []string // the names in the monitors' key-value store
 }
 
@@ -33,7 +34,7 @@ func readCephState(ctx context.Context, inPod command.Runner, monitors string) (
 		into(ctx, c, &s.versions, cephadmin.Versions), into(ctx, c, &s.managers, cephadmin.Managers),
 		into(ctx, c, &s.osdMap, cephadmin.OSDDump), into(ctx, c, &s.tree, cephadmin.OSDTree), into(ctx, c, &s.devices, cephadmin.AllOSDDevices),
 		into(ctx, c, &s.filesystems, cephadmin.FSDump), into(ctx, c, &s.servers, cephadmin.MetadataServers),
-		into(ctx, c, &s.storedKeys, cephadmin.ConfigKeyNames),
+		into(ctx, c, &s.storedKeys, cephadmin.ConfigKeyNames), into(ctx, c, &s.options, cephadmin.ConfigDump),
 	} {
 		if err := read(); err != nil {
 			return nil, err

@@ -53,7 +53,9 @@ func (c *check) listLaterChanges() {
 	if len(unmanaged) > 0 {
 		c.Later = append(c.Later, "no object describes these pools, so they stay as they are: "+plural.List(unmanaged, listed))
 	}
-	c.Later = append(c.Later, "Ceph's balancer is turned off, because Holdfast's plans balance the data")
+	c.Later = append(c.Later, "Ceph's balancer is turned off, because Holdfast's plans balance the data",
+		"plans may propose other numbers of PGs for the pools, and wait for your approval",
+		"Ceph refuses to delete pools (mon_allow_pool_delete), and new OSDs get their weight from Holdfast (osd_crush_initial_weight)")
 }
 
 // wantedSizes returns the copies of each pool, or 0 for an erasure code. STORE.rgw. stands for the metadata pools of an object store.

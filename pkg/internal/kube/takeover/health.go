@@ -58,6 +58,11 @@ func (c *check) checkHealth() {
 			c.refuse(Preparation, "Ceph", "unset the flag if it is no longer needed", "the flag %s would block clients during a restart", flag)
 		}
 	}
+	for _, flag := range []string{"norecover", "nobackfill"} {
+		if slices.Contains(c.ceph.osdMap.Flags, flag) {
+			c.refuse(Preparation, "Ceph", "unset the flag if it is no longer needed", "the flag %s would keep data degraded after a restart", flag)
+		}
+	}
 }
 
 // nodeOf returns the name of the node to which Rook has bound a daemon, and checks that node.

@@ -102,6 +102,7 @@ func newModel(t *testing.T) *model {
 		"osd tree":      "{nodes: " + list(append(hosts, "{id: -1, name: default, type: root, children: [-11, -12, -13]}")) + "}",
 		"osd metadata":  list(devices),
 		"config-key ls": "[]",
+		"config dump":   "[]",
 		"fs dump": "{standbys: [{name: files-b}], filesystems: [{mdsmap: {fs_name: files, max_mds: 1, " +
 			"info: {gid_1: {name: files-a, state: 'up:active'}}}}]}",
 	}

@@ -49,7 +49,8 @@ func (c *check) completePlan() {
 		}
 	}
 	for _, o := range c.Plan.Objects {
-		if slices.Contains([]any{"CephBlockPool", "CephFilesystem", "CephObjectStore"}, o["kind"]) {
+		if slices.Contains([]any{"CephBlockPool", "CephFilesystem", "CephFilesystemSubVolumeGroup", "CephObjectStore", "CephObjectStoreUser"},
+			o["kind"]) {
 			mapAt(o, "metadata", "annotations")[takeoverstate.AnnotationTakenOver] = "true"
 		}
 		c.Objects = append(c.Objects, o)

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kube/takeoverstate"
 )
 
 // checkManagers lists the standby first.
@@ -84,7 +86,9 @@ func (c *check) checkGateways() {
 		effect := "S3 clients connect again, to a gateway that already runs"
 		if d.pod().HostNetwork {
 			effect = "S3 is down until the new gateway has the node's port, and clients that use a node's address may need another one"
+			c.Differences = append(c.Differences, "S3 on a node's address needs a network plug-in that supports hostPort")
 		}
+		c.keepGatewayOptions(d.daemonID())
 		c.Restarts = append(c.Restarts, Restart{Daemon: "rgw." + d.daemonID(), Effect: effect})
 	}
 	for _, o := range c.own() {
@@ -92,6 +96,33 @@ func (c *check) checkGateways() {
 		if o.Kind == "CephObjectStore" && !slices.ContainsFunc(c.ceph.osdMap.Pools, isIndex) {
 			c.refuse(Unsupported, o.String(), copyInstead, "it has no pools of its own")
 		}
+	}
+}
+
+// rooksGatewayOptions are those that Rook's operator sets for each gateway.
+const rooksGatewayOptions = "rgw_realm rgw_zonegroup rgw_zone rgw_enable_usage_log rgw_log_nonexistent_bucket rgw_log_object_name_utc " +
+	"rgw_run_sync_thread"
+
+// keepGatewayOptions follows the change of a gateway's Ceph user. It only names the options in Ceph's database, which may be secret.
+func (c *check) keepGatewayOptions(store string) {
+	before, after := "client.rgw."+strings.ReplaceAll(store, "-", ".")+".a", "client.rgw."+store
+	var kept map[string]any
+	if cluster := c.converted("CephCluster", takeoverstate.ClusterName); cluster != nil {
+		config, _ := mapAt(cluster, "spec")["cephConfig"].(map[string]any)
+		if kept, _ = config[before].(map[string]any); kept != nil {
+			maps.Copy(mapAt(config, after), kept)
+		}
+	}
+	var lost []string
+	for _, o := range c.ceph.options {
+		isSet := slices.ContainsFunc(c.ceph.options, func(other cephadmin.Option) bool { return other.Section == after && other.Name == o.Name })
+		if o.Section == before && !isSet && kept[o.Name] == nil && !slices.Contains(strings.Fields(rooksGatewayOptions), o.Name) {
+			lost = append(lost, o.Name)
+		}
+	}
+	if len(lost) > 0 {
+		c.Differences = append(c.Differences, fmt.Sprintf("these options of %s stop applying, unless you also set them for %s: %s", before, after,
+			strings.Join(lost, ", ")))
 	}
 }
 

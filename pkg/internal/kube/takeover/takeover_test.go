@@ -327,3 +327,21 @@ func TestAnOperatorThatCannotTakeOverIsAnObstacle(t *testing.T) {
 	m.failing = []string{"holdfastd takeover"}
 	wantObstacle(t, m.check(), "preparation Holdfast's operator: its image has no command")
 }
+
+func TestAFlagThatStopsRecoveryIsAnObstacle(t *testing.T) {
+	m := newModel(t)
+	m.edit("ceph", "osd dump", "sortbitwise", "noout, norecover")
+	wantObstacle(t, m.check(), "preparation Ceph: the flag norecover")
+}
+
+func TestTheOptionsOfRooksGatewayAreKeptOrNamed(t *testing.T) {
+	m := newModel(t)
+	m.edit(clusterResource, "lab", "network: {}", "network: {}, cephConfig: {client.rgw.s3.a: {rgw_max_put_size: '9'}}")
+	m.responses["config dump"] = "[{section: client.rgw.s3.a, name: rgw_zone}, {section: client.rgw.s3.a, name: rgw_dns_name, value: hidden}]"
+	r := m.check()
+	objects, said := fmt.Sprint(r.Objects), strings.Join(r.Differences, "\n")
+	if !strings.Contains(objects, "client.rgw.s3:map[rgw_max_put_size:9]") || !strings.Contains(said, "for client.rgw.s3: rgw_dns_name\n") ||
+		strings.Contains(said, "hidden") {
+		t.Errorf("%s\n%s", objects, said)
+	}
+}

@@ -19,7 +19,7 @@ const (
 	Name = ClusterName + "-takeover"
 	// Label marks all of these ConfigMaps.
 	Label = "holdfast.io/takeover"
-	// AnnotationTakenOver marks the resources that describe Rook's pools.
+	// AnnotationTakenOver marks the resources that describe Rook's pools, groups and S3 users.
 	AnnotationTakenOver = "holdfast.io/taken-over"
 	// Version is the version of the format.
 	Version = 1

@@ -233,7 +233,7 @@ func (t *Takeover) whyUsed(ctx context.Context, pv *cephcsi.PersistentVolume) (s
 	}
 	for _, a := range attachments {
 		if a.Spec.Source.PersistentVolumeName == pv.Metadata.Name {
-			return "it is still attached to " + a.Spec.NodeName, nil
+			return "it is still attached to " + a.Spec.NodeName + ": wait for ceph-csi; `kubectl describe volumeattachments` shows its errors", nil
 		}
 	}
 	return "", err

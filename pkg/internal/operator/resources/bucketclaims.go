@@ -90,9 +90,13 @@ func (c *Controller) EnsureBucketClaim(ctx context.Context, s *Connection, claim
 	if store.Status.Endpoint == "" {
 		return fault.New(fault.Precondition, "the gateways of the CephObjectStore %s are starting", store.Name)
 	}
-	owner, err := api.Settle(ctx, objectstore.User{
-		Name: OwnerOf(claim), DisplayName: "the ObjectBucketClaim " + claim.Namespace + "/" + claim.Name,
-	})
+	want := objectstore.User{Name: OwnerOf(claim), DisplayName: "the ObjectBucketClaim " + claim.Namespace + "/" + claim.Name}
+	settle := api.Settle
+	keepsLimits := claim.Status.Owner != "" && quota == objectstore.Quota{} // only a claim of Rook has a recorded owner
+	if keepsLimits {
+		want.DisplayName, settle = "", keepingUnspecified(api)
+	}
+	owner, err := settle(ctx, want)
 	if err != nil {
 		return err
 	}
@@ -100,7 +104,7 @@ func (c *Controller) EnsureBucketClaim(ctx context.Context, s *Connection, claim
 	if err != nil {
 		return err
 	}
-	if bucket.Quota != quota.Kept() {
+	if bucket.Quota != quota.Kept() && !keepsLimits {
 		if err := api.SetBucketQuota(ctx, bucket, quota); err != nil {
 			return err
 		}

@@ -9,9 +9,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// ensureLimits applies the quotas and the compression of a pool's spec.
+// ensureLimits applies the quotas and the compression of a pool's spec. A pool of Rook may have others that were set by hand.
 func (s *Connection) ensureLimits(ctx context.Context, w poolSpec) (err error) {
-	limits := cephcluster.Limits{Options: map[string]string{}}
+	limits := cephcluster.Limits{Options: map[string]string{}, KeepsOthers: w.wasRooks}
 	for name, value := range w.spec.Parameters {
 		limits.Options[name] = string(value)
 	}

@@ -66,7 +66,11 @@ func (c *Controller) EnsureObjectStoreUser(ctx context.Context, s *Connection, u
 	if want.Keys, err = c.ownKeys(ctx, user); err != nil {
 		return err
 	}
-	created, err := api.Settle(ctx, want)
+	settle := api.Settle
+	if isTakenOver(user) {
+		want.DisplayName, settle = user.Spec.DisplayName, keepingUnspecified(api)
+	}
+	created, err := settle(ctx, want)
 	if err != nil {
 		return err
 	}
@@ -85,6 +89,22 @@ func (c *Controller) EnsureObjectStoreUser(ctx context.Context, s *Connection, u
 	return c.Workloads.ApplyObject(ctx, s.secretFor(user, "CephObjectStoreUser", user.Status.SecretName, map[string][]byte{
 		"AccessKey": []byte(key.ID), "SecretKey": []byte(key.Secret.Reveal()), "Endpoint": []byte(store.Status.Endpoint),
 	}))
+}
+
+// keepingUnspecified returns Settle for a user of Rook, whose limits and capabilities may have been set by hand.
+func keepingUnspecified(api *objectstore.Store) func(context.Context, objectstore.User) (objectstore.User, error) {
+	return func(ctx context.Context, want objectstore.User) (objectstore.User, error) {
+		now, err := api.User(ctx, want.Name)
+		if err != nil && !errors.Is(err, fault.NotFound) {
+			return now, err
+		}
+		want.DisplayName, want.MaxBuckets = cmp.Or(want.DisplayName, now.DisplayName, want.Name), cmp.Or(want.MaxBuckets, now.MaxBuckets)
+		want.Quota = objectstore.Quota{Bytes: cmp.Or(want.Quota.Bytes, now.Quota.Bytes), Objects: cmp.Or(want.Quota.Objects, now.Quota.Objects)}
+		if len(want.Caps) == 0 {
+			want.Caps = now.Caps
+		}
+		return api.Settle(ctx, want)
+	}
 }
 
 // capabilityOf returns the gateway's name for a capability.

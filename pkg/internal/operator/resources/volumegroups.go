@@ -98,7 +98,10 @@ func ensureGroup(ctx context.Context, s *Connection, group cephadmin.Group, g *v
 	if err := cephcluster.EnsureGroup(ctx, s, group, pool); err != nil {
 		return err
 	}
-	if err := cephcluster.EnsureGroupQuota(ctx, s, group, quota); err != nil || isApplied(g) {
+	if g.Spec.Quota != "" || !isTakenOver(g) {
+		err = cephcluster.EnsureGroupQuota(ctx, s, group, quota)
+	}
+	if err != nil || isApplied(g) {
 		return err
 	}
 	return cephcluster.PinGroup(ctx, s, group, pinsOf(g.Spec.Pinning))

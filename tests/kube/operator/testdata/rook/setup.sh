@@ -16,7 +16,11 @@ s3 zonegroup create --master
 s3 zone create --master
 s3 period update --commit
 s3 user create --uid obc-photos --display-name photos --access-key PHOTOS --secret photos-secret
-s3 user create --uid ann --display-name ann --access-key ANN --secret ann-secret
+s3 user create --uid ann --display-name ann --access-key ANN --secret ann-secret --max-buckets 7
+s3 quota set --quota-scope user --uid ann --max-size 1G
+s3 quota enable --quota-scope user --uid ann
+ceph osd pool set-quota fast max_bytes 10G
+ceph osd pool set fast compression_mode passive
 
 volume=csi-vol-{{.VolumeUUID}} snapshot=csi-snap-{{.SnapshotUUID}}
 mkdir -p /tmp/files
