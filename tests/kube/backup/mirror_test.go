@@ -88,7 +88,7 @@ func (b mirrorBed) onMachine(t *testing.T, volume, script string) string {
 
 const (
 	fillScript     = `python3 -c "$0" fill "$PWD"`
-	describeScript = `python3 -c "$0" describe "$PWD"`
+	describeScript = `setpriv --bounding-set=-sys_admin python3 -c "$0" describe "$PWD"` // a pod sees no trusted attributes
 	peerObject     = `{apiVersion: holdfast.io/v1alpha1, kind: MirrorPeer, metadata: {name: nas}, spec: {tokenSecretName: %s, space: 2Gi,
 namespaces: [shop, neighbour], storageClassNames: [holdfast-rbd, holdfast-cephfs], passphraseSecretName: nas-keys, %s}}`
 )
