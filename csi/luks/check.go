@@ -13,6 +13,9 @@ import (
 // Check returns fault.Denied unless key unlocks the header, which is the first HeaderSize bytes of an image. It does not need dm-crypt.
 func Check(ctx context.Context, run command.Runner, header []byte, key storage.Secret) error {
 	file, err := os.CreateTemp("", "holdfast-luks")
+	if err != nil { // the operator's pod has no other writable directory, because an emptyDir would block a drain
+		file, err = os.CreateTemp("/dev/shm", "holdfast-luks")
+	}
 	if err != nil {
 		return fmt.Errorf("create a file: %w", err)
 	}
