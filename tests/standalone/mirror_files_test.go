@@ -167,6 +167,7 @@ func interruptFiles(a, b mirrorSite) {
 
 	complete = a.inFiles("files", "", listFilesScript)
 	a.inFiles("files", "", filesPreamble+`os.remove("a-large"); put("big", os.urandom(40 << 20))`)
+	unsent := a.inFiles("files", "", listFilesScript)
 	a.must("mirror", "set", "office", "--bandwidth-limit", "1MiB/s")
 	second := a.command(a.holdfast, "mirror", "run", "files", "--data-dir", a.dir)
 	if err := second.Start(); err != nil {
@@ -176,12 +177,11 @@ func interruptFiles(a, b mirrorSite) {
 	b.awaitMirror("files", "the transfer advances", func(m localapi.Mirror) bool { return m.Percent != nil && *m.Percent > 0 })
 	b.must("mirror", "promote", "files", "--force", "--yes")
 	b.wantListing("", complete)
+	old := a.awaitMirror("files", "the old primary is the copy", func(m localapi.Mirror) bool { return m.Role == localapi.MirrorCopy })
+	a.wantListing(old.Unsent, unsent)
 }
 
 func failBackFiles(a, b mirrorSite) {
-	unsent := a.inFiles("files", "", listFilesScript)
-	old := a.awaitMirror("files", "the old primary is the copy", func(m localapi.Mirror) bool { return m.Role == localapi.MirrorCopy })
-	a.wantListing(old.Unsent, unsent)
 	a.must("mirror", "set", "office", "--bandwidth-limit", "none")
 	if m := b.awaitMirror("files", "the failback has run", func(m localapi.Mirror) bool { return m.LastSent > 0 }); m.LastSent > storage.MiB {
 		a.t.Errorf("the failback has sent %s", m.LastSent)
