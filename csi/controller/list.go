@@ -146,6 +146,8 @@ func listedCondition(r *record.Record, existing error) *csi.VolumeCondition {
 		c.Message = "lost: " + r.BackendName() + " is missing: it was removed outside of Holdfast"
 	case existing != nil:
 		c.Message = "unknown: " + existing.Error()
+	case refuseStandby(r) != nil:
+		c.Abnormal, c.Message = false, "a standby copy"
 	default:
 		c.Abnormal, c.Message = false, "the volume exists"
 	}

@@ -8,17 +8,14 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
-	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// refuseStandby refuses a standby copy, whose content may be half updated, and must not change between transfers.
 func refuseStandby(r *record.Record) error {
-	if r.Kind != record.KindVolume || r.Context[volumeid.StandbyCopy] == "" {
+	if r.Kind != record.KindVolume {
 		return nil
 	}
-	return fault.New(fault.Precondition, "volume %q is the standby copy of a volume in another cluster: clone one of its snapshots "+
-		"to read it, or use it here after `holdfast mirror promote %s`, or a VolumeRestore with fromMirror", r.Name, command.Quote(r.Name))
+	return volumeid.RefuseStandby(r.Name, r.Context)
 }
 
 // checkSnapshotOfStandby allows only the mirror to take a snapshot of its copy.

@@ -13,6 +13,15 @@ const (
 	NewestCopy = "csi.storage.k8s.io/holdfast/newest-copy"
 )
 
+// RefuseStandby refuses a standby copy, whose content may be half updated, and must not change between transfers.
+func RefuseStandby(volume string, volumeContext map[string]string) error {
+	if volumeContext[StandbyCopy] == "" {
+		return nil
+	}
+	return fault.New(fault.Precondition, "volume %q is the standby copy of a volume in another cluster: clone one of its snapshots "+
+		"to read it, or use it here after `holdfast mirror promote`, or a VolumeRestore with fromMirror", volume)
+}
+
 // CheckSnapshotDeletion refuses the snapshot that a standby copy would be promoted from. The context is that of the snapshot's volume.
 func CheckSnapshotDeletion(snapshot string, volumeContext map[string]string) error {
 	if volumeContext[StandbyCopy] == "" || volumeContext[NewestCopy] != snapshot {

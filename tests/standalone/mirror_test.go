@@ -211,7 +211,8 @@ func startEncryptedMirror(a, b mirrorSite) {
 	a.refused([]string{"no peer"}, "volume", "protect", "data", "--mirror", "other")
 	a.must("volume", "protect", "data", "--snapshots", "quarter-hourly=2,daily=1", "--mirror", "office")
 	copied := b.awaitMirror("data", "the schedule has sent the volume", isComplete)
-	for _, args := range []string{"mount data " + b.t.TempDir(), "expand data 1GiB", "snapshot create data x", "clone data x"} {
+	for _, args := range []string{"mount data " + b.t.TempDir(), "expand data 1GiB", "snapshot create data x", "clone data x",
+		"rollback data --dry-run --to " + copied.Snapshot} {
 		b.refused([]string{"standby copy"}, append([]string{"volume"}, strings.Fields(args)...)...)
 	}
 	b.refused([]string{"standby copy"}, "image", "export", "data", filepath.Join(b.t.TempDir(), "data.raw"))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
@@ -17,6 +18,9 @@ import (
 
 // CheckRollback finds the snapshot, and refuses what the controller would refuse.
 func (o Volumes) CheckRollback(ctx context.Context, v csiclient.Volume, snapshot string) (Snapshot, error) {
+	if err := volumeid.RefuseStandby(v.Name, v.Context); err != nil {
+		return Snapshot{}, err
+	}
 	s, err := FindSnapshot(ctx, o.Client, v.Driver, snapshot)
 	switch {
 	case err != nil:

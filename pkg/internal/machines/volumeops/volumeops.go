@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
@@ -84,10 +85,13 @@ func (o Volumes) requireUnused(ctx context.Context, v csiclient.Volume, mounts [
 		v.Name, strings.Join(v.Nodes, ","), o.Command, shell.Join(words...))
 }
 
-// CheckDeletion returns fault.Busy for a volume that is in use. It warns if the volume's data is missing, but may still be recovered.
+// CheckDeletion returns fault.Busy for a volume that is in use. It warns of a standby copy, and of missing data that may be recovered.
 func (o Volumes) CheckDeletion(ctx context.Context, v csiclient.Volume) (warnings []string, _ error) {
+	if v.Context[volumeid.StandbyCopy] != "" {
+		warnings = append(warnings, "the volume is a standby copy: until its peer has sent it again, there is nothing to fail over to")
+	}
 	if err := o.requireUnused(ctx, v, v.Mounts); err != nil || !v.Abnormal {
-		return nil, err
+		return warnings, err
 	}
 	found, err := o.Client.Admin().Orphans(ctx)
 	i := slices.IndexFunc(found.Orphans, func(orphan volumeapi.Orphan) bool {

@@ -184,17 +184,32 @@ func (c *Controller) Provision(
 			}
 			name, owner.UID = claim.Spec.VolumeName, claim.UID
 		}
-		volume, err := s.record(ctx, driver, record.KindVolume, name)
+		volume, err := s.giveToClaim(ctx, driver, name, claim)
 		if err != nil {
 			return err
-		}
-		if volume.Context[volumeid.StandbyCopy] != "" {
-			return fault.New(fault.Aborted, "the volume is still a standby copy")
 		}
 		created := s.persistentVolumeFor(volume, class, claim)
 		created.Spec.ClaimRef = owner
 		return client.IgnoreAlreadyExists(s.API.Create(ctx, created))
 	})
+}
+
+func (s *service) giveToClaim(
+	ctx context.Context, driver storage.Driver, name string, claim *corev1.PersistentVolumeClaim,
+) (*record.Record, error) {
+	cluster, err := s.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	volume, err := volumes.Cluster{Ceph: cluster, Holder: "mirror in " + s.Pod}.Volume(ctx, driver, name)
+	if err != nil {
+		return nil, err
+	}
+	if volume.Mirror() != "" {
+		return nil, fault.New(fault.Aborted, "the volume is still a standby copy")
+	}
+	err = volume.SetClaim(ctx, claim.Namespace, claim.Name, claim.Spec.VolumeName)
+	return volume.Record, err
 }
 
 // VolumeName implements claimbackup.Mirrors.
@@ -213,10 +228,9 @@ func (s *service) clone(ctx context.Context, class *storagev1.StorageClass, snap
 	request := csiclient.Request{
 		Name: claim.Spec.VolumeName, Driver: source.Driver, Bytes: source.Size, Block: source.Block, Filesystem: source.FsType,
 		FromSnapshot: s.handleOf(source),
-		Parameters:   map[string]string{sidecarPrefix + "pvc/namespace": claim.Namespace, sidecarPrefix + "pvc/name": claim.Name},
 	}
 	if source.Encryption != nil {
-		request.Parameters["encrypted"] = "true"
+		request.Parameters = map[string]string{"encrypted": "true"}
 	}
 	return s.drivers.create(ctx, class, request)
 }

@@ -152,6 +152,19 @@ func (v *Volume) Pin(ctx context.Context, snapshot string) error {
 	})
 }
 
+// SetClaim records a claim as the provisioner does, so that `holdfast volume manifest` can recreate its PersistentVolume.
+func (v *Volume) SetClaim(ctx context.Context, namespace, claim, persistentVolume string) error {
+	return v.edit(ctx, func(_ context.Context, r *record.Record) error {
+		if r.Owner == nil {
+			r.Owner = map[string]string{}
+		}
+		for key, value := range map[string]string{"pvc/namespace": namespace, "pvc/name": claim, "pv/name": persistentVolume} {
+			r.Owner[key], r.Context["csi.storage.k8s.io/"+key] = value, value
+		}
+		return nil
+	})
+}
+
 // Grow enlarges a copy until it has this size with its LUKS header.
 func (v *Volume) Grow(ctx context.Context, size storage.Bytes) error {
 	if size <= imageSize(v.Record) {

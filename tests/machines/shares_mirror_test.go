@@ -1,0 +1,33 @@
+package machines
+
+import (
+	"encoding/json"
+	"testing"
+)
+
+// TestSharesWithAPromotedVolume gives the second cluster another user, who must be able to change the first one's files.
+func TestSharesWithAPromotedVolume(t *testing.T) {
+	l := newLab(t, 2)
+	home, office := l.m(1), l.m(2)
+	for m, user := range map[*machine]string{home: "ann", office: "joe"} {
+		m.up("--osds", "1")
+		m.setSharePassword("add", user, sharePassword)
+	}
+	var invitation struct{ Token string }
+	l.must(json.Unmarshal([]byte(office.holdfast("mirror", "invite", "home", "--space", "1GiB", "-o", "json")), &invitation))
+	_, _, err := home.runInput(invitation.Token, "holdfast", "mirror", "connect", "office")
+	l.must(err)
+	home.holdfast("share", "add", "photos", "--smb", "--write", "ann", "--size", "256MiB")
+	home.awaitShares("available")
+	office.smb(home.address, "photos", "ann").put("album", "from home")
+	home.holdfast("volume", "protect", "photos", "--mirror", "office")
+	home.holdfast("mirror", "run", "photos")
+	office.refused("standby copy", "share", "add", "photos", "--smb", "--write", "joe")
+	office.refused("shares", "mirror", "promote", "photos", "--yes")
+	home.off()
+	office.holdfast("mirror", "promote", "photos", "--force", "--yes")
+	office.holdfast("share", "add", "photos", "--smb", "--write", "joe")
+	joe := office.smb(office.address, "photos", "joe")
+	joe.awaitFile("album", "from home")
+	joe.put("album", "from the office")
+}
