@@ -208,7 +208,7 @@ func completeFirst(complete cobra.CompletionFunc) cobra.CompletionFunc {
 
 func volumeClone() *cobra.Command {
 	var size string
-	var fromSnapshot, dryRun bool
+	var fromSnapshot, readOnly, dryRun bool
 	cmd := &cobra.Command{
 		Use: "clone SOURCE NAME", Short: "Create a volume from another volume or a snapshot",
 		Long: "The new volume has the content that SOURCE has now, and does not depend on SOURCE afterwards. An rbd volume is ready at once, " +
@@ -233,10 +233,17 @@ func volumeClone() *cobra.Command {
 					return fault.New(fault.Invalid, "--size: a clone cannot be smaller than its source %s (%s)", args[0], request.Bytes)
 				}
 				request.Name, request.Bytes = args[1], max(bytes, request.Bytes)
-				if request.Driver == storage.CephFS {
+				switch {
+				case readOnly && (request.Driver != storage.CephFS || !fromSnapshot):
+					return fault.New(fault.Invalid, "--read-only needs --from-snapshot, and a snapshot of a cephfs volume")
+				case readOnly:
+					request = volumeops.BackedBySnapshot(request)
+				case request.Driver == storage.CephFS:
 					fmt.Fprintln(cmd.ErrOrStderr(), "warning:", volumeops.CephFSCopyLimits)
+					fallthrough
+				default:
+					printWarningLines(cmd, volumeops.SpaceWarnings(ctx, c, request))
 				}
-				printWarningLines(cmd, volumeops.SpaceWarnings(ctx, c, request))
 				if dryRun {
 					fmt.Fprintf(cmd.ErrOrStderr(), "+ %s volume %q of %s from %s (dry run: nothing was created)\n",
 						request.Driver, request.Name, request.Bytes, args[0])
@@ -251,7 +258,11 @@ func volumeClone() *cobra.Command {
 				}
 				ctx, cancel := context.WithTimeout(cmd.Context(), volumeTimeout) // a new timeout, because the copy may have taken long
 				defer cancel()
-				printMountHint(ctx, cmd, c, v, request.Block)
+				if readOnly {
+					fmt.Fprintf(cmd.ErrOrStderr(), "next: %s volume mount %s PATH --read-only\n", self(cmd), shell.Quote(v.Name))
+				} else {
+					printMountHint(ctx, cmd, c, v, request.Block)
+				}
 				return emit(cmd, v, volumeTable([]csiclient.Volume{v}), nil)
 			})
 		},
@@ -264,6 +275,7 @@ func volumeClone() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&size, "size", "", "size of the new volume, if it should be larger than SOURCE")
 	cmd.Flags().BoolVar(&fromSnapshot, "from-snapshot", false, "SOURCE is a snapshot")
+	cmd.Flags().BoolVar(&readOnly, "read-only", false, "show a cephfs snapshot exactly, without a copy; it cannot be deleted meanwhile")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be created")
 	addOutputFlag(cmd)
 	return cmd

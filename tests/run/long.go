@@ -268,12 +268,12 @@ func longParts() []part {
 			run:   []command{test("-timeout 90m -run TestClaimsMove$", "./tests/kube/operator")},
 		},
 		{
-			name: "rook", minutes: 30, cores: 1, holds: "kubernetes",
+			name: "rook", minutes: 16, cores: 1, holds: "kubernetes",
 			shows: "a cluster shaped like Rook's is taken over, returned, taken over again and finished, while clients write",
 			run:   []command{test("-timeout 90m -run TestRookIsTakenOver$", "./tests/kube/operator")},
 		},
 		{
-			name: "rook-back", minutes: 30, cores: 1, holds: "kubernetes", shows: "the same on the host network, with a way back from each daemon",
+			name: "rook-back", minutes: 16, cores: 1, holds: "kubernetes", shows: "the same on the host network, with a way back from each daemon",
 			run: []command{test("-timeout 90m -run TestRookComesBackFromEveryStep$", "./tests/kube/operator")},
 		},
 		{
@@ -331,7 +331,7 @@ func longParts() []part {
 			run:   []command{test("-timeout 1h -skip TestMirrors", "./tests/kube/backup")},
 		},
 		{
-			name: "kube-mirror", minutes: 15, cores: 1.3, holds: "kubernetes",
+			name: "kube-mirror", minutes: 12, cores: 1.3, holds: "kubernetes",
 			shows: "claims and a machine's volumes are mirrored both ways, cloned, promoted and deleted; other tenants are refused",
 			run:   []command{test("-timeout 1h -run TestMirrors", "./tests/kube/backup")},
 		},

@@ -111,8 +111,11 @@ os.utime("many/1", ns=(0, 1234567891234567891))`)
 	}
 	b.refused([]string{"standby copy"}, "volume", "mount", "files", b.t.TempDir())
 	b.refused([]string{"newest complete"}, "volume", "snapshot", "delete", newest.Snapshot, "--yes")
-	b.must("volume", "clone", "--from-snapshot", newest.Snapshot, "drill")
-	b.inFiles("drill", "", `assert open("dir/plain").read() == "no ACL"`)
+	b.must("volume", "clone", "--from-snapshot", newest.Snapshot, "drill", "--read-only") // it stays, so the snapshot cannot expire
+	dir := b.t.TempDir()
+	b.must("volume", "mount", "drill", dir, "--read-only")
+	defer b.must("volume", "umount", "drill")
+	b.shell(`test "$2/big" -ef "$2/dir/deep/link" && test -p "$2/pipe" && grep -q "no ACL" "$2/dir/plain"`, dir)
 }
 
 func mirrorChangedFiles(a, b mirrorSite) {

@@ -225,6 +225,13 @@ func (j *job) deletePoints(ctx context.Context, matches func(point) bool) (err e
 	return errors.Join(err, j.forgetPoints(ctx, gone))
 }
 
+// deleteUnlessUsed leaves a snapshot for a later pass while a clone reads it. That is no failure of the mirror.
+func (j *job) deleteUnlessUsed(ctx context.Context, matches func(point) bool) {
+	if err := j.deletePoints(ctx, matches); err != nil {
+		j.Log.Debug("an expired snapshot of a mirror is still in use", obs.KeyName, j.m.Volume, obs.KeyError, err)
+	}
+}
+
 func (j *job) forgetPoints(ctx context.Context, names []string) error {
 	if len(names) == 0 {
 		return nil

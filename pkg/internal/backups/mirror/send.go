@@ -36,9 +36,7 @@ func (j *job) tendPrimary(ctx context.Context, isByHand bool) error {
 		return err
 	}
 	newest := j.m.newest()
-	if err := j.deletePoints(ctx, func(p point) bool { return j.isOutdated(p) && p.Key != newest.Key }); err != nil {
-		return j.report(ctx, err)
-	}
+	j.deleteUnlessUsed(ctx, func(p point) bool { return j.isOutdated(p) && p.Key != newest.Key })
 	isDue := isByHand || newest.Time.Before(j.m.Requested) && j.m.Requested.Before(j.Now()) ||
 		!j.m.Protection.IsSuspended && (!last(j.usable()).Common || j.m.Period.Due(newest.Time, j.Now()))
 	other, err := j.askPeer(ctx)
@@ -124,7 +122,8 @@ func (j *job) send(ctx context.Context, p point) error {
 		return err
 	}
 	j.Log.Info("a mirrored volume was sent", obs.KeyName, j.m.Volume, "bytes", int64(sent))
-	return j.deletePoints(ctx, func(old point) bool { return old.Key != p.Key && !old.History })
+	j.deleteUnlessUsed(ctx, func(old point) bool { return old.Key != p.Key && !old.History })
+	return nil
 }
 
 func (j *job) offerOf(ctx context.Context, p point) (o offer, err error) {

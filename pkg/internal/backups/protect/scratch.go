@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/filelock"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -75,7 +76,7 @@ func temporary(request csiclient.Request) csiclient.Request {
 	maps.Copy(parameters, request.Parameters)
 	request.Parameters = parameters
 	if request.Driver == storage.CephFS { // a clone would copy all files, and give them new inodes
-		parameters[backingSnapshot], request.ReadOnly = "true", true
+		return volumeops.BackedBySnapshot(request)
 	}
 	return request
 }

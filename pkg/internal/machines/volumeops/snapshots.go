@@ -103,6 +103,12 @@ func CloneRequest(ctx context.Context, c *csiclient.Client, request csiclient.Re
 	return request, nil
 }
 
+// BackedBySnapshot changes the request for the clone of a CephFS snapshot into that for a read-only view of it. It changes the parameters.
+func BackedBySnapshot(request csiclient.Request) csiclient.Request {
+	request.Parameters["backingSnapshot"], request.ReadOnly = "true", true
+	return request
+}
+
 // CloneRequest returns the request for a volume with the snapshot's content.
 func (s Snapshot) CloneRequest(ctx context.Context, c *csiclient.Client, name string) (csiclient.Request, error) {
 	return CloneRequest(ctx, c, csiclient.Request{Name: name, FromSnapshot: s.ID, Driver: s.Driver, Bytes: s.Bytes})
