@@ -50,7 +50,7 @@ func mirrorStatus() *cobra.Command {
 				fmt.Fprintln(cmd.ErrOrStderr(), describePeer(p))
 			}
 			if len(all.Peers) == 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "there is no peer: see `%s mirror --help`\n", self(cmd))
+				fmt.Fprintf(cmd.ErrOrStderr(), "this cluster has no peers: see `%s mirror --help`\n", self(cmd))
 			}
 			return nil
 		},

@@ -68,7 +68,7 @@ func (j *job) findVolume(ctx context.Context) error {
 	return err
 }
 
-// save changes the stored state, also if ctx is done, because it records what has already happened.
+// save changes the stored state, also if ctx is done, because it records completed work.
 func (j *job) save(ctx context.Context, change func(*mirror)) error {
 	now, err := j.edit(context.WithoutCancel(ctx), j.m.key(), func(m *mirror) error {
 		change(m)
@@ -111,7 +111,7 @@ func (j *job) interruptible(ctx context.Context, work func(context.Context) erro
 	return err
 }
 
-// tend does the scheduled work, and completes what was interrupted.
+// tend does the scheduled work, and completes an interrupted transition.
 func (j *job) tend(ctx context.Context) error {
 	if err := j.finishTransition(ctx); err != nil {
 		return err
@@ -206,7 +206,16 @@ func (j *job) addPoint(ctx context.Context, p point, finish func(*mirror) error)
 }
 
 // deletePoints tries all snapshots that match, and forgets those that are gone.
-func (j *job) deletePoints(ctx context.Context, matches func(point) bool) (err error) {
+func (j *job) deletePoints(ctx context.Context, matches func(point) bool) error {
+	return j.tryToDelete(ctx, matches, nil)
+}
+
+// deleteUnlessUsed leaves a snapshot for a later pass while a clone reads it, or while the CSI services restart.
+func (j *job) deleteUnlessUsed(ctx context.Context, matches func(point) bool) error {
+	return j.tryToDelete(ctx, matches, []error{fault.Busy, fault.Precondition, fault.Aborted, fault.Unavailable})
+}
+
+func (j *job) tryToDelete(ctx context.Context, matches func(point) bool, ignored []error) (err error) {
 	var gone []string
 	for _, p := range j.m.Points {
 		if !matches(p) {
@@ -215,6 +224,9 @@ func (j *job) deletePoints(ctx context.Context, matches func(point) bool) (err e
 		r, failed := j.volumes.Record(ctx, j.m.driver(), record.KindSnapshot, p.Name)
 		if failed == nil {
 			failed = j.csi.DeleteSnapshot(ctx, csiclient.Snapshot{ID: r.Handle(storage.ClusterID(j.FSID)).String(), Driver: j.m.driver()})
+			if slices.ContainsFunc(ignored, func(class error) bool { return errors.Is(failed, class) }) {
+				continue
+			}
 		}
 		if failed == nil || errors.Is(failed, fault.NotFound) {
 			gone = append(gone, p.Name)
@@ -223,13 +235,6 @@ func (j *job) deletePoints(ctx context.Context, matches func(point) bool) (err e
 		}
 	}
 	return errors.Join(err, j.forgetPoints(ctx, gone))
-}
-
-// deleteUnlessUsed leaves a snapshot for a later pass while a clone reads it. That is no failure of the mirror.
-func (j *job) deleteUnlessUsed(ctx context.Context, matches func(point) bool) {
-	if err := j.deletePoints(ctx, matches); err != nil {
-		j.Log.Debug("an expired snapshot of a mirror is still in use", obs.KeyName, j.m.Volume, obs.KeyError, err)
-	}
 }
 
 func (j *job) forgetPoints(ctx context.Context, names []string) error {

@@ -241,7 +241,7 @@ func retryFor(ctx context.Context, limit time.Duration, attempt func(context.Con
 }
 
 func (x *session) errNoPeer(name string) error {
-	return fault.New(fault.NotFound, "there is no peer %q: `%s` lists the peers", name,
+	return fault.New(fault.NotFound, "peer %q does not exist: `%s` lists the peers", name,
 		x.advice(x.Command("mirror", "status"), "kubectl get mirrorpeers --all-namespaces"))
 }
 

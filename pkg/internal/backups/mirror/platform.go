@@ -21,6 +21,8 @@ import (
 
 // Controller makes the calls of the CSI controllers. Each can be repeated.
 type Controller interface {
+	// Probe returns an error unless the controllers respond.
+	Probe(ctx context.Context) error
 	// CreateCopy creates a volume with the settings for the copies of a peer.
 	CreateCopy(ctx context.Context, peer string, r csiclient.Request) error
 	SnapshotWith(ctx context.Context, v csiclient.Volume, name string, parameters map[string]string) (csiclient.Snapshot, error)
@@ -66,6 +68,11 @@ func OnMachine(dataDir string, c Config) Config {
 }
 
 type sockets struct{ *csiclient.Client }
+
+func (s sockets) Probe(ctx context.Context) error {
+	_, err := s.NodeID(ctx)
+	return err
+}
 
 func (s sockets) CreateCopy(ctx context.Context, _ string, r csiclient.Request) error {
 	_, err := s.Create(ctx, r)

@@ -3,6 +3,7 @@ package mirror
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"regexp"
@@ -99,7 +100,7 @@ var (
 	namePattern = regexp.MustCompile(`^[\pL\pN][\pL\pN._-]{0,62}$`)
 )
 
-// check refuses what no primary sends.
+// check validates an offer.
 func (o offer) check() error {
 	least := storage.MiB
 	if o.Secret != nil {
@@ -241,5 +242,5 @@ func (x *session) hello(ctx context.Context, caller peerState, callBack bool) (n
 		defer cancel()
 		_, err = call(ctx, x.Service, caller.Name, callHello, false)
 	}
-	return none, err
+	return none, errors.Join(err, x.csi.Probe(ctx))
 }

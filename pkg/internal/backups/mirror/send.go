@@ -30,13 +30,13 @@ func (j *job) period() retention.Rule {
 	return cmp.Or(j.m.Protection.Schedule, j.Schedule(j.m.driver(), j.m.Volume).Shortest(), fallback)
 }
 
-// tendPrimary sends what is due. It takes no snapshot while the peer is away, so none pile up.
+// tendPrimary runs a transfer if one is due. It takes no snapshot while the peer is away, so none pile up.
 func (j *job) tendPrimary(ctx context.Context, isByHand bool) error {
 	if err := j.save(ctx, func(m *mirror) { m.Period, m.Locked = j.period(), false }); err != nil {
 		return err
 	}
 	newest := j.m.newest()
-	j.deleteUnlessUsed(ctx, func(p point) bool { return j.isOutdated(p) && p.Key != newest.Key })
+	_ = j.deleteUnlessUsed(ctx, func(p point) bool { return j.isOutdated(p) && p.Key != newest.Key }) // send repeats it, and reports
 	isDue := isByHand || newest.Time.Before(j.m.Requested) && j.m.Requested.Before(j.Now()) ||
 		!j.m.Protection.IsSuspended && (!last(j.usable()).Common || j.m.Period.Due(newest.Time, j.Now()))
 	other, err := j.askPeer(ctx)
@@ -122,8 +122,7 @@ func (j *job) send(ctx context.Context, p point) error {
 		return err
 	}
 	j.Log.Info("a mirrored volume was sent", obs.KeyName, j.m.Volume, "bytes", int64(sent))
-	j.deleteUnlessUsed(ctx, func(old point) bool { return old.Key != p.Key && !old.History })
-	return nil
+	return j.deleteUnlessUsed(ctx, func(old point) bool { return old.Key != p.Key && (!old.History || j.isOutdated(old)) })
 }
 
 func (j *job) offerOf(ctx context.Context, p point) (o offer, err error) {
@@ -153,7 +152,7 @@ func (j *job) upload(ctx context.Context, p point, o offer, at position) (_ stor
 	if i := slices.IndexFunc(points, func(base point) bool { return base.Key == at.Base }); i >= 0 {
 		span.Since = points[i].Snapshot
 	} else if at.Base != "" {
-		return 0, files, peerError{fault.New(fault.Invalid, "it has asked for the changes since an unknown snapshot"), j.m.Peer}
+		return 0, files, peerError{fault.New(fault.Invalid, "it requested the changes since an unknown snapshot"), j.m.Peer}
 	}
 	client, err := j.links.client(j.m.Peer)
 	if err != nil {

@@ -55,6 +55,9 @@ func (d *drivers) wait() {
 	}
 }
 
+// Probe has nothing to check, because the controllers run in this process.
+func (*drivers) Probe(context.Context) error { return nil }
+
 // Close does nothing, because all jobs share the controllers.
 func (*drivers) Close() {}
 
@@ -63,7 +66,7 @@ func (s *service) peer(ctx context.Context, name string) (*v1alpha1.MirrorPeer, 
 	if err := s.API.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: name}, &object); client.IgnoreNotFound(err) != nil {
 		return nil, fmt.Errorf("read the MirrorPeer %s: %w", name, err)
 	} else if err != nil {
-		return nil, fault.New(fault.NotFound, "there is no MirrorPeer %s in the namespace %s", name, s.Namespace)
+		return nil, fault.New(fault.NotFound, "the MirrorPeer %s does not exist in the namespace %s", name, s.Namespace)
 	}
 	return &object, nil
 }

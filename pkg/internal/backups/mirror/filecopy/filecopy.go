@@ -83,7 +83,7 @@ func (Volume) Measure(_ context.Context, _ content.Span, estimate storage.Bytes)
 // Send implements content.Volume.
 func (v Volume) Send(ctx context.Context, out io.Writer, s content.Span, from uint64, progress func(uint64)) (content.Summary, error) {
 	buffered := bufio.NewWriterSize(out, 64<<10)
-	w := &walker{root: v.dirOf(s.Until), from: from, digest: digest{seed: rand.Uint64()}} //nolint:gosec // the choice is no secret
+	w := &walker{root: v.dirOf(s.Until), from: from, digest: digest{seed: rand.Uint64()}} //nolint:gosec // the seed need not be secret
 	if s.Since != "" {
 		w.base, w.wasWritten = v.dirOf(s.Since), v.writtenIn(ctx, s)
 	}

@@ -74,7 +74,7 @@ const (
 	maxFileSize = 1 << 50
 )
 
-// isName refuses what is not an entry of a directory. In CephFS, .snap leads to the snapshots.
+// isName accepts only the name of a directory entry. In CephFS, .snap leads to the snapshots.
 func isName(name string) bool {
 	return len(name) <= maxName && !strings.ContainsAny(name, "/\x00") && !slices.Contains([]string{"", ".", "..", ".snap"}, name)
 }

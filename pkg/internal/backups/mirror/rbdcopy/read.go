@@ -248,7 +248,7 @@ func (v *Volume) send(ctx context.Context, out io.Writer, s content.Span, from u
 		return frames.Write(out, f)
 	})
 	for i := 0; i < samples && err == nil; i++ { // the first one covers the superblock or the LUKS header
-		block := min(uint64(i), 1) * rand.Uint64N(size/sampleLength) //nolint:gosec // the choice is no secret
+		block := min(uint64(i), 1) * rand.Uint64N(size/sampleLength) //nolint:gosec // the samples need not be secret
 		f := frames.Frame{Kind: frames.Sample, Offset: block * sampleLength, Length: sampleLength}
 		if f.Payload, err = checksum(ctx, image, f.Offset, f.Length); err == nil {
 			err = frames.Write(out, f)
