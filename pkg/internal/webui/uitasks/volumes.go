@@ -73,6 +73,9 @@ func (m Machine) findSnapshot(ctx context.Context, id string) (volumeops.Snapsho
 
 func (m Machine) deleteSnapshot(ctx context.Context, a action) (task, error) {
 	s, err := m.findSnapshot(ctx, a.From.Snapshot)
+	if err == nil {
+		_, err = withVolumes(m, func(o volumeops.Volumes) (any, error) { return nil, s.CheckDeletion(ctx, o.Client) })
+	}
 	return task{
 		Title: "deleted snapshot " + s.Name, Loss: &overview.Loss{Confirmation: s.Name, Snapshot: s.Name, Volume: s.Volume, Time: s.Created},
 		Run: m.onVolumes(func(ctx context.Context, o volumeops.Volumes, _ func(string)) (result, error) {
