@@ -43,21 +43,29 @@ func setUpShares(manager ctrl.Manager, api client.Client, c *clusterReconciler) 
 	return shares, manager.Add(runnables.RunnableFunc(func(ctx context.Context) error { return shares.Run(ctx, manager) }))
 }
 
-// clusterForShares does not wait for OSDs as connect does, because a server must move while its node's OSDs are down.
-func clusterForShares(ctx context.Context, c *clusterReconciler) (found claimshare.Cluster, err error) {
-	cluster, err := observe.ClusterOf(ctx, c.Client, c.Namespace)
-	if errors.Is(err, fault.Precondition) {
-		return found, claimshare.ErrNoCluster
-	} else if err != nil {
-		return found, err
+var errNoMonitors = fault.New(fault.Precondition, "the CephCluster has no monitors yet")
+
+// readCluster returns the CephCluster with its monitors and keys. It returns fault.Precondition until they exist.
+func (c *clusterReconciler) readCluster(
+	ctx context.Context,
+) (cluster *v1alpha1.CephCluster, known cephd.Cluster, id identity.Identity, err error) {
+	if cluster, err = observe.ClusterOf(ctx, c.Client, c.Namespace); err != nil {
+		return cluster, known, id, err
 	}
 	name := client.ObjectKeyFromObject(cluster)
-	known, err := observe.MonitorList(ctx, c.Client, name)
-	if err != nil || known.FSID == "" {
-		return found, cmp.Or(err, claimshare.ErrNoCluster)
+	if known, err = observe.MonitorList(ctx, c.Client, name); err != nil || known.FSID == "" {
+		return cluster, known, id, cmp.Or(err, errNoMonitors)
 	}
-	id, err := identity.Read(ctx, c.Client, name, known.FSID)
-	if err != nil {
+	id, err = identity.Read(ctx, c.Client, name, known.FSID)
+	return cluster, known, id, err
+}
+
+// clusterForShares does not wait for OSDs as connect does, because a server must move while its node's OSDs are down.
+func clusterForShares(ctx context.Context, c *clusterReconciler) (found claimshare.Cluster, err error) {
+	cluster, known, id, err := c.readCluster(ctx)
+	if errors.Is(err, fault.Precondition) && known.FSID == "" {
+		return found, claimshare.ErrNoCluster
+	} else if err != nil {
 		return found, err
 	}
 	to, as, err := id.Admin(known.Endpoints())

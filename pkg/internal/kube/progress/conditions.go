@@ -21,7 +21,7 @@ func SetReady(conditions *[]metav1.Condition, generation int64, r Readiness) {
 	switch r.Reason {
 	case "":
 		condition.Status, condition.Reason, condition.Message = metav1.ConditionTrue, v1alpha1.ReasonWorks, "nothing"
-	case v1alpha1.ReasonChangePending:
+	case v1alpha1.ReasonWorks, v1alpha1.ReasonChangePending:
 		condition.Status = metav1.ConditionTrue
 	}
 	condition.ObservedGeneration = generation

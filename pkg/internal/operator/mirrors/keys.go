@@ -49,7 +49,7 @@ func (c *Controller) readSecret(ctx context.Context, name, key string) ([]byte, 
 		return nil, fmt.Errorf("read the Secret %s: %w", name, err)
 	}
 	if len(secret.Data[key]) == 0 {
-		return nil, fault.New(fault.NotFound, "there is no Secret %s with the key %s", name, key)
+		return nil, fault.New(fault.NotFound, "the Secret %s does not exist, or lacks the key %s", name, key)
 	}
 	return secret.Data[key], nil
 }

@@ -12,9 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
@@ -42,10 +40,7 @@ func (c *Controller) reportToPeers(ctx context.Context, failure error) {
 }
 
 func (c *Controller) writeStatus(ctx context.Context, before, after *v1alpha1.MirrorPeer, reason, message string) error {
-	status := map[bool]metav1.ConditionStatus{true: metav1.ConditionTrue, false: metav1.ConditionFalse}[reason == v1alpha1.ReasonWorks]
-	meta.SetStatusCondition(&after.Status.Conditions, metav1.Condition{
-		Type: v1alpha1.Ready, Status: status, Reason: reason, Message: message, ObservedGeneration: after.Generation,
-	})
+	progress.SetReady(&after.Status.Conditions, after.Generation, progress.Readiness{Reason: reason, Message: message})
 	after.Status.ObservedGeneration = progress.Set(&after.Status.Conditions, before.Status.Conditions, nil)
 	if equality.Semantic.DeepEqual(before, after) {
 		return nil
