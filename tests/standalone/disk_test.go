@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -71,11 +72,11 @@ func TestRawDisks(t *testing.T) {
 		c.must("down", "--wipe", "--yes")
 		c.refused([]string{"cannot be used", "rescue --disk", "OSD 0 of Ceph cluster"}, "up", "--disk", link)
 	})
-	t.Run("until what the refusal says is done", func(t *testing.T) {
+	t.Run("until they are wiped, as the manual describes", func(t *testing.T) {
 		out, _ := c.run("up", "--disk", link)
-		named := regexp.MustCompile("`holdfast disks wipe (\\S+)`").FindStringSubmatch(out)
-		if named == nil {
-			t.Fatalf("no wipe is offered: %s", out)
+		named := regexp.MustCompile(`disk (\S+) \(\w+\) is not free: .*docs/guides/disks.md`).FindStringSubmatch(out)
+		if named == nil || strings.Contains(out, "disks wipe") { // the OSD may be Rook's
+			t.Fatalf("the refusal must name the manual, and offer no wipe: %s", out)
 		}
 		c.refused([]string{"use the token"}, "disks", "wipe", named[1], "--token", "wipe it")
 		token := regexp.MustCompile(`--token '(.*)'`).FindStringSubmatch(c.must("disks", "wipe", named[1]))

@@ -36,7 +36,7 @@ func TestRescueWithoutKeysPreservesTheExport(t *testing.T) {
 	c.must("down")
 	c.ok(os.RemoveAll(c.dir))
 
-	if out, _ := c.run(append([]string{"up"}, c.disks...)...); !strings.Contains(out, "holdfast disks wipe") {
+	if out, _ := c.run(append([]string{"up"}, c.disks...)...); !strings.Contains(out, "rescue --disk") || strings.Contains(out, "disks wipe") {
 		t.Errorf("`up` on the disk of the lost cluster: %s", out)
 	}
 	c.rescue(c.survey(c.disks...).Token, c.disks...)
