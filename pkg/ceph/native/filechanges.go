@@ -3,7 +3,6 @@ package native
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"regexp"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/files/filetree"
 )
 
 // Each write gives a RADOS object a new version, and the clone that a snapshot keeps has the version of that time (PrimaryLogPG.cc,
@@ -142,31 +142,20 @@ func (c *fileComparison) pop() string {
 }
 
 // list passes a directory's files to the workers, and pushes its subdirectories.
-func (c *fileComparison) list(ctx context.Context, dir string) (err error) {
-	d, err := c.fs.OpenDir(dir)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, d.Close()) }()
-	for {
-		entry, err := d.ReadDirPlus(cephfs.StatxBasicStats, cephfs.AtSymlinkNofollow)
-		if err = cmp.Or(err, ctx.Err()); entry == nil || err != nil {
-			return err
+func (c *fileComparison) list(ctx context.Context, dir string) error {
+	return fileTree{c.fs}.List(dir, func(e filetree.Entry) error {
+		switch {
+		case ctx.Err() != nil:
+		case e.Type() == filetree.Directory:
+			return c.push(path.Join(dir, e.Name))
+		case e.Type() == filetree.Regular && e.Size > 0:
+			return c.addFile(ctx, path.Join(dir, e.Name), e)
 		}
-		stat, name := entry.Statx(), entry.Name()
-		switch kind := stat.Mode & syscall.S_IFMT; {
-		case kind == syscall.S_IFDIR && name != "." && name != "..":
-			err = c.push(path.Join(dir, name))
-		case kind == syscall.S_IFREG && stat.Size > 0:
-			err = c.addFile(ctx, path.Join(dir, name), stat)
-		}
-		if err != nil {
-			return err
-		}
-	}
+		return ctx.Err()
+	})
 }
 
-func (c *fileComparison) addFile(ctx context.Context, name string, stat *cephfs.CephStatx) error {
+func (c *fileComparison) addFile(ctx context.Context, name string, stat filetree.Entry) error {
 	text, err := c.fs.LgetXattr(name, "ceph.file.layout")
 	if err != nil {
 		return fmt.Errorf("read the layout of a file: %w", err)
@@ -175,7 +164,7 @@ func (c *fileComparison) addFile(ctx context.Context, name string, stat *cephfs.
 	if err != nil {
 		return err
 	}
-	task := objectTask{inode: uint64(stat.Inode), place: place, mayBeInline: stat.Size <= maxInline, found: &atomic.Bool{}}
+	task := objectTask{inode: stat.Inode, place: place, mayBeInline: stat.Size <= maxInline, found: &atomic.Bool{}}
 	for ; task.first < objects && !task.found.Load(); task.first = task.end {
 		task.end = min(objects, task.first+objectsPerTask)
 		select {

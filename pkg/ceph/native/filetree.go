@@ -69,6 +69,8 @@ func (t fileTree) Stat(path string) (filetree.Entry, error) {
 	return entryOf("", stat), nil
 }
 
+// List gets each entry's attributes with a stat of its own. Those of ReadDirPlus are the last ones that the MDS knows, so they lack what
+// another client has in its cache, even in a snapshot. A stat waits for that client.
 func (t fileTree) List(dir string, fn func(filetree.Entry) error) (err error) {
 	d, err := t.fs.OpenDir(dir)
 	if err != nil {
@@ -76,11 +78,18 @@ func (t fileTree) List(dir string, fn func(filetree.Entry) error) (err error) {
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
 	for {
-		entry, err := d.ReadDirPlus(cephfs.StatxBasicStats, cephfs.AtSymlinkNofollow)
-		if entry != nil && entry.Name() != "." && entry.Name() != ".." {
-			err = fn(entryOf(entry.Name(), entry.Statx()))
-		}
+		entry, err := d.ReadDir()
 		if entry == nil || err != nil {
+			return err
+		}
+		if entry.Name() == "." || entry.Name() == ".." {
+			continue
+		}
+		stat, err := t.fs.Statx(dir+"/"+entry.Name(), cephfs.StatxBasicStats, cephfs.AtSymlinkNofollow)
+		if err == nil {
+			err = fn(entryOf(entry.Name(), stat))
+		}
+		if err != nil {
 			return err
 		}
 	}
