@@ -65,10 +65,10 @@ func mirrorState(m localapi.Mirror) string {
 		return "diverged"
 	case m.Error != "":
 		return "failed"
-	case m.Percent != nil:
-		return "transfer at " + strconv.Itoa(*m.Percent) + "%"
 	case m.Note != "":
 		return "stopped"
+	case m.Percent != nil:
+		return "transfer at " + strconv.Itoa(*m.Percent) + "%"
 	case m.Late:
 		return "late"
 	case m.Locked:
@@ -210,6 +210,7 @@ func mirrorPromote() *cobra.Command {
 					return fmt.Sprintf("use %s with its own last content, because it has no complete copy from %s", m.Volume, m.Peer)
 				}
 				if force {
+					printMirrorNotes(cmd, []localapi.Mirror{{Volume: m.Volume, Note: m.Note}})
 					return fmt.Sprintf("use the copy of %s from %s (%s ago), without anything that %s has written since", m.Volume,
 						localTime(m.Complete), time.Since(m.Complete).Round(time.Second), m.Peer)
 				}

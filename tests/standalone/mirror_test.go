@@ -348,6 +348,10 @@ func mirrorRandomChanges(a, b mirrorSite, seed uint64) {
 	}
 	a.must("volume", "delete", "clone", "--yes")
 	b.awaitMirror("clone", "the copy outlives its source", func(m localapi.Mirror) bool { return m.Note != "" && isComplete(m) })
+	a.must("volume", "create", "clone", "--size", "8MiB", "--block")
+	a.must("volume", "protect", "clone", "--mirror", "office")
+	a.must("mirror", "run", "clone")
+	b.refused([]string{"newer volume of that name is home-clone"}, "mirror", "promote", "clone", "--yes")
 }
 
 func killBothSides(a, b mirrorSite) {
@@ -418,6 +422,9 @@ func exceedTheSpace(a, b mirrorSite) {
 		a.t.Errorf("%+v", m)
 	}
 	b.refused([]string{"no complete copy"}, "mirror", "promote", "home-big", "--force", "--yes")
+	a.must("volume", "protect", "big", "--mirror", "none")
+	b.awaitMirror("home-big", "a stopped mirror has no error", func(m localapi.Mirror) bool { return m.Note != "" && m.Error == "" })
+	a.must("volume", "protect", "big", "--mirror", "office")
 	b.must("mirror", "set", "home", "--space", "3GiB")
 	a.must("mirror", "run", "big")
 	if a.checksum("volume", "big") != b.checksum("snapshot", b.mirror("home-big").Snapshot) || b.checksum("volume", "big") != own {

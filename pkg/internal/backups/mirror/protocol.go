@@ -44,10 +44,11 @@ type side struct {
 	// IsDemoted is set for a copy that has received nothing since its demotion.
 	IsDemoted bool `json:"demoted,omitempty"`
 	IsInUse   bool `json:"in_use,omitempty"`
+	IsStopped bool `json:"stopped,omitempty"`
 }
 
 func (j *job) side() side {
-	return side{j.m.Role, j.m.Term, j.m.newest().Key, last(j.m.Points).Unsent, j.volume != nil && len(j.volume.Published) > 0}
+	return side{j.m.Role, j.m.Term, j.m.newest().Key, last(j.m.Points).Unsent, j.volume != nil && len(j.volume.Published) > 0, j.m.Stopped}
 }
 
 // offer describes a point that the primary wants to send.

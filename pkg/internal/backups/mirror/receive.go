@@ -316,5 +316,10 @@ func (j *job) tendCopy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return j.save(ctx, func(m *mirror) { m.Term, m.Orphaned = max(m.Term, other.Term), other.Role == "" })
+	return j.save(ctx, func(m *mirror) {
+		m.Term, m.Orphaned = max(m.Term, other.Term), other.Role == "" || other.IsStopped
+		if m.Orphaned { // no transfer would clear it
+			m.Error = ""
+		}
+	})
 }

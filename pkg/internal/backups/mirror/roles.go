@@ -117,6 +117,9 @@ func (x *session) checkPromotion(ctx context.Context, v view, m mirror, isForced
 	if err = x.requireLink(ctx, v, m); err == nil {
 		other, err = (&job{session: x, m: m}).askPeer(ctx)
 	}
+	if err == nil && (other.Role == "" || other.IsStopped) {
+		return x.errNoLongerMirrored(m, x.adviceOnSuccessor(v, m))
+	}
 	if other.IsInUse {
 		return fault.New(fault.Busy, "volume %s is in use at %s: unmount it there first, or stop its pods and shares", m.Volume, m.Peer)
 	}
@@ -124,6 +127,11 @@ func (x *session) checkPromotion(ctx context.Context, v view, m mirror, isForced
 		return fault.New(fault.Unavailable, "%v. If that cluster is lost, %s", err, x.adviceOnForce())
 	}
 	return err
+}
+
+func (s *Service) errNoLongerMirrored(m mirror, advice string) error {
+	return fault.New(fault.Precondition, "peer %s no longer mirrors the volume%s. To use this copy as it is, %s", m.Peer, advice,
+		s.adviceOnForce())
 }
 
 func (s *Service) adviceOnForce() string {
@@ -136,7 +144,7 @@ func (x *session) beginPromotion(ctx context.Context, m mirror, isForced bool) (
 	if !isForced {
 		x.progress("waiting for the last changes from " + m.Peer)
 		if other, err = call(ctx, x.Service, m.Peer, callHandOver, m.ID); errors.Is(err, fault.NotFound) {
-			return fault.New(fault.Precondition, "peer %s no longer mirrors the volume: to use the copy as it is, %s", m.Peer, x.adviceOnForce())
+			return x.errNoLongerMirrored(m, "")
 		} else if err != nil {
 			return err
 		}

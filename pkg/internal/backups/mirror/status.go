@@ -66,7 +66,7 @@ func (s *Service) Details() (list []mirrorapi.Details) {
 	for _, m := range v.mirrors {
 		d := mirrorapi.Details{
 			Mirror: s.describe(v, m), ID: m.ID, Driver: m.driver(), Of: m.Claim, Protection: m.Protection, IsStopped: m.Stopped,
-			HasPeer: v.peer(m.Peer) != nil,
+			HasPeer: v.peer(m.Peer) != nil, WasNeverACopy: m.IsOrigin && m.Role == primary && m.Term == 0,
 		}
 		for _, p := range m.Points {
 			if p.Snapshot != "" && (p.Common || p.Unsent) {
@@ -133,12 +133,22 @@ func (s *Service) describe(v view, m mirror) localapi.Mirror {
 	case v.peer(m.Peer) == nil:
 		row.Note, row.Error = "its peer was removed", ""
 	case m.Orphaned:
-		row.Note = "its peer no longer mirrors it"
+		row.Note = "its peer no longer mirrors it" + s.adviceOnSuccessor(v, m)
 		fallthrough
 	default:
 		row.Late = m.Period.Late(cmp.Or(newest.Time, m.Since), s.Now()) || m.Role == standby && m.restorable().Key == "" && m.HadCopy
 	}
 	return row
+}
+
+// adviceOnSuccessor names the copy of a volume that the peer has created again, which could not get the name of the old copy.
+func (s *Service) adviceOnSuccessor(v view, old mirror) string {
+	for _, m := range v.mirrorsOf(old.Peer) {
+		if m.Volume == old.Peer+"-"+old.Volume && !m.Orphaned {
+			return s.advice("; the copy of its newer volume of that name is "+m.Volume, "")
+		}
+	}
+	return ""
 }
 
 // unreadableAfter is how long the state may be unreadable before that is a fault of its own.

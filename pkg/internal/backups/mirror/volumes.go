@@ -116,7 +116,7 @@ func (x *session) startMirror(ctx context.Context, m mirror) error {
 		return err
 	}
 	_, err := x.edit(ctx, m.key(), func(stored *mirror) error { // a stopped mirror stays while it has unsent writes
-		stored.Stopped = false
+		stored.Stopped, stored.Error, stored.RetryAt = false, "", time.Time{}
 		return nil
 	})
 	return err

@@ -140,6 +140,9 @@ func (c Claim) IsValid() bool {
 type Details struct {
 	localapi.Mirror
 
+	// WasNeverACopy is set for a volume of this cluster that has not failed over.
+	WasNeverACopy bool
+
 	ID         string
 	Driver     storage.Driver
 	Of         *Claim

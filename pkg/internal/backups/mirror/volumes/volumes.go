@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/cephfs"
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
@@ -22,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/content"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/filecopy"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/rbdcopy"
+	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -123,12 +125,31 @@ func (v *Volume) edit(ctx context.Context, change func(context.Context, *record.
 
 // Mark turns the volume into a standby copy. It returns fault.Busy while the volume is in use.
 func (v *Volume) Mark(ctx context.Context, mirror string) error {
-	return v.edit(ctx, func(_ context.Context, r *record.Record) error {
+	return v.edit(ctx, func(ctx context.Context, r *record.Record) error {
 		if len(r.Published) > 0 || r.Rollback != nil {
 			return fault.New(fault.Busy, "volume %s is in use: unmount it first", r.Name)
 		}
+		if err := v.requireClosed(ctx); err != nil {
+			return err
+		}
 		r.Context[volumeid.StandbyCopy] = mirror
 		return nil
+	})
+}
+
+// requireClosed finds the clients that bypass CSI, such as `rbd map`, whose later writes would be lost. It waits for a controller that has
+// opened the image for a moment.
+func (v *Volume) requireClosed(ctx context.Context) error {
+	if v.images == nil {
+		return nil
+	}
+	deadline := time.Now().Add(5 * time.Second)
+	return poll.Until(ctx, 200*time.Millisecond, func() (bool, error) {
+		watchers, err := v.images.Watchers(ctx, v.BackendName())
+		if len(watchers) > 0 && time.Now().After(deadline) {
+			err = fault.New(fault.Busy, "volume %s is in use by the client at %s: unmap it there first", v.Name, watchers[0].Address)
+		}
+		return len(watchers) == 0 || err != nil, err
 	})
 }
 
