@@ -14,7 +14,7 @@ const (
 	RenewInvitation = "holdfast.io/renew-invitation"
 	// DeleteCopy makes a MirrorPeer delete the copy with this ID, or the unsent snapshot with this name.
 	DeleteCopy = "holdfast.io/delete-copy"
-	// ConfirmPromotion lets a VolumeRestore with spec.fromMirror.force continue. Its Ready condition has the value.
+	// ConfirmPromotion lets a forced or long-waiting promotion continue. The Ready condition of its VolumeRestore has the value.
 	ConfirmPromotion = "holdfast.io/confirm-promotion"
 )
 

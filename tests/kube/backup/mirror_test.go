@@ -42,6 +42,7 @@ func TestMirrorsOfClaims(t *testing.T) {
 		run  func(*testing.T, mirrorBed)
 	}{
 		{"claims move to a machine and back", testClaimsFailOver},
+		{"a deleted claim comes back from the peer", testDeletedClaim},
 		{"a tenant clones only its own copies", testCopiesOfAMachine},
 		{"a forced promotion shows the age first", testForcedPromotion},
 		{"deleted claims and copies leave nothing", testMirrorsLeaveNothing},
@@ -162,6 +163,21 @@ spec: {selector: {matchLabels: {backup: "yes"}}, mirror: {peer: nas, schedule: w
 	for name := range classes {
 		wantFiles(t, name, want[name], n.files(t, "describe", name))
 	}
+	n.kubectl(t, "delete", "pod/app")
+}
+
+// testDeletedClaim creates the restore at once, as a deployment tool would, while the operator still knows the deleted volume.
+func testDeletedClaim(t *testing.T, b mirrorBed) {
+	n := b.shop
+	n.startPod(t, 0, "rbd")
+	want := n.files(t, "describe", "rbd")
+	n.kubectl(t, "delete", "pod/app", "volumerestore/rbd", "persistentvolumeclaim/rbd")
+	n.restore(t, "rbd", rbdClass, "fromMirror: {}")
+	n.awaitText(t, "volumerestore/rbd", "{.status.conditions}", "force its promotion there")
+	b.machine(t, "mirror", "promote", "shop-rbd", "--force", "--yes")
+	n.awaitReason(t, "volumerestore/rbd", v1alpha1.ReasonRestored)
+	n.startPod(t, 0, "rbd")
+	wantFiles(t, "the claim", want, n.files(t, "describe", "rbd"))
 	n.kubectl(t, "delete", "pod/app")
 }
 

@@ -53,6 +53,7 @@ type Copy struct {
 	Time             time.Time
 	Bytes            storage.Bytes
 	Block, Encrypted bool
+	WasNeverACopy    bool
 	// Volume is set if the copy was once the primary of a claim in this cluster.
 	Volume *corev1.PersistentVolume
 }
@@ -147,11 +148,10 @@ func (s *restore) findCopy(ctx context.Context, class *storagev1.StorageClass, c
 		ID: found.ID, Time: metav1.NewTime(found.Time).Rfc3339Copy(), Volume: found.Name, Bytes: int64(found.Bytes), Block: found.Block,
 		Encrypted: found.Encrypted, Claim: originalClaim(found.Claim),
 	}
-	volume, token := s.Mirrors.VolumeName(s.VolumeRestore), fmt.Sprintf("%.8s", s.UID)
+	volume := s.Mirrors.VolumeName(s.VolumeRestore)
 	switch {
 	case found.Volume != nil && (claim == nil || !isBoundTo(found.Volume, claim)):
-		return fault.New(fault.Precondition, "the copy has the PersistentVolume %s: restore to its claim, or retain and delete that volume first",
-			found.Volume.Name)
+		return refuseTakenVolume(found.Volume)
 	case found.Volume != nil:
 		volume = found.Volume.Name
 	case claim != nil:
@@ -162,19 +162,51 @@ func (s *restore) findCopy(ctx context.Context, class *storagev1.StorageClass, c
 			return fmt.Errorf("the claim cannot be created: %w", err)
 		}
 	}
-	if s.Spec.FromMirror.Force && s.Annotations[v1alpha1.ConfirmPromotion] != token {
-		s.setState(v1alpha1.ReasonConfirmationRequired, fmt.Sprintf("the newest complete copy is from %s (%s), and lacks all later writes. "+
-			"To promote it, run `kubectl %s`", found.Time.UTC().Format(time.RFC3339), plural.Ago(found.Time, s.now()),
-			shell.Join("-n", s.Namespace, "annotate", "volumerestore", s.Name, v1alpha1.ConfirmPromotion+"="+token)))
-		return nil
+	if !s.awaitsConfirmation() {
+		s.Status.VolumeName = volume
+		s.setState(v1alpha1.ReasonRestoring, "waiting for the copy")
 	}
-	s.Status.VolumeName = volume
-	s.setState(v1alpha1.ReasonRestoring, "waiting for the copy")
 	return nil
+}
+
+// refuseTakenVolume explains what to do about a copy's PersistentVolume that is not bound to the restore's claim.
+func refuseTakenVolume(v *corev1.PersistentVolume) error {
+	switch {
+	case v.Status.Phase == corev1.VolumeBound && v.Spec.ClaimRef != nil:
+		return fault.New(fault.Precondition, "the copy is the volume of the claim %s: restore to that claim", v.Spec.ClaimRef.Name)
+	case v.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain:
+		return fault.New(fault.Precondition, "the copy still has the PersistentVolume of a deleted claim. An administrator must run "+
+			"`kubectl delete persistentvolume %s`, which keeps the data, because its reclaim policy is Retain", v.Name)
+	}
+	return fault.New(fault.Precondition, "the copy has the PersistentVolume %s, which is being bound or deleted", v.Name)
+}
+
+// promotionPatience keeps a forgotten restore, such as one in Git, from taking the volume away when its pods next stop.
+const promotionPatience = time.Hour
+
+// awaitsConfirmation reports whether the promotion must wait for the user. A confirmation is valid for one restore of one copy.
+func (s *restore) awaitsConfirmation() bool {
+	found, from := s.Status.Backup, s.Spec.FromMirror
+	token := fmt.Sprintf("%.4s%.4s", s.UID, found.ID)
+	if from.Clone || s.Annotations[v1alpha1.ConfirmPromotion] == token ||
+		!from.Force && s.now().Sub(s.CreationTimestamp.Time) < promotionPatience {
+		return false
+	}
+	why := "the restore has waited for an hour, and would move the volume here as soon as the other cluster does not use it"
+	if from.Force {
+		why = fmt.Sprintf("the newest complete copy is from %s (%s), and lacks all later writes", found.Time.UTC().Format(time.RFC3339),
+			plural.Ago(found.Time.Time, s.now()))
+	}
+	s.setState(v1alpha1.ReasonConfirmationRequired, fmt.Sprintf("%s. To promote it, run `kubectl %s`", why,
+		shell.Join("-n", s.Namespace, "annotate", "--overwrite", "volumerestore", s.Name, v1alpha1.ConfirmPromotion+"="+token)))
+	return true
 }
 
 func (s *restore) useCopy(ctx context.Context, class *storagev1.StorageClass, claim *corev1.PersistentVolumeClaim) error {
 	if !s.Spec.FromMirror.Clone && !s.Status.Promoted {
+		if s.reason() != v1alpha1.ReasonRestoring && s.awaitsConfirmation() {
+			return nil
+		}
 		done, err := s.Mirrors.Promote(ctx, s.VolumeRestore)
 		s.Status.Promoted = done
 		if err == nil {
@@ -183,7 +215,11 @@ func (s *restore) useCopy(ctx context.Context, class *storagev1.StorageClass, cl
 		return err
 	}
 	if claim != nil && claim.Status.Phase == corev1.ClaimBound {
-		s.setState(v1alpha1.ReasonRestored, fmt.Sprintf("the claim %s has the copy of %s", claim.Name, s.Status.Backup.Volume))
+		message := fmt.Sprintf("the claim %s has the copy of %s", claim.Name, s.Status.Backup.Volume)
+		if found, _ := s.Mirrors.Find(ctx, s.VolumeRestore, class); found.WasNeverACopy && !s.Spec.FromMirror.Clone {
+			message = fmt.Sprintf("the volume of the claim %s was already the primary, so no data was restored", claim.Name)
+		}
+		s.setState(v1alpha1.ReasonRestored, message)
 		return nil
 	}
 	if claim == nil {

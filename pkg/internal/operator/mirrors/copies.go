@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -69,44 +68,19 @@ func (c *Controller) required() (*service, error) {
 	return s, nil
 }
 
-func (s *service) choose(r *v1alpha1.VolumeRestore) (mirrorapi.Details, error) {
-	from := r.Spec.FromMirror
-	name, id := cmp.Or(from.ClaimName, r.Spec.Claim.Name), cmp.Or(r.Status.Backup, &v1alpha1.FoundBackup{ID: from.ID}).ID
-	found := slices.DeleteFunc(s.inNamespace(r.Namespace), func(d mirrorapi.Details) bool {
-		isChosen := from.Clone || r.Status.MirrorSource == "" || r.Status.MirrorSource == d.Volume
-		return id == "" && d.Of.Name != name || id != "" && d.ID != id || !isChosen
-	})
-	isAbandoned := func(d mirrorapi.Details) bool { return d.IsStopped || d.Note != "" }
-	if slices.ContainsFunc(found, func(d mirrorapi.Details) bool { return !isAbandoned(d) }) {
-		found = slices.DeleteFunc(found, isAbandoned)
-	}
-	slices.SortStableFunc(found, func(a, b mirrorapi.Details) int { return b.Complete.Compare(a.Complete) })
-	found = slices.CompactFunc(found, func(a, b mirrorapi.Details) bool { return a.ID == b.ID }) // a peer under two names
-	if len(found) == 0 {
-		return mirrorapi.Details{}, fault.New(fault.NotFound, "the namespace has no standby copy of %s", name)
-	}
-	if len(found) > 1 {
-		var choices []string
-		for _, d := range found {
-			choices = append(choices, fmt.Sprintf("%s (%s, %s)", d.ID, d.Peer, d.Complete.Format(time.RFC3339)))
-		}
-		return mirrorapi.Details{}, fault.New(fault.Invalid, "several copies match: set spec.fromMirror.id to one of %s",
-			strings.Join(choices, ", "))
-	}
-	return found[0], nil
-}
-
 // Find implements claimbackup.Mirrors.
 func (c *Controller) Find(ctx context.Context, r *v1alpha1.VolumeRestore, class *storagev1.StorageClass) (claimbackup.Copy, error) {
 	s, err := c.required()
 	if err != nil {
 		return claimbackup.Copy{}, err
 	}
-	d, err := s.choose(r)
+	d, err := choose(r, s.inNamespace(r.Namespace))
 	if err != nil {
 		return claimbackup.Copy{}, err
 	}
-	from, found := r.Spec.FromMirror, claimbackup.Copy{ID: d.ID, Source: d.Volume, Name: d.Of.Name, Claim: d.Of.Claim, Time: d.Complete}
+	from, found := r.Spec.FromMirror, claimbackup.Copy{
+		ID: d.ID, Source: d.Volume, Name: d.Of.Name, Claim: d.Of.Claim, Time: d.Complete, WasNeverACopy: d.WasNeverACopy,
+	}
 	kind := record.KindVolume
 	if from.Clone {
 		kind, found.Source = record.KindSnapshot, ""
@@ -120,7 +94,9 @@ func (c *Controller) Find(ctx context.Context, r *v1alpha1.VolumeRestore, class 
 		return found, fault.New(fault.NotFound, "the copy of %s has no such complete state", d.Of.Name)
 	}
 	source, err := s.record(ctx, d.Driver, kind, found.Source)
-	if err != nil {
+	if errors.Is(err, fault.NotFound) || err == nil && source.State != record.Ready {
+		return found, fault.New(fault.NotFound, "the %s of %s was deleted in this cluster. %s", kind, d.Of.Name, adviceOnDeletedClaim)
+	} else if err != nil {
 		return found, err
 	}
 	found.Bytes, found.Block, found.Encrypted = source.Size, source.Block, source.Encryption != nil
@@ -156,7 +132,7 @@ func (c *Controller) Promote(_ context.Context, r *v1alpha1.VolumeRestore) (bool
 	if err != nil {
 		return false, err
 	}
-	d, err := s.choose(r)
+	d, err := choose(r, s.inNamespace(r.Namespace))
 	if err != nil || d.IsStopped { // only a primary stops
 		return err == nil, err
 	}

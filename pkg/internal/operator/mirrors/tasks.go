@@ -16,13 +16,17 @@ type tasks struct {
 }
 
 type task struct {
-	done  chan struct{}
-	err   error
-	ended time.Time
+	done           chan struct{}
+	err            error
+	started, ended time.Time
 }
 
-// retryPause follows a task that has failed.
-const retryPause = 10 * time.Second
+const (
+	// retryPause follows a task that has failed.
+	retryPause = 10 * time.Second
+	// pastChecks is the time after which a repeated task no longer reports the failure of its predecessor.
+	pastChecks = 2 * time.Minute
+)
 
 // run starts work unless it is running, and waits for a moment. It reports a success once. Otherwise it returns the last failure, if any.
 func (t *tasks) run(key string, work func(context.Context) error) (isDone bool, err error) {
@@ -41,11 +45,14 @@ func (t *tasks) run(key string, work func(context.Context) error) (isDone bool, 
 	if isDone = !current.ended.IsZero() && current.err == nil; isDone {
 		delete(t.byKey, key)
 	}
+	if current.ended.IsZero() && time.Since(current.started) > pastChecks {
+		return false, nil
+	}
 	return isDone, current.err
 }
 
 func (t *tasks) startLocked(key string, lastFailure error, work func(context.Context) error) *task {
-	started, kept := &task{done: make(chan struct{}), err: cmp.Or(t.lifetime.Err(), lastFailure)}, map[string]*task{}
+	started, kept := &task{done: make(chan struct{}), started: time.Now(), err: cmp.Or(t.lifetime.Err(), lastFailure)}, map[string]*task{}
 	if t.lifetime.Err() != nil {
 		return started
 	}
