@@ -26,7 +26,7 @@ type guest struct {
 const guestAddress = "10.77.0.100"
 
 // bootGuest connects a guest to the lab's switch. The machine must keep running.
-func (m *machine) bootGuest() *guest {
+func (m *machine) bootGuest(modules ...string) *guest {
 	l := m.lab
 	l.t.Helper()
 	if missing := uml.Missing(); missing != "" {
@@ -40,7 +40,8 @@ func (m *machine) bootGuest() *guest {
 	l.ip(l.network, "tuntap add tap0 mode tap", "link set tap0 up master bridge")
 	var err error
 	g.Guest, err = (&uml.Machine{
-		Init: filepath.Join(dir, "init"), Memory: 512, Dir: dir, Address: guestAddress + "/24", Modules: []string{"nfsv4", "cifs", "nls_utf8"},
+		Init: filepath.Join(dir, "init"), Memory: 512, Dir: dir, Address: guestAddress + "/24",
+		Modules: append(modules, "nfsv4", "cifs", "nls_utf8"),
 		Network: &uml.Network{Path: "/proc/" + l.network.pid() + "/ns/net"},
 	}).Boot(l.t.Context(), "client", []string{"socat", "-t", "3600", "TCP-LISTEN:1000,fork", "EXEC:sh"}, nil)
 	l.must(err)

@@ -1,9 +1,6 @@
 package machines
 
-import (
-	"encoding/json"
-	"testing"
-)
+import "testing"
 
 // TestSharesWithAPromotedVolume gives the second cluster another user, who must be able to change the first one's files.
 func TestSharesWithAPromotedVolume(t *testing.T) {
@@ -13,10 +10,7 @@ func TestSharesWithAPromotedVolume(t *testing.T) {
 		m.up("--osds", "1")
 		m.setSharePassword("add", user, sharePassword)
 	}
-	var invitation struct{ Token string }
-	l.must(json.Unmarshal([]byte(office.holdfast("mirror", "invite", "home", "--space", "1GiB", "-o", "json")), &invitation))
-	_, _, err := home.runInput(invitation.Token, "holdfast", "mirror", "connect", "office")
-	l.must(err)
+	home.connectMirror(office)
 	home.holdfast("share", "add", "photos", "--smb", "--write", "ann", "--size", "256MiB")
 	home.awaitShares("available")
 	office.smb(home.address, "photos", "ann").put("album", "from home")

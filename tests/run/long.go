@@ -331,6 +331,10 @@ func longParts() []part {
 			run:   []command{test("-timeout 1h -skip TestMirrors", "./tests/kube/backup")},
 		},
 		{
+			name: "mirror-files", minutes: 60, cores: 1.2, shows: "a mirrored CephFS volume with a million files (HOLDFAST_MIRROR_FILES)",
+			run: []command{test("-v -timeout 3h -run TestMirrorOfAMillionFiles", "./tests/standalone")},
+		},
+		{
 			name: "kube-mirror", minutes: 12, cores: 1.3, holds: "kubernetes",
 			shows: "claims and a machine's volumes are mirrored both ways, cloned, promoted and deleted; other tenants are refused",
 			run:   []command{test("-timeout 1h -run TestMirrors", "./tests/kube/backup")},

@@ -5,7 +5,7 @@ const incidentTests, randomTests, keyTests = "^TestIncident", "^TestRandom", "^T
 // The tests of SMB and NFS on one machine, on several, and both.
 const shareTests, shareFailoverTests, allShareTests = "^TestShares(Over|With)", "^TestSharesMove", "^TestShares"
 
-const pageTests = "^TestWebPage"
+const pageTests, mirrorTests = "^TestWebPage", "^TestMirror"
 
 // systemParts returns the parts of `make test-system`, which tests every feature of Holdfast once against real systems. Tests that involve
 // repetition, sampling or waiting are in long.go. When CPUs are free, parts start in list order, which is chosen to leave few CPUs idle.
@@ -62,11 +62,11 @@ func systemParts() []part {
 		},
 		{
 			name: "standalone", shows: "`holdfast up` with dead disks, rescue and clients, and what Prometheus sees of it", minutes: 10, cores: 0.45,
-			run: []command{test("-timeout 40m -skip "+lifeTests+"|^TestMirror|"+incidentTests, "./tests/standalone")},
+			run: []command{test("-timeout 40m -skip "+lifeTests+"|"+mirrorTests+"|"+incidentTests, "./tests/standalone")},
 		},
 		{
 			name: "mirrors", shows: "volumes are mirrored between two clusters, fail over and come back", minutes: 12, cores: 0.6,
-			run: []command{test("-timeout 30m -run ^TestMirror", "./tests/standalone")},
+			run: []command{test("-timeout 30m -run "+mirrorTests, "./tests/standalone"), test("-timeout 20m -run "+mirrorTests, "./tests/machines")},
 		},
 		{
 			name: "incidents", shows: "what the status and the notifications report about a full volume, a lost OSD and a dead supervisor",
@@ -94,7 +94,7 @@ func systemParts() []part {
 		},
 		{
 			name: "machines", shows: "several machines in namespaces, with power cuts and network faults; backups", minutes: 5, cores: 0.6,
-			run: []command{test("-timeout 30m -skip "+randomTests+"|"+keyTests+"|"+allShareTests+"|"+pageTests, "./tests/machines")},
+			run: []command{test("-timeout 30m -skip "+randomTests+"|"+keyTests+"|"+allShareTests+"|"+pageTests+"|"+mirrorTests, "./tests/machines")},
 		},
 		{
 			name: "shares", shows: "SMB and NFS on one machine, with Samba's and the kernel's clients", minutes: 11, cores: 0.5,

@@ -39,8 +39,8 @@ def show(name):
 show(b".")
 `
 
-// inFiles runs Python in a volume, or in one of its snapshots. It bypasses Holdfast, so it also works on a copy.
-func (s mirrorSite) inFiles(volume, snapshot, script string) string {
+// pathOf returns the path of a volume, or of one of its snapshots, in the file system.
+func (s mirrorSite) pathOf(volume, snapshot string) string {
 	s.t.Helper()
 	admin := volumeapi.NewClient(volumeapi.Socket(s.dir))
 	found, err := admin.Lookup(s.t.Context(), volumeapi.Query{Kind: "volume", Name: volume})
@@ -54,6 +54,13 @@ func (s mirrorSite) inFiles(volume, snapshot, script string) string {
 		}
 		dir = filepath.Join(filepath.Dir(dir), ".snap", filepath.Base(strings.ReplaceAll(found[0].Backend, "@", "/")), filepath.Base(dir))
 	}
+	return dir
+}
+
+// inFiles runs Python in a volume, or in one of its snapshots. It bypasses Holdfast, so it also works on a copy.
+func (s mirrorSite) inFiles(volume, snapshot, script string) string {
+	s.t.Helper()
+	dir := s.pathOf(volume, snapshot)
 	const inMount = `ceph-fuse -c "$1" --client_acl_type=posix_acl --fuse_default_permissions=false "$2" 2> /dev/null
 		trap 'cd /; umount "$2"' EXIT; cd "$2$3"; /usr/bin/python3 -c "$4"; sync -f .`
 	out, err := s.command("bash", "-ec", inMount, "-", filepath.Join(s.dir, "ceph.conf"), s.t.TempDir(), dir, script).CombinedOutput()
