@@ -208,7 +208,7 @@ func TestMirrorFailsOverAndBack(t *testing.T) {
 func startEncryptedMirror(a, b mirrorSite) {
 	a.must("volume", "create", "data", "--size", "256MiB", "--parameter", "encrypted=true")
 	a.wantFiles("data", "one", "one")
-	a.refused([]string{"no peer"}, "volume", "protect", "data", "--mirror", "other")
+	a.refused([]string{"does not exist"}, "volume", "protect", "data", "--mirror", "other")
 	a.must("volume", "protect", "data", "--snapshots", "quarter-hourly=2,daily=1", "--mirror", "office")
 	copied := b.awaitMirror("data", "the schedule has sent the volume", isComplete)
 	for _, args := range []string{"mount data " + b.t.TempDir(), "expand data 1GiB", "snapshot create data x", "clone data x",

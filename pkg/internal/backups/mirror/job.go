@@ -210,9 +210,27 @@ func (j *job) deletePoints(ctx context.Context, matches func(point) bool) error 
 	return j.tryToDelete(ctx, matches, nil)
 }
 
-// deleteUnlessUsed leaves a snapshot for a later pass while a clone reads it, or while the CSI services restart.
-func (j *job) deleteUnlessUsed(ctx context.Context, matches func(point) bool) error {
-	return j.tryToDelete(ctx, matches, []error{fault.Busy, fault.Precondition, fault.Aborted, fault.Unavailable})
+// deleteExpired leaves a snapshot for a later pass while a clone reads it, or while the CSI services restart. The status shows any other
+// failure, which stops neither a transfer nor a promotion.
+func (j *job) deleteExpired(ctx context.Context, matches func(point) bool) error {
+	text := ""
+	err := j.tryToDelete(ctx, matches, []error{fault.Busy, fault.Precondition, fault.Aborted, fault.Unavailable})
+	if err != nil {
+		text = strings.ReplaceAll(err.Error(), "\n", "; ")
+	}
+	if text == j.m.ExpiryError || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return j.save(ctx, func(m *mirror) { m.ExpiryError = text })
+}
+
+// deleteSuperseded keeps a primary's newest common point, the later ones, and its history.
+func (j *job) deleteSuperseded(ctx context.Context) error {
+	newest := j.m.newest()
+	earlier := j.m.Points[:max(0, slices.IndexFunc(j.m.Points, func(p point) bool { return p.Name == newest.Name }))]
+	return j.deleteExpired(ctx, func(p point) bool {
+		return p.Key != newest.Key && (j.isOutdated(p) || !p.History && slices.Contains(earlier, p))
+	})
 }
 
 func (j *job) tryToDelete(ctx context.Context, matches func(point) bool, ignored []error) (err error) {

@@ -3,8 +3,8 @@ package mirror
 import (
 	"context"
 	"errors"
-	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
@@ -27,14 +27,14 @@ func (c *failingController) DeleteSnapshot(context.Context, csiclient.Snapshot) 
 	return err
 }
 
-func (*failingController) Probe(context.Context) error { return fault.Unavailable }
+func (*failingController) Probe(context.Context) error { return fault.Denied }
 
 func TestExpiryReportsAFailedDeletionUnlessTheSnapshotIsInUse(t *testing.T) {
 	fake, ctx := cephtest.NewFake(), t.Context()
 	fake.AddPool(record.Pool)
 	c := fake.Connect()
-	csi := &failingController{deletions: []error{fault.Precondition, fault.Denied, nil}}
-	j := &job{session: &session{store: newStore(c, "test"), Service: &Service{}, volumes: volumes.Cluster{Ceph: c}, csi: csi}}
+	csi := &failingController{deletions: []error{fault.Precondition, fault.Denied, nil, fault.Busy, nil}}
+	j := &job{session: &session{New(Config{Now: time.Now}), newStore(c, "test"), volumes.Cluster{Ceph: c}, csi, nil}}
 	j.m.ID = "a"
 	records := record.NewStore(c.Objects(record.Pool, record.Namespace(storage.RBD, "")+record.SnapshotSuffix), "test")
 	for _, name := range []string{"cloned", "failing", "unused"} {
@@ -46,18 +46,24 @@ func TestExpiryReportsAFailedDeletionUnlessTheSnapshotIsInUse(t *testing.T) {
 		held.Release(ctx)
 		j.m.Points = append(j.m.Points, point{Name: name})
 	}
+	j.m.Points = append(j.m.Points, point{Name: "newest", Key: "k", Snapshot: "s", Common: true}, point{Name: "being sent"})
 	if err := j.create(ctx, j.m); err != nil {
 		t.Fatal(err)
 	}
-	err := j.deleteUnlessUsed(ctx, func(point) bool { return true })
-	if !errors.Is(err, fault.Denied) || strings.Contains(err.Error(), "cloned") || len(j.m.Points) != 2 {
-		t.Errorf("%v; the remaining snapshots are %+v", err, j.m.Points)
+	for _, want := range []struct {
+		failure string
+		left    int
+	}{{"delete snapshot failing: " + fault.Denied.Error(), 4}, {"", 3}} {
+		if err := j.deleteSuperseded(ctx); err != nil || j.describe(view{index: index{Peers: []peerState{{}}}}, j.m).Error != want.failure ||
+			len(j.m.Points) != want.left {
+			t.Fatalf("%v: %+v", err, j.m)
+		}
 	}
 }
 
 func TestConnectingFailsWithoutThePeersCSIServices(t *testing.T) {
-	x := &session{csi: &failingController{}}
-	if _, err := x.hello(t.Context(), peerState{}, false); !errors.Is(err, fault.Unavailable) {
+	x := &session{Service: New(Config{}), csi: &failingController{}}
+	if _, err := x.hello(t.Context(), peerState{}, true); !errors.Is(err, fault.Denied) {
 		t.Error(err)
 	}
 }

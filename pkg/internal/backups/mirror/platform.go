@@ -21,7 +21,7 @@ import (
 
 // Controller makes the calls of the CSI controllers. Each can be repeated.
 type Controller interface {
-	// Probe returns an error unless the controllers respond.
+	// Probe returns an error unless the CSI services respond.
 	Probe(ctx context.Context) error
 	// CreateCopy creates a volume with the settings for the copies of a peer.
 	CreateCopy(ctx context.Context, peer string, r csiclient.Request) error

@@ -25,7 +25,7 @@ import (
 const (
 	// callPair replaces the key of an invitation by the caller's own.
 	callPair peer.Method[[]byte, peer.None] = "/v1/pair"
-	// callHello checks that the cluster works. If the request is true, it also calls back.
+	// callHello checks that the cluster works. If the request is true, it also calls back, and checks the CSI services.
 	callHello peer.Method[bool, peer.None] = "/v1/hello"
 	// callState takes the ID of a mirror.
 	callState peer.Method[string, side] = "/v1/state"
@@ -242,6 +242,7 @@ func (x *session) hello(ctx context.Context, caller peerState, callBack bool) (n
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
 		_, err = call(ctx, x.Service, caller.Name, callHello, false)
+		err = errors.Join(err, x.csi.Probe(ctx))
 	}
-	return none, errors.Join(err, x.csi.Probe(ctx))
+	return none, err
 }

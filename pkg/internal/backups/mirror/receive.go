@@ -276,7 +276,7 @@ func (j *job) expire(ctx context.Context) error {
 	candidates := slices.DeleteFunc(slices.Clone(j.m.Points), func(p point) bool { return p.Unsent || j.Now().Before(p.KeptUntil) })
 	expired := retention.Expired(j.peer.Keep, candidates, func(p point) time.Time { return p.Taken }, j.Now())
 	newest, base := j.m.newest(), cmp.Or(j.m.Transfer, &transfer{}).Base
-	err := j.deleteUnlessUsed(ctx, func(p point) bool {
+	err := j.deleteExpired(ctx, func(p point) bool {
 		return p.Key != newest.Key && p.Key != base && slices.ContainsFunc(expired, func(e point) bool { return e.Name == p.Name })
 	})
 	return errors.Join(err, j.measure(ctx))

@@ -35,8 +35,10 @@ func (j *job) tendPrimary(ctx context.Context, isByHand bool) error {
 	if err := j.save(ctx, func(m *mirror) { m.Period, m.Locked = j.period(), false }); err != nil {
 		return err
 	}
+	if err := j.deleteSuperseded(ctx); err != nil {
+		return err
+	}
 	newest := j.m.newest()
-	_ = j.deleteUnlessUsed(ctx, func(p point) bool { return j.isOutdated(p) && p.Key != newest.Key }) // send repeats it, and reports
 	isDue := isByHand || newest.Time.Before(j.m.Requested) && j.m.Requested.Before(j.Now()) ||
 		!j.m.Protection.IsSuspended && (!last(j.usable()).Common || j.m.Period.Due(newest.Time, j.Now()))
 	other, err := j.askPeer(ctx)
@@ -122,7 +124,7 @@ func (j *job) send(ctx context.Context, p point) error {
 		return err
 	}
 	j.Log.Info("a mirrored volume was sent", obs.KeyName, j.m.Volume, "bytes", int64(sent))
-	return j.deleteUnlessUsed(ctx, func(old point) bool { return old.Key != p.Key && (!old.History || j.isOutdated(old)) })
+	return j.deleteSuperseded(ctx)
 }
 
 func (j *job) offerOf(ctx context.Context, p point) (o offer, err error) {

@@ -116,6 +116,8 @@ type mirror struct {
 	Omitted  int           `json:"omitted,omitempty"`
 	Error    string        `json:"error,omitempty"`
 	RetryAt  time.Time     `json:"retry_at,omitzero"`
+	// ExpiryError is set while an expired snapshot cannot be deleted.
+	ExpiryError string `json:"expiry_error,omitempty"`
 }
 
 // point is a snapshot that is, or will be, the same in both clusters.

@@ -117,7 +117,7 @@ func (s *Service) describe(v view, m mirror) localapi.Mirror {
 	newest := m.newest()
 	row := localapi.Mirror{
 		Volume: m.Volume, Peer: m.Peer, Role: localapi.MirrorCopy, Period: m.Period.PeriodName(), Complete: newest.Time, Snapshot: newest.Name,
-		Used: m.used(), Diverged: m.Diverged, Locked: m.Locked, Unsent: m.unsent().Name, Error: m.Error,
+		Used: m.used(), Diverged: m.Diverged, Locked: m.Locked, Unsent: m.unsent().Name, Error: cmp.Or(m.Error, m.ExpiryError),
 		Type: backup.TypeOf(m.driver()), Omitted: m.Omitted,
 	}
 	if m.Claim != nil {
