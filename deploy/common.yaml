@@ -11836,7 +11836,9 @@ spec:
                   labels:
                     additionalProperties:
                       type: string
-                    description: Labels defaults to the labels of the claim that was backed up, so that its VolumeProtection selects it again.
+                    description: |-
+                      Labels defaults to the labels of the claim that was backed up, so that its VolumeProtection selects it again. The clone of a
+                      standby copy gets none.
                     type: object
                   name:
                     maxLength: 253

@@ -107,7 +107,8 @@ type RestoredClaim struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=4
 	AccessModes []corev1.PersistentVolumeAccessMode `json:"accessModes,omitempty"`
-	// Labels defaults to the labels of the claim that was backed up, so that its VolumeProtection selects it again.
+	// Labels defaults to the labels of the claim that was backed up, so that its VolumeProtection selects it again. The clone of a
+	// standby copy gets none.
 	//
 	// +optional
 	Labels map[string]string `json:"labels,omitempty"`

@@ -38,11 +38,15 @@ type Mirrors interface {
 type Copies interface {
 	// Find changes nothing. It returns fault.Invalid if the restore can never work.
 	Find(context.Context, *v1alpha1.VolumeRestore, *storagev1.StorageClass) (Copy, error)
-	Promote(context.Context, *v1alpha1.VolumeRestore) (bool, error)
+	// Promote returns ErrNotStarted instead of a new attempt, unless mayStart is set.
+	Promote(ctx context.Context, r *v1alpha1.VolumeRestore, mayStart bool) (bool, error)
 	// VolumeName returns the name of the PersistentVolume that Provision creates.
 	VolumeName(*v1alpha1.VolumeRestore) string
 	Provision(context.Context, *v1alpha1.VolumeRestore, *storagev1.StorageClass, *corev1.PersistentVolumeClaim) (bool, error)
 }
+
+// ErrNotStarted means that no promotion is under way.
+var ErrNotStarted = errors.New("the promotion has not started")
 
 // Copy describes a standby copy, or one of its snapshots.
 type Copy struct {
@@ -149,9 +153,13 @@ func (s *restore) findCopy(ctx context.Context, class *storagev1.StorageClass, c
 		Encrypted: found.Encrypted, Claim: originalClaim(found.Claim),
 	}
 	volume := s.Mirrors.VolumeName(s.VolumeRestore)
-	switch {
+	switch from := s.Spec.FromMirror; {
+	case claim != nil && claim.DeletionTimestamp != nil:
+		return fault.New(fault.Precondition, "the claim %s is being deleted", claim.Name)
 	case found.Volume != nil && (claim == nil || !isBoundTo(found.Volume, claim)):
 		return refuseTakenVolume(found.Volume)
+	case found.Volume != nil && found.WasNeverACopy && from.ID == "" && !from.Force:
+		return fault.New(fault.Precondition, "the claim %s has this cluster's own volume, and no standby copy of it exists here", claim.Name)
 	case found.Volume != nil:
 		volume = found.Volume.Name
 	case claim != nil:
@@ -162,10 +170,12 @@ func (s *restore) findCopy(ctx context.Context, class *storagev1.StorageClass, c
 			return fmt.Errorf("the claim cannot be created: %w", err)
 		}
 	}
-	if !s.awaitsConfirmation() {
-		s.Status.VolumeName = volume
-		s.setState(v1alpha1.ReasonRestoring, "waiting for the copy")
+	if !s.mayPromote() {
+		s.askForConfirmation()
+		return nil
 	}
+	s.Status.VolumeName = volume
+	s.setState(v1alpha1.ReasonRestoring, "waiting for the copy")
 	return nil
 }
 
@@ -176,7 +186,7 @@ func refuseTakenVolume(v *corev1.PersistentVolume) error {
 		return fault.New(fault.Precondition, "the copy is the volume of the claim %s: restore to that claim", v.Spec.ClaimRef.Name)
 	case v.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain:
 		return fault.New(fault.Precondition, "the copy still has the PersistentVolume of a deleted claim. An administrator must run "+
-			"`kubectl delete persistentvolume %s`, which keeps the data, because its reclaim policy is Retain", v.Name)
+			"`kubectl delete persistentvolume %s`, which keeps the data, because its reclaim policy is Retain", shell.Quote(v.Name))
 	}
 	return fault.New(fault.Precondition, "the copy has the PersistentVolume %s, which is being bound or deleted", v.Name)
 }
@@ -184,30 +194,31 @@ func refuseTakenVolume(v *corev1.PersistentVolume) error {
 // promotionPatience keeps a forgotten restore, such as one in Git, from taking the volume away when its pods next stop.
 const promotionPatience = time.Hour
 
-// awaitsConfirmation reports whether the promotion must wait for the user. A confirmation is valid for one restore of one copy.
-func (s *restore) awaitsConfirmation() bool {
-	found, from := s.Status.Backup, s.Spec.FromMirror
-	token := fmt.Sprintf("%.4s%.4s", s.UID, found.ID)
-	if from.Clone || s.Annotations[v1alpha1.ConfirmPromotion] == token ||
-		!from.Force && s.now().Sub(s.CreationTimestamp.Time) < promotionPatience {
-		return false
-	}
+// confirmation is valid for one restore of one copy.
+func (s *restore) confirmation() string { return fmt.Sprintf("%.4s%.4s", s.UID, s.Status.Backup.ID) }
+
+func (s *restore) mayPromote() bool {
+	return s.Spec.FromMirror.Clone || s.Annotations[v1alpha1.ConfirmPromotion] == s.confirmation() ||
+		!s.Spec.FromMirror.Force && s.now().Sub(s.CreationTimestamp.Time) < promotionPatience
+}
+
+func (s *restore) askForConfirmation() {
 	why := "the restore has waited for an hour, and would move the volume here as soon as the other cluster does not use it"
-	if from.Force {
+	if found := s.Status.Backup; s.Spec.FromMirror.Force {
 		why = fmt.Sprintf("the newest complete copy is from %s (%s), and lacks all later writes", found.Time.UTC().Format(time.RFC3339),
 			plural.Ago(found.Time.Time, s.now()))
 	}
 	s.setState(v1alpha1.ReasonConfirmationRequired, fmt.Sprintf("%s. To promote it, run `kubectl %s`", why,
-		shell.Join("-n", s.Namespace, "annotate", "--overwrite", "volumerestore", s.Name, v1alpha1.ConfirmPromotion+"="+token)))
-	return true
+		shell.Join("-n", s.Namespace, "annotate", "--overwrite", "volumerestore", s.Name, v1alpha1.ConfirmPromotion+"="+s.confirmation())))
 }
 
 func (s *restore) useCopy(ctx context.Context, class *storagev1.StorageClass, claim *corev1.PersistentVolumeClaim) error {
 	if !s.Spec.FromMirror.Clone && !s.Status.Promoted {
-		if s.reason() != v1alpha1.ReasonRestoring && s.awaitsConfirmation() {
+		done, err := s.Mirrors.Promote(ctx, s.VolumeRestore, s.mayPromote())
+		if errors.Is(err, ErrNotStarted) {
+			s.askForConfirmation()
 			return nil
 		}
-		done, err := s.Mirrors.Promote(ctx, s.VolumeRestore)
 		s.Status.Promoted = done
 		if err == nil {
 			s.setState(v1alpha1.ReasonRestoring, "waiting for the promotion")
@@ -216,7 +227,9 @@ func (s *restore) useCopy(ctx context.Context, class *storagev1.StorageClass, cl
 	}
 	if claim != nil && claim.Status.Phase == corev1.ClaimBound {
 		message := fmt.Sprintf("the claim %s has the copy of %s", claim.Name, s.Status.Backup.Volume)
-		if found, _ := s.Mirrors.Find(ctx, s.VolumeRestore, class); found.WasNeverACopy && !s.Spec.FromMirror.Clone {
+		if found, err := s.Mirrors.Find(ctx, s.VolumeRestore, class); errors.Is(err, fault.Unavailable) {
+			return err
+		} else if found.WasNeverACopy && !s.Spec.FromMirror.Clone {
 			message = fmt.Sprintf("the volume of the claim %s was already the primary, so no data was restored", claim.Name)
 		}
 		s.setState(v1alpha1.ReasonRestored, message)

@@ -75,7 +75,7 @@ func originalClaim(stored backup.Claim) *v1alpha1.OriginalClaim {
 
 // claimLabels returns the new claim's labels, which default to the original's. A copy under another name does not get those by which a
 // deployment tool recognises its objects, because the tool would delete it. The test clone of a standby copy gets none,
-// because a VolumeProtection would select it and fill the peer's space.
+// because a VolumeProtection that selects them would mirror it, and fill the peer's space.
 func (s *restore) claimLabels() map[string]string {
 	found := s.Status.Backup
 	if s.Spec.Claim.Labels != nil || found.Claim == nil || s.Spec.FromMirror != nil && s.Spec.FromMirror.Clone {

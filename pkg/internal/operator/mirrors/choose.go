@@ -33,7 +33,8 @@ func choose(r *v1alpha1.VolumeRestore, found []mirrorapi.Details) (mirrorapi.Det
 		}
 	}
 	prefer(func(d mirrorapi.Details) bool { return !isAbandoned(d) && !d.WasNeverACopy }, isAbandoned)
-	prefer(func(d mirrorapi.Details) bool { return !isAbandoned(d) }, func(d mirrorapi.Details) bool { return isAbandoned(d) && d.WasNeverACopy })
+	prefer(func(d mirrorapi.Details) bool { return !isAbandoned(d) },
+		func(d mirrorapi.Details) bool { return isAbandoned(d) && d.WasNeverACopy })
 	slices.SortStableFunc(found, func(a, b mirrorapi.Details) int { return b.Complete.Compare(a.Complete) })
 	found = slices.CompactFunc(found, func(a, b mirrorapi.Details) bool { return a.ID == b.ID }) // a peer under two names
 	switch len(found) {

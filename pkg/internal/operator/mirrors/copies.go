@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/volumes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -127,7 +128,7 @@ func (s *service) checkClass(ctx context.Context, d mirrorapi.Details, class *st
 }
 
 // Promote implements claimbackup.Mirrors.
-func (c *Controller) Promote(_ context.Context, r *v1alpha1.VolumeRestore) (bool, error) {
+func (c *Controller) Promote(_ context.Context, r *v1alpha1.VolumeRestore, mayStart bool) (bool, error) {
 	s, err := c.required()
 	if err != nil {
 		return false, err
@@ -136,8 +137,12 @@ func (c *Controller) Promote(_ context.Context, r *v1alpha1.VolumeRestore) (bool
 	if err != nil || d.IsStopped { // only a primary stops
 		return err == nil, err
 	}
+	key := "promote/" + string(r.UID)
+	if !mayStart && d.Role == localapi.MirrorCopy && !s.tasks.isUnderWay(key) {
+		return false, claimbackup.ErrNotStarted
+	}
 	request := mirrorapi.VolumeRequest{Volume: d.Volume, Force: r.Spec.FromMirror.Force, AcceptPrimary: true}
-	return s.tasks.run("promote/"+string(r.UID), func(ctx context.Context) error {
+	return s.tasks.run(key, func(ctx context.Context) error {
 		_, err := s.commands.Promote(ctx, request, func(string) {})
 		return err
 	})

@@ -194,7 +194,8 @@ func (s *service) pass(outer context.Context) error {
 	return errors.Join(err, s.stopUnprotected(ctx))
 }
 
-var errStarting = fault.New(fault.Unavailable, "the operator has not read the mirrors yet: it has just started, or its CephCluster is not ready")
+var errStarting = fault.New(fault.Unavailable,
+	"the operator has not read the mirrors yet: it has just started, or its CephCluster is not ready")
 
 // running returns nil, and no error, if the cluster has no mirrors.
 func (c *Controller) running() (*service, error) {

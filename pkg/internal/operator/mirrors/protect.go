@@ -63,7 +63,8 @@ func (c *Controller) Protect(
 		return nil, err
 	}
 	if s == nil {
-		err = fault.New(fault.NotFound, "the MirrorPeer %s or its CephCluster does not exist in the namespace %s", p.Spec.Mirror.Peer, c.Namespace)
+		err = fault.New(fault.NotFound, "the MirrorPeer %s or its CephCluster does not exist in the namespace %s",
+			p.Spec.Mirror.Peer, c.Namespace)
 		return &v1alpha1.ClaimMirror{Peer: p.Spec.Mirror.Peer, Reason: v1alpha1.ReasonMirrorFailed, Message: err.Error()}, nil
 	}
 	var volume corev1.PersistentVolume

@@ -51,6 +51,14 @@ func (t *tasks) run(key string, work func(context.Context) error) (isDone bool, 
 	return isDone, current.err
 }
 
+// isUnderWay reports whether a task is running, or has a success that run has not reported.
+func (t *tasks) isUnderWay(key string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	current := t.byKey[key]
+	return current != nil && (current.ended.IsZero() || current.err == nil)
+}
+
 func (t *tasks) startLocked(key string, lastFailure error, work func(context.Context) error) *task {
 	started, kept := &task{done: make(chan struct{}), started: time.Now(), err: cmp.Or(t.lifetime.Err(), lastFailure)}, map[string]*task{}
 	if t.lifetime.Err() != nil {
