@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
@@ -22,9 +23,9 @@ func (a *Agent) knownOSDDisks() ([]osdDisk, error) {
 	return list, err
 }
 
-// isDead reports whether a disk is connected, but can no longer show its label.
-func isDead(d storage.Disk) bool {
-	return d.Size == 0 || d.Because(storage.ReasonUnknown) && len(d.Contents) == 0
+// isDead reports whether the OSD's disk is connected, but can no longer show its label. A failed controller may report a few MB of zeros.
+func (k osdDisk) isDead(d storage.Disk) bool {
+	return d.Size == 0 || d.Because(storage.ReasonUnknown) && len(d.Contents) == 0 || d.Size < k.Size && disk.OSDLabel(d) == nil
 }
 
 // addDeadDisks marks the disks of OSDs that cannot be read, and adds those that are gone.
@@ -37,7 +38,7 @@ func addDeadDisks(node *overview.Node, known []osdDisk, inventory []storage.Disk
 			node.Disks = append(node.Disks, overview.Disk{
 				ID: k.Disk, Serial: k.Serial, Bay: k.Bay, Size: k.Size, Missing: true, Health: smart.Unknown, OSDs: []int{*k.ID},
 			})
-		case i >= 0 && isDead(inventory[found]):
+		case i >= 0 && k.isDead(inventory[found]):
 			d := &node.Disks[i]
 			d.Dead, d.Size, d.OSDs, d.Wipeable = true, k.Size, []int{*k.ID}, false
 		}
@@ -49,7 +50,7 @@ func (a *Agent) deadOSDDisks() (ids []storage.DiskID) {
 	known, _ := a.knownOSDDisks() // the report has the error
 	disks := a.Inventory().Disks
 	for _, k := range known {
-		if !slices.ContainsFunc(disks, func(d storage.Disk) bool { return d.ID == k.Disk && !isDead(d) }) {
+		if !slices.ContainsFunc(disks, func(d storage.Disk) bool { return d.ID == k.Disk && !k.isDead(d) }) {
 			ids = append(ids, k.Disk)
 		}
 	}

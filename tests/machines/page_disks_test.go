@@ -239,9 +239,10 @@ func (k *diskOwner) useBuckets() {
 	k.submit("", "Delete user", "The user was deleted", "confirmation", "phone")
 }
 
-// kill makes a disk report 0 bytes, and follows the problem to the disk's page.
-func (k *diskOwner) kill(osd int) {
-	k.nas.must("sh", "-ec", `truncate -s 0 "$(losetup -nO BACK-FILE "$0")"; losetup --set-capacity "$0"`, k.osdDisks[osd])
+// kill makes a disk report a small size, and follows the problem to the disk's page. A last write of the OSD may enlarge the disk again.
+func (k *diskOwner) kill(osd int, size string) {
+	k.nas.must("sh", "-ec", `file=$(losetup -nO BACK-FILE "$0"); truncate -s 0 "$file"; truncate -s "$1" "$file"; losetup --set-capacity "$0"`,
+		k.osdDisks[osd], size)
 	k.visit("")
 	k.Await("HF-OSD-DOWN")
 	k.Await("Replace disk")
@@ -262,13 +263,13 @@ func (k *diskOwner) replace(osd int, wantPlan string) {
 }
 
 func (k *diskOwner) replaceDeadDisk() {
-	k.kill(1)
+	k.kill(1, "0")
 	k.replace(1, "replace the disk of osd.1")
 }
 
 // replaceDiskThatIsOut is the usual case, because few users are faster than Ceph's ten minutes.
 func (k *diskOwner) replaceDiskThatIsOut() {
-	k.kill(2)
+	k.kill(2, "4M")
 	k.nas.ceph("osd", "out", "2")
 	k.replace(2, "replace osd.2 by a new OSD")
 }

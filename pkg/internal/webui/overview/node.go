@@ -52,7 +52,7 @@ type Disk struct {
 	SSD    bool           `json:"ssd,omitempty"`
 	// Missing means that a stack or an OSD needs the disk, but the node does not have it.
 	Missing bool `json:"missing,omitempty"`
-	// Dead means that an OSD's disk is connected, but has no size or cannot be read.
+	// Dead means that an OSD's disk is connected, but has lost its size or cannot be read.
 	Dead bool `json:"dead,omitempty"`
 
 	Health      smart.State `json:"health"`
