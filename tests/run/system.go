@@ -65,7 +65,7 @@ func systemParts() []part {
 			run: []command{test("-timeout 40m -skip "+lifeTests+"|"+mirrorTests+"|"+incidentTests, "./tests/standalone")},
 		},
 		{
-			name: "mirrors", shows: "volumes are mirrored between two clusters, fail over and come back", minutes: 12, cores: 0.6,
+			name: "mirrors", shows: "volumes are mirrored between two clusters, fail over and come back", minutes: 17, cores: 0.6,
 			run: []command{test("-timeout 30m -run "+mirrorTests, "./tests/standalone"), test("-timeout 20m -run "+mirrorTests, "./tests/machines")},
 		},
 		{
