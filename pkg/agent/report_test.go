@@ -31,7 +31,9 @@ func TestThePageOffersToWipeOnlyUnusedDisksWithKnownContents(t *testing.T) {
 
 func TestTheDiskOfAnOSDIsShownWhenItIsDeadOrGone(t *testing.T) {
 	unreadable := []storage.Reason{{Code: storage.ReasonUnknown}}
-	inventory := []storage.Disk{{ID: "empty"}, {ID: "unreadable", Size: 4, Reasons: unreadable}, {ID: "well", Size: 4}, {ID: "shrunk", Size: 1}}
+	inventory := []storage.Disk{
+		{ID: "empty"}, {ID: "unreadable", Size: 4, Reasons: unreadable}, {ID: "well", Size: 4}, {ID: "shrunk", Size: 1},
+	}
 	node := overview.Node{Disks: []overview.Disk{{ID: "empty"}, {ID: "unreadable"}, {ID: "well"}, {ID: "shrunk"}}}
 	var known []osdDisk
 	for id, disk := range []storage.DiskID{"empty", "unreadable", "well", "gone", "shrunk"} {
