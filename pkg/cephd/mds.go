@@ -4,10 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/netip"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
 // IsMDSActive reports whether a metadata server of this machine says itself that it is active.
@@ -23,26 +23,13 @@ func IsMDSActive(ctx context.Context, p daemon.Paths, r daemon.Ref) bool {
 
 // FuseClients returns the IP addresses of the ceph-fuse processes that have a session with a metadata server of this machine.
 func FuseClients(ctx context.Context, p daemon.Paths, r daemon.Ref) (hosts []string, err error) {
-	response, err := Ask(ctx, p.AdminSocket(r), "session ls")
+	sessions, err := cephadmin.DecodeMDSSessions(Ask(ctx, p.AdminSocket(r), "session ls"))
 	if err != nil {
-		return nil, err
-	}
-	var sessions []struct {
-		Entity struct {
-			Address struct {
-				Address string `json:"addr"`
-			} `json:"addr"`
-		} `json:"entity"`
-		Metadata struct {
-			MountPoint string `json:"mount_point"` // neither the kernel nor libcephfs sends it
-		} `json:"client_metadata"`
-	}
-	if err := json.Unmarshal(response, &sessions); err != nil {
 		return nil, fmt.Errorf("read the sessions of %s: %w", r.Name(), err)
 	}
 	for _, s := range sessions {
-		if address, err := netip.ParseAddrPort(s.Entity.Address.Address); err == nil && s.Metadata.MountPoint != "" {
-			hosts = append(hosts, address.Addr().String())
+		if s.Host() != "" && s.Metadata.MountPoint != "" {
+			hosts = append(hosts, s.Host())
 		}
 	}
 	return hosts, nil

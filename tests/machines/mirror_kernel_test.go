@@ -4,8 +4,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -113,9 +115,22 @@ func (g *guest) mirrorFiles(home, office *machine) {
 	var sent localapi.Mirror
 	home.lab.must(json.Unmarshal([]byte(home.holdfast("mirror", "run", "files", "-o", "json")), &sent))
 	office.holdfast("mirror", "promote", "files", "--force", "--yes")
+	home.refused("in use", "mirror", "demote", "files", "--yes")
 	detach()
-	defer g.attach(office, "files")()
+	detach = g.attach(office, "files")
 	if got := g.must(describe); got != want || !strings.Contains(got, "blue") || sent.LastSent > 1<<20 {
 		home.lab.t.Errorf("%s were sent, and the copy has\n%s\nbut its source has\n%s", sent.LastSent, got, want)
+	}
+	home.lab.eventually(2*time.Minute, "the old primary is the copy", func() (bool, string) {
+		status := home.holdfast("mirror", "status", "-o", "json")
+		return strings.Contains(status, strconv.Quote(localapi.MirrorCopy)), status
+	})
+	home.refused("in use", "mirror", "promote", "files", "--yes")
+	want = g.must("echo last > /mnt/team/new; " + describe)
+	detach()
+	home.holdfast("mirror", "promote", "files", "--yes")
+	defer g.attach(home, "files")()
+	if got := g.must(describe); got != want {
+		home.lab.t.Errorf("after the failback, the volume has\n%s\ninstead of\n%s", got, want)
 	}
 }

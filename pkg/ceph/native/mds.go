@@ -32,6 +32,31 @@ func (c *cluster) awaitMDS(ctx context.Context, filesystem string) error {
 	})
 }
 
+// MountedBy asks rank 0, which owns the root of the file system, where each client's first lookup starts.
+func (s *subvolumes) MountedBy(ctx context.Context, dir string) (hosts []string, err error) {
+	line, err := encodeCommand(map[string]any{"prefix": "session ls"})
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.cluster.dialer.timeouts.Mon)
+	defer cancel()
+	sessions, err := cephadmin.DecodeMDSSessions(call(ctx, s.cluster, "list the clients of file system "+s.filesystem, func() ([]byte, error) {
+		fs, err := s.mount()
+		if err != nil {
+			return nil, err
+		}
+		defer unmount(fs)
+		out, status, err := fs.MdsCommand(s.filesystem+":0", [][]byte{line})
+		return out, withStatus(err, "metadata server", status)
+	}))
+	for _, session := range sessions {
+		if session.HasMounted(dir) {
+			hosts = append(hosts, session.Host())
+		}
+	}
+	return hosts, err
+}
+
 // isOffline is false for an unknown name, which the manager reports as missing without a wait.
 func isOffline(all []cephadmin.Filesystem, name string) bool {
 	return slices.ContainsFunc(all, func(f cephadmin.Filesystem) bool { return f.MDSMap.Name == name && !f.IsOnline() })

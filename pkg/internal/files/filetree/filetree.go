@@ -13,6 +13,13 @@ type Opener interface {
 	WithFiles(ctx context.Context, dir string, work func(Tree) error) error
 }
 
+// MountFinder is implemented by the subvolume groups of a real cluster.
+type MountFinder interface {
+	// MountedBy returns the IP addresses of the clients that have mounted a directory, or one below it. It needs all caps for the MDS.
+	// A client that has crashed is listed until its eviction, which takes five minutes by default.
+	MountedBy(ctx context.Context, dir string) ([]string, error)
+}
+
 // The types of files, as in the mode of stat(2).
 const (
 	TypeMask        = 0o170000

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -23,6 +24,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/content"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/filecopy"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/rbdcopy"
+	"github.com/holdfast-storage/holdfast/pkg/internal/files/filetree"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -54,7 +56,12 @@ type Volume struct {
 	cluster Cluster
 	// One of these is set.
 	images ceph.Images
-	group  filecopy.Group
+	group  group
+}
+
+type group interface {
+	filecopy.Group
+	filetree.MountFinder
 }
 
 // Volume returns a volume in any state, or fault.NotFound.
@@ -64,11 +71,11 @@ func (c Cluster) Volume(ctx context.Context, driver storage.Driver, name string)
 		return nil, err
 	}
 	if driver == storage.CephFS {
-		group, ok := c.Ceph.Subvolumes(r.Context["fsName"], r.Group).(filecopy.Group)
+		files, ok := c.Ceph.Subvolumes(r.Context["fsName"], r.Group).(group)
 		if !ok {
 			return nil, fault.New(fault.Unsupported, "the files of volume %s cannot be read", name)
 		}
-		return &Volume{Record: r, cluster: c, group: group}, nil
+		return &Volume{Record: r, cluster: c, group: files}, nil
 	}
 	pools, err := c.Ceph.Pools(ctx)
 	if err != nil {
@@ -84,10 +91,12 @@ func (c Cluster) Volume(ctx context.Context, driver storage.Driver, name string)
 // Content opens the volume's data, with the size and the mark that it has now.
 func (v *Volume) Content() content.Volume {
 	if v.group != nil {
-		return filecopy.Volume{Group: v.group, Path: cmp.Or(v.MovedTo, v.Context["subvolumePath"]), Quota: v.Size, IsCopy: v.Mirror() != ""}
+		return filecopy.Volume{Group: v.group, Path: v.path(), Quota: v.Size, IsCopy: v.Mirror() != ""}
 	}
 	return &rbdcopy.Volume{Images: v.images, Image: v.BackendName(), IsCopy: v.Mirror() != ""}
 }
+
+func (v *Volume) path() string { return cmp.Or(v.MovedTo, v.Context["subvolumePath"]) }
 
 // imageSize returns the size of a volume or snapshot with its LUKS header.
 func imageSize(r *record.Record) storage.Bytes {
@@ -137,20 +146,34 @@ func (v *Volume) Mark(ctx context.Context, mirror string) error {
 	})
 }
 
-// requireClosed finds the clients that bypass CSI, such as `rbd map`, whose later writes would be lost. It waits for a controller that has
-// opened the image for a moment.
+// requireClosed finds the clients that bypass CSI, such as `rbd map` or `mount -t ceph`, whose later writes would be lost. It waits for a
+// controller that has opened the image for a moment, and for a ceph-fuse that is exiting.
 func (v *Volume) requireClosed(ctx context.Context) error {
-	if v.images == nil {
-		return nil
-	}
 	deadline := time.Now().Add(5 * time.Second)
 	return poll.Until(ctx, 200*time.Millisecond, func() (bool, error) {
-		watchers, err := v.images.Watchers(ctx, v.BackendName())
-		if len(watchers) > 0 && time.Now().After(deadline) {
-			err = fault.New(fault.Busy, "volume %s is in use by the client at %s: unmap it there first", v.Name, watchers[0].Address)
+		err := v.findClient(ctx)
+		if errors.Is(err, fault.Busy) && time.Now().Before(deadline) {
+			return false, nil
 		}
-		return len(watchers) == 0 || err != nil, err
+		return true, err
 	})
+}
+
+// findClient returns fault.Busy if a client has the volume open.
+func (v *Volume) findClient(ctx context.Context) error {
+	if v.group != nil {
+		hosts, err := v.group.MountedBy(ctx, v.path())
+		if len(hosts) > 0 {
+			return fault.New(fault.Busy, "volume %s is in use by the client at %s: unmount it there first, or wait five minutes if that "+
+				"client has crashed", v.Name, hosts[0])
+		}
+		return err
+	}
+	watchers, err := v.images.Watchers(ctx, v.BackendName())
+	if len(watchers) > 0 {
+		return fault.New(fault.Busy, "volume %s is in use by the client at %s: unmap it there first", v.Name, watchers[0].Address)
+	}
+	return err
 }
 
 // Unmark turns a standby copy into an ordinary volume.
