@@ -32,6 +32,18 @@ func (s mirrorSite) peakMiB() float64 {
 	return kib / 1024
 }
 
+// sendFirstCopy polls the status, because `mirror run` would add a second transfer.
+func (s mirrorSite) sendFirstCopy(volume string, interval time.Duration) {
+	s.t.Helper()
+	s.must("volume", "protect", volume, "--snapshots", "monthly=1", "--mirror", "office")
+	for m := s.mirror(volume); !isComplete(m); m = s.mirror(volume) {
+		if m.Error != "" {
+			s.t.Fatal(m.Error)
+		}
+		time.Sleep(interval)
+	}
+}
+
 // BenchmarkMirror compares the first copy with `rbd export-diff | rbd import-diff`, in turns. The last volume is four times as large.
 func BenchmarkMirror(b *testing.B) {
 	from, to := newMirrorSite(b), newMirrorSite(b)
@@ -48,8 +60,7 @@ func BenchmarkMirror(b *testing.B) {
 			image, filepath.Join(to.dir, "ceph.conf"), name)
 		peer := time.Since(started)
 		started = time.Now()
-		from.must("volume", "protect", name, "--mirror", "office")
-		from.must("mirror", "run", name)
+		from.sendFirstCopy(name, 100*time.Millisecond)
 		ratios = append(ratios, peer.Seconds()/time.Since(started).Seconds())
 		b.Logf("%s: rbd took %s, the ratio is %.2f; the supervisors' peaks are %.0f and %.0f MiB", size, peer, ratios[i], from.peakMiB(),
 			to.peakMiB())
