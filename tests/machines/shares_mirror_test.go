@@ -18,10 +18,24 @@ func TestSharesWithAPromotedVolume(t *testing.T) {
 	home.holdfast("mirror", "run", "photos")
 	office.refused("standby copy", "share", "add", "photos", "--smb", "--write", "joe")
 	office.refused("shares", "mirror", "promote", "photos", "--yes")
+	home.moveRemovedShare(office)
 	home.off()
 	office.holdfast("mirror", "promote", "photos", "--force", "--yes")
 	office.holdfast("share", "add", "photos", "--smb", "--write", "joe")
 	joe := office.smb(office.address, "photos", "joe")
 	joe.awaitFile("album", "from home")
 	joe.put("album", "from the office")
+}
+
+// moveRemovedShare shows that the servers of a share leave no session behind, which would block a planned promotion.
+func (m *machine) moveRemovedShare(office *machine) {
+	m.holdfast("share", "add", "films", "--smb", "--write", "ann", "--nfs", "--read-only", "--allow", labNetwork, "--size", "16MiB")
+	m.awaitShares("available")
+	m.holdfast("volume", "protect", "films", "--mirror", "office")
+	m.holdfast("mirror", "run", "films")
+	office.smb(m.address, "films", "ann").put("last", "before the move")
+	m.holdfast("share", "remove", "films", "--force")
+	office.holdfast("mirror", "promote", "films", "--yes")
+	office.holdfast("share", "add", "films", "--smb", "--write", "joe")
+	office.smb(office.address, "films", "joe").awaitFile("last", "before the move")
 }
