@@ -32,10 +32,10 @@ elif verb == "change":
     for i in range(0, count, 10000):
         put(i, os.urandom(1000)); fs.unlink(b"%s/%d/%d" % (root, i // 1000, i + 1))
 else:
-    total, files = hashlib.sha256(), 0
-    for folder in names(root):
-        for name in names(root + b"/" + folder):
-            path = b"/".join((root, folder, name)); s = fs.stat(path); files += 1
+    fs.chdir(root); total, files = hashlib.sha256(), 0
+    for folder in names(b"."):
+        for name in names(folder):
+            path = folder + b"/" + name; s = fs.stat(path); files += 1
             total.update(repr((folder, name, s.st_mode, s.st_uid, s.st_size, s.st_mtime)).encode())
             if s.st_size:
                 fd = fs.open(path, os.O_RDONLY); total.update(fs.read(fd, 0, s.st_size)); fs.close(fd)

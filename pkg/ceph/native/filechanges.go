@@ -68,7 +68,8 @@ type objectTask struct {
 type objectPlace struct{ pool, namespace string }
 
 func (s *subvolumes) ChangedFiles(ctx context.Context, since, snapshot string, progress *atomic.Int64) (ceph.FileChanges, error) {
-	since, snapshot = strings.TrimPrefix(since, s.directory()), strings.TrimPrefix(snapshot, s.directory())
+	inGroup := func(dir string) string { return path.Join("/", strings.TrimPrefix(dir, s.directory())) }
+	since, snapshot = inGroup(since), inGroup(snapshot)
 	return call(ctx, s.cluster, "compare two snapshots", func() (result ceph.FileChanges, err error) {
 		fs, err := s.mountAt(s.directory(), comparingCache)
 		if err != nil {
@@ -79,16 +80,18 @@ func (s *subvolumes) ChangedFiles(ctx context.Context, since, snapshot string, p
 		if result.Root, c.ids, err = identifySnapshots(fs, since, snapshot); err != nil {
 			return result, err
 		}
-		if err := c.run(ctx, snapshot); err != nil {
+		if err := fs.ChangeDir(snapshot); err != nil { // snapshotMounts has the reason
+			return result, err
+		}
+		if err := c.run(ctx, "."); err != nil {
 			return result, err
 		}
 		slices.Sort(c.changed)
 		result.Inodes = slices.Compact(c.changed)
-		// A deleted snapshot has no objects, so a file whose objects were removed since would seem unchanged. Only a listing asks the MDS.
-		snapshots, name := path.Split(path.Dir(since))
-		names, err := readDir(fs, snapshots)
-		if err == nil && !slices.Contains(names, name) {
-			err = fault.New(fault.NotFound, "the earlier snapshot was deleted")
+		// A deleted snapshot has no objects, so a file whose objects were removed since would seem unchanged.
+		err = requireSnapshot(fs, path.Dir(since))
+		if err == nil && c.ids[1] != rados.SnapHead {
+			err = requireSnapshot(fs, path.Dir(snapshot))
 		}
 		return result, err
 	})
@@ -143,7 +146,7 @@ func (c *fileComparison) pop() string {
 
 // list passes a directory's files to the workers, and pushes its subdirectories.
 func (c *fileComparison) list(ctx context.Context, dir string) error {
-	return fileTree{c.fs}.List(dir, func(e filetree.Entry) error {
+	return listEntries(c.fs, dir, func(e filetree.Entry) error {
 		switch {
 		case ctx.Err() != nil:
 		case e.Type() == filetree.Directory:

@@ -34,12 +34,14 @@ func (s *subvolumes) WithFiles(ctx context.Context, dir string, work func(filetr
 				return err
 			}
 		}
+		snapshots := snapshotMounts{func() (*cephfs.MountInfo, error) { return s.mountAt(dir, comparingCache) }, map[string]*cephfs.MountInfo{}}
+		defer snapshots.close()
 		fs, err := s.mountAt(dir, comparingCache)
 		if err != nil {
 			return err
 		}
 		defer unmount(fs)
-		result = work(fileTree{fs})
+		result = work(fileTree{fs, snapshots})
 		return nil
 	})
 	if err != nil {
@@ -51,7 +53,10 @@ func (s *subvolumes) WithFiles(ctx context.Context, dir string, work func(filetr
 	return classify(result)
 }
 
-type fileTree struct{ fs *cephfs.MountInfo }
+type fileTree struct {
+	fs        *cephfs.MountInfo
+	snapshots snapshotMounts
+}
 
 func entryOf(name string, s *cephfs.CephStatx) filetree.Entry {
 	return filetree.Entry{
@@ -62,17 +67,29 @@ func entryOf(name string, s *cephfs.CephStatx) filetree.Entry {
 }
 
 func (t fileTree) Stat(path string) (filetree.Entry, error) {
-	stat, err := t.fs.Statx(path, cephfs.StatxBasicStats, cephfs.AtSymlinkNofollow)
+	fs, path, err := t.resolve(path)
+	if err != nil {
+		return filetree.Entry{}, err
+	}
+	stat, err := fs.Statx(path, cephfs.StatxBasicStats, cephfs.AtSymlinkNofollow)
 	if err != nil {
 		return filetree.Entry{}, classify(err)
 	}
 	return entryOf("", stat), nil
 }
 
-// List gets each entry's attributes with a stat of its own. Those of ReadDirPlus are the last ones that the MDS knows, so they lack what
-// another client has in its cache, even in a snapshot. A stat waits for that client.
-func (t fileTree) List(dir string, fn func(filetree.Entry) error) (err error) {
-	d, err := t.fs.OpenDir(dir)
+func (t fileTree) List(dir string, fn func(filetree.Entry) error) error {
+	fs, dir, err := t.resolve(dir)
+	if err != nil {
+		return err
+	}
+	return listEntries(fs, dir, fn)
+}
+
+// listEntries gets each entry's attributes with a stat of its own. Those of ReadDirPlus are the last ones that the MDS knows, so they lack
+// what another client has in its cache, even in a snapshot. A stat waits for that client.
+func listEntries(fs *cephfs.MountInfo, dir string, fn func(filetree.Entry) error) (err error) {
+	d, err := fs.OpenDir(dir)
 	if err != nil {
 		return err
 	}
@@ -85,7 +102,7 @@ func (t fileTree) List(dir string, fn func(filetree.Entry) error) (err error) {
 		if entry.Name() == "." || entry.Name() == ".." {
 			continue
 		}
-		stat, err := t.fs.Statx(dir+"/"+entry.Name(), cephfs.StatxBasicStats, cephfs.AtSymlinkNofollow)
+		stat, err := fs.Statx(dir+"/"+entry.Name(), cephfs.StatxBasicStats, cephfs.AtSymlinkNofollow)
 		if err == nil {
 			err = fn(entryOf(entry.Name(), stat))
 		}
@@ -95,10 +112,20 @@ func (t fileTree) List(dir string, fn func(filetree.Entry) error) (err error) {
 	}
 }
 
-func (t fileTree) Readlink(path string) (string, error) { return t.fs.Readlink(path) }
+func (t fileTree) Readlink(path string) (string, error) {
+	fs, path, err := t.resolve(path)
+	if err != nil {
+		return "", err
+	}
+	return fs.Readlink(path)
+}
 
 func (t fileTree) Xattrs(path string) (map[string]string, error) {
-	names, err := t.fs.LlistXattr(path)
+	fs, path, err := t.resolve(path)
+	if err != nil {
+		return nil, err
+	}
+	names, err := fs.LlistXattr(path)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +134,7 @@ func (t fileTree) Xattrs(path string) (map[string]string, error) {
 		if name == "" {
 			continue
 		}
-		value, err := t.fs.LgetXattr(path, name)
+		value, err := fs.LgetXattr(path, name)
 		if err != nil && errno(err) != syscall.ENODATA { // libcephfs reports an empty value so
 			return nil, err
 		}
@@ -117,7 +144,11 @@ func (t fileTree) Xattrs(path string) (map[string]string, error) {
 }
 
 func (t fileTree) Open(path string, flags int) (filetree.File, error) {
-	file, err := t.fs.Open(path, flags|syscall.O_NOFOLLOW, 0o600)
+	fs, path, err := t.resolve(path)
+	if err != nil {
+		return nil, err
+	}
+	file, err := fs.Open(path, flags|syscall.O_NOFOLLOW, 0o600)
 	if err != nil {
 		return nil, err
 	}

@@ -61,6 +61,8 @@ type Reader interface {
 	Xattrs(path string) (map[string]string, error)
 	// Open opens a file that is not a symbolic link, with the flags of package os.
 	Open(path string, flags int) (File, error)
+	// CheckSnapshots returns fault.NotFound if a snapshot that was read has been deleted. Its files may have seemed empty or missing.
+	CheckSnapshots() error
 }
 
 // Writer changes directories.

@@ -99,7 +99,7 @@ func (v Volume) Send(ctx context.Context, out io.Writer, s content.Span, from ui
 			return err
 		}
 		sum, err := w.digest.sum(tree, w.root)
-		if err != nil {
+		if err = cmp.Or(tree.CheckSnapshots(), err); err != nil {
 			return err
 		}
 		return cmp.Or(w.emit(step{Do: end, Seed: w.digest.seed, Digest: sum}), buffered.Flush())
@@ -137,10 +137,11 @@ func (v Volume) Revert(ctx context.Context, snapshot string) (storage.Bytes, err
 		if snapshot == "" {
 			return removeEntries(ctx, a.tree, a.root)
 		}
-		return (&walker{
+		w := &walker{
 			tree: a.tree, base: a.root, root: v.dirOf(snapshot), wasWritten: v.writtenIn(ctx, content.Span{Since: snapshot}),
 			emit: func(s step) error { return a.apply(ctx, s) },
-		}).run(ctx)
+		}
+		return cmp.Or(w.run(ctx), a.tree.CheckSnapshots())
 	})
 	return storage.Bytes(written.Load()), err
 }

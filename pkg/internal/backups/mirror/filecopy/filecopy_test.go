@@ -97,6 +97,20 @@ func wantEqual(t *testing.T, what string, want, got []string) {
 	}
 }
 
+func TestASnapshotThatWasDeletedWhileItWasReadCompletesNothing(t *testing.T) {
+	from := newModel(t)
+	from.scribble(rand.New(rand.NewPCG(1, 0)), 40)
+	from.snapshot("a")
+	from.deleted = fault.NotFound
+	var stream bytes.Buffer
+	_, sent := from.volume().Send(t.Context(), &stream, content.Span{Until: "a"}, 0, func(uint64) {})
+	_, _, received := receive(t, newModel(t), stream.Bytes(), 0)
+	_, reverted := from.volume().Revert(t.Context(), "a")
+	if !errors.Is(sent, fault.NotFound) || !errors.Is(received, fault.Unavailable) || !errors.Is(reverted, fault.NotFound) {
+		t.Errorf("sent: %v; received: %v; reverted: %v", sent, received, reverted)
+	}
+}
+
 func TestACopyEqualsItsSourceAfterRandomChangesAndInterruptions(t *testing.T) {
 	for seed := range uint64(60) {
 		draw, from, to, span := rand.New(rand.NewPCG(seed, 0)), newModel(t), newModel(t), content.Span{}

@@ -24,6 +24,7 @@ type model struct {
 	top     *node
 	inodes  uint64
 	written map[uint64]bool // since the last snapshot
+	deleted error           // the result of CheckSnapshots
 }
 
 type node struct {
@@ -129,6 +130,8 @@ func (m *model) WithFiles(_ context.Context, _ string, work func(filetree.Tree) 
 func (m *model) ChangedFiles(context.Context, string, string, *atomic.Int64) (ceph.FileChanges, error) {
 	return ceph.FileChanges{Inodes: slices.Sorted(maps.Keys(m.written))}, nil
 }
+
+func (m *model) CheckSnapshots() error { return m.deleted }
 
 func (m *model) Stat(name string) (filetree.Entry, error) {
 	if n := m.find(name); n != nil {
