@@ -3,8 +3,10 @@ package native
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -32,29 +34,50 @@ func (c *cluster) awaitMDS(ctx context.Context, filesystem string) error {
 	})
 }
 
-// MountedBy asks rank 0, which owns the root of the file system, where each client's first lookup starts.
+// MountedBy asks every rank, because a client connects only to those that it needs.
 func (s *subvolumes) MountedBy(ctx context.Context, dir string) (hosts []string, err error) {
-	line, err := encodeCommand(map[string]any{"prefix": "session ls"})
+	ctx, cancel := context.WithTimeout(ctx, s.cluster.dialer.timeouts.Mon)
+	defer cancel()
+	all, err := cephadmin.FSDump(ctx, s.cluster)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.cluster.dialer.timeouts.Mon)
-	defer cancel()
-	sessions, err := cephadmin.DecodeMDSSessions(call(ctx, s.cluster, "list the clients of file system "+s.filesystem, func() ([]byte, error) {
-		fs, err := s.mount()
+	i := slices.IndexFunc(all, func(f cephadmin.Filesystem) bool { return f.MDSMap.Name == s.filesystem })
+	if i < 0 || all[i].ServersOfAllRanks() == nil {
+		return nil, fault.New(fault.Unavailable, "file system %s lacks a metadata server: `ceph health detail` shows why", s.filesystem)
+	}
+	for _, server := range all[i].ServersOfAllRanks() {
+		sessions, err := cephadmin.DecodeMDSSessions(s.tellMDS(ctx, server, "session ls"))
+		if err != nil {
+			return nil, err
+		}
+		for _, session := range sessions {
+			if session.HasMounted(dir) {
+				hosts = append(hosts, session.Host())
+			}
+		}
+	}
+	return hosts, nil
+}
+
+// tellMDS takes a server's name, because libcephfs aborts the process for a rank that has just failed (MDSMap::get_info).
+func (s *subvolumes) tellMDS(ctx context.Context, server, prefix string) ([]byte, error) {
+	line, err := encodeCommand(map[string]any{"prefix": prefix})
+	if err != nil {
+		return nil, err
+	}
+	return call(ctx, s.cluster, fmt.Sprintf("command %q of mds.%s", prefix, server), func() ([]byte, error) {
+		fs, err := s.mountAt(subvolumeRoot, comparingCache) // the size also applies to the connection's other mounts
 		if err != nil {
 			return nil, err
 		}
 		defer unmount(fs)
-		out, status, err := fs.MdsCommand(s.filesystem+":0", [][]byte{line})
-		return out, withStatus(err, "metadata server", status)
-	}))
-	for _, session := range sessions {
-		if session.HasMounted(dir) {
-			hosts = append(hosts, session.Host())
+		out, status, err := fs.MdsCommand(server, [][]byte{line})
+		if errno(err) == syscall.ENOENT {
+			return nil, fault.New(fault.Unavailable, "the metadata server has just failed: repeat the command")
 		}
-	}
-	return hosts, err
+		return out, withStatus(err, "metadata server", status)
+	})
 }
 
 // isOffline is false for an unknown name, which the manager reports as missing without a wait.

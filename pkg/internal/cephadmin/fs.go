@@ -70,6 +70,19 @@ func (f Filesystem) Active() (n int) {
 	return n
 }
 
+// ServersOfAllRanks returns the names of the active metadata servers, or nil if a rank has none.
+func (f Filesystem) ServersOfAllRanks() (names []string) {
+	for _, server := range f.MDSMap.Info {
+		if server.isActive() {
+			names = append(names, server.Name)
+		}
+	}
+	if len(names) < len(f.MDSMap.In) {
+		return nil
+	}
+	return names
+}
+
 // IsOnline reports whether a metadata server serves the root directory, which belongs to rank 0.
 func (f Filesystem) IsOnline() bool {
 	for _, server := range f.MDSMap.Info {

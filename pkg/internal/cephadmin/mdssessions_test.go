@@ -18,3 +18,14 @@ func TestOnlyAMountWithinADirectoryCounts(t *testing.T) {
 		}
 	}
 }
+
+func TestTheServersOfAllRanksAreUnknownWhileOneRankHasNone(t *testing.T) {
+	var f cephadmin.Filesystem
+	f.MDSMap.In = []int{0, 1}
+	for state, want := range map[string]int{"up:active": 2, "up:replay": 0, "up:standby-replay": 0} {
+		f.MDSMap.Info = map[string]cephadmin.MDS{"gid_1": {Name: "a", State: "up:active"}, "gid_2": {Name: "b", Rank: 1, State: state}}
+		if got := f.ServersOfAllRanks(); len(got) != want {
+			t.Errorf("with a server in the state %s: %q", state, got)
+		}
+	}
+}
