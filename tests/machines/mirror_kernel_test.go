@@ -22,6 +22,14 @@ func (m *machine) connectMirror(office *machine) {
 	m.lab.must(err)
 }
 
+func (m *machine) awaitMirrorStatus(text string) {
+	m.lab.t.Helper()
+	m.lab.eventually(2*time.Minute, "the mirrors' status has "+text, func() (bool, string) {
+		status := m.holdfast("mirror", "status", "-o", "json")
+		return strings.Contains(status, text), status
+	})
+}
+
 // attach maps an RBD volume to /dev/rbd0, or mounts a CephFS volume at /mnt, with the kernel's client.
 func (g *guest) attach(m *machine, volume string) (detach func()) {
 	m.lab.t.Helper()
@@ -121,12 +129,19 @@ func (g *guest) mirrorFiles(home, office *machine) {
 	if got := g.must(describe); got != want || !strings.Contains(got, "blue") || sent.LastSent > 1<<20 {
 		home.lab.t.Errorf("%s were sent, and the copy has\n%s\nbut its source has\n%s", sent.LastSent, got, want)
 	}
-	home.lab.eventually(2*time.Minute, "the old primary is the copy", func() (bool, string) {
-		status := home.holdfast("mirror", "status", "-o", "json")
-		return strings.Contains(status, strconv.Quote(localapi.MirrorCopy)), status
-	})
+	home.awaitMirrorStatus(strconv.Quote(localapi.MirrorCopy))
 	home.refused("in use", "mirror", "promote", "files", "--yes")
-	want = g.must("echo last > /mnt/team/new; " + describe)
+	office.holdfast("mirror", "set", "home", "--bandwidth-limit", "64KiB/s")
+	g.must("head -c 20000000 /dev/urandom > /mnt/large")
+	detach()
+	promotion := home.start("", "holdfast", "mirror", "promote", "files", "--yes")
+	office.awaitMirrorStatus(`"percent"`)
+	detach = g.attach(office, "files")
+	want = g.must("echo late > /mnt/team/new; " + describe)
+	office.holdfast("mirror", "set", "home", "--bandwidth-limit", "none")
+	if _, stderr, err := promotion.wait(); err == nil || !strings.Contains(stderr, "in use") {
+		home.lab.t.Fatalf("a promotion has ignored a mount during its last transfer: %v\n%s", err, stderr)
+	}
 	detach()
 	home.holdfast("mirror", "promote", "files", "--yes")
 	defer g.attach(home, "files")()

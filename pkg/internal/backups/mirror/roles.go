@@ -219,6 +219,9 @@ func (j *job) sendLast(ctx context.Context) error {
 	if err == nil {
 		err = j.sendPresent(ctx)
 	}
+	if err == nil { // the mark does not stop a client that bypasses CSI
+		err = j.volume.RequireClosed(ctx)
+	}
 	if err == nil {
 		err = j.becomeCopy(ctx)
 	}

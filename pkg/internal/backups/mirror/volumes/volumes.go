@@ -138,7 +138,7 @@ func (v *Volume) Mark(ctx context.Context, mirror string) error {
 		if len(r.Published) > 0 || r.Rollback != nil {
 			return fault.New(fault.Busy, "volume %s is in use: unmount it first", r.Name)
 		}
-		if err := v.requireClosed(ctx); err != nil {
+		if err := v.RequireClosed(ctx); err != nil {
 			return err
 		}
 		r.Context[volumeid.StandbyCopy] = mirror
@@ -146,9 +146,9 @@ func (v *Volume) Mark(ctx context.Context, mirror string) error {
 	})
 }
 
-// requireClosed finds the clients that bypass CSI, such as `rbd map` or `mount -t ceph`, whose later writes would be lost. It waits for a
+// RequireClosed finds the clients that bypass CSI, such as `rbd map` or `mount -t ceph`, whose later writes would be lost. It waits for a
 // controller that has opened the image for a moment, and for a ceph-fuse that is exiting.
-func (v *Volume) requireClosed(ctx context.Context) error {
+func (v *Volume) RequireClosed(ctx context.Context) error {
 	deadline := time.Now().Add(5 * time.Second)
 	return poll.Until(ctx, 200*time.Millisecond, func() (bool, error) {
 		err := v.findClient(ctx)
