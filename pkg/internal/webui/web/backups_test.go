@@ -79,6 +79,25 @@ func TestThePagesShowBackups(t *testing.T) {
 	wantResponse(t, s.request(e.urls()["volume"], nil, "Cookie", cookie), http.StatusOK, "Failed", "its disk is mounted", "2027-01-05 03:00")
 }
 
+func TestAVolumesPageShowsTheAgeOfItsStandbyCopy(t *testing.T) {
+	complete := time.Date(2027, 1, 4, 22, 15, 0, 0, time.UTC)
+	for _, c := range []struct {
+		mirror localapi.Mirror
+		want   []string
+	}{
+		{localapi.Mirror{Type: "cephfs", Role: localapi.MirrorPrimary, Complete: complete}, []string{"Mirrored to office.", "2027-01-04 22:15"}},
+		{localapi.Mirror{Type: "cephfs", Role: localapi.MirrorCopy, Complete: complete}, []string{"a volume at office.", "2027-01-04 22:15"}},
+		{localapi.Mirror{Type: "cephfs", Role: localapi.MirrorCopy}, []string{"No copy is complete yet.", "!Newest complete copy"}},
+		{localapi.Mirror{Type: "rbd", Role: localapi.MirrorPrimary, Complete: complete}, []string{"!Mirrored to"}},
+	} {
+		o := protectedCluster(t)
+		c.mirror.Volume, c.mirror.Peer = "photos", "office"
+		o.Mirrors = []localapi.Mirror{c.mirror}
+		s := newSite(t, example{Overview: o})
+		wantResponse(t, s.request("volume?id=v2", nil, "Cookie", s.logIn(Viewer)), http.StatusOK, c.want...)
+	}
+}
+
 func TestDoubtfulBackupsNeedAttention(t *testing.T) {
 	for reason, change := range map[string]func(*overview.Overview){
 		"links are missing": func(o *overview.Overview) { o.Protected[1].Warning = "links are missing" },
