@@ -48,6 +48,12 @@ func (e *unexplainedError) Error() string {
 	return fmt.Sprintf("restic %s exited with %d: %s", e.verb, e.code, e.reason)
 }
 
+// hasCrashed reports whether restic has panicked.
+func hasCrashed(err error) bool {
+	unexplained, ok := errors.AsType[*unexplainedError](err)
+	return ok && unexplained.code == exitPanic
+}
+
 func isUnexplained(err error) bool {
 	var unexplained *unexplainedError
 	return errors.As(err, &unexplained)
@@ -55,6 +61,7 @@ func isUnexplained(err error) bool {
 
 // restic's exit statuses. Versions before 0.17 exit with 1 instead of 10 to 12.
 const (
+	exitPanic         = 2
 	exitUnreadable    = 3
 	exitNoRepository  = 10
 	exitLocked        = 11
@@ -104,6 +111,7 @@ var advice = regexp.MustCompile(
 func summarize(stderr string) string {
 	const maxLines, maxLine = 4, 300
 	var lines []string
+	stderr, _, _ = strings.Cut(stderr, "\ngoroutine ")
 	for line := range strings.Lines(stderr) {
 		var event struct {
 			Item, Message string

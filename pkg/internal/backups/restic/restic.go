@@ -87,11 +87,14 @@ const lockRetryInterval = 5 * time.Second
 
 // run runs a command. If the repository is locked, it removes the locks of dead processes and tries again. restic takes its lock before it
 // writes any output.
+//
+// A backup that crashes is repeated once. In rare cases, restic 0.14 panics instead of reporting a full target.
 func (r Repository) run(ctx context.Context, cmd command.Cmd) error {
 	deadline := time.Now().Add(r.LockWait)
 	for first := true; ; first = false {
 		_, err := r.runOnce(ctx, cmd)
-		if !errors.Is(err, fault.Busy) || !first && time.Now().After(deadline) {
+		mayRepeat := errors.Is(err, fault.Busy) || first && cmd.Args[0] == "backup" && hasCrashed(err)
+		if !mayRepeat || !first && time.Now().After(deadline) {
 			return err
 		}
 		if !first {

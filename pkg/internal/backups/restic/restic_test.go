@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -109,6 +110,28 @@ func TestAPermanentErrorIsNotRetried(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), reason) || want != nil && !errors.Is(err, want) ||
 			hasWaited != errors.Is(want, context.Canceled) {
 			t.Errorf("%s: %v", reason, err)
+		}
+	}
+}
+
+func TestABackupThatCrashesIsRepeatedOnce(t *testing.T) {
+	const crash = "panic: a bug\n\ngoroutine 7 [running]:\narchiver.saveTree(0x1, 0x2)\n\tarchiver.go:1\n"
+	for want, outputs := range map[string][]string{
+		"restic backup: out of space: no space left on device": {crash, "Fatal: no space left on device\n"},
+		"restic backup exited with 2: panic: a bug":            {crash, crash},
+	} {
+		r := newRepository(t)
+		r.Runner = runner(func(ctx context.Context, cmd command.Cmd) (command.Result, error) {
+			if !slices.Contains(cmd.Args, "backup") {
+				return command.Child{}.Run(ctx, cmd)
+			}
+			output := outputs[0]
+			outputs = outputs[1:]
+			_, _ = io.WriteString(cmd.Stderr, output)
+			return command.Result{}, &command.ExitError{Code: map[bool]int{true: exitPanic, false: 1}[output == crash]}
+		})
+		if _, err := r.Backup(t.Context(), Source{Dir: t.TempDir(), Name: "data"}, func(Progress) {}); fmt.Sprint(err) != want {
+			t.Errorf("got %q, want %q", err, want)
 		}
 	}
 }
