@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,15 +33,18 @@ func (s mirrorSite) peakMiB() float64 {
 	return kib / 1024
 }
 
-// sendFirstCopy polls the status, because `mirror run` would add a second transfer.
-func (s mirrorSite) sendFirstCopy(volume string, interval time.Duration) {
+// sendFirstCopy waits for a line of the log. `mirror run` would add a second transfer, and `mirror status` would take the transfer's CPU.
+func (s mirrorSite) sendFirstCopy(volume string) {
 	s.t.Helper()
 	s.must("volume", "protect", volume, "--snapshots", "monthly=1", "--mirror", "office")
-	for m := s.mirror(volume); !isComplete(m); m = s.mirror(volume) {
-		if m.Error != "" {
-			s.t.Fatal(m.Error)
+	for ; ; time.Sleep(20 * time.Millisecond) {
+		log, err := os.ReadFile(filepath.Join(s.dir, "log", "holdfastd.log"))
+		if err != nil || strings.Contains(string(log), "mirrored volume has failed") {
+			s.t.Fatalf("%v\n%s", err, log)
 		}
-		time.Sleep(interval)
+		if strings.Contains(string(log), `volume was sent" name=`+volume+" ") {
+			return
+		}
 	}
 }
 
@@ -60,7 +64,7 @@ func BenchmarkMirror(b *testing.B) {
 			image, filepath.Join(to.dir, "ceph.conf"), name)
 		peer := time.Since(started)
 		started = time.Now()
-		from.sendFirstCopy(name, 100*time.Millisecond)
+		from.sendFirstCopy(name)
 		ratios = append(ratios, peer.Seconds()/time.Since(started).Seconds())
 		b.Logf("%s: rbd took %s, the ratio is %.2f; the supervisors' peaks are %.0f and %.0f MiB", size, peer, ratios[i], from.peakMiB(),
 			to.peakMiB())

@@ -66,7 +66,7 @@ func TestMirrorOfAMillionFiles(t *testing.T) {
 		t.Logf("%s took %.0f s; the supervisors' peaks are %.0f and %.0f MiB", what, time.Since(started).Seconds(), a.peakMiB(), b.peakMiB())
 	}
 	run(a, "fill", "")
-	timed("the first transfer", func() { a.sendFirstCopy("files", 3*time.Second) })
+	timed("the first transfer", func() { a.sendFirstCopy("files") })
 	run(a, "change", "")
 	timed("the second transfer", func() {
 		if out, err := a.commandWithin(time.Hour, a.holdfast, "mirror", "run", "files", "--data-dir", a.dir).CombinedOutput(); err != nil {
