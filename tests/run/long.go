@@ -331,7 +331,7 @@ func longParts() []part {
 			run:   []command{test("-timeout 1h -skip TestMirrors", "./tests/kube/backup")},
 		},
 		{
-			name: "mirror-files", minutes: 60, cores: 1.2, shows: "a mirrored CephFS volume with a million files (HOLDFAST_MIRROR_FILES)",
+			name: "mirror-files", minutes: 34, cores: 1.2, shows: "a mirrored CephFS volume with a million files (HOLDFAST_MIRROR_FILES)",
 			run: []command{test("-v -timeout 3h -run TestMirrorOfAMillionFiles", "./tests/standalone")},
 		},
 		{
