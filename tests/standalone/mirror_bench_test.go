@@ -42,8 +42,10 @@ func (s mirrorSite) sendFirstCopy(volume string) {
 		if err != nil || strings.Contains(string(log), "mirrored volume has failed") {
 			s.t.Fatalf("%v\n%s", err, log)
 		}
-		if strings.Contains(string(log), `volume was sent" name=`+volume+" ") {
-			return
+		for line := range strings.Lines(string(log)) {
+			if strings.Contains(line, "a mirrored volume was sent") && slices.Contains(strings.Fields(line), "name="+volume) {
+				return
+			}
 		}
 	}
 }
