@@ -192,7 +192,7 @@ func longParts() []part {
 			name: "kept",
 			shows: "data of the released versions, opened by today's: clusters, volumes, buckets, plans, OSDs, stacks, mounts, keys, settings, " +
 				"members, clients, backups, shares",
-			minutes: 28, cores: 0.7, needs: []command{buildReleased},
+			minutes: 32, cores: 0.7, needs: []command{buildReleased},
 			run: []command{
 				test("-timeout 1h", "./tests/kept"), test("-timeout 1h -run Released", "./pkg/internal/certificates/certstore", "./tests/uml"),
 				test("-timeout 1h -run "+keptMemberTests, "./tests/machines"),

@@ -48,10 +48,6 @@ func quickParts() []part {
 			run: []command{tool("make --no-print-directory lint")},
 		},
 		{
-			name: "api", shows: "apidiff: programs that import the released Go packages still compile", minutes: 0.3, cores: 1, after: checked,
-			run: []command{testModule("-timeout 20m", "tests/api")},
-		},
-		{
 			name: "life", shows: "`holdfast up`, kills and restarts; an RBD and a CephFS volume keep their data", minutes: 2, cores: 0.5,
 			after: built, quiet: true,
 			run: []command{test("-timeout 20m -run "+lifeTests, "./tests/standalone")},

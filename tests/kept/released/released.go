@@ -32,8 +32,11 @@ const Fourth = "fbc2cbe208a79337eca06f9a8aef6ade03199e05"
 // web page's history.
 const Fifth = "aa6b4430c3d1db96a0de512381a7cc2b26ca4ea0"
 
+// Sixth is the commit of the sixth released version. That version introduced the web page's accounts, mirrors and take-overs from Rook.
+const Sixth = "0a2bc4acce92767ceedd2f9e88e394f92563399f"
+
 // All returns the commits of the released versions, oldest first.
-func All() []string { return []string{Commit, Second, Third, Fourth, Fifth} }
+func All() []string { return []string{Commit, Second, Third, Fourth, Fifth, Sixth} }
 
 // Programs returns the directory of the programs of Commit.
 func Programs(t testing.TB) string {
