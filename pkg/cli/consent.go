@@ -3,6 +3,7 @@ package cli
 import (
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strconv"
@@ -28,6 +29,22 @@ func addDryRunFlag(cmd *cobra.Command) {
 func isDryRun(cmd *cobra.Command) bool {
 	dryRun, _ := cmd.Flags().GetBool("dry-run") // the command may lack the flag
 	return dryRun
+}
+
+// dryRunResult is the output of a dry run with -o json or -o yaml, for commands that have no plan or object to show.
+type dryRunResult struct {
+	DryRun  bool     `json:"dry_run"`
+	Changes []string `json:"changes"`
+	Token   string   `json:"token,omitempty"`
+}
+
+// emitDryRun prints the changes that a command would make, and the token if it needs one.
+func emitDryRun(cmd *cobra.Command, token string, changes ...string) error {
+	return emit(cmd, dryRunResult{DryRun: true, Changes: append([]string{}, changes...), Token: token}, nil, func(io.Writer) {
+		for _, change := range changes {
+			fmt.Fprintln(cmd.ErrOrStderr(), change, "(dry run: nothing was changed)")
+		}
+	})
 }
 
 // repeatWithYes returns the next step after a preview.

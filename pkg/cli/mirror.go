@@ -253,7 +253,8 @@ func confirmPreview(cmd *cobra.Command) (bool, error) {
 	if yes, _ := cmd.Flags().GetBool("yes"); yes || agreesToPreview(cmd) {
 		return true, nil
 	}
-	return false, cmp.Or(unconfirmed(cmd), fault.New(fault.Precondition, "nothing was done: add --yes to confirm"))
+	fmt.Fprintln(cmd.ErrOrStderr(), "nothing was done; next:", repeatWithYes(cmd))
+	return false, unconfirmed(cmd)
 }
 
 func changeRole(

@@ -130,9 +130,8 @@ func deleteOrphans(cmd *cobra.Command, c *volumeapi.Client, list []volumeapi.Orp
 	}
 	all := destroyTarget{what: plural.Count(len(ids), "orphan"), promptText: strconv.Itoa(len(ids)), token: tokenOf(ids)}
 	if dryRun {
-		fmt.Fprintf(out, "%d to delete (dry run: nothing was deleted)\n", len(ids))
-		all.printNextStep(cmd)
-		return nil
+		defer all.printNextStep(cmd)
+		return emitDryRun(cmd, all.token, fmt.Sprintf("%d to delete", len(ids)))
 	}
 	if err := consent.confirm(cmd, all); err != nil {
 		return err

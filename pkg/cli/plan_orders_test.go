@@ -2,12 +2,14 @@ package cli
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/executor"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ledger"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
@@ -47,7 +49,7 @@ func TestOrdersWithoutAnAgent(t *testing.T) {
 		t.Error(got)
 	}
 	fails(t, "plan pause "+id+global, "is not approved")
-	if out, err := runLine(t, "plan approve "+id+global); err != nil || !strings.Contains(out, "2 to take") {
+	if out, err := runLine(t, "plan approve "+id+global); !errors.Is(err, fault.Precondition) || !strings.Contains(out, "2 to take") {
 		t.Error(err, out)
 	}
 	fails(t, "plan approve "+id+" --token D1"+global, "must be D1,D2")
@@ -65,7 +67,7 @@ func TestOrdersWithoutAnAgent(t *testing.T) {
 	}
 	fails(t, "plan resume "+id+global, "already finished")
 	fails(t, "plan watch "+id[:6]+global, "abandoned")
-	if out, err := runLine(t, "plan run "+id+global); err != nil || !strings.Contains(out, "2 to take") {
+	if out, err := runLine(t, "plan run "+id+global); !errors.Is(err, fault.Precondition) || !strings.Contains(out, "2 to take") {
 		t.Error("what was given up cannot be run anew:", err, out)
 	}
 	if got := phase(t, "plan propose "+file+global); got != executor.Proposed {

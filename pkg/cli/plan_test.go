@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
 
@@ -104,7 +106,7 @@ func TestPlansAreMadeReadAndRefused(t *testing.T) {
 	if shown, err := runLine(t, "plan show "+created+global); err != nil || shown != out {
 		t.Fatal(err, shown)
 	}
-	if out, err = runLine(t, "plan run "+created+global); err != nil || !strings.Contains(out, "2 to take") {
+	if out, err = runLine(t, "plan run "+created+global); !errors.Is(err, fault.Precondition) || !strings.Contains(out, "2 to take") {
 		t.Fatal(err, out)
 	}
 	fails(t, "plan run "+created+" --approve D1"+global, "must be D1,D2")

@@ -247,11 +247,13 @@ func (f *poolFlags) run(cmd *cobra.Command, name string, set bool) error {
 	if err != nil {
 		return err
 	}
-	if err := printCoordinatorPlan(cmd, m, !f.yes && !isInteractive(cmd)); err != nil || f.dry || !f.yes && !isInteractive(cmd) {
+	if err := printCoordinatorPlan(cmd, m, false); err != nil || f.dry {
 		return err
 	}
 	if !f.yes && !agreesToPreview(cmd) {
-		return fault.New(fault.Precondition, "the plan was not approved: `%s plan cancel %s` withdraws it", self(cmd), shell.Quote(m.GetId()))
+		return fault.New(fault.Precondition,
+			"the plan was not approved: `%[1]s plan approve %[2]s --yes` runs it, and `%[1]s plan cancel %[2]s` withdraws it. "+
+				"To approve a plan at once, add --yes", self(cmd), shell.Quote(m.GetId()))
 	}
 	if err := followPlan(cmd, m); err != nil || set || placement.Profile(f.profile) == placement.CephFS {
 		return err

@@ -57,12 +57,15 @@ func prompt(cmd *cobra.Command, text string) string {
 // agreesToPreview asks the user to confirm a change that the command has shown, and that --yes would confirm.
 func agreesToPreview(cmd *cobra.Command) bool { return isInteractive(cmd) && askYes(cmd, "Continue?") }
 
-// unconfirmed is the result of a command that stops after its preview. A refusal at the prompt is an error, so that `a && b` stops.
+// unconfirmed is the result of a command that stops after its preview. Only a dry run succeeds, so that `a && b` stops.
 func unconfirmed(cmd *cobra.Command) error {
-	if isInteractive(cmd) {
+	switch {
+	case isDryRun(cmd):
+		return nil
+	case isInteractive(cmd):
 		return fault.New(fault.Precondition, "the change was not confirmed")
 	}
-	return nil
+	return fault.New(fault.Precondition, "the change was not confirmed: add the flag that is shown above, or --dry-run for only a preview")
 }
 
 // readLine reads a line of input, or returns when a signal cancels ctx. The read then stays blocked until the program exits.

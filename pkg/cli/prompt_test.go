@@ -78,7 +78,7 @@ func TestAPlanIsApprovedOnlyByItsTypedTokenAndNeverByADryRun(t *testing.T) {
 	} {
 		screen, err := runOnTerminal(t, "plan "+c.verb+" "+string(p.ID)+global, c.typed, c.out)
 		list, _ := runLine(t, "plan list -o json"+global)
-		refused := c.prompts && c.want == executor.Proposed
+		refused := c.want == executor.Proposed && !strings.Contains(c.verb, "--dry-run")
 		if (err != nil) != refused || strings.Contains(screen, "Type D1,D2 to continue") != c.prompts ||
 			!strings.Contains(list, `"`+string(c.want)+`"`) {
 			t.Fatalf("%+v: %v\n%s\n%s", c, err, screen, list)

@@ -140,10 +140,11 @@ func volumeRewrap() *cobra.Command {
 					return err
 				}
 				if dryRun {
+					var changes []string
 					for _, r := range wanted {
-						fmt.Fprintf(cmd.ErrOrStderr(), "~ %s %q: KMS %q would rewrap its key (dry run: nothing was changed)\n", r.Kind, r.Name, r.Encryption)
+						changes = append(changes, fmt.Sprintf("~ %s %q: KMS %q would rewrap its key", r.Kind, r.Name, r.Encryption))
 					}
-					return nil
+					return emitDryRun(cmd, "", changes...)
 				}
 				return rewrap(ctx, cmd, c, wanted, secrets)
 			})

@@ -132,7 +132,7 @@ func warnOfShareChange[Request any](
 		return err
 	}
 	printWarningLines(cmd, o.Warnings)
-	if yes, _ := cmd.Flags().GetBool("yes"); len(o.Warnings) == 0 || yes || agreesToPreview(cmd) {
+	if yes, _ := cmd.Flags().GetBool("yes"); len(o.Warnings) == 0 || yes || !isInteractive(cmd) || agreesToPreview(cmd) {
 		return nil
 	}
 	return unconfirmed(cmd)

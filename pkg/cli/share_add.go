@@ -109,11 +109,12 @@ func addShare(cmd *cobra.Command, request shareapi.AddRequest) error {
 	}
 	o.Shares, o.Earlier = o.Of(request.Name, ""), nil
 	if request.DryRun {
+		var changes []string
 		for _, e := range o.Shares {
-			fmt.Fprintf(cmd.ErrOrStderr(), "+ share %s over %s: %s (dry run: nothing was changed)\n", e.Name, e.Protocol, e.Access())
+			changes = append(changes, fmt.Sprintf("+ share %s over %s: %s", e.Name, e.Protocol, e.Access()))
 		}
-		printShareNotes(cmd, &shareapi.Overview{Notes: o.Notes})
-		return nil
+		defer printShareNotes(cmd, &shareapi.Overview{Notes: o.Notes})
+		return emitDryRun(cmd, "", changes...)
 	}
 	if err := emit(cmd, o, nil, func(w io.Writer) { printShares(w, o) }); err != nil {
 		return err

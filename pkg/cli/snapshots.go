@@ -93,8 +93,7 @@ func snapshotCreate() *cobra.Command {
 					return err
 				}
 				if dryRun {
-					fmt.Fprintf(cmd.ErrOrStderr(), "+ snapshot %q of volume %s (dry run: nothing was created)\n", args[1], v.Name)
-					return nil
+					return emitDryRun(cmd, "", fmt.Sprintf("+ snapshot %q of volume %s", args[1], v.Name))
 				}
 				if err := c.CheckNameFree(ctx, "snapshot", v.Driver, args[1]); err != nil {
 					return err
@@ -245,9 +244,7 @@ func volumeClone() *cobra.Command {
 					printWarningLines(cmd, volumeops.SpaceWarnings(ctx, c, request))
 				}
 				if dryRun {
-					fmt.Fprintf(cmd.ErrOrStderr(), "+ %s volume %q of %s from %s (dry run: nothing was created)\n",
-						request.Driver, request.Name, request.Bytes, args[0])
-					return nil
+					return emitDryRun(cmd, "", fmt.Sprintf("+ %s volume %q of %s from %s", request.Driver, request.Name, request.Bytes, args[0]))
 				}
 				v, err := volumeops.Clone(cmd.Context(), c, request, progressLines(cmd))
 				if errors.Is(err, fault.Exists) {

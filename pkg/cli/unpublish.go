@@ -51,7 +51,7 @@ func volumeUnpublish() *cobra.Command {
 				if dryRun || !consent.given() && !isInteractive(cmd) {
 					fmt.Fprintln(out, "nothing was done; make sure that nothing on the node uses the volume")
 					lost.printNextStep(cmd)
-					return nil
+					return unconfirmed(cmd)
 				}
 				if !consent.given() {
 					fmt.Fprintln(out, "! make sure that nothing on the node uses the volume")

@@ -118,8 +118,7 @@ func volumeCreate() *cobra.Command {
 				}
 				if dryRun {
 					printWarningLines(cmd, volumeops.SpaceWarnings(ctx, c, request))
-					fmt.Fprintf(cmd.ErrOrStderr(), "+ %s volume %q of %s (dry run: nothing was created)\n", driver, args[0], bytes)
-					return nil
+					return emitDryRun(cmd, "", fmt.Sprintf("+ %s volume %q of %s", driver, args[0], bytes))
 				}
 				current, err := c.Admin().Ready(ctx, "volume", driver, args[0])
 				if err != nil {

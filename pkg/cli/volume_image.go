@@ -64,9 +64,7 @@ func createFromImage(cmd *cobra.Command, c *csiclient.Client, request csiclient.
 		if exists {
 			verb = "resume"
 		}
-		fmt.Fprintf(cmd.ErrOrStderr(), "%s rbd volume %q of %s from the disk image %s (dry run: nothing was created)\n",
-			verb, request.Name, request.Bytes, path)
-		return nil
+		return emitDryRun(cmd, "", fmt.Sprintf("%s rbd volume %q of %s from the disk image %s", verb, request.Name, request.Bytes, path))
 	}
 	if !exists {
 		if err := m.withTimeout(func(ctx context.Context) (err error) { v, err = c.Create(ctx, request); return err }); err != nil {

@@ -43,9 +43,8 @@ func volumeRollback() *cobra.Command {
 					promptText: v.Name, token: tokenOf([]string{v.ID, s.ID}),
 				}
 				if dryRun {
-					fmt.Fprintf(cmd.ErrOrStderr(), "~ volume %s returns to snapshot %s (dry run: nothing was changed)\n", v.Name, s.Name)
-					it.printNextStep(cmd)
-					return nil
+					defer it.printNextStep(cmd)
+					return emitDryRun(cmd, it.token, fmt.Sprintf("~ volume %s returns to snapshot %s", v.Name, s.Name))
 				}
 				if err := consent.confirm(cmd, it); err != nil {
 					return err

@@ -33,7 +33,7 @@ func TestPoolsAreMadeAsPoliciesWantThem(t *testing.T) {
 	// The cluster has enough disks for three copies, but one administrator has set the pool's size to two. Another administrator asks for
 	// as many copies as possible.
 	ceph.Tool(t, "ceph", "osd", "pool", "set", "rbd", "size", "2")
-	t.Log(run("pool", "raise", "rbd"), run("pool", "raise", "rbd", "--yes"))
+	t.Log(run("pool", "raise", "rbd", "--dry-run"), run("pool", "raise", "rbd", "--yes"))
 	if rbd := poolOf(t, ceph, "rbd"); rbd.Size != 3 || rbd.MinSize != 2 {
 		t.Errorf("rbd is %+v after it was raised", rbd)
 	}

@@ -80,7 +80,7 @@ func TestStartsThatAreLateOrInterrupted(t *testing.T) {
 		t.Fatalf("a disk with a file system: %s", refusal)
 	}
 	wipe := strings.Fields(advice[1])
-	m1.holdfast(append(wipe, "--token", m1.prints(`--token '(.*)'`, wipe...)[1])...)
+	m1.holdfast(append(wipe, "--token", m1.prints(`--token '(.*)'`, append(wipe, "--dry-run")...)[1])...)
 	m1.prints("losetup "+device, "up", "--disk", device, "--ceph-addr", m1.address, "--no-csi")
 	m1.off()
 	m1.on()

@@ -1,6 +1,7 @@
 package machines
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,7 +25,8 @@ func (m *machine) answer(text string, args ...string) error {
 	return err
 }
 
-// changesOnlyIfAnswered checks that neither a confirmed dry run nor a refusal changes the state, and that the answer does.
+// changesOnlyIfAnswered checks that only the answer changes the state: not a confirmed dry run, a script without a confirmation or a
+// refusal. The last two must fail.
 func (m *machine) changesOnlyIfAnswered(text, line string, state func() string) {
 	m.lab.t.Helper()
 	before, args, flag := state(), strings.Fields(line), "--token="+text
@@ -32,6 +34,9 @@ func (m *machine) changesOnlyIfAnswered(text, line string, state func() string) 
 		flag = "--yes"
 	}
 	m.holdfast(slices.Concat(args, []string{"--dry-run", flag})...)
+	if _, _, err := m.run(append([]string{"holdfast"}, args...)...); err == nil {
+		m.lab.t.Errorf("%s succeeded in a script without a confirmation", line)
+	}
 	if m.answer("n", args...) == nil {
 		m.lab.t.Errorf("%s succeeded after a refusal", line)
 	}
@@ -48,7 +53,8 @@ func TestDryRunsAndPromptsOnARealCluster(t *testing.T) {
 	m.up("--disk", m.disk("2GiB"))
 	m.prints(`Ceph installed: \d+\.\d+\.\d+\nCeph running: +\d+\.\d+\.\d+\n`, "version")
 	ceph := func(line string) func() string { return func() string { return m.ceph(strings.Fields(line)...) } }
-	id := m.prints(`plan approve (\S+)`, "pool", "create", "more", "--bytes", "10MB", "--size", "1")[1]
+	m.refused("--yes", "pool", "create", "more", "--bytes", "10MB", "--size", "1")
+	id := strings.TrimSpace(m.holdfast("plan", "list", "-o", "name"))
 	m.changesOnlyIfAnswered("y", "plan approve "+id, func() string {
 		return fmt.Sprint(strings.Contains(m.holdfast("plan", "show", id, "-o", "json"), `"phase": "proposed"`))
 	})
@@ -68,6 +74,21 @@ func TestDryRunsAndPromptsOnARealCluster(t *testing.T) {
 	m.changesOnlyIfAnswered("keys", "keys export /mnt/keys", func() string { return m.must("wc", "/mnt/keys") })
 	m.changesOnlyIfAnswered("laptop", "client export laptop --file /mnt/laptop", clients)
 	m.changesOnlyIfAnswered("y", "client revoke laptop", clients)
+
+	m.holdfast("volume", "create", "data", "--size", "16MiB")
+	m.holdfast("volume", "snapshot", "create", "data", "then")
+	for _, line := range []string{
+		"volume create other --size 16MiB", "volume clone data other", "volume snapshot create data now", "volume rollback data --to then",
+		"volume rewrap --all",
+	} {
+		var result struct {
+			DryRun bool `json:"dry_run"`
+		}
+		out := m.holdfast(strings.Fields(line + " --dry-run -o json")...)
+		if err := json.Unmarshal([]byte(out), &result); err != nil || !result.DryRun {
+			t.Errorf("%s prints no JSON in a dry run: %q", line, out)
+		}
+	}
 
 	coordinator := strings.TrimSpace(m.holdfast("coordinator", "status", "-o", "name"))
 	m.prints("remaining coordinators: 0", "coordinator", "remove", coordinator, "--dry-run", "--yes")

@@ -193,13 +193,13 @@ func checkDisksOfOthers(here, there *machine) {
 	here.prints("already running", "osd", "activate", node)
 	here.refused("is not free: ext4", "osd", "prepare", disk, node)
 	here.refused("`holdfast disks list --node m2 --all` shows", "disks", "wipe", "absent", node)
-	token := regexp.MustCompile(`--node m2 --token '(.*)'`).FindStringSubmatch(here.holdfast("disks", "wipe", disk, node))
+	token := regexp.MustCompile(`--node m2 --token '(.*)'`).FindStringSubmatch(here.holdfast("disks", "wipe", disk, node, "--dry-run"))
 	if token == nil {
 		here.lab.t.Fatal("the preview of the wipe has no token")
 	}
 	here.holdfast("disks", "wipe", disk, node, "--token", token[1])
 	here.prints("is done", "osd", "prepare", disk, node, "--yes")
 	there.prints(`(?m)^3 +up `, "osd", "list")
-	here.prints("nothing was done", "osd", "remove", "3", node)
+	here.refused("nothing was done", "osd", "remove", "3", node)
 	here.refused("osd.3 is on m2: repeat the command with --node m2", "osd", "remove", "3")
 }

@@ -287,8 +287,7 @@ func removeOSDStep(r *randomRun, c *choices) func() {
 			return
 		}
 		remove := holdfastOn(m, "osd", "remove", id).killedAfter(kill).unless(func() bool { return r.addedOSD(m) == "" })
-		remove.preview = []string{}
-		r.do(remove)
+		r.do(remove.confirmed())
 		r.spareDisks[m].hasOSD = false
 	})
 }

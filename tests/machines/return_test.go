@@ -121,7 +121,7 @@ func TestASecondClusterStaysOut(t *testing.T) {
 
 	disk := m1.firstDisk() // the advice of the status
 	m1.startAgentFor(disk, " down ")
-	token := m1.prints(`with the token '(.*)'`, "osd", "remove", "0")[1]
+	token := m1.prints(`with the token '(.*)'`, "osd", "remove", "0", "--dry-run")[1]
 	m1.holdfast("osd", "remove", "0", "--token", token, "--yes")
 	m1.holdfast("osd", "prepare", disk, "--yes")
 	m3.await("m1 has a new OSD", func(s localapi.Status) bool { return !hasCheckOf(s, "m1", codes.OSDDiverged) && s.OSDs.Up == 2 })

@@ -230,7 +230,7 @@ func TestTheAgentLooksAfterOSDs(t *testing.T) {
 		t.Fatalf("without an agent: %v %s", err, out)
 	}
 	a := b.agent(t)
-	if out := b.holdfast(t, "osd", "prepare", string(first), "--class", "hdd"); !strings.Contains(out, "+ disk "+string(first)) ||
+	if out := b.holdfast(t, "osd", "prepare", string(first), "--class", "hdd", "--dry-run"); !strings.Contains(out, "+ disk "+string(first)) ||
 		!strings.Contains(out, "nothing was done") {
 		t.Fatal(out)
 	}
@@ -270,7 +270,7 @@ func TestTheAgentLooksAfterOSDs(t *testing.T) {
 	b.healthy(t)
 	b.growthIsProposed(t)
 	token := "wipe " + strings.TrimPrefix(string(first), "serial.") + " of " + b.fsid()
-	if out := b.holdfast(t, "osd", "remove", "3"); !strings.Contains(out, token) {
+	if out := b.holdfast(t, "osd", "remove", "3", "--dry-run"); !strings.Contains(out, token) {
 		t.Fatal(out)
 	}
 	t.Log(b.holdfast(t, "osd", "remove", "3", "--wipe", token, "--yes"))

@@ -26,7 +26,7 @@ if [ "$boot" = 1 ]; then
   # The agent treats a loop device as a disk only with --device. On the next boot, `up` starts the agent.
   systemd-run --scope --quiet --property=Before=holdfast.service holdfastd agent --device "$(cat /disk)" --metrics-listen 127.0.0.1:0 & agent=$!
   serial=$(cat "/sys/block/$(basename "$(cat /disk)")/loop/backing_file")
-  for _ in $(seq 120); do holdfast osd prepare "serial.$serial" > /dev/null 2>&1 && break; sleep 0.5; done
+  for _ in $(seq 120); do holdfast osd prepare "serial.$serial" --dry-run > /dev/null 2>&1 && break; sleep 0.5; done
   holdfast osd prepare "serial.$serial" --yes
   kill "$agent"
   cat > /etc/systemd/system/user.service << 'UNIT'

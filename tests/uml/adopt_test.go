@@ -16,7 +16,7 @@ data=b                                                             # another mac
 boot media
 not plan activate media 2> "$DIR/unknown"
 plan adopt | grep 'media .* can be adopted'
-plan adopt media | grep 'mount it at /mnt/media'
+plan adopt media --dry-run | grep 'mount it at /mnt/media'
 not mountpoint -q /mnt/media                                       # it was only shown
 plan adopt media --yes
 grep a /mnt/media/file

@@ -44,7 +44,7 @@ plan new media --disk HF-0001,HF-0002 --mount /mnt/media --reserve 64MiB --out "
 new=$(id "$DIR/new.json")
 plan propose "$DIR/new.json"
 plan list | grep "$new.*proposed"
-plan approve "$new" | grep '2 to take'
+plan approve "$new" --dry-run | grep '2 to take'
 not plan approve "$new" --token serial.HF-0001                    # not all that is at stake
 plan approve "$new" --token serial.HF-0002,serial.HF-0001
 finished "$new"
@@ -114,7 +114,7 @@ until hf agent status | grep HF-PLAN-STOPPED; do sleep 1; done
 until [ "$(cat /sys/block/md127/md/sync_action)" = idle ]; do sleep 0.2; done
 not plan grow media --step add:HF-0005 2> "$DIR/refused"
 grep 'is unfinished' "$DIR/refused"
-plan abandon "$grow" 2>&1 | grep 'serial.HF-0003,serial.HF-0004'
+plan abandon "$grow" --dry-run 2>&1 | grep 'serial.HF-0003,serial.HF-0004'
 plan abandon "$grow" --token serial.HF-0003,serial.HF-0004
 until plan list | grep 'bring to an end' | grep completed; do sleep 1; done
 plan list | grep "$grow.*abandoned"

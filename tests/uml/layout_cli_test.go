@@ -13,7 +13,7 @@ not() { if "$@"; then return 1; fi; }
 hf() { "$DIR/holdfast" --data-dir "$DIR/data" "$@"; }
 plan() { hf plan --device /dev/ubda --device /dev/ubdb --device /dev/ubdc --device /dev/ubdd "$@"; }
 plan new media --disk HF-0001,HF-0002 --mount /mnt/media --reserve 64MiB --out "$DIR/new.json" > /dev/null
-plan run "$DIR/new.json" | grep '2 to take'
+plan run "$DIR/new.json" --dry-run | grep '2 to take'
 not mdadm --examine /dev/ubda1 2> /dev/null                       # nothing was done
 not plan run "$DIR/new.json" --approve serial.HF-0001             # not all that is at stake
 plan run "$DIR/new.json" --approve serial.HF-0002,serial.HF-0001

@@ -30,7 +30,7 @@ mkdir /mnt/photos; mount /dev/mapper/vg1-volume_1 /mnt/photos
 head -c 20000000 /dev/urandom > /mnt/photos/cat.jpg
 umount /mnt/photos
 vgchange -qq -an vg1; mdadm --quiet --stop --scan
-"$DIR/holdfast" disks wipe DISK-1 | tee "$DIR/said"
+"$DIR/holdfast" disks wipe DISK-1 --dry-run | tee "$DIR/said"
 grep '3 (102.4 MB): md "DiskStation:2", lvm2 "vg1", volume "syno_vg_reserved_area", volume "volume_1", ext4 "photos" with [23].* MB of data' "$DIR/said"
 grep '1 (10.5 MB): .*ext4 "1.42.6-25556"' "$DIR/said"
 grep "2 (4.2 MB): swap" "$DIR/said"

@@ -122,7 +122,7 @@ func testDeadDisk(t *testing.T, b bed) {
 // approvePlan approves a plan in the way that `kubectl holdfast` suggests.
 func (b bed) approvePlan(t *testing.T, id string) {
 	t.Helper()
-	shown, err := b.plugin(t, "plan", "approve", id)
+	shown, err := b.plugin(t, "plan", "approve", id, "--dry-run")
 	consent := regexp.MustCompile(`--token \S+|--yes`).FindString(fmt.Sprint(shown, err))
 	if consent == "" {
 		t.Fatalf("nothing says how to approve the plan: %s, %v", shown, err)
