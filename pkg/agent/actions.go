@@ -41,7 +41,7 @@ func (a *Agent) act(ctx context.Context, action overview.Action) (overview.Resul
 		if a.OSDs == nil {
 			return overview.Result{}, agentapi.ErrNoCluster
 		}
-		p, err = a.OSDs.Plan(ctx, agentapi.OSDRequest{Do: "prepare", Disk: string(action.Disks[0])})
+		p, err = a.OSDs.Plan(ctx, agentapi.OSDRequest{Do: "prepare", Disk: string(action.Disks[0]), Encrypt: a.Encrypt})
 	case overview.PlanNewDisk:
 		p, err = a.planNewDisk(ctx, action.OSD, action.Disks[0])
 	case overview.PlanFormat:

@@ -260,6 +260,7 @@ func lastOf(plans []ledger.Entry, id plan.DiskID) *ledger.Entry {
 func (a *Agent) takeDisk(ctx context.Context, d storage.Disk) error {
 	p, err := a.OSDs.Plan(ctx, agentapi.OSDRequest{
 		Do: "prepare", Disk: string(d.ID), Class: a.Selected.Classes.Of(d), Encrypt: a.Encrypt, DB: a.Selected.DB, DBSize: a.Selected.DBSize,
+		Plain: a.Selected.DB != "", // a selection with a DB device asks for unencrypted OSDs
 	})
 	if err != nil {
 		return err

@@ -177,6 +177,15 @@ var osdVerbs = []osdVerb{
 		fill:    func(r *agentapi.OSDRequest, args []string) error { return withID(r, args[0]) }},
 }
 
+const encryptUsage = "encrypt with LUKS2; the monitors store the key (default: like the replaced OSD, or if an OSD of the machine is " +
+	"encrypted; --encrypt=false prevents that)"
+
+// declinesEncryption reports whether the user has passed --encrypt=false.
+func declinesEncryption(cmd *cobra.Command) bool {
+	encrypt, _ := cmd.Flags().GetBool("encrypt") // the command may lack the flag
+	return cmd.Flags().Changed("encrypt") && !encrypt
+}
+
 func osdChange(v osdVerb) *cobra.Command {
 	var r agentapi.OSDRequest
 	var yes bool
@@ -203,7 +212,7 @@ func osdChange(v osdVerb) *cobra.Command {
 					return err
 				}
 			}
-			r.DryRun = !yes || isDryRun(cmd)
+			r.DryRun, r.Plain = !yes || isDryRun(cmd), declinesEncryption(cmd)
 			return changeOSD(cmd, client, r)
 		},
 	}
@@ -211,7 +220,7 @@ func osdChange(v osdVerb) *cobra.Command {
 	addDryRunFlag(cmd)
 	if v.class {
 		cmd.Flags().StringVar(&r.Class, "class", "", "device class (default: Ceph's choice)")
-		cmd.Flags().BoolVar(&r.Encrypt, "encrypt", false, "encrypt the disk (LUKS2); the monitors store the key")
+		cmd.Flags().BoolVar(&r.Encrypt, "encrypt", false, encryptUsage)
 		cmd.Flags().StringVar(&r.DB, "db", "", "put the OSD's DB and WAL on this faster `DEVICE`. A blank disk is shared, with one partition "+
 			"per OSD; a partition or logical volume is used whole")
 		cmd.Flags().StringVar(&dbSize, "db-size", "",

@@ -58,7 +58,7 @@ func osdMoveToDisks() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			yes = yes && !isDryRun(cmd)
+			yes, request.Plain = yes && !isDryRun(cmd), declinesEncryption(cmd)
 			if err := followOSDPlans(cmd, client, yes); err != nil {
 				return err
 			}
@@ -74,7 +74,7 @@ func osdMoveToDisks() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, yesUsage)
-	cmd.Flags().BoolVar(&request.Encrypt, "encrypt", false, "encrypt the disks (LUKS2); the monitors store the keys")
+	cmd.Flags().BoolVar(&request.Encrypt, "encrypt", false, encryptUsage)
 	addDryRunFlag(cmd)
 	return cmd
 }

@@ -199,19 +199,11 @@ func (o *OSDs) Plan(ctx context.Context, r agentapi.OSDRequest) (plan.Plan, erro
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	var named storage.Disk
+	var request osd.Request
 	if r.Disk != "" {
-		if named, err = n.Disks.Lookup(ctx, r.Disk); err != nil {
+		if request, err = describeNewOSD(ctx, n, r); err != nil {
 			return plan.Plan{}, err
 		}
-	}
-	request := osd.Request{UUID: FreshUUID(), Disk: named.ID, Class: r.Class, Encrypt: r.Encrypt}
-	if r.DB != "" {
-		db, err := n.Disks.Lookup(ctx, r.DB)
-		if err != nil {
-			return plan.Plan{}, fmt.Errorf("the DB device: %w", err)
-		}
-		request.DB = &osd.DB{Disk: db.ID, Size: r.DBSize}
 	}
 	switch r.Do {
 	case agentapi.RemoveWithoutDB:
@@ -219,7 +211,7 @@ func (o *OSDs) Plan(ctx context.Context, r agentapi.OSDRequest) (plan.Plan, erro
 	case "prepare":
 		return n.NewPlan(ctx, request)
 	case "adopt":
-		return n.AdoptPlan(ctx, named.ID)
+		return n.AdoptPlan(ctx, request.Disk)
 	case "grow":
 		return n.GrowPlan(ctx, r.ID)
 	case "remove":
@@ -231,6 +223,30 @@ func (o *OSDs) Plan(ctx context.Context, r agentapi.OSDRequest) (plan.Plan, erro
 	default:
 		return plan.Plan{}, fault.New(fault.Invalid, "unknown operation %q for an OSD", r.Do)
 	}
+}
+
+// describeNewOSD resolves the disks that a request names, and decides on the encryption.
+func describeNewOSD(ctx context.Context, n *osd.Node, r agentapi.OSDRequest) (osd.Request, error) {
+	named, err := n.Disks.Lookup(ctx, r.Disk)
+	if err != nil {
+		return osd.Request{}, err
+	}
+	request := osd.Request{UUID: FreshUUID(), Disk: named.ID, Class: r.Class, Encrypt: r.Encrypt}
+	if r.DB != "" {
+		db, err := n.Disks.Lookup(ctx, r.DB)
+		if err != nil {
+			return request, fmt.Errorf("the DB device: %w", err)
+		}
+		request.DB = &osd.DB{Disk: db.ID, Size: r.DBSize}
+	}
+	switch {
+	case r.Encrypt || r.Plain:
+	case r.Do == "prepare":
+		request.Encrypt, err = n.InheritsEncryption(ctx, nil)
+	case r.Do == "replace" || r.Do == agentapi.NewDisk:
+		request.Encrypt, err = n.InheritsEncryption(ctx, &r.ID)
+	}
+	return request, err
 }
 
 // Standings returns the cluster's view of the OSDs with the given UUIDs.

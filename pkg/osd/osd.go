@@ -82,7 +82,8 @@ func (r Request) validate() error {
 	case !r.DB.Disk.OfPart() && (r.DB.Size < minDBSize || r.DB.Size%dbAlignment != 0):
 		return fault.New(fault.Invalid, "invalid DB size %s: it must be at least %s, in whole MiB", r.DB.Size, minDBSize)
 	case r.Encrypt:
-		return fault.New(fault.Unsupported, "an encrypted OSD cannot have a separate DB device, because the DB would not be encrypted")
+		return fault.New(fault.Unsupported, "an encrypted OSD cannot have a separate DB device, because the DB would not be encrypted: "+
+			"omit the DB device, or create an unencrypted OSD with --encrypt=false")
 	}
 	return CheckClass(r.Class)
 }

@@ -26,6 +26,10 @@ const encryptScript = rescueTools + `
 hf up --no-csi --agent=false --disk /dev/disk/by-id/plain
 agent
 hf osd prepare HF-0002 --encrypt --class sealed --yes
+hf osd prepare HF-0003 --dry-run | grep 'encrypt the disk'
+hf osd replace 1 HF-0003 --dry-run | grep 'encrypt the disk'
+hf osd prepare HF-0003 --encrypt=false --dry-run > "$DIR/plain"
+not grep 'encrypt the disk' "$DIR/plain"
 ceph osd crush rule create-replicated only default osd sealed
 ceph osd pool create only 8 8 replicated only --autoscale-mode=off
 ceph osd pool application enable only rados

@@ -43,7 +43,8 @@ type OSDRequest struct {
 	Disk    string `json:"disk,omitempty"`    // for prepare, adopt and replace (the new disk): its ID, WWN or serial number
 	ID      int    `json:"id"`                // for grow, remove and replace
 	Class   string `json:"class,omitempty"`   // device class of a new OSD; "" lets Ceph choose
-	Encrypt bool   `json:"encrypt,omitempty"` // for a new OSD
+	Encrypt bool   `json:"encrypt,omitempty"` // encrypt a new OSD, even if it inherits no encryption
+	Plain   bool   `json:"plain,omitempty"`   // do not let a new OSD inherit the encryption of the machine's OSDs
 	Wipe    string `json:"wipe,omitempty"`    // the token that allows wiping the old disk
 	Why     string `json:"why,omitempty"`     // for remove and replace: the OSD's problem, shown to the approver
 	DryRun  bool   `json:"dry_run,omitempty"` // do not store the plan
