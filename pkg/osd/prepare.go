@@ -34,6 +34,9 @@ func (n *Node) Prepare(r Request) ([]Step, error) {
 	if r.Class != "" {
 		steps = append(steps, n.setClassStep(r))
 	}
+	if r.Replace != nil {
+		steps = append(steps, n.refillStep(*r.Replace))
+	}
 	return steps, nil
 }
 

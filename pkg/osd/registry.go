@@ -44,7 +44,7 @@ func Registry(connect Connect) executor.Registry {
 	for _, kind := range []plan.Kind{
 		"osd-claim", "osd-register", "osd-encrypt", kindMkfs, "osd-activate", "osd-in", "osd-class", "osd-expand", kindWeight, "osd-out",
 		kindDrain, "osd-stop", kindPurge,
-		"osd-forget", "osd-wipe", kindDB, kindReleaseDB,
+		"osd-forget", "osd-wipe", kindDB, kindReleaseDB, kindRefill,
 	} {
 		registry[kind] = func(s plan.Step, _ func(executor.Progress)) (executor.Step, error) {
 			var a Args
@@ -118,6 +118,7 @@ const (
 	kindPurge = "osd-purge"
 
 	kindWeight    = "osd-weight"
+	kindRefill    = "osd-refill"
 	kindDB        = "osd-db"
 	kindReleaseDB = "osd-release-db"
 )
