@@ -27,7 +27,7 @@ func newSupervisor(dir string, tools Tools) *Supervisor {
 	s.processes = &processes{installation: in, children: s.children, life: s.life}
 	s.attachments = &attachments{installation: in, life: s.life}
 	s.csi = &csiConfig{installation: in, life: s.life, access: s.access}
-	s.mounts, s.caches = &mounts.Watch{Dir: dir, Log: tools.Log}, &cacheWatch{installation: in}
+	s.mounts, s.options = &mounts.Watch{Dir: dir, Log: tools.Log}, &optionWatch{installation: in}
 
 	inspector := &osdInspector{installation: in, children: s.children, processes: s.processes}
 	s.observer = &observer{

@@ -95,7 +95,7 @@ func (s *Supervisor) readMachine(ctx context.Context, f *facts) {
 	if !s.isClient() {
 		f.rotation = s.rotator.Checks(ctx)
 	}
-	f.whySmallCaches, f.smallCaches = sizing.Read(s.paths).WhySmallCaches(), s.caches.smallCaches()
+	f.whySmallCaches, f.smallCaches = sizing.Read(s.paths).WhySmallCaches(), s.options.smallCaches()
 	f.state, f.startupErr = s.life.current()
 	f.daemons, f.looping = s.children.List()
 	if s.state.CSI && f.state == localapi.StateUp {

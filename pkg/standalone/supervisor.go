@@ -69,7 +69,7 @@ type Supervisor struct {
 	locked      lockedWatch
 	hangs       hangWatch
 	metricsPort metricsPort
-	caches      *cacheWatch
+	options     *optionWatch
 	clientsMu   sync.Mutex // serialises the requests about the cluster's clients
 }
 
@@ -192,7 +192,7 @@ func (s *Supervisor) loops() []func(context.Context) {
 	} else { // among members, the leader does the repairs
 		list = append(list, s.observer.repair)
 	}
-	list = append(list, s.caches.run, s.removeBenchVolumes, s.rotator.Run, s.shares.Run, s.settings.run, s.watchFuseClients, s.mirrors.Run)
+	list = append(list, s.options.run, s.removeBenchVolumes, s.rotator.Run, s.shares.Run, s.settings.run, s.watchFuseClients, s.mirrors.Run)
 	return append(list, s.renew, s.s3.Run, s.ui.Run, s.watchHangs, s.watchCertificates, s.protection.Run, s.watchLockedVolumes)
 }
 

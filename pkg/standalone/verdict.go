@@ -35,7 +35,7 @@ type facts struct {
 	absentOSDs          []string         // the names of the OSDs that are down and have no directory here
 	outdated            []string         // the daemons of a single machine that run a replaced program
 	whySmallCaches      string           // see sizing.Machine
-	smallCaches         []string         // see cacheWatch
+	smallCaches         []string         // see optionWatch
 	lostAddress         string           // the cluster's address, if the machine no longer has it
 
 	client   *clientfile.File   // nil unless this machine is a client

@@ -1,10 +1,16 @@
 package standalone
 
 import (
+	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/tests/executable"
 	"github.com/holdfast-storage/holdfast/tests/system"
 )
 
@@ -32,4 +38,31 @@ func TestAPowerCutLeavesNoOldWritesInAnOSDsLog(t *testing.T) {
 		t.Errorf("%d records remain: %v", strings.Count(string(out), "\n"), err)
 	}
 	c.must(up...)
+}
+
+// An OSD that an earlier version has started lacks the options, and an upgrade restarts no OSD.
+func TestDeferredWriteOptionsReachARunningOSD(t *testing.T) {
+	system.Only(t)
+	c := newCluster(t)
+	tools := t.TempDir()
+	program, err := exec.LookPath("ceph-osd")
+	if err == nil {
+		err = executable.Write(filepath.Join(tools, "ceph-osd"),
+			[]byte("#!/bin/bash\nCEPH_ARGS=$(sed -E 's/--default-(osd_fast_shutdown|bluestore_prefer_deferred)[^ ]*//g' <<< \"$CEPH_ARGS\")\n"+
+				"exec -a ceph-osd "+program+" \"$@\"\n"))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	up := c.command(c.holdfast, "--data-dir", c.dir, "up", "--no-csi", "--osds", "1")
+	up.Env = append(up.Environ(), "PATH="+tools+":"+os.Getenv("PATH"))
+	if out, err := up.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for option, want := range map[string]string{"osd_fast_shutdown": "false", "bluestore_prefer_deferred_size_hdd": "0"} {
+		c.await(option+" is set while the OSD runs", func(*localapi.Status) bool {
+			has, err := cephd.OptionSources(t.Context(), daemon.Paths{Dir: c.dir}, daemon.OSDRef(0), option)
+			return err == nil && has.Default != want && has.Override == want
+		})
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,39 +21,60 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-const cacheInterval = 10 * time.Second
+const optionInterval = 10 * time.Second
 
-// cacheWatch resizes the caches of running daemons when their share of the memory changes, because an OSD was added or removed, or the
-// user has set a limit. A daemon that starts gets the current share as its default.
-type cacheWatch struct {
+// optionWatch gives running daemons the options that they would get at their next start, where waiting would do harm: their share of the
+// memory, which changes with the number of OSDs and the user's limit, and the options that protect deferred writes, because an upgrade of
+// Holdfast restarts no OSD.
+type optionWatch struct {
 	*installation
 
-	unchanged map[daemon.Ref]storage.Bytes // the daemons that were started with this share, and so need no queries
-	isFailing map[daemon.Ref]bool          // a failure is logged once
-	hasTuned  map[daemon.Ref]bool          // the OSDs that need no query for small caches while there is enough memory
+	unchanged map[daemonOption]string // the options with which a daemon was started, and that need no queries
+	isFailing map[daemonOption]bool   // a failure is logged once
+	hasTuned  map[daemon.Ref]bool     // the OSDs that need no query for small caches while there is enough memory
 
 	small atomic.Pointer[[]string] // the names of the running OSDs on disks that have started with small caches
 }
 
-func (w *cacheWatch) run(ctx context.Context) {
-	w.unchanged, w.isFailing, w.hasTuned = map[daemon.Ref]storage.Bytes{}, map[daemon.Ref]bool{}, map[daemon.Ref]bool{}
-	for wait.For(ctx, cacheInterval) {
+type daemonOption struct {
+	daemon daemon.Ref
+	name   string
+}
+
+func (w *optionWatch) run(ctx context.Context) {
+	w.unchanged, w.isFailing, w.hasTuned = map[daemonOption]string{}, map[daemonOption]bool{}, map[daemon.Ref]bool{}
+	for pause := time.Second; wait.For(ctx, pause); pause = optionInterval {
 		machine := sizing.Read(w.paths)
 		w.findSmallCaches(ctx, machine)
-		servers := slices.DeleteFunc(w.daemons(), func(r daemon.Ref) bool { return r.Kind != daemon.MDS })
-		for _, r := range slices.AppendSeq(servers, maps.Keys(machine.Disks)) {
-			err := w.resize(ctx, r, machine.Cache(r))
+		for o, value := range w.wanted(machine) {
+			err := w.apply(ctx, o, value)
 			isStopped := errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)
 			isFailing := err != nil && !isStopped && ctx.Err() == nil
-			if isFailing && !w.isFailing[r] {
-				w.tools.Log.Warn("could not check or resize the cache of a daemon", obs.KeyDaemon, r.Name(), obs.KeyError, err)
+			if isFailing && !w.isFailing[o] {
+				w.tools.Log.Warn("could not check or change an option", obs.KeyDaemon, o.daemon.Name(), obs.KeyName, o.name, obs.KeyError, err)
 			}
-			w.isFailing[r] = isFailing
+			w.isFailing[o] = isFailing
 		}
 	}
 }
 
-func (w *cacheWatch) findSmallCaches(ctx context.Context, machine sizing.Machine) {
+func (w *optionWatch) wanted(machine sizing.Machine) map[daemonOption]string {
+	values := map[daemonOption]string{}
+	for _, r := range append(w.daemons(), w.agentOSDs()...) {
+		disk, isOnDisk := machine.Disks[r]
+		if isOnDisk || r.Kind == daemon.MDS {
+			values[daemonOption{r, sizing.CacheOption(r.Kind)}] = strconv.FormatInt(int64(machine.Cache(r)), 10)
+		}
+		if r.Kind == daemon.OSD {
+			for _, o := range sizing.DeferredWriteDefaults(disk.DB > 0) {
+				values[daemonOption{r, o.Name}] = o.Value
+			}
+		}
+	}
+	return values
+}
+
+func (w *optionWatch) findSmallCaches(ctx context.Context, machine sizing.Machine) {
 	if machine.Memory.IsLow() {
 		clear(w.hasTuned)
 	}
@@ -63,7 +83,7 @@ func (w *cacheWatch) findSmallCaches(ctx context.Context, machine sizing.Machine
 		if w.hasTuned[r] {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(ctx, cacheInterval)
+		ctx, cancel := context.WithTimeout(ctx, optionInterval)
 		has, err := cephd.OptionSources(ctx, w.paths, r, "bluestore_cache_autotune")
 		cancel()
 		switch {
@@ -78,22 +98,21 @@ func (w *cacheWatch) findSmallCaches(ctx context.Context, machine sizing.Machine
 	w.small.Store(&small)
 }
 
-func (w *cacheWatch) smallCaches() []string {
+func (w *optionWatch) smallCaches() []string {
 	if small := w.small.Load(); small != nil {
 		return *small
 	}
 	return nil
 }
 
-func (w *cacheWatch) resize(ctx context.Context, r daemon.Ref, share storage.Bytes) error {
-	if w.unchanged[r] == share {
+func (w *optionWatch) apply(ctx context.Context, o daemonOption, value string) error {
+	if w.unchanged[o] == value {
 		return nil
 	}
-	delete(w.unchanged, r)
-	ctx, cancel := context.WithTimeout(ctx, cacheInterval)
+	delete(w.unchanged, o)
+	ctx, cancel := context.WithTimeout(ctx, optionInterval)
 	defer cancel()
-	name, value := sizing.CacheOption(r.Kind), strconv.FormatInt(int64(share), 10)
-	has, err := cephd.OptionSources(ctx, w.paths, r, name)
+	has, err := cephd.OptionSources(ctx, w.paths, o.daemon, o.name)
 	if err != nil {
 		return err
 	}
@@ -101,14 +120,14 @@ func (w *cacheWatch) resize(ctx context.Context, r daemon.Ref, share storage.Byt
 	case has.File != "": // an earlier version has started the daemon with small caches
 	case has.Monitors != "" || has.Default == value: // the user's setting comes first
 		if has.Override != "" {
-			return cephd.UnsetOption(ctx, w.paths, r, name)
+			return cephd.UnsetOption(ctx, w.paths, o.daemon, o.name)
 		}
 		if has.Default == value {
-			w.unchanged[r] = share
+			w.unchanged[o] = value
 		}
 	case has.Override != value:
-		w.tools.Log.Info("resizing the cache of a daemon", obs.KeyDaemon, r.Name(), "size", share)
-		return cephd.SetOption(ctx, w.paths, r, name, value)
+		w.tools.Log.Info("changing an option of a running daemon", obs.KeyDaemon, o.daemon.Name(), obs.KeyName, o.name, "value", value)
+		return cephd.SetOption(ctx, w.paths, o.daemon, o.name, value)
 	}
 	return nil
 }
