@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
@@ -173,9 +173,7 @@ func (n *Node) expandStopped(ctx context.Context, g Growth) error {
 }
 
 func (n *Node) expandStore(ctx context.Context, id int) error {
-	_, err := n.Run.Run(ctx, command.Cmd{
-		Name: "ceph-bluestore-tool", Args: []string{"bluefs-bdev-expand", "--path", n.store(id), "--no-mon-config"},
-	})
+	_, err := n.Run.Run(ctx, daemon.ExpandStoreCommand(n.store(id)))
 	return err
 }
 

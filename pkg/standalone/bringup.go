@@ -90,6 +90,8 @@ func (s *startup) steps() []step {
 	}
 	if s.state.Formed { // the pools' data may be on OSDs that the agent starts
 		list = append(list, orders...)
+	} else {
+		list = append(list, step{name: "reserve", check: neverDone, do: s.startReserve})
 	}
 	list = append(list, []step{
 		{name: "pools", check: neverDone, do: s.makePools},

@@ -70,7 +70,7 @@ func (f facts) report() cluster.Report {
 	return cluster.Evidence{
 		Snapshot: f.observed.Snapshot, Err: f.err, Probe: f.probe, Starting: f.state != localapi.StateUp, Client: f.client != nil,
 		Causes:  slices.Concat(f.machineChecks(), f.others.Causes),
-		Effects: slices.Concat(f.volumeChecks(), f.shares, f.backups, f.mirrors, f.undelivered, f.others.Effects),
+		Effects: slices.Concat(f.volumeChecks(), f.shares, f.backups, f.mirrors, f.undelivered, f.others.Effects, f.reserveChecks()),
 		Absent:  f.absentMachines(), Maintenance: f.maintenance, Action: f.action,
 	}.Report()
 }

@@ -86,8 +86,7 @@ type fullCluster struct {
 }
 
 // fill writes a file and sets the full ratio a little below the OSD's usage. The margin is needed because the OSD's database occasionally
-// shrinks, and that must not clear the full condition. The test cannot simply write until the OSD is 95 % full: the monitors learn the
-// usage seconds later, so the writes would overshoot on an OSD this small.
+// shrinks, and that must not clear the full condition. A lower ratio also saves writing the whole OSD.
 func (f *fullCluster) fill(path string) {
 	f.t.Helper()
 	if err := os.WriteFile(path, bytes.Repeat([]byte("full"), 128<<20), 0o600); err != nil {

@@ -25,7 +25,7 @@ stop() { kill $pid; wait $pid || true; hf down; }
 const encryptScript = rescueTools + `
 hf up --no-csi --agent=false --disk /dev/disk/by-id/plain
 agent
-hf osd prepare HF-0002 --encrypt --class sealed --yes
+hf osd prepare HF-0002 --encrypt --class sealed --keep-copies --yes
 hf osd prepare HF-0003 --dry-run | grep 'encrypt the disk'
 hf osd replace 1 HF-0003 --dry-run | grep 'encrypt the disk'
 hf osd prepare HF-0003 --encrypt=false --dry-run > "$DIR/plain"
@@ -67,8 +67,9 @@ func TestRescueOfAnEncryptedOSD(t *testing.T) {
 	long.Only(t)
 	b := newBench(t)
 	b.machine.Memory, b.machine.Modules = 2048, append(b.machine.Modules, "dm-crypt")
-	b.disk(1536)
-	b.disk(1536)
+	for range 3 {
+		b.disk(1536)
+	}
 	b.script(encryptScript)
 	b.script(rescueScript)
 }

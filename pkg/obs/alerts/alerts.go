@@ -96,6 +96,7 @@ func Quiet() []codes.Code {
 		codes.NoRedundancy, codes.CopiesFew, codes.VolumeOrphans, codes.KeysNotExported, codes.KeysMissing,
 		codes.NotifyFailing, codes.BackupLocal, codes.VolumeCached, codes.VolumeWaits, codes.MemoryLow, codes.KeysExposed, codes.KeysRotating,
 		codes.NetworkUnencrypted, codes.SecretsNotSaved,
+		codes.ReserveLow,
 		codes.OSDPending, // only the CephCluster's status and the notifications have it
 	}
 }

@@ -34,6 +34,7 @@ const (
 	OpsSlow         Code = "HF-OPS-SLOW"
 	PoolNearFull    Code = "HF-POOL-NEARFULL"
 	PoolFull        Code = "HF-POOL-FULL"
+	ReserveLow      Code = "HF-RESERVE-LOW"
 	HostNearFull    Code = "HF-HOST-NEARFULL"
 	HostFull        Code = "HF-HOST-FULL"
 	NoRedundancy    Code = "HF-NO-REDUNDANCY"

@@ -78,13 +78,22 @@ func redundancyTexts() map[Code]Text {
 func capacityTexts() map[Code]Text {
 	return map[Code]Text{
 		PoolNearFull: {
-			Meaning:  "An OSD is more than 85 % full. This affects every pool that has data on the OSD.",
-			Impact:   "Writes still work. At 95 %, they stop for all pools.",
+			Meaning:  "An OSD is more than 85 % full, or 65 % in the smallest clusters. This affects every pool that has data on the OSD.",
+			Impact:   "Writes still work. When the OSD has used another 10 % of its size, they stop for all pools.",
 			Diagnose: "`holdfast status -o wide`; `ceph osd df`.",
 			Fix: "1. Delete unneeded volumes and snapshots: `holdfast volume delete NAME`. 2. Delete files on RBD volumes, and return their " +
 				"space: `holdfast volume reclaim NAME`. 3. If that is not enough, add a disk: `holdfast osd prepare DISK --yes`. " +
 				"Do this before the cluster is full: on a full cluster, even deleting a file blocks.",
-			Verify: "The fullest OSD is less than 85 % full.",
+			Verify: "`holdfast status` shows no HF-POOL-NEARFULL.",
+		},
+		ReserveLow: {
+			Meaning: "The cluster holds less than 40 GiB, and stops writes only at 95 %. Ceph needs some seconds to notice that an OSD is " +
+				"full, and the last 5 % can take less.",
+			Impact:   "One fast copy can fill an OSD completely. It then aborts, and an OSD on a disk may not start again.",
+			Diagnose: "`holdfast ceph -- osd dump` shows full_ratio.",
+			Fix: "Run `holdfast ceph -- config-key set holdfast/reserve on`. The ratios then follow the cluster's size. They are lowered " +
+				"within two minutes, unless an OSD would then be nearly full.",
+			Verify: "`holdfast status` shows no HF-RESERVE-LOW.",
 		},
 		PoolFull: {
 			Meaning: "A pool or an OSD is full.",

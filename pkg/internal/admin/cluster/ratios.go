@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
+	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/headroom"
@@ -62,7 +62,7 @@ func EnsureRatios(ctx context.Context, c cephadmin.Conn, desired Ratios) error {
 		if wasSet != 0 {
 			return byDefault
 		}
-		return math.Round(now*1e6) / 1e6 // Ceph stores 32 bits
+		return roundRatio(now)
 	}
 	all, err := desired.complete(Ratios{
 		NearFull:     remaining(previous.NearFull, 0.85, m.NearFullRatio),
@@ -75,13 +75,26 @@ func EnsureRatios(ctx context.Context, c cephadmin.Conn, desired Ratios) error {
 	if err := storeJSON(ctx, c, ratiosKey, recordedRatios{desired.or(previous.Ratios), true}); err != nil {
 		return err
 	}
-	for _, one := range []struct {
+	if err := setRatios(ctx, c, m.FullRatio, all); err != nil {
+		return err
+	}
+	return storeJSON(ctx, c, ratiosKey, recordedRatios{Ratios: desired})
+}
+
+// setRatios sets all three ratios. They stay in order meanwhile, because Ceph reports another order as an error.
+func setRatios(ctx context.Context, c cephadmin.Conn, formerFull float64, r Ratios) error {
+	type named struct {
 		name  string
 		ratio float64
-	}{{"full", all.Full}, {"backfillfull", all.BackfillFull}, {"nearfull", all.NearFull}} {
+	}
+	steps := []named{{"full", r.Full}, {"backfillfull", r.BackfillFull}, {"nearfull", r.NearFull}}
+	if r.Full < roundRatio(formerFull) {
+		slices.Reverse(steps)
+	}
+	for _, one := range steps {
 		if err := cephadmin.OSDSetRatio(ctx, c, one.name, one.ratio); err != nil {
 			return fmt.Errorf("set the %s ratio: %w", one.name, err)
 		}
 	}
-	return storeJSON(ctx, c, ratiosKey, recordedRatios{Ratios: desired})
+	return nil
 }

@@ -33,6 +33,7 @@ type Duty string
 const (
 	RepeerLaggyPGs      Duty = "repeer laggy PGs"
 	ResetFullRatio      Duty = "restore the full ratio"
+	FitReserve          Duty = "fit the full ratios to the cluster's size"
 	RecreateFilesystem  Duty = "recreate the removed file system"
 	RestartStuckMonitor Duty = "restart the monitor with a stuck operation"
 	CompleteUpgrade     Duty = "finish the upgrade"
@@ -47,6 +48,7 @@ var duties = []struct {
 }{
 	{RepeerLaggyPGs, true, (*Upkeep).repeerLaggyPGs},
 	{ResetFullRatio, false, (*Upkeep).resetFullRatio},
+	{FitReserve, false, (*Upkeep).fitReserve},
 	{RecreateFilesystem, false, (*Upkeep).recreateFilesystem},
 	{RestartStuckMonitor, false, (*Upkeep).restartStuckMonitor},
 	{CompleteUpgrade, false, (*Upkeep).completeUpgrade},
@@ -88,6 +90,7 @@ type Upkeep struct {
 	hasLaggy atomic.Bool
 
 	ratioChecked      time.Time
+	reserveChecked    time.Time
 	filesystemChecked time.Time
 	filesystemMissing time.Time // zero while it exists
 	filesystemFailure error     // of the last attempt to recreate it
@@ -158,6 +161,23 @@ func (u *Upkeep) resetFullRatio(ctx context.Context, round Round) error {
 	u.ratioChecked = time.Now()
 	if ratio > 0 {
 		u.Log.Info("restored the full ratio", "ratio", ratio)
+	}
+	return nil
+}
+
+func (u *Upkeep) fitReserve(ctx context.Context, round Round) error {
+	if time.Since(u.reserveChecked) < upkeepInterval {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	defer cancel()
+	ratio, err := cluster.FollowReserve(ctx, round.Ceph, round.Seen)
+	if err != nil {
+		return err
+	}
+	u.reserveChecked = time.Now()
+	if ratio > 0 {
+		u.Log.Info("changed the full ratio to fit the cluster's size", "ratio", ratio)
 	}
 	return nil
 }

@@ -1,5 +1,6 @@
 // Package osdfile finds and restores the file of a running OSD after it was moved, deleted or replaced by a copy. The OSD keeps writing to
-// the file that it has opened, so those writes would be gone when it next starts.
+// the file that it has opened, so those writes would be gone when it next starts. It also enlarges the file of an OSD that
+// has no space left.
 //
 // Invariants: Restore deletes no file of the user, and stops the OSD only after a complete copy is at the OSD's path. During the copy that
 // path is empty, so an OSD that dies cannot restart on an outdated file.

@@ -250,6 +250,7 @@ func (o *Observer) Forget(name types.NamespacedName) {
 // omittedDuties has the recurring repairs that the cluster's controller leaves out.
 var omittedDuties = map[reconcile.Duty]string{
 	reconcile.RecreateFilesystem: "each CephFilesystem recreates its own file system, with the pools of its spec",
+	reconcile.FitReserve:         "the CephCluster has the ratios",
 }
 
 // ErrNotObserved is returned for every cluster briefly after the operator starts, until the first observation has finished.

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/disks/osdfile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
@@ -143,11 +144,12 @@ func (c *child) obtain(ctx context.Context) (*process.Handle, *os.Process, error
 	if !errors.Is(err, fault.NotFound) {
 		return nil, nil, err
 	}
-	out, err := os.OpenFile(c.output, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o640)
+	out, err := os.OpenFile(c.output, os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o640)
 	if err != nil {
 		return nil, nil, fmt.Errorf("open log of %s: %w", c.name, err)
 	}
 	defer out.Close()
+	c.enlargeOSDFile(ctx, out)
 	proc, err := c.start(out)
 	if err != nil {
 		return nil, nil, err
@@ -176,6 +178,19 @@ func (c *child) obtain(ctx context.Context) (*process.Handle, *os.Process, error
 func (c *child) writeRecord(p process.Process) {
 	if err := p.Record(c.record); err != nil {
 		c.log.Warn("could not record the daemon's process", obs.KeyError, err)
+	}
+}
+
+// enlargeOSDFile only logs a failure, because the OSD may start without more space.
+func (c *child) enlargeOSDFile(ctx context.Context, out *os.File) {
+	var id int
+	if _, err := fmt.Sscanf(c.name, "osd.%d", &id); err != nil {
+		return
+	}
+	if enlarged, err := osdfile.EnlargeIfExhausted(ctx, command.System{}, c.paths, id, out); err != nil {
+		c.log.Warn("could not enlarge the file of an OSD that has no space left", obs.KeyError, err)
+	} else if enlarged {
+		c.log.Warn("enlarged the file of an OSD that had no space left")
 	}
 }
 

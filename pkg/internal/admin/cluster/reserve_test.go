@@ -1,0 +1,94 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// ratioMonitor stores the ratios and ReserveKey. It fails when it has accepted a number of changes, unless that number is negative.
+type ratioMonitor struct {
+	cephadmin.Conn
+	osds    cephadmin.OSDMap
+	key     string
+	accepts int
+}
+
+func newRatioMonitor() *ratioMonitor {
+	return &ratioMonitor{accepts: -1, osds: cephadmin.OSDMap{
+		NearFullRatio: 0.85, BackfillFullRatio: 0.9, FullRatio: 0.95, OSDs: []cephadmin.OSD{{In: 1}}, Pools: []cephadmin.Pool{{Size: 1}},
+	}}
+}
+
+func (m *ratioMonitor) Mon(_ context.Context, cmd map[string]any, _ []byte) ([]byte, error) {
+	ratios := map[any]*float64{
+		"osd set-full-ratio": &m.osds.FullRatio, "osd set-backfillfull-ratio": &m.osds.BackfillFullRatio,
+		"osd set-nearfull-ratio": &m.osds.NearFullRatio,
+	}
+	switch prefix := cmd["prefix"]; {
+	case prefix == "osd dump":
+		return json.Marshal(map[string]float64{
+			"full_ratio": m.osds.FullRatio, "backfillfull_ratio": m.osds.BackfillFullRatio, "nearfull_ratio": m.osds.NearFullRatio,
+		})
+	case prefix == "config-key get" && m.key == "":
+		return nil, fault.NotFound
+	case prefix == "config-key get":
+		return []byte(m.key), nil
+	case m.accepts == 0:
+		return nil, fault.Unavailable
+	case prefix == "config-key set":
+		m.key = fmt.Sprint(cmd["val"])
+	default:
+		_, _ = fmt.Sscan(fmt.Sprint(cmd["ratio"]), ratios[prefix]) // the test compares the result
+	}
+	m.accepts--
+	return nil, nil
+}
+
+func (m *ratioMonitor) follow(ctx context.Context, sizeGiB, usedGiB int64) Ratios {
+	_, _ = FollowReserve(ctx, m, Snapshot{OSDMap: m.osds, Usage: map[int]survey.Usage{0: {KB: sizeGiB << 20, Used: usedGiB << 20}}})
+	return ratiosOf(m.osds)
+}
+
+func TestReserveFollowsTheClustersSize(t *testing.T) {
+	small, large := Ratios{0.65, 0.7, 0.75}, Ratios{0.85, 0.9, 0.95}
+	m := newRatioMonitor()
+	expect := func(when string, size, used int64, want Ratios) {
+		t.Helper()
+		if got := m.follow(t.Context(), size, used); got != want {
+			t.Fatalf("%s: %v, want %v", when, got, want)
+		}
+	}
+	expect("a cluster of an earlier version", 4, 0, large)
+	m.key = ReserveOn
+	expect("the lower ratios would warn or stop writes", 4, 3, large)
+	expect("the user has turned the reserve on", 4, 1, small)
+	expect("an OSD is down", 0, 0, small)
+	expect("the cluster has moved to disks", 1000, 1, large)
+	expect("it has shrunk again", 4, 1, small)
+	m.osds = newRatioMonitor().osds
+	expect("an administrator has set Ceph's defaults", 4, 1, large)
+}
+
+func TestReserveInterruptedAfterEachChange(t *testing.T) {
+	for accepts := range 5 {
+		m := newRatioMonitor()
+		if err := StartReserve(t.Context(), m, 4*storage.GiB); err != nil || m.osds.FullRatio != 0.75 {
+			t.Fatal(err, m.osds.FullRatio)
+		}
+		m.accepts = accepts
+		if r := m.follow(t.Context(), 1000, 1); r.NearFull > r.BackfillFull || r.BackfillFull > r.Full {
+			t.Errorf("after %d changes, the ratios are out of order: %v", accepts, r)
+		}
+		m.accepts = -1
+		if r := m.follow(t.Context(), 1000, 1); r != (Ratios{0.85, 0.9, 0.95}) {
+			t.Errorf("after %d changes: %v", accepts, r)
+		}
+	}
+}

@@ -1,0 +1,47 @@
+package standalone
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// startReserve sets the full ratios of a new cluster, before any volume can be written.
+func (s *startup) startReserve(ctx context.Context) error {
+	c, err := s.access.connect(ctx)
+	if err != nil {
+		return err
+	}
+	var sizes []storage.Bytes
+	disks := sizing.Read(s.paths).Disks
+	for _, o := range s.ownOSDs() {
+		size := s.state.OSDSize
+		if o.Disk != "" {
+			size = disks[daemon.OSDRef(o.ID)].Data
+		}
+		sizes = append(sizes, size)
+	}
+	return cluster.StartReserve(ctx, c, placement.RawCapacity(sizes, s.config.Copies().Size))
+}
+
+// reserveChecks reports a small cluster that still has Ceph's full ratio.
+func (f facts) reserveChecks() []localapi.Check {
+	wanted, _, ok := f.observed.WantedRatios()
+	if has := f.observed.OSDMap.FullRatio; !ok || wanted.Full == placement.DefaultFullRatio || has < placement.DefaultFullRatio-0.001 {
+		return nil
+	}
+	return []localapi.Check{{
+		Code: string(codes.ReserveLow), Severity: localapi.SeverityInfo,
+		Message: fmt.Sprintf("writes stop only at %.0f %%, so one fast copy can overrun OSDs this small; %.0f %% is safe",
+			100*f.observed.OSDMap.FullRatio, 100*wanted.Full),
+		Action: fmt.Sprintf("run `%s`; it takes effect once all OSDs are less than %.0f %% full",
+			f.command("ceph", "--", "config-key", "set", cluster.ReserveKey, cluster.ReserveOn), 100*wanted.NearFull),
+	}}
+}
