@@ -76,3 +76,16 @@ func TestWritesFollowTheTestWriteOnAFullSystemDisk(t *testing.T) {
 		t.Errorf("%+v", f.report())
 	}
 }
+
+func TestFullSystemDiskComesBeforeTheSilentMonitors(t *testing.T) {
+	measured := observation{}.withFreeSpace(t.TempDir())
+	if !measured.knowsHostFree || measured.hostFree == 0 {
+		t.Fatalf("without the monitors: %+v", measured)
+	}
+	measured.hostFree = storage.MiB
+	r := facts{observed: measured, dir: "/data", daemons: []localapi.Daemon{{Name: "mon.a"}}, looping: []string{"mon.a"}}.report()
+	if r.Checks[0].Code != string(codes.HostFull) || r.Checks[1].Code != string(codes.MonUnreachable) ||
+		r.Checks[1].Action != r.Checks[0].Action || r.Verdict.Next != r.Checks[0].Action {
+		t.Errorf("%+v", r)
+	}
+}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
-	"github.com/holdfast-storage/holdfast/pkg/preflight"
 )
 
 // problemsInterval is how often a member checks itself for the other members.
@@ -23,13 +22,10 @@ func (s *Supervisor) watchProblems(ctx context.Context) {
 
 func (s *Supervisor) findProblems(ctx context.Context) members.Problems {
 	seen, _, _ := s.observer.snapshot()
-	if free, err := preflight.FreeSpace(s.dir); err == nil { // the observation of an idle cluster is a minute old
-		seen.hostFree = free
-	}
 	if s.roster().Ceph.Encrypted {
 		_, _ = s.network.Inspect(ctx) // another check reports a daemon that hangs
 	}
-	f := facts{observed: seen, dir: s.dir}
+	f := facts{observed: seen.withFreeSpace(s.dir), dir: s.dir}
 	s.readMachine(ctx, &f)
 	return members.Problems{
 		Causes: f.machineChecks(), Effects: slices.Concat(f.volumeChecks(), f.undelivered),

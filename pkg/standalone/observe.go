@@ -36,8 +36,16 @@ const (
 type observation struct {
 	cluster.Snapshot
 
-	hostFree storage.Bytes
-	dead     []deadDisk
+	hostFree      storage.Bytes
+	knowsHostFree bool
+	dead          []deadDisk
+}
+
+// withFreeSpace measures the file system of the data directory now. That must not depend on the monitors, which exit when it is full.
+func (o observation) withFreeSpace(dir string) observation {
+	free, err := preflight.FreeSpace(dir)
+	o.hostFree, o.knowsHostFree = free, err == nil
+	return o
 }
 
 // observer polls the cluster and keeps the last good observation. Callers get it with its age, even if the monitors do not respond.
@@ -196,8 +204,7 @@ func (ob *observer) collect(ctx context.Context) (seen observation, err error) {
 	if !ob.isClient() {
 		seen.dead = ob.inspector.withProposals(ctx, ob.inspector.deadDisks(ctx, seen.OSDMap.OSDs, isUp))
 	}
-	seen.hostFree, err = preflight.FreeSpace(ob.dir)
-	return seen, err
+	return seen, nil
 }
 
 // countDue reports whether it is time to count the volumes again.

@@ -71,7 +71,7 @@ func seenIn(t *testing.T, c answertest.Cluster) observation {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return observation{Snapshot: snapshot, hostFree: 100 * storage.GiB}
+	return observation{Snapshot: snapshot, hostFree: 100 * storage.GiB, knowsHostFree: true}
 }
 
 // withoutPools stubs out the Pools method, which is the only call that a cluster snapshot makes apart from Ceph commands.

@@ -36,6 +36,7 @@ func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration)
 		s.awaitProbe(ctx, statusPollTimeout)
 	}
 	seen, volumes, err := s.observer.snapshot()
+	seen = seen.withFreeSpace(s.dir)
 	st := &localapi.Status{
 		FSID: s.state.FSID, DataDir: s.dir, CephConf: s.paths.Conf(),
 		CSI:        localapi.CSI{RBDSocket: s.rbdSocket(), CephFSSocket: s.cephfsSocket(), Dir: s.csiDir()},

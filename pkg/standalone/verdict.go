@@ -80,6 +80,9 @@ func (f facts) machineChecks() (list []localapi.Check) {
 	add := func(code codes.Code, severity, action, format string, args ...any) {
 		list = append(list, localapi.Check{Code: string(code), Severity: severity, Message: fmt.Sprintf(format, args...), Action: action})
 	}
+	if f.isHostFull() { // first, because it causes the others
+		list = f.hostSpaceChecks()
+	}
 	if f.lostAddress != "" {
 		add(codes.AddressLost, localapi.HealthErr, f.lostAddressAction(), "the cluster uses %s, which is no longer an address of this machine",
 			f.lostAddress)
@@ -106,14 +109,33 @@ func (f facts) machineChecks() (list []localapi.Check) {
 		add(codes.CSIDown, localapi.HealthWarn, f.logHint("csi.out"), "no CSI service responds on %s", socket)
 	}
 	list = slices.Concat(list, f.orphanChecks(), f.lockedChecks(), f.exportChecks(), f.rotation, f.network, f.memoryChecks(), f.certificates)
-	switch free := f.observed.hostFree; {
-	case f.observed.At.IsZero() || f.client != nil: // a client stores no data in its directory
-	case free < hostFull:
-		add(codes.HostFull, localapi.HealthErr, "free up space on that file system immediately", "the file system of %s has %s left", f.dir, free)
-	case free < hostNearFull:
-		add(codes.HostNearFull, localapi.HealthWarn, "free up space on that file system", "the file system of %s has %s left", f.dir, free)
+	if !f.isHostFull() {
+		list = append(list, f.hostSpaceChecks()...)
 	}
 	return list
+}
+
+// isHostFull reports whether daemons may have exited for lack of space. A client stores no data in its directory.
+func (f facts) isHostFull() bool {
+	return f.observed.knowsHostFree && f.client == nil && f.observed.hostFree < hostFull
+}
+
+// hostFullAction is the advice for every problem that a full file system causes.
+func (f facts) hostFullAction() string {
+	return fmt.Sprintf("free up space on the file system of %s immediately; daemons that have exited then start again", f.dir)
+}
+
+func (f facts) hostSpaceChecks() []localapi.Check {
+	c := localapi.Check{Message: fmt.Sprintf("the file system of %s has %s left", f.dir, f.observed.hostFree)}
+	switch {
+	case f.isHostFull():
+		c.Code, c.Severity, c.Action = string(codes.HostFull), localapi.HealthErr, f.hostFullAction()
+	case f.observed.knowsHostFree && f.client == nil && f.observed.hostFree < hostNearFull:
+		c.Code, c.Severity, c.Action = string(codes.HostNearFull), localapi.HealthWarn, "free up space on that file system"
+	default:
+		return nil
+	}
+	return []localapi.Check{c}
 }
 
 func (f facts) orphanChecks() (list []localapi.Check) {
@@ -133,6 +155,9 @@ func (f facts) logHint(log string) string { return "read " + f.dir + "/log/" + l
 func (f facts) action(code codes.Code) string {
 	if f.client != nil {
 		return f.clientAction(code)
+	}
+	if code == codes.MonUnreachable && f.isHostFull() && f.lostAddress == "" {
+		return f.hostFullAction()
 	}
 	if action := f.memberAction(code); action != "" {
 		return action

@@ -19,7 +19,7 @@ import (
 // look builds an observation of three OSDs, of which some are up, from pairs of a PG state and a count.
 func look(t *testing.T, up int, health string, pgs map[string]int) observation {
 	t.Helper()
-	seen := observation{Snapshot: cluster.Snapshot{At: time.Now()}, hostFree: 100 * storage.GiB}
+	seen := observation{Snapshot: cluster.Snapshot{At: time.Now()}, hostFree: 100 * storage.GiB, knowsHostFree: true}
 	seen.Status.MgrMap.Available = true
 	if err := json.Unmarshal([]byte(health), &seen.Status.Health); err != nil {
 		t.Fatal(err)

@@ -55,7 +55,11 @@ type Report struct {
 // Report evaluates the cluster's health. The overall health is never better than the worst check, and never HEALTH_OK while the verdict is
 // unknown.
 func (e Evidence) Report() Report {
-	checks := slices.Concat(e.staleChecks(), e.Causes, e.cephChecks())
+	causes := 0 // of silent monitors, too
+	for causes < len(e.Causes) && e.Causes[causes].Code == string(codes.HostFull) {
+		causes++
+	}
+	checks := slices.Concat(e.Causes[:causes], e.staleChecks(), e.Causes[causes:], e.cephChecks())
 	facts := e.facts(checks)
 	verdict := health.Of(facts)
 	checks = slices.DeleteFunc(checks, func(c localapi.Check) bool { return e.Maintenance.explains(e.Snapshot, c) })
