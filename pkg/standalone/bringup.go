@@ -90,7 +90,8 @@ func (s *startup) steps() []step {
 	}
 	if s.state.Formed { // the pools' data may be on OSDs that the agent starts
 		list = append(list, orders...)
-	} else {
+	}
+	if !s.state.Formed || s.state.Rescue.Stage == rescueStarting {
 		list = append(list, step{name: "reserve", check: neverDone, do: s.startReserve})
 	}
 	list = append(list, []step{

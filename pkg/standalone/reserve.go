@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// startReserve sets the full ratios of a new cluster, before any volume can be written.
+// startReserve sets the full ratios of a new cluster, before any volume can be written. A rescued cluster keeps its ratios.
 func (s *startup) startReserve(ctx context.Context) error {
 	c, err := s.access.connect(ctx)
 	if err != nil {
@@ -28,7 +28,11 @@ func (s *startup) startReserve(ctx context.Context) error {
 		}
 		sizes = append(sizes, size)
 	}
-	return cluster.StartReserve(ctx, c, placement.RawCapacity(sizes, s.config.Copies().Size))
+	capacity := placement.RawCapacity(sizes, s.config.Copies().Size)
+	if s.state.Formed {
+		return cluster.ResumeReserve(ctx, c, capacity)
+	}
+	return cluster.StartReserve(ctx, c, capacity)
 }
 
 // reserveChecks reports a small cluster that still has Ceph's full ratio.

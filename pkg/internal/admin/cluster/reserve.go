@@ -76,6 +76,15 @@ func StartReserve(ctx context.Context, c cephadmin.Conn, capacity storage.Bytes)
 	return changeReserve(ctx, c, ratiosOf(m), ratiosFor(capacity))
 }
 
+// ResumeReserve restores ReserveKey after the monitors were rebuilt, if the OSD map has lowered ratios that fit the capacity.
+func ResumeReserve(ctx context.Context, c cephadmin.Conn, capacity storage.Bytes) error {
+	m, err := cephadmin.OSDDump(ctx, c)
+	if now := ratiosOf(m); err == nil && now == ratiosFor(capacity) && now.Full < placement.DefaultFullRatio {
+		err = changeReserve(ctx, c, now, now)
+	}
+	return err
+}
+
 // FollowReserve fits the ratios to the cluster's size, and returns the new full ratio or 0. It lowers them only while no OSD would then be
 // nearly full, so that it never stops writes.
 func FollowReserve(ctx context.Context, c cephadmin.Conn, s Snapshot) (float64, error) {
