@@ -26,7 +26,7 @@ type standaloneFlags struct {
 	options                standalone.Options
 	osdSize                string
 	csi, agent             bool
-	s3                     bool
+	s3, encryptNetwork     bool
 	progressFD             int
 	clientFD, clientKeysFD int
 	joinFD                 int
@@ -55,6 +55,7 @@ func standaloneCommand() *cobra.Command {
 	flags.StringVar(&f.options.Listen, "listen", "", "HOST:PORT for metrics and health checks; if HOST is not a loopback address, "+
 		"clients need a certificate of role viewer, admin, operator or coordinator")
 	flags.StringVar(&f.options.CephAddr, "ceph-addr", "", "IP address of Ceph's daemons")
+	flags.BoolVar(&f.encryptNetwork, "encrypt-network", true, "let a new cluster encrypt the traffic that leaves this machine")
 	flags.StringVar(&f.options.Memory, "memory", "", `memory for Ceph's daemons on this machine, or "auto"`)
 	flags.IntVar(&f.options.PortBase, "port-base", 0, "first TCP port of the range that a new cluster uses")
 	flags.BoolVar(&f.csi, "csi", true, "run the CSI services")
@@ -168,6 +169,9 @@ func (f *standaloneFlags) tools(cmd *cobra.Command) (standalone.Tools, func(), e
 	}
 	if cmd.Flags().Changed("agent") {
 		f.options.Agent = &f.agent
+	}
+	if cmd.Flags().Changed("encrypt-network") {
+		f.options.EncryptNetwork = &f.encryptNetwork
 	}
 	if cmd.Flags().Changed("s3") {
 		f.options.S3.On, f.options.S3.Off = f.s3, !f.s3

@@ -140,6 +140,9 @@ func (d *Devices) choose(ctx context.Context, img Image) (mounter, reason string
 	if !d.kernelRBD(ctx) {
 		return FuseLoop, "the kernel has no rbd module", nil
 	}
+	if why := (kernelRelease{}).whyCannotConnect(img.Endpoint.Monitors); why != "" {
+		return FuseLoop, why, nil
+	}
 	if missing := d.krbd.missingFeatures(img.Features); len(missing) > 0 {
 		return FuseLoop, "the kernel's rbd module does not support " + strings.Join(missing, ", "), nil
 	}

@@ -66,10 +66,13 @@ func (d *Directories) choose(ctx context.Context, dir Directory) (mounter, reaso
 	default:
 		return "", "", fault.New(fault.Invalid, "mounter %q is not one of auto, kernel, fuse", dir.Mounter)
 	}
-	if d.kernelCeph(ctx) {
-		return KernelFS, "the kernel supports CephFS", nil
+	if !d.kernelCeph(ctx) {
+		return UserFS, "the kernel has no ceph module", nil
 	}
-	return UserFS, "the kernel has no ceph module", nil
+	if why := (kernelRelease{}).whyCannotConnect(dir.Endpoint.Monitors); why != "" {
+		return UserFS, why, nil
+	}
+	return KernelFS, "the kernel supports CephFS", nil
 }
 
 func (d *Directories) kernelCeph(ctx context.Context) bool {

@@ -29,7 +29,7 @@ func networkEncryptCommand() *cobra.Command {
 		Use:   "encrypt",
 		Short: "Make Ceph encrypt and authenticate all traffic between members and clients",
 		Long: "The daemons restart one after another in Ceph's secure mode, and volumes that are attached in user space stay mounted. " +
-			"Volumes that the kernel has attached must be unmounted first, and need Linux 5.11 or newer afterwards. " +
+			"Volumes that the kernel has attached must be unmounted first; kernels before Linux 5.11 leave them to user space afterwards. " +
 			"All machines must be up. If the command is interrupted, repeat it.",
 		Example: "  holdfast network encrypt --dry-run\n  holdfast network encrypt --yes\n  holdfast network encrypt --off --yes",
 		Args:    cobra.NoArgs,
@@ -101,7 +101,7 @@ func printEncryption(w io.Writer, step machineapi.EncryptionStep, off bool) {
 		fmt.Fprintf(w, "! would lose access, so unmount it first: %s\n", what)
 	}
 	if len(step.Clients) > 0 {
-		fmt.Fprintf(w, "! clients keep their files, but need Linux 5.11 and this version of Holdfast for kernel mounts: %s\n",
+		fmt.Fprintf(w, "! clients keep their files, but need this version of Holdfast for kernel mounts: %s\n",
 			strings.Join(step.Clients, ", "))
 	}
 	if step.Pause != "" {

@@ -64,6 +64,8 @@ func upCommand() *cobra.Command {
 	}
 	cmd.Flags().StringArray("disk", nil, "use this blank disk instead of a file: its ID in \"holdfast disks list\", WWN, serial number, "+
 		"name in /dev/disk/by-id or /dev/disk/by-path, or a loop device such as /dev/loop0; can be repeated")
+	cmd.Flags().Bool("encrypt-network", true, "let a new cluster encrypt Ceph's traffic with other machines; --encrypt-network=false is "+
+		"faster on a network that you trust")
 	cmd.Flags().Bool("no-csi", false, "run only Ceph, without the CSI services")
 	cmd.Flags().Bool("s3", false,
 		`also run an S3 gateway (can be added to a running cluster); create users and buckets with "holdfast bucket"`)
@@ -128,6 +130,9 @@ func whyFlagsAreIgnored(cmd *cobra.Command) string {
 		if cmd.Flags().Changed(name) {
 			return fmt.Sprintf("--%s only applies when a cluster is created. To add a disk, run `%s osd prepare DISK`", name, self(cmd))
 		}
+	}
+	if cmd.Flags().Changed("encrypt-network") {
+		return fmt.Sprintf("--encrypt-network only applies when a cluster is created. To change it, see `%s network encrypt --help`", self(cmd))
 	}
 	if cmd.Flags().Changed("coordinators") {
 		return "--coordinators only applies when a cluster is created. Machines that join get coordinators automatically"
@@ -236,8 +241,10 @@ func upArgs(cmd *cobra.Command, dir string) []string {
 		args = append(args, "--csi="+strconv.FormatBool(!no))
 	}
 	args = append(args, s3Args(s3Flags(cmd))...)
-	if agent, _ := cmd.Flags().GetBool("agent"); cmd.Flags().Changed("agent") {
-		args = append(args, "--agent="+strconv.FormatBool(agent))
+	for _, name := range []string{"agent", "encrypt-network"} {
+		if on, _ := cmd.Flags().GetBool(name); cmd.Flags().Changed(name) {
+			args = append(args, "--"+name+"="+strconv.FormatBool(on))
+		}
 	}
 	return args
 }

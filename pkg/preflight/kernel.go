@@ -29,7 +29,7 @@ func judgeKernel(release string) Finding {
 	case l.before(5, 11):
 		return Finding{
 			check, Warning, found,
-			"install Linux 5.11 or newer, or disable connection encryption: this kernel cannot mount volumes over encrypted connections (msgr2)",
+			"install Linux 5.11 or newer: this kernel has no encrypted connections (msgr2), so slower clients in user space replace its own",
 		}
 	case l.before(7, 0):
 		found += ", which can only mount volumes with Ceph keys of the older type aes"

@@ -30,7 +30,7 @@ func newClusterStateBeside(o Options, existing int) (*State, error) {
 	}
 	s := &State{Address: o.CephAddr, NodeName: nodeName(), OSDSize: o.OSDSize}
 	s.Kind, s.Version, s.FSID = localapi.IdentityKind, stateVersion, uuid.NewString()
-	s.CSI, s.Listen = *o.CSI, o.Listen
+	s.CSI, s.Listen, s.Encrypted = *o.CSI, o.Listen, o.EncryptNetwork == nil || *o.EncryptNetwork
 	s.chooseAgent(o.Agent)
 	count := o.OSDs
 	if len(o.Disks) > 0 {
@@ -141,6 +141,9 @@ func (s *State) adjust(o Options) error {
 	case o.Coordinators != 0 && !slices.Contains(quorums, o.Coordinators):
 		return fault.New(fault.Invalid, "invalid --coordinators %d: there must be 1, 3 or 5 coordinators, because a quorum needs a majority",
 			o.Coordinators)
+	case o.EncryptNetwork != nil && *o.EncryptNetwork != s.Encrypted:
+		return fmt.Errorf("%w, and see `%s`", mismatch("--encrypt-network", *o.EncryptNetwork, s.Encrypted),
+			datadir.Command(o.DataDir, "network", "encrypt", "--help"))
 	case len(o.Disks) > 0 && !slices.Equal(o.Disks, disks):
 		return fmt.Errorf("%w, and add a disk with `%s`", mismatch("--disk", strings.Join(o.Disks, " "), "disks: "+strings.Join(disks, " ")),
 			datadir.Command(o.DataDir, "osd", "prepare", "DISK"))

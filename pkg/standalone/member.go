@@ -101,7 +101,7 @@ func (l *loader) configureOwnMonitors() {
 // clusterConfig returns the configuration with the monitors of all machines.
 func (in *installation) clusterConfig() daemon.Config {
 	config := in.config
-	config.Encrypted = in.state.Encrypted
+	config.Encrypted = in.state.encryptsNetwork()
 	if in.isMember() {
 		config.Monitors, config.Encrypted = nil, in.roster().Ceph.Encrypted
 		for _, m := range in.roster().Ceph.Monitors {

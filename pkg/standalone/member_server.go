@@ -81,7 +81,7 @@ func (s *Supervisor) registerMachines(mux *http.ServeMux) {
 		})
 		machineapi.Invitations.Handle(mux, invitationsOfOneMachine)
 		machineapi.Encrypt.Handle(mux, func(_ context.Context, r machineapi.EncryptionRequest) (step machineapi.EncryptionStep, _ error) {
-			if s.state.Encrypted && !r.Off {
+			if s.state.encryptsNetwork() && !r.Off {
 				return machineapi.EncryptionStep{Encrypted: true, Done: true}, nil
 			}
 			return step, fault.New(fault.Precondition, "this cluster has never invited a machine, so its encryption cannot change: run `%s` "+

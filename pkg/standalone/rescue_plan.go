@@ -186,6 +186,7 @@ func (r *rescuer) stateFromMap() (*State, error) {
 		return nil, err
 	}
 	s.FSID, s.NodeName, s.OSDs = r.fsid, cmp.Or(hostOf(r.tree, members[i].ID), s.NodeName), nil
+	s.Encrypted = isLoopback(members[i].Addresses.IP()) // the map does not show the setting then, and no client depends on it
 	for _, m := range members {
 		s.OSDs = append(s.OSDs, r.osdState(m))
 		s.Encrypted = s.Encrypted || len(m.Addresses.List) > 0 && lacksV1(m)

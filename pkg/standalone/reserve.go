@@ -41,11 +41,12 @@ func (f facts) reserveChecks() []localapi.Check {
 	if has := f.observed.OSDMap.FullRatio; !ok || wanted.Full == placement.DefaultFullRatio || has < placement.DefaultFullRatio-0.001 {
 		return nil
 	}
+	action := fmt.Sprintf("run `%s`, which takes effect once all OSDs are less than %.0f %% full",
+		f.command("ceph", "--", "config-key", "set", cluster.ReserveKey, cluster.ReserveOn), 100*wanted.NearFull)
 	return []localapi.Check{{
 		Code: string(codes.ReserveLow), Severity: localapi.SeverityInfo,
-		Message: fmt.Sprintf("writes stop only at %.0f %%, so one fast copy can overrun OSDs this small; %.0f %% is safe",
-			100*f.observed.OSDMap.FullRatio, 100*wanted.Full),
-		Action: fmt.Sprintf("run `%s`; it takes effect once all OSDs are less than %.0f %% full",
-			f.command("ceph", "--", "config-key", "set", cluster.ReserveKey, cluster.ReserveOn), 100*wanted.NearFull),
+		Action: action,
+		Message: fmt.Sprintf("writes stop only at %.0f %%, so one fast copy can overrun OSDs this small; to stop them at %.0f %%, %s",
+			100*f.observed.OSDMap.FullRatio, 100*wanted.Full, action),
 	}}
 }

@@ -28,6 +28,8 @@ type Options struct {
 	// Listen is the address for metrics and health checks. The default is a free port on 127.0.0.1.
 	Listen   string
 	CephAddr string // the IP of Ceph's daemons; default 127.0.0.1
+	// EncryptNetwork specifies whether a new cluster encrypts the traffic that leaves the machine; default true.
+	EncryptNetwork *bool
 	// PortBase is the first TCP port of the cluster's port range. By default a free range is chosen, starting from a hash of DataDir.
 	PortBase int
 	CSI      *bool // whether the CSI services run; default true

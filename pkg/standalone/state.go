@@ -38,7 +38,7 @@ type State struct {
 	Moving          bool        `json:"moving,omitempty"` // the monitors' stores may still have a former address
 	Kept            KeptAddress `json:"kept_address,omitzero"`
 
-	// Encrypted is set if the network was encrypted before a rescue left one machine. A member has the setting in its roster.
+	// Encrypted makes the daemons encrypt their traffic whenever their address is not loopback. A member has the setting in its roster.
 	Encrypted bool `json:"encrypted,omitempty"`
 
 	replaced bool // the file has the state for the next supervisor, and must not be written again
@@ -121,6 +121,9 @@ func (s *State) save(dir string) error {
 	}
 	return durable.WriteFile(localapi.StateFile(dir), append(data, '\n'), 0o644)
 }
+
+// encryptsNetwork reports whether the daemons of a single machine use Ceph's secure mode now. On loopback, that would only cost speed.
+func (s *State) encryptsNetwork() bool { return s.Encrypted && !isLoopback(s.Address) }
 
 // config derives the daemons' configuration.
 func (s *State) config(dir string) daemon.Config {

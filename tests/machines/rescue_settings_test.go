@@ -20,7 +20,6 @@ func TestSettingsSurviveTheSystemDisk(t *testing.T) {
 	disk := m.disk("2GiB")
 	m.up("--disk", disk, "--ceph-addr", m.address)
 	m.invite("--ttl", "1s")
-	m.holdfast("network", "encrypt", "--yes", "--allow-pause")
 	m.must("sh", "-c", "echo letter > "+m.mount("data", "rbd")+"/file")
 	m.addTarget("usb", filepath.Join(l.dir, "Büro"))
 	m.holdfast("volume", "protect", "data", "--before", "true")

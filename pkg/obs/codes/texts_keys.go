@@ -68,10 +68,11 @@ func securityTexts() map[Code]Text {
 			Verify: "`ceph health detail` shows no AUTH_INSECURE_SERVICE_KEY_TYPE.",
 		},
 		NetworkUnencrypted: {
-			Meaning:  "`holdfast network encrypt` has started, but some daemons have not restarted in Ceph's secure mode yet.",
+			Meaning: "The cluster listens on the network without encryption, which is a note. As a warning: `holdfast network encrypt` has " +
+				"started, but some daemons have not restarted in Ceph's secure mode yet.",
 			Impact:   "Anybody on the network can read and change the traffic of these daemons.",
-			Diagnose: "The status message names the daemons.",
-			Fix:      "Repeat `holdfast network encrypt --yes`.",
+			Diagnose: "The warning names the daemons.",
+			Fix:      "Run or repeat `holdfast network encrypt`. A single machine first needs `holdfast invite --ttl 1s`.",
 			Verify:   "`holdfast status` shows no HF-NETWORK-UNENCRYPTED.",
 		},
 		CertificateExpires: {
