@@ -14,7 +14,7 @@ run() { printf '%s$ %s%s\n' "$bold" "$*" "$plain"; "$@"; }
 hf() { run holdfast --data-dir "$dir" "$@"; }
 
 say "A whole Ceph cluster on this machine: monitor, manager, three OSDs, MDS, CSI services"
-hf up
+hf up < /dev/null  # a trial cluster, without a question
 
 for volume in disk shared; do  # left over from an interrupted demo
   if holdfast --data-dir "$dir" volume show "$volume" >/dev/null 2>&1; then

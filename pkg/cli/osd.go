@@ -156,7 +156,8 @@ var osdVerbs = []osdVerb{
 	{use: "prepare DISK", short: "Create an OSD on a free disk", args: 1, class: true,
 		long: "DISK is an ID from `holdfast disks list`, a WWN, a serial number or a name in /dev/disk/by-id. It may also be a partition " +
 			"(/dev/disk/by-partlabel/NAME, /dev/disk/by-partuuid/UUID) or a logical volume (/dev/VG/LV). If the disk is not free, " +
-			"the command refuses it and shows all reasons.",
+			"the command refuses it and shows all reasons.\n\n" +
+			"With a second or third disk, the pools also get a second or third copy of their data, if that fits. The command waits for it.",
 		example: "holdfast osd prepare WD-1234 --dry-run\nholdfast osd prepare WD-1234\nholdfast osd prepare WD-1234 --db S4EWNX0R --yes",
 		fill:    func(r *agentapi.OSDRequest, args []string) error { r.Disk = args[0]; return nil }},
 	{use: "adopt DISK", short: "Start the OSD on a disk that was moved from another machine", args: 1,
@@ -226,6 +227,9 @@ func osdChange(v osdVerb) *cobra.Command {
 		cmd.Flags().StringVar(&dbSize, "db-size", "",
 			"size of the BlueStore DB partition, such as 60GiB (default: 2% of the disk, at least 1GiB)")
 	}
+	if strings.HasPrefix(v.use, "prepare") {
+		cmd.Flags().Bool("keep-copies", false, "do not give the pools the further copy that the disk allows; the disk then adds space")
+	}
 	if v.wipe {
 		cmd.Flags().StringVar(&token, "token", "",
 			"confirmation token to apply the change and then wipe the old disk; --dry-run prints it")
@@ -251,22 +255,25 @@ func changeOSD(cmd *cobra.Command, client *agentapi.Client, r agentapi.OSDReques
 	if err := emit(cmd, created.Plan, nil, text); err != nil {
 		return err
 	}
-	switch {
-	case !r.DryRun:
-		return runOSDPlan(cmd.Context(), cmd, client, created)
-	case agreesToPreview(cmd):
-		r.DryRun = false // the agent has not stored the preview, and repeats its checks
-		stored, err := client.PlanOSD(cmd.Context(), r)
-		if err == nil {
-			err = confirmIfChanged(cmd, created.Plan, stored.Plan)
+	raises := r.Do == "prepare" && previewNewDisk(cmd, created.Plan.After)
+	if r.DryRun {
+		if !agreesToPreview(cmd) {
+			fmt.Fprintln(cmd.ErrOrStderr(), "\nnothing was done; next:", repeatWithYes(cmd))
+			return unconfirmed(cmd)
 		}
-		if err != nil {
+		preview := created.Plan
+		r.DryRun = false // the agent has not stored the preview, and repeats its checks
+		if created, err = client.PlanOSD(cmd.Context(), r); err != nil {
 			return err
 		}
-		return runOSDPlan(cmd.Context(), cmd, client, stored)
+		if err := confirmIfChanged(cmd, preview, created.Plan); err != nil {
+			return err
+		}
 	}
-	fmt.Fprintln(cmd.ErrOrStderr(), "\nnothing was done; next:", repeatWithYes(cmd))
-	return unconfirmed(cmd)
+	if err := runOSDPlan(cmd.Context(), cmd, client, created); err != nil || !raises {
+		return err
+	}
+	return raiseForNewDisk(cmd)
 }
 
 // runOSDPlan approves a plan that was shown and follows it.

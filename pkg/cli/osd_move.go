@@ -17,22 +17,17 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // osdsInFiles returns this machine's OSDs that are in files, which its agent does not list.
 func osdsInFiles(cmd *cobra.Command) (list []agentapi.OSD, err error) {
-	dir, err := dataDir(cmd)
-	if err != nil {
-		return nil, err
-	}
-	status, err := localapi.NewClient(dir).Status(cmd.Context())
+	status, err := readStatus(cmd)
 	if err != nil {
 		return nil, err
 	}
 	for _, o := range status.OSDs.List {
-		path := daemon.Paths{Dir: dir}.Block(o.ID)
+		path := daemon.Paths{Dir: status.DataDir}.Block(o.ID)
 		if file, err := os.Lstat(path); err == nil && file.Mode().IsRegular() {
 			list = append(list, agentapi.OSD{
 				ID: o.ID, Disk: "file", Device: path, Size: storage.Bytes(file.Size()), In: o.In, FSID: status.FSID, Keeper: "supervisor",

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/executor"
@@ -20,6 +21,14 @@ import (
 
 // runOnTerminal runs a command line on a pseudo-terminal, and returns the screen. If out is not nil, it gets the standard output.
 func runOnTerminal(t *testing.T, line, typed string, out io.Writer) (string, error) {
+	t.Helper()
+	return onTerminal(t, typed, out, func(cmd *cobra.Command) error {
+		cmd.SetArgs(strings.Fields(line))
+		return cmd.ExecuteContext(t.Context())
+	})
+}
+
+func onTerminal(t *testing.T, typed string, out io.Writer, run func(*cobra.Command) error) (string, error) {
 	t.Helper()
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
@@ -41,8 +50,8 @@ func runOnTerminal(t *testing.T, line, typed string, out io.Writer) (string, err
 	}()
 	fmt.Fprint(keyboard, typed)
 	cmd := New(Streams{In: terminal, Out: cmp.Or(out, io.Writer(terminal)), Err: terminal}, "test")
-	cmd.SetArgs(strings.Fields(line))
-	err = cmd.ExecuteContext(t.Context())
+	cmd.SetContext(t.Context())
+	err = run(cmd)
 	terminal.Close()
 	return string(<-screen), err
 }

@@ -49,7 +49,9 @@ func upCommand() *cobra.Command {
 		Short: "Start the Ceph cluster on this machine, or create it",
 		Long: "The cluster consists of Ceph's monitor, manager, OSDs and MDS, the CSI services for volumes, and a coordinator for plans. " +
 			"All its files are in --data-dir. The first `up` creates the cluster; every later one starts the same cluster with the same data, " +
-			"also after a crash, and mounts its volumes again. The flags of the first `up` are remembered, so you can leave them out later." +
+			"also after a crash, and mounts its volumes again. The flags of the first `up` are remembered, so you can leave them out later. " +
+			"On a terminal, the first `up` offers the blank disks, unless --disk, --osds or --osd-size is set. In a script without " +
+			"--disk, it creates a trial cluster in files." +
 			"\n\nIn a cluster of several machines (see `holdfast invite`), the command starts this machine's part.",
 		Example: `  holdfast up
   holdfast up --data-dir /srv/hf --osds 3 --osd-size 20GiB
@@ -82,6 +84,9 @@ func upCommand() *cobra.Command {
 func runUp(cmd *cobra.Command, _ []string) error {
 	dir, err := dataDir(cmd)
 	if err != nil {
+		return err
+	}
+	if err := offerDisks(cmd, dir); err != nil {
 		return err
 	}
 	show, unit := newProgress(cmd.ErrOrStderr()), needsUnit(cmd.Context(), dir)

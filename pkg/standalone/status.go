@@ -3,6 +3,7 @@ package standalone
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
@@ -132,7 +133,7 @@ func (s *Supervisor) fill(st *localapi.Status, seen observation) {
 	for _, p := range seen.Pools {
 		st.Pools = append(st.Pools, localapi.Pool{
 			Name: p.Name, Size: p.Size, MinSize: p.MinSize, PGs: p.PGs, Stored: int64(p.Stored),
-			MaxAvail: int64(p.MaxAvail), Full: p.Full, Applications: p.Applications,
+			MaxAvail: int64(p.MaxAvail), Full: p.Full, Applications: p.Applications, Automatic: slices.Contains(seen.Copies.Automatic, p.Name),
 		})
 	}
 	pg := seen.Status.PGMap

@@ -65,7 +65,11 @@ func TestDryRunsAndPromptsOnARealCluster(t *testing.T) {
 	token := m.prints(`--token '(.*)'`, "disk", "wipe", disk, "--dry-run")[1]
 	m.changesOnlyIfAnswered(token, "disk wipe "+disk, func() string { return m.must("wipefs", disk) })
 	m.startAgentFor(disk, "STATE")
-	m.changesOnlyIfAnswered("y", "osds prepare "+disk, ceph("osd ls"))
+	m.prints(`(?s)copies of the data: 1 -> 2.*usable space: about`, "osd", "prepare", disk, "--dry-run")
+	m.changesOnlyIfAnswered("y", "osds prepare "+disk, ceph("osd pool get rbd size"))
+	disk = m.disk("8GiB")
+	m.startAgentFor(disk, "STATE")
+	m.holdfast("osd", "prepare", disk, "--keep-copies", "--yes")
 	m.changesOnlyIfAnswered("y", "pool raise", ceph("osd pool get rbd size"))
 	m.changesOnlyIfAnswered("y", "pool create vms --bytes 10MB --size 2", ceph("osd pool ls"))
 

@@ -130,6 +130,8 @@ type Pool struct {
 	MaxAvail     int64    `json:"max_avail_bytes"`
 	Full         bool     `json:"full"`
 	Applications []string `json:"applications"`
+	// Automatic is set if the pool's number of copies follows the number of disks.
+	Automatic bool `json:"automatic_copies,omitempty"`
 }
 
 // Capacity is the cluster's raw capacity, and the free space of the file system that contains its directory.

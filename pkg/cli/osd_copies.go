@@ -1,0 +1,121 @@
+//go:build linux
+
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/poll"
+	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+const (
+	// maxFillAfterRaise is the share of the usable space that the data may take with more copies. It stays below Ceph's warning.
+	maxFillAfterRaise = 0.85
+	// raiseOfferTimeout is how long the supervisor may need to notice a new OSD.
+	raiseOfferTimeout = time.Minute
+)
+
+// diskOutlook is the effect of one more disk on the pools with automatic replication. Its sizes are estimates.
+type diskOutlook struct {
+	copies, newCopies int
+	usable, newUsable storage.Bytes
+	// whyNoCopies is set if the disks allow more copies, but the data would not fit.
+	whyNoCopies string
+}
+
+// outlookOf returns false if the status has no pool with automatic replication, or does not know the size of an OSD.
+func outlookOf(s *localapi.Status, added storage.Bytes, keepsCopies bool) (o diskOutlook, ok bool) {
+	var sizes []storage.Bytes
+	for _, osd := range s.OSDs.List {
+		if osd.Up && osd.In {
+			sizes = append(sizes, storage.Bytes(osd.Size))
+		}
+	}
+	var stored storage.Bytes
+	for _, p := range s.Pools {
+		stored += storage.Bytes(p.Stored)
+		if p.Automatic {
+			o.copies = max(o.copies, p.Size)
+		}
+	}
+	if o.copies == 0 || len(sizes) < o.copies || slices.Contains(sizes, 0) {
+		return o, false
+	}
+	grown := append(slices.Clone(sizes), added)
+	o.newCopies, o.usable, o.newUsable = o.copies, usableSpace(sizes, o.copies), usableSpace(grown, o.copies)
+	possible := placement.CopiesFor([]int{len(grown)}).Size
+	switch space := usableSpace(grown, possible); {
+	case keepsCopies || possible <= o.copies:
+	case float64(stored) > maxFillAfterRaise*float64(space):
+		o.whyNoCopies = fmt.Sprintf("with %d copies, only about %s would be usable, and %s are stored", possible, space, stored)
+	default:
+		o.newCopies, o.newUsable = possible, space
+	}
+	return o, true
+}
+
+func usableSpace(sizes []storage.Bytes, copies int) storage.Bytes {
+	capacity := placement.RawCapacity(sizes, copies)
+	return storage.Bytes(float64(capacity) * placement.FullRatioFor(capacity))
+}
+
+func (o diskOutlook) String() (text string) {
+	if o.newCopies > o.copies {
+		text = fmt.Sprintf("~ then the pools get more copies of the data: %d -> %d (--keep-copies leaves them)\n", o.copies, o.newCopies)
+	} else if o.whyNoCopies != "" {
+		text = "! the pools get no more copies: " + o.whyNoCopies + "\n"
+	}
+	return text + fmt.Sprintf("~ usable space: about %s -> %s\n", o.usable, o.newUsable)
+}
+
+// readStatus returns the status of the supervisor in --data-dir.
+func readStatus(cmd *cobra.Command) (*localapi.Status, error) {
+	dir, err := dataDir(cmd)
+	if err != nil {
+		return nil, err
+	}
+	return localapi.NewClient(dir).Status(cmd.Context())
+}
+
+// previewNewDisk prints what a new disk does for the pools, and reports whether they get more copies. Without a supervisor, as on
+// Kubernetes, the pools are another program's business.
+func previewNewDisk(cmd *cobra.Command, size storage.Bytes) (raises bool) {
+	status, err := readStatus(cmd)
+	if err != nil {
+		return false
+	}
+	keepsCopies, _ := cmd.Flags().GetBool("keep-copies")
+	o, ok := outlookOf(status, size, keepsCopies)
+	if ok {
+		fmt.Fprint(cmd.ErrOrStderr(), o)
+	}
+	return ok && o.newCopies > o.copies
+}
+
+// raiseForNewDisk gives the pools the copies that the user has confirmed with a new disk.
+func raiseForNewDisk(cmd *cobra.Command) error {
+	ctx, cancel := context.WithTimeout(cmd.Context(), raiseOfferTimeout)
+	defer cancel()
+	_ = poll.Until(ctx, time.Second, func() (bool, error) { // the plan explains why no pool can get more copies
+		status, err := readStatus(cmd)
+		return err == nil && slices.ContainsFunc(status.Checks, func(c localapi.Check) bool { return c.Code == string(codes.CopiesFew) }), nil
+	})
+	m, err := planPool(cmd, &v1.PlanPoolRequest{Raise: true})
+	if err == nil {
+		err = followPlan(cmd, m)
+	}
+	if err != nil {
+		return fmt.Errorf("the OSD runs, but the pools do not have their new copies yet; `%s pool raise` continues: %w", self(cmd), err)
+	}
+	return nil
+}

@@ -1,0 +1,77 @@
+//go:build linux
+
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/disk"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// offerDisks asks a user on a terminal where a new cluster stores its data, unless a flag says so. The answer becomes --disk.
+func offerDisks(cmd *cobra.Command, dir string) error {
+	_, err := localapi.ReadIdentity(dir)
+	if !errors.Is(err, fault.NotFound) || !isInteractive(cmd) || slices.ContainsFunc([]string{"disk", "osds", "osd-size"}, cmd.Flags().Changed) {
+		return nil //nolint:nilerr // the start reports an unreadable directory
+	}
+	inventory, err := disk.NewScanner(disk.Config{}).Scan(cmd.Context())
+	if err != nil {
+		return fmt.Errorf("look for blank disks (--disk or --osds skips that): %w", err)
+	}
+	chosen, err := askForDisks(cmd, slices.DeleteFunc(inventory.Disks, func(d storage.Disk) bool { return !d.Free() || len(d.ByID) == 0 }))
+	for _, d := range chosen {
+		err = errors.Join(err, cmd.Flags().Set("disk", string(d.ID)))
+	}
+	return err
+}
+
+// askForDisks returns the blank disks that the user has chosen, or none for a trial. No answer is the default for either.
+func askForDisks(cmd *cobra.Command, blank []storage.Disk) (chosen []storage.Disk, _ error) {
+	const trial = "A trial cluster keeps its data in files on this machine's system disk, and is lost with that disk."
+	w := cmd.ErrOrStderr()
+	refused := fault.New(fault.Precondition, "no cluster was created: repeat the command, or name blank disks with --disk. "+
+		"`%s disks list` shows why a disk is not free", self(cmd))
+	if len(blank) == 0 {
+		fmt.Fprintln(w, "No blank disk is connected.", trial)
+		if !askYes(cmd, "Create a trial cluster?") {
+			return nil, refused
+		}
+		return nil, nil
+	}
+	table := Table{Header: []string{"NUMBER", "SIZE", "MODEL", "ID"}}
+	for i, d := range blank {
+		table.Rows = append(table.Rows, []string{strconv.Itoa(i + 1), d.Size.Decimal(), orDash(d.Model), string(d.ID)})
+	}
+	fmt.Fprintln(w, "These disks are blank. Holdfast uses each chosen disk whole, and keeps a copy of the data on up to three of them.")
+	if err := table.print(w, ""); err != nil {
+		return nil, err
+	}
+	fmt.Fprintln(w, trial)
+	answer := strings.ToLower(prompt(cmd, `Type the numbers of the disks to use, "all" or "trial": `))
+	switch answer {
+	case "trial":
+		return nil, nil
+	case "all":
+		return blank, nil
+	}
+	for _, word := range strings.Fields(strings.ReplaceAll(answer, ",", " ")) {
+		n, err := strconv.Atoi(word)
+		if err != nil || n < 1 || n > len(blank) || slices.ContainsFunc(chosen, func(d storage.Disk) bool { return d.ID == blank[n-1].ID }) {
+			return nil, fmt.Errorf("%q is not the number of another disk; %w", word, refused)
+		}
+		chosen = append(chosen, blank[n-1])
+	}
+	if len(chosen) == 0 {
+		return nil, refused
+	}
+	return chosen, nil
+}
