@@ -176,10 +176,10 @@ func (l *lab) grow(n int) {
 	l.growWith(n, "2GiB")
 }
 
-func (l *lab) growWith(n int, diskSize string) {
+func (l *lab) growWith(n int, diskSize string, upFlags ...string) {
 	l.t.Helper()
 	first := l.m(1)
-	first.up("--disk", first.disk(diskSize), "--ceph-addr", first.address)
+	first.up(append([]string{"--disk", first.disk(diskSize), "--ceph-addr", first.address}, upFlags...)...)
 	for _, m := range l.all()[1:n] {
 		m.join(first.invite(), "--disk", m.disk(diskSize))
 	}

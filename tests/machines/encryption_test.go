@@ -70,8 +70,9 @@ func (m *machine) showsPattern(dir string, watched []*machine) bool {
 func TestNetworkEncryption(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 5)
-	l.grow(3)
+	l.growWith(3, "2GiB", "--encrypt-network=false")
 	m1, m2, m3, laptop, late := l.m(1), l.m(2), l.m(3), l.m(4), l.m(5)
+	m1.prints("network encrypt", "status")
 	file := filepath.Join(l.dir, "laptop.json")
 	m1.holdfast("client", "export", "laptop", "--file", file)
 	laptop.holdfast("client", "import", file)
@@ -113,7 +114,9 @@ func TestNetworkEncryption(t *testing.T) {
 	interrupted := m2.start("", "holdfast", "network", "encrypt", "--yes")
 	m1.await("the setting is on", func(s localapi.Status) bool { return s.Machines.Encrypted })
 	interrupted.kill()
-	m1.await("daemons lag behind", func(s localapi.Status) bool { return hasCheck(s, codes.NetworkUnencrypted) })
+	m1.await("daemons lag behind", func(s localapi.Status) bool {
+		return s.Machines.Encrypted && hasCheck(s, codes.NetworkUnencrypted)
+	})
 	m3.holdfast("network", "encrypt", "--yes")
 	for m, w := range writers {
 		l.continues(m.name+", turning on the encryption", w, cephfsPause)
@@ -149,5 +152,30 @@ func TestNetworkEncryption(t *testing.T) {
 	for m, w := range writers {
 		w.stop()
 		m.verify(dirs[m], w)
+	}
+}
+
+// TestNetworkEncryptionOfANewCluster starts on loopback, as the manual does, and keeps a volume mounted.
+func TestNetworkEncryptionOfANewCluster(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	m1, m2, laptop := l.m(1), l.m(2), l.m(3)
+	m1.up("--disk", m1.disk("2GiB"))
+	first := m1.mount("first", "cephfs")
+	w := m1.write(first)
+	m2.join(m1.invite())
+	l.continues("leaving loopback", w, cephfsPause)
+	w.stop()
+	m1.verify(first, w)
+	file := filepath.Join(l.dir, "laptop.json")
+	m1.holdfast("client", "export", "laptop", "--file", file)
+	laptop.holdfast("client", "import", file)
+	for m, kind := range map[*machine]string{m2: "cephfs", laptop: "rbd"} {
+		if m.showsPattern(m.mount("data", kind), []*machine{m, m1}) {
+			t.Errorf("the network shows what %s writes", m.name)
+		}
+	}
+	if s := m1.status(); !s.Machines.Encrypted || hasCheck(s, codes.NetworkUnencrypted) {
+		t.Errorf("%+v, %+v", s.Machines, s.Checks)
 	}
 }

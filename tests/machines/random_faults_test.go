@@ -266,7 +266,8 @@ func addOSDStep(r *randomRun, c *choices) func() {
 			m.startAgent(r.spareDisks[m].path)
 		}
 		disk := r.spareDisks[m]
-		r.do(holdfastOn(m, "osd", "prepare", disk.path, "--yes").killedAfter(kill).unless(func() bool { return r.addedOSD(m) != "" }))
+		prepare := holdfastOn(m, "osd", "prepare", disk.path, "--keep-copies", "--yes") // so that the OSD can be removed again
+		r.do(prepare.killedAfter(kill).unless(func() bool { return r.addedOSD(m) != "" }))
 		disk.hasOSD = true
 	})
 }

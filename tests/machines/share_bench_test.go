@@ -17,7 +17,7 @@ func BenchmarkShares(b *testing.B) {
 	const rounds, mib = 3, 128
 	l := newLab(b, 1)
 	nas := l.m(1)
-	nas.up("--osds", "1", "--ceph-addr", nas.address)
+	nas.up("--osds", "1", "--ceph-addr", nas.address, "--encrypt-network=false")
 	nas.setSharePassword("add", "ann", sharePassword)
 	nas.holdfast("share", "add", "smb", "--smb", "--write", "ann", "--size", "2GiB")
 	nas.holdfast("volume", "create", "local", "--type", "cephfs", "--size", "2GiB")

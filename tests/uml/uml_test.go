@@ -44,7 +44,8 @@ func TestNodeThroughTheKernelsClients(t *testing.T) {
 		cases = ""
 	}
 	t.Run("suite", func(t *testing.T) {
-		g, err := machine.Boot(ctx, "suite", l.argv(suite, "^(TestTheKernelsClientsAreChosen|TestNodeSuite|TestReadAffinity)$"+cases), l.env())
+		const tests = "^(TestTheKernelsClientsAreChosen|TestNodeSuite|TestReadAffinity|TestSecureMode)$"
+		g, err := machine.Boot(ctx, "suite", l.argv(suite, tests+cases), l.env())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,9 +73,9 @@ func TestNodeThroughTheKernelsClients(t *testing.T) {
 		}
 		l.passes(t, ctx, g)
 	})
-	t.Run("an encrypted network", func(t *testing.T) {
-		l.encrypt(t, ctx)
-		g, err := machine.Boot(ctx, "secure", l.argv(suite, "^(TestTheKernelsClientsAreChosen|TestSecureMode)$"), l.env())
+	t.Run("an unencrypted network", func(t *testing.T) {
+		l.turnOffEncryption(t, ctx)
+		g, err := machine.Boot(ctx, "plain", l.argv(suite, "^(TestTheKernelsClientsAreChosen|TestNodeSuite)$/(fenced|cut_the_node_off)"), l.env())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -82,20 +83,19 @@ func TestNodeThroughTheKernelsClients(t *testing.T) {
 	})
 }
 
-// encrypt makes the daemons refuse every connection that is not in secure mode.
-func (l *lab) encrypt(t *testing.T, ctx context.Context) {
+// turnOffEncryption makes the daemons accept protocol v1, which the kernel then uses.
+func (l *lab) turnOffEncryption(t *testing.T, ctx context.Context) {
 	t.Helper()
 	holdfast := []string{realceph.Binary(t, "holdfast"), "--data-dir", l.ceph()}
 	var out []byte
 	var err error
-	// Ceph still lists the sessions of the guest that crashed, and the command cannot know that they are dead.
-	const encrypt = "network encrypt --yes --allow-pause --force"
+	const encrypt = "network encrypt --off --yes --allow-pause"
 	for _, args := range []string{"invite --ttl 1s", encrypt, "ceph -- tell osd.0 config get ms_service_mode"} {
 		if out, err = l.command(ctx, slices.Concat(holdfast, strings.Fields(args))...).CombinedOutput(); err != nil {
 			t.Fatalf("holdfast %s: %v\n%s", args, err, out)
 		}
 	}
-	if !strings.Contains(string(out), `"secure"`) {
+	if !strings.Contains(string(out), "crc") {
 		t.Fatalf("osd.0 accepts %s", out)
 	}
 	l.handOver()

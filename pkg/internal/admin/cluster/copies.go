@@ -25,7 +25,7 @@ type Copies struct {
 	Err error
 	// Raises lists the pools whose number of copies could be increased.
 	Raises    []placement.Raise
-	Automatic []string       // the pools with automatic replication, if Observer.Propose is set
+	Automatic []string       // the pools with automatic replication
 	Hosts     map[int]string // each OSD's host, keyed by OSD ID
 	Footprint *placement.Footprint
 	OnHost    map[int64]int // by pool: the highest number of a PG's copies on one host
@@ -65,8 +65,12 @@ func (o *Observer) copies(ctx context.Context, c ceph.Cluster, s Snapshot) Copie
 	for _, osd := range maps.Weightless() {
 		found.Weightless = append(found.Weightless, int(osd.ID))
 	}
+	for i := range maps.OSDs.Pools {
+		if p := &maps.OSDs.Pools[i]; placement.Follows(p) {
+			found.Automatic = append(found.Automatic, p.Name)
+		}
+	}
 	if o.Propose != nil {
-		found.Automatic = o.automaticPools(ctx, maps)
 		if found.Raises, found.Err = possibleRaises(ctx, c, maps, s); len(found.Raises) > 0 {
 			found.Raises = o.Propose(ctx, found.Raises)
 		}
@@ -90,20 +94,6 @@ func (o *Observer) copies(ctx context.Context, c ceph.Cluster, s Snapshot) Copie
 		found.Footprint, found.Err = maps.Footprint()
 	}
 	return found
-}
-
-// automaticPools lists the pools with automatic replication, apart from those whose copies a policy names.
-func (o *Observer) automaticPools(ctx context.Context, maps placement.Cluster) (names []string) {
-	var following []placement.Raise
-	for i := range maps.OSDs.Pools {
-		if p := &maps.OSDs.Pools[i]; placement.Follows(p) {
-			following = append(following, placement.Raise{Pool: p.Name})
-		}
-	}
-	for _, r := range o.Propose(ctx, following) {
-		names = append(names, r.Pool)
-	}
-	return names
 }
 
 // possibleRaises returns the pools that could have more copies, including those on new OSDs. It assumes PGs of equal size, because only the
