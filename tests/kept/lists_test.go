@@ -74,6 +74,11 @@ func (c *cluster) requireOneDiskVerdict(v version) {
 	st := read[localapi.Status](c, v, "status")
 	// The encrypted volume's keys are not exported, which is a reminder and not a fault.
 	st.Checks = slices.DeleteFunc(st.Checks, func(c localapi.Check) bool { return c.Code == "HF-KEYS-NOT-EXPORTED" })
+	// The cluster keeps the full ratio of the released version, and the status says so.
+	all := len(st.Checks)
+	if st.Checks = slices.DeleteFunc(st.Checks, func(c localapi.Check) bool { return c.Code == "HF-RESERVE-LOW" }); len(st.Checks) == all {
+		c.t.Errorf("the %s holdfast status does not report the missing reserve", v.name)
+	}
 	if !strings.HasPrefix(st.Verdict.Data, "not safe: all copies are on one disk") || !strings.HasPrefix(st.Verdict.Spare, "none") ||
 		len(st.Checks) != 1 || st.Checks[0].Code != "HF-NO-REDUNDANCY" {
 		c.t.Errorf("the %s holdfast status has %+v and %+v", v.name, st.Verdict, st.Checks)

@@ -45,7 +45,7 @@ func All() []Setting {
 		{OnOSDs, "mirrors, and the limits of their peers", "", []string{
 			"mirror promote", "mirror demote", "mirror unlock", "mirror set", "mirror remove",
 		}},
-		{OnOSDs, "the encryption of the network", "", []string{"network encrypt"}},
+		{OnOSDs, "the encryption of the network", "", []string{"network encrypt", "up --encrypt-network"}},
 
 		{InCopy, "backup targets with their passwords", "no backup runs until you add each with `holdfast backup target add NAME LOCATION " +
 			"--password-file FILE`", []string{"backup target add", "backup target remove", "keys confirm"}},
