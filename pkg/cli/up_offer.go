@@ -20,7 +20,8 @@ import (
 // offerDisks asks a user on a terminal where a new cluster stores its data, unless a flag says so. The answer becomes --disk.
 func offerDisks(cmd *cobra.Command, dir string) error {
 	_, err := localapi.ReadIdentity(dir)
-	if !errors.Is(err, fault.NotFound) || !isInteractive(cmd) || slices.ContainsFunc([]string{"disk", "osds", "osd-size"}, cmd.Flags().Changed) {
+	isChosen := slices.ContainsFunc([]string{"disk", "osds", "osd-size"}, cmd.Flags().Changed)
+	if !errors.Is(err, fault.NotFound) || !isInteractive(cmd) || isChosen {
 		return nil //nolint:nilerr // the start reports an unreadable directory
 	}
 	inventory, err := disk.NewScanner(disk.Config{}).Scan(cmd.Context())

@@ -349,11 +349,11 @@ func (o *OSDs) Activate(ctx context.Context, busy func(storage.DiskID) bool) (st
 	}
 	n, err := o.node(ctx)
 	if err != nil {
-		return nil, err
+		return nil, o.unlessAllRun(err)
 	}
 	placed, err := o.placed(ctx, n)
 	if err != nil {
-		return nil, err
+		return nil, o.unlessAllRun(err)
 	}
 	own, err := localapi.OwnOSDs(o.Paths.Dir)
 	if err != nil {
@@ -392,6 +392,24 @@ func (o *OSDs) Activate(ctx context.Context, busy func(storage.DiskID) bool) (st
 		o.idleFingerprint.Store(&now)
 	}
 	return started, errors.Join(errs...)
+}
+
+// unlessAllRun drops the error of monitors that do not respond if no OSD needs a start. The agent would report it as an OSD that is down.
+func (o *OSDs) unlessAllRun(err error) error {
+	entries, unread := os.ReadDir(o.Paths.Dir)
+	if unread != nil || !errors.Is(err, fault.Unavailable) && !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	for _, entry := range entries {
+		var id int
+		if _, other := fmt.Sscanf(entry.Name()+"/", "osd.%d/", &id); other != nil {
+			continue
+		}
+		if running, _ := o.daemonRunner().Running(id); !running {
+			return fmt.Errorf("start osd.%d: %w", id, err)
+		}
+	}
+	return nil
 }
 
 // isOnlyRequested reports whether an OSD still waits for its container after its start.

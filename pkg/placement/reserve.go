@@ -30,12 +30,14 @@ func RawCapacity(sizes []storage.Bytes, copies int) storage.Bytes {
 const (
 	// DefaultFullRatio is Ceph's, which leaves the reserve in all but small clusters.
 	DefaultFullRatio = 0.95
-	minFullRatio     = 0.75
-	writeReserve     = 2 * storage.GiB
+	minFullRatio     = 0.6
+	// The reserve is a quarter of the capacity, within these limits. One copy on two processors overshoots by about 400 MiB.
+	minReserve, maxReserve = 800 * storage.MiB, 2 * storage.GiB
 )
 
 // FullRatioFor returns the full ratio for a cluster of a RawCapacity, in whole percent.
 func FullRatioFor(capacity storage.Bytes) float64 {
-	ratio := math.Floor(100-100*float64(writeReserve)/float64(capacity)) / 100
+	reserve := min(max(capacity/4, minReserve), maxReserve)
+	ratio := math.Floor(100-100*float64(reserve)/float64(capacity)) / 100
 	return min(max(ratio, minFullRatio), DefaultFullRatio)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/page"
 	"github.com/holdfast-storage/holdfast/pkg/keylock"
+	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -32,7 +33,7 @@ func newSupervisor(dir string, tools Tools) *Supervisor {
 	inspector := &osdInspector{installation: in, children: s.children, processes: s.processes}
 	s.observer = &observer{
 		installation: in, life: s.life, access: s.access, processes: s.processes, inspector: inspector, attachments: s.attachments,
-		tally: volumeTally{volumes: uncounted},
+		tally: volumeTally{volumes: uncounted}, freeSpace: preflight.FreeSpace,
 	}
 	s.observer.ceph.OwnDisks, s.observer.ceph.Propose = inspector.disksOfOSDs, s.observer.withoutPolicy
 

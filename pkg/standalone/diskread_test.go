@@ -78,11 +78,8 @@ func TestWritesFollowTheTestWriteOnAFullSystemDisk(t *testing.T) {
 }
 
 func TestFullSystemDiskComesBeforeTheSilentMonitors(t *testing.T) {
-	measured := observation{}.withFreeSpace(t.TempDir())
-	if !measured.knowsHostFree || measured.hostFree == 0 {
-		t.Fatalf("without the monitors: %+v", measured)
-	}
-	measured.hostFree = storage.MiB
+	full := func(string) (storage.Bytes, error) { return storage.MiB, nil }
+	measured := (&observer{installation: &installation{}, freeSpace: full}).withFreeSpace(observation{})
 	r := facts{observed: measured, dir: "/data", daemons: []localapi.Daemon{{Name: "mon.a"}}, looping: []string{"mon.a"}}.report()
 	if r.Checks[0].Code != string(codes.HostFull) || r.Checks[1].Code != string(codes.MonUnreachable) ||
 		r.Checks[1].Action != r.Checks[0].Action || r.Verdict.Next != r.Checks[0].Action {

@@ -25,7 +25,7 @@ func (s *Supervisor) findProblems(ctx context.Context) members.Problems {
 	if s.roster().Ceph.Encrypted {
 		_, _ = s.network.Inspect(ctx) // another check reports a daemon that hangs
 	}
-	f := facts{observed: seen.withFreeSpace(s.dir), dir: s.dir}
+	f := facts{observed: s.observer.withFreeSpace(seen), dir: s.dir}
 	s.readMachine(ctx, &f)
 	return members.Problems{
 		Causes: f.machineChecks(), Effects: slices.Concat(f.volumeChecks(), f.undelivered),

@@ -14,7 +14,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -41,13 +40,6 @@ type observation struct {
 	dead          []deadDisk
 }
 
-// withFreeSpace measures the file system of the data directory now. That must not depend on the monitors, which exit when it is full.
-func (o observation) withFreeSpace(dir string) observation {
-	free, err := preflight.FreeSpace(dir)
-	o.hostFree, o.knowsHostFree = free, err == nil
-	return o
-}
-
 // observer polls the cluster and keeps the last good observation. Callers get it with its age, even if the monitors do not respond.
 type observer struct {
 	*installation
@@ -59,6 +51,7 @@ type observer struct {
 	attachments *attachments
 
 	restartDaemons func(context.Context, []daemon.Ref) error
+	freeSpace      func(dir string) (storage.Bytes, error)
 
 	moved    time.Time // when releaseKeptAddress last changed a monitor; used only by run
 	ceph     cluster.Observer
@@ -239,6 +232,13 @@ func (ob *observer) snapshot() (observation, localapi.Volumes, error) {
 	ob.lastMu.Lock()
 	defer ob.lastMu.Unlock()
 	return ob.last, ob.tally.volumes, ob.err
+}
+
+// withFreeSpace measures the file system of the data directory now. That must not depend on the monitors, which exit when it is full.
+func (ob *observer) withFreeSpace(seen observation) observation {
+	free, err := ob.freeSpace(ob.dir)
+	seen.hostFree, seen.knowsHostFree = free, err == nil
+	return seen
 }
 
 // orphanCount returns how many orphans the last search found.

@@ -155,6 +155,8 @@ func (c *scene) page() string {
 		start, response := time.Now(), httptest.NewRecorder()
 		c.seen.At = start.Add(-c.age)
 		c.s.observer.last, c.s.observer.tally.attempted = c.seen, start
+		free := c.seen.hostFree
+		c.s.observer.freeSpace = func(string) (storage.Bytes, error) { return free, nil }
 		c.s.probe.Started(start.Add(-time.Minute))
 		if !c.frozen {
 			c.s.probe.Wrote(start)

@@ -37,7 +37,7 @@ func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration)
 		s.awaitProbe(ctx, statusPollTimeout)
 	}
 	seen, volumes, err := s.observer.snapshot()
-	seen = seen.withFreeSpace(s.dir)
+	seen = s.observer.withFreeSpace(seen)
 	st := &localapi.Status{
 		FSID: s.state.FSID, DataDir: s.dir, CephConf: s.paths.Conf(),
 		CSI:        localapi.CSI{RBDSocket: s.rbdSocket(), CephFSSocket: s.cephfsSocket(), Dir: s.csiDir()},

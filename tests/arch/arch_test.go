@@ -149,6 +149,7 @@ var neighbours = map[string][]string{
 		"pkg/coordinator/raftnode", "pkg/metrics", "pkg/rpc/coordinatorapi", "pkg/internal/certificates/revoked",
 	},
 	"pkg/internal/certificates/revoked": {"pkg/coordinator/raftnode"},
+	"pkg/internal/disks/osdfile":        {"pkg/internal/supervisor/child"},
 
 	"pkg/rpc/coordinatorapi/coordinatorv1": {"pkg/rpc/coordinatorapi", "pkg/internal/machines/machineapi"},
 	"pkg/preflight": { // to check free space, ports and packages

@@ -78,7 +78,7 @@ func redundancyTexts() map[Code]Text {
 func capacityTexts() map[Code]Text {
 	return map[Code]Text{
 		PoolNearFull: {
-			Meaning:  "An OSD is more than 85 % full, or 65 % in the smallest clusters. This affects every pool that has data on the OSD.",
+			Meaning:  "An OSD is more than 85 % full, or down to 50 % in small clusters. This affects every pool that has data on the OSD.",
 			Impact:   "Writes still work. When the OSD has used another 10 % of its size, they stop for all pools.",
 			Diagnose: "`holdfast status -o wide`; `ceph osd df`.",
 			Fix: "1. Delete unneeded volumes and snapshots: `holdfast volume delete NAME`. 2. Delete files on RBD volumes, and return their " +

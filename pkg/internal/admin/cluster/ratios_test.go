@@ -11,11 +11,11 @@ func TestRatiosAreKeptInOrderAndSetOnlyWhenTheyChange(t *testing.T) {
 	for _, c := range []struct {
 		previous, raised string
 		desired          Ratios
-		want             string // full, backfillfull and nearfull
+		want             string // full, backfillfull and nearfull; in reverse if the full ratio falls
 	}{
 		{"{}", "{}", Ratios{}, ""},
 		{`{"full": 0.8}`, "{}", Ratios{Full: 0.8}, ""},
-		{`{"full": 0.8, "unfinished": true}`, "{}", Ratios{Full: 0.8}, "0.8 0.8 0.75"},
+		{`{"full": 0.8, "unfinished": true}`, "{}", Ratios{Full: 0.8}, "0.75 0.8 0.8"},
 		{"{}", "{}", Ratios{NearFull: 0.9}, "0.92 0.9 0.9"},
 		{`{"full": 0.8, "nearfull": 0.7}`, "{}", Ratios{}, "0.95 0.88 0.85"},
 		{"{}", "{}", Ratios{NearFull: 0.93}, "error"},

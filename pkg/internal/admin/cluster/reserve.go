@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// ReserveKey is set in the monitors' key-value store if the full ratios follow the cluster's size. Its value is the JSON of a reserveRecord,
+// ReserveKey is set in the monitors' key-value store if the full ratios follow the cluster's size. Its value is a reserveRecord,
 // or ReserveOn, which takes the ratios over whatever they are.
 const (
 	ReserveKey = "holdfast/reserve"

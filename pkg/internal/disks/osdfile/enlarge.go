@@ -8,11 +8,10 @@ import (
 	"io"
 	"os"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -67,11 +66,11 @@ func readTail(file *os.File) ([]byte, error) {
 
 func enlarge(path string, size storage.Bytes) error {
 	more := size / 8 / storage.MiB * storage.MiB
-	var host unix.Statfs_t
-	if err := unix.Statfs(path, &host); err != nil {
-		return fmt.Errorf("read the free space for %s: %w", path, err)
+	free, err := preflight.FreeSpace(path)
+	if err != nil {
+		return err
 	}
-	if free := storage.Bytes(host.Bavail) * storage.Bytes(host.Bsize); free < 2*more {
+	if free < 2*more {
 		return fault.New(fault.Exhausted, "%s must grow by %s, but its file system has only %s left: free up space there", path, more, free)
 	}
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
