@@ -90,3 +90,12 @@ func IsOSDActive(ctx context.Context, p daemon.Paths, id int) bool {
 	response, err := Ask(ctx, p.AdminSocket(daemon.OSDRef(id)), "status")
 	return err == nil && json.Unmarshal(response, &status) == nil && status.State == "active"
 }
+
+// WaitsToBoot reports whether an OSD runs, and has not asked the monitors to mark it up yet.
+func WaitsToBoot(ctx context.Context, p daemon.Paths, r daemon.Ref) bool {
+	var status struct {
+		State string `json:"state"`
+	}
+	response, err := Ask(ctx, p.AdminSocket(r), "status")
+	return err == nil && json.Unmarshal(response, &status) == nil && status.State == "preboot"
+}

@@ -56,8 +56,3 @@ func Programs() map[string]string {
 		"monmaptool": "ceph-common", "rbd": "ceph-common", "blkid": "util-linux", "losetup": "mount",
 	}
 }
-
-// ExpandStoreCommand lets the stopped OSD in a directory use all of its device or file.
-func ExpandStoreCommand(dir string) command.Cmd {
-	return command.Cmd{Name: "ceph-bluestore-tool", Args: []string{"bluefs-bdev-expand", "--path", dir, "--no-mon-config"}}
-}

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -173,7 +173,7 @@ func (n *Node) expandStopped(ctx context.Context, g Growth) error {
 }
 
 func (n *Node) expandStore(ctx context.Context, id int) error {
-	_, err := n.Run.Run(ctx, daemon.ExpandStoreCommand(n.store(id)))
+	_, err := n.Run.Run(ctx, sizing.ExpandStoreCommand(n.Paths, id))
 	return err
 }
 

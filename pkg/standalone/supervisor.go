@@ -192,6 +192,7 @@ func (s *Supervisor) loops() []func(context.Context) {
 	} else { // among members, the leader does the repairs
 		list = append(list, s.observer.repair)
 	}
+	list = append(list, s.observer.releaseBootingOSDs)
 	list = append(list, s.options.run, s.removeBenchVolumes, s.rotator.Run, s.shares.Run, s.settings.run, s.watchFuseClients, s.mirrors.Run)
 	return append(list, s.renew, s.s3.Run, s.ui.Run, s.watchHangs, s.watchCertificates, s.protection.Run, s.watchLockedVolumes)
 }

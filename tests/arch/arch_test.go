@@ -176,7 +176,7 @@ var neighbours = map[string][]string{
 		"pkg/internal/supervisor/rotation", "pkg/internal/supervisor/mounts", "pkg/internal/shares/sharestore",
 		"pkg/internal/kube/crushlabels", "pkg/internal/kube/cephclaims", "pkg/internal/kube/externalceph"},
 
-	"pkg/internal/machines/sizing": {"pkg/cephd", "pkg/osd", "pkg/preflight", "pkg/internal/supervisor/child"},
+	"pkg/internal/machines/sizing": {"pkg/cephd", "pkg/osd", "pkg/preflight", "pkg/internal/supervisor/child", "pkg/internal/disks/osdfile"},
 
 	"pkg/kubejoin": {"pkg/internal/machines/clientfile", "pkg/internal/backups/claimdiff"},
 	"csi/rbd":      {"pkg/internal/backups/snapdiff", "pkg/internal/backups/mirror/volumes"},

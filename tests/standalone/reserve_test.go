@@ -71,8 +71,12 @@ func TestOSDFileIsEnlargedAfterItHasRunOutOfSpace(t *testing.T) {
 	stop()
 	c.tool(t, "", "ceph", "osd", "set-full-ratio", "0.75")
 	c.await("the OSD runs in a larger file", func(st *localapi.Status) bool { return st.OSDs.Up == 1 && st.OSDs.List[0].Size > 1<<30 })
-	if got := c.tool(t, "", "rados", "--pool", "rbd", "get", "letter", "-"); got != letter {
+	c.await("writes stop again", func(st *localapi.Status) bool { return check(st, "HF-POOL-FULL") })
+	if got := c.get("letter"); got != letter {
 		t.Errorf("the object has %q", got)
+	}
+	if log, _ := os.ReadFile(filepath.Join(c.dir, "log", "holdfastd.log")); bytes.Contains(log, []byte("could not enlarge")) {
+		t.Errorf("%s", log)
 	}
 	c.tool(t, "", "ceph", "config", "set", "mon", "mon_allow_pool_delete", "true")
 	c.tool(t, "", "ceph", "osd", "pool", "rm", "flood", "flood", "--yes-i-really-really-mean-it")

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -49,7 +50,7 @@ func EnlargeIfExhausted(ctx context.Context, run command.Runner, paths daemon.Pa
 			return false, err
 		}
 	}
-	if _, err := run.Run(ctx, daemon.ExpandStoreCommand(paths.Data(daemon.OSDRef(id)))); err != nil {
+	if _, err := run.Run(ctx, sizing.ExpandStoreCommand(paths, id)); err != nil {
 		return false, err
 	}
 	_, err = output.WriteString(expandedLine)

@@ -127,3 +127,11 @@ func WithDefaults(cmd command.Cmd, paths daemon.Paths, r daemon.Ref) command.Cmd
 	cmd.Env = append(slices.Clone(cmd.Env), "CEPH_ARGS="+strings.Join(args, " "))
 	return cmd
 }
+
+// ExpandStoreCommand lets a stopped OSD use all of its device or file. The tool needs the OSD's settings, because with Ceph's write buffers
+// it allocates 280 MiB, and aborts if a full OSD lacks them.
+func ExpandStoreCommand(paths daemon.Paths, id int) command.Cmd {
+	r := daemon.OSDRef(id)
+	args := []string{"bluefs-bdev-expand", "--path", paths.Data(r), "--no-mon-config"}
+	return WithDefaults(command.Cmd{Name: "ceph-bluestore-tool", Args: args}, paths, r)
+}
