@@ -64,12 +64,11 @@ func TestDryRunsAndPromptsOnARealCluster(t *testing.T) {
 	m.must("mkfs.ext4", "-q", disk)
 	token := m.prints(`--token '(.*)'`, "disk", "wipe", disk, "--dry-run")[1]
 	m.changesOnlyIfAnswered(token, "disk wipe "+disk, func() string { return m.must("wipefs", disk) })
-	m.startAgentFor(disk, "STATE")
+	third := m.disk("8GiB")
+	m.startAgentFor(disk, "STATE", third)
 	m.prints(`(?s)copies of the data: 1 -> 2.*usable space: about`, "osd", "prepare", disk, "--dry-run")
 	m.changesOnlyIfAnswered("y", "osds prepare "+disk, ceph("osd pool get rbd size"))
-	disk = m.disk("8GiB")
-	m.startAgentFor(disk, "STATE")
-	m.holdfast("osd", "prepare", disk, "--keep-copies", "--yes")
+	m.holdfast("osd", "prepare", third, "--keep-copies", "--yes")
 	m.changesOnlyIfAnswered("y", "pool raise", ceph("osd pool get rbd size"))
 	m.changesOnlyIfAnswered("y", "pool create vms --bytes 10MB --size 2", ceph("osd pool ls"))
 

@@ -35,17 +35,20 @@ func (m *machine) disk(size string) string {
 	return filepath.Join(byID, name)
 }
 
-// startAgent starts an agent for a disk of the lab, which the supervisor's agent ignores.
-func (m *machine) startAgent(disk string) {
+// startAgent starts an agent for disks of the lab, which the supervisor's agent ignores.
+func (m *machine) startAgent(disks ...string) {
 	m.lab.t.Helper()
-	m.start("", "holdfastd", "agent", "--data-dir", m.dir, "--min-size", "1GiB", "--metrics-listen", "127.0.0.1:0", "--node-id", m.name,
-		"--device", strings.TrimSpace(m.must("realpath", disk)))
+	args := []string{"holdfastd", "agent", "--data-dir", m.dir, "--min-size", "1GiB", "--metrics-listen", "127.0.0.1:0", "--node-id", m.name}
+	for _, disk := range disks {
+		args = append(args, "--device", strings.TrimSpace(m.must("realpath", disk)))
+	}
+	m.start("", args...)
 }
 
-// startAgentFor starts an agent for a disk, and waits until `osd list` contains listed.
-func (m *machine) startAgentFor(disk, listed string) {
+// startAgentFor starts an agent for a disk and any more, and waits until `osd list` contains listed.
+func (m *machine) startAgentFor(disk, listed string, more ...string) {
 	m.lab.t.Helper()
-	m.startAgent(disk)
+	m.startAgent(append(more, disk)...)
 	m.lab.eventually(settleLimit, "the new agent responds", func() (bool, string) {
 		agents, _, _ := m.run("pgrep", "--list-full", "--full", "^[^ ]*holdfastd agent ")
 		if strings.Count(agents, "\n") != 1 || !strings.Contains(agents, "--min-size 1GiB") { // the supervisor's agent responds until it stops
