@@ -5,6 +5,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/tests/realceph"
@@ -17,6 +18,8 @@ type cluster struct {
 	t    *testing.T
 	dir  string
 	last *release.Machine // the last machine that ran it
+	// enter is the start of a command line that runs in the cluster's network namespace, if it has one.
+	enter []string
 }
 
 // newCluster returns a directory for a cluster. Call it after creating the machines that will run the cluster, because the cleanup removes
@@ -44,7 +47,7 @@ func (c *cluster) remove() {
 }
 
 func (c *cluster) argv(args ...string) []string {
-	return append([]string{realceph.Binary(c.t, "holdfast"), "--data-dir", c.dir}, args...)
+	return slices.Concat(c.enter, []string{realceph.Binary(c.t, "holdfast"), "--data-dir", c.dir}, args)
 }
 
 // up brings the cluster up on a machine and returns the command's output.
