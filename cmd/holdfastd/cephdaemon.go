@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/process"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // cephProbeTimeout is how long a Ceph daemon may take to respond to a probe. It is below the pod's probe timeout.
@@ -139,7 +140,7 @@ func localAddress(cidrs []string, fallback string) (string, error) {
 }
 
 func (o cephOptions) container(ref daemon.Ref) (cephd.Container, error) {
-	data, err := os.ReadFile(o.cluster)
+	data, err := userfile.ReadText(o.cluster)
 	if err != nil {
 		return cephd.Container{}, fmt.Errorf("read the cluster's connection details: %w", err)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // claimOptions are the flags for an OSD on a PersistentVolumeClaim.
@@ -46,7 +47,7 @@ func (c *claimOptions) addFlags(cmd *cobra.Command) {
 
 // attached returns the OSD, without its ID. A missing key is reported when it is needed.
 func (c *claimOptions) attached(fsid, dir string) (osd.Attached, error) {
-	key, err := os.ReadFile(c.keyFile)
+	key, err := userfile.Read(c.keyFile, userfile.TextLimit)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return osd.Attached{}, fmt.Errorf("read the LUKS key: %w", err)
 	}

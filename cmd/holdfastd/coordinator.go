@@ -30,6 +30,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // certReloadInterval is how often a process checks for a renewed certificate.
@@ -111,7 +112,7 @@ func (f *coordinatorFlags) currentMonitors() ([]string, error) {
 	if f.monitorsFile == "" {
 		return f.monitors, nil
 	}
-	data, err := os.ReadFile(f.monitorsFile)
+	data, err := userfile.ReadText(f.monitorsFile)
 	if err != nil {
 		return nil, fmt.Errorf("read the monitors' addresses: %w", err)
 	}
@@ -277,7 +278,7 @@ func (f *coordinatorFlags) work(
 
 // ceph opens a connection to the Ceph cluster.
 func (f *coordinatorFlags) ceph(ctx context.Context, dialer ceph.Dialer) (ceph.Cluster, error) {
-	key, err := os.ReadFile(f.cephKeyFile)
+	key, err := userfile.ReadText(f.cephKeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("read key of client.%s: %w", f.cephUser, err)
 	}

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // joinTimeout is how long a join waits for the coordinators.
@@ -59,7 +59,7 @@ func endpoints(dir, join string) ([]string, error) {
 // tokenOf parses --join: a token, or the name of a file that contains one.
 func tokenOf(join string) (certs.Token, error) {
 	if !certs.IsToken(join) {
-		data, err := os.ReadFile(join)
+		data, err := userfile.ReadText(join)
 		if err != nil {
 			return certs.Token{}, fmt.Errorf("--join is neither a token nor a file that contains one: %w", err)
 		}

@@ -8,11 +8,11 @@ import (
 	"encoding/pem"
 	"fmt"
 	"net"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // ServerLife is the lifetime of certificates from IssueServer.
@@ -65,7 +65,7 @@ func ParseServer(text []byte) (Server, error) {
 
 // ReadServer reads a file in the format that ParseServer accepts.
 func ReadServer(path string) (Server, error) {
-	text, err := os.ReadFile(path)
+	text, err := userfile.ReadText(path)
 	if err != nil {
 		return Server{}, fault.New(fault.Invalid, "read certificate: %w", err)
 	}

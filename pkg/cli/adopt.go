@@ -3,11 +3,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"sort"
 
 	"github.com/spf13/cobra"
@@ -79,7 +78,7 @@ func adoptManifest() *cobra.Command {
 		Example: "  kubectl get pv -o json > old.json\n  holdfast volume adopt manifest old.json > new.yaml",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			data, err := readInput(cmd, args)
+			data, err := readText(cmd, cmp.Or(firstArg(args), "-"), maxVolumeList)
 			if err != nil {
 				return err
 			}
@@ -106,21 +105,8 @@ func adoptManifest() *cobra.Command {
 	return cmd
 }
 
-// readInput reads the named file, or the standard input.
-func readInput(cmd *cobra.Command, args []string) ([]byte, error) {
-	if len(args) == 0 || args[0] == "-" {
-		data, err := io.ReadAll(cmd.InOrStdin())
-		if err != nil {
-			return nil, fmt.Errorf("read the standard input: %w", err)
-		}
-		return data, nil
-	}
-	data, err := os.ReadFile(args[0])
-	if err != nil {
-		return nil, fmt.Errorf("read PersistentVolumes: %w", err)
-	}
-	return data, nil
-}
+// maxVolumeList is enough for about 50,000 PersistentVolumes.
+const maxVolumeList = 128 * storage.MiB
 
 // adoptManifests rewrites the PersistentVolumes in data, which is one object or a list. It also returns an explanation for each ceph-csi
 // volume that cannot be rewritten. Volumes of other drivers are omitted.

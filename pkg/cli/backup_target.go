@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 func backupTargetCommand() *cobra.Command {
@@ -100,14 +101,14 @@ func (o *targetOptions) complete(cmd *cobra.Command, name, location string) (err
 		}
 	}
 	if o.passwordFile != "" {
-		password, err := readTargetSecret(cmd, "password", o.passwordFile)
+		password, err := readSecret(cmd, "password", o.passwordFile)
 		if err != nil {
 			return err
 		}
 		o.Access.Password = strings.TrimSpace(password.Reveal()) // as restic reads its --password-file
 	}
 	if o.caFile != "" {
-		data, err := os.ReadFile(o.caFile)
+		data, err := userfile.ReadText(o.caFile)
 		if err != nil || !x509.NewCertPool().AppendCertsFromPEM(data) {
 			return fmt.Errorf("--cacert: %w", cmp.Or(err, fault.New(fault.Invalid, "%s has no certificate in PEM format", o.caFile)))
 		}
@@ -120,15 +121,14 @@ func (o *targetOptions) complete(cmd *cobra.Command, name, location string) (err
 	}
 	variables := strings.Join(os.Environ(), "\n")
 	if o.envFile != "" {
-		data, err := os.ReadFile(o.envFile)
+		data, err := userfile.ReadText(o.envFile)
 		if err != nil {
 			return fmt.Errorf("--env-file: %w", err)
 		}
 		variables = string(data)
 	}
 	if o.Access.Env, err = read(variables); err == nil && o.envFile != "" && len(o.Access.Env) == 0 {
-		return fault.New(fault.Invalid, "%s lacks %s and %s, or is not a text file in UTF-8", o.envFile, backupapi.RESTUser,
-			backupapi.RESTPassword)
+		return fault.New(fault.Invalid, "%s lacks %s and %s", o.envFile, backupapi.RESTUser, backupapi.RESTPassword)
 	}
 	return err
 }
@@ -137,7 +137,7 @@ func (o *targetOptions) complete(cmd *cobra.Command, name, location string) (err
 func restVariables(text string) (list []string, err error) {
 	found := map[string]string{}
 	quoted, comment := regexp.MustCompile(`^(?:"(.*?)"|'(.*?)')(?:\s+#.*)?$`), regexp.MustCompile(`\s#`)
-	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
+	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "export "), "=")
 		if name = strings.TrimSpace(name); name != backupapi.RESTUser && name != backupapi.RESTPassword {
 			continue
@@ -162,7 +162,7 @@ func restVariables(text string) (list []string, err error) {
 // s3Variables finds the variables for S3 in the text of an environment file, a shell script or AWS' credentials file.
 func s3Variables(text string) (list []string, err error) {
 	found := map[string]string{}
-	text = regexp.MustCompile(`(?m)^\s*[#;].*`).ReplaceAllString(strings.TrimPrefix(text, "\ufeff"), "")
+	text = regexp.MustCompile(`(?m)^\s*[#;].*`).ReplaceAllString(text, "")
 	assignment := regexp.MustCompile(`(?i)(?:^|\s)(AWS_ACCESS_KEY_ID|AWS_SECRET_ACCESS_KEY|AWS_DEFAULT_REGION) *= *["']?([^\s"'$][^\s"']*)`)
 	for _, match := range assignment.FindAllStringSubmatch(text, -1) {
 		name, value := strings.ToUpper(match[1]), match[2]
@@ -172,7 +172,7 @@ func s3Variables(text string) (list []string, err error) {
 		found[name] = value
 	}
 	if found["AWS_ACCESS_KEY_ID"] == "" || found["AWS_SECRET_ACCESS_KEY"] == "" {
-		return nil, fault.New(fault.Invalid, "S3 needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY: put them into a text file (UTF-8) for "+
+		return nil, fault.New(fault.Invalid, "S3 needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY: put them into a text file for "+
 			"--env-file, or into the environment, which sudo does not pass on")
 	}
 	for _, name := range slices.Sorted(maps.Keys(found)) {

@@ -11,7 +11,7 @@ import (
 func TestTheKeysForS3AreFoundInUsualFiles(t *testing.T) {
 	for name, text := range map[string]string{
 		"environment file":   "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=a/b+c=\n",
-		"from Windows":       "\ufeffAWS_ACCESS_KEY_ID=\"id\"\r\n# AWS_ACCESS_KEY_ID=old\r\nAWS_SECRET_ACCESS_KEY='a/b+c='\r\n",
+		"from Windows":       "AWS_ACCESS_KEY_ID=\"id\"\r\n# AWS_ACCESS_KEY_ID=old\r\nAWS_SECRET_ACCESS_KEY='a/b+c='\r\n",
 		"bucket user create": "# The S3 key\nexport AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=a/b+c= X=y\nKEY=$AWS_ACCESS_KEY_ID mc ls\n",
 		"credentials":        "[default]\naws_access_key_id = id\naws_secret_access_key = a/b+c=",
 	} {
@@ -28,10 +28,10 @@ func TestTheKeysForS3AreFoundInUsualFiles(t *testing.T) {
 
 func TestTheLoginForARESTServerIsFoundInUsualFiles(t *testing.T) {
 	for text, want := range map[string]string{
-		"RESTIC_REST_USERNAME=a\nRESTIC_REST_PASSWORD=b=#' c\n":                      "[RESTIC_REST_USERNAME=a RESTIC_REST_PASSWORD=b=#' c]",
-		"\ufeffexport RESTIC_REST_USERNAME = \"a\"\r\nRESTIC_REST_PASSWORD=' b'\r\n": "[RESTIC_REST_USERNAME=a RESTIC_REST_PASSWORD= b]",
-		"RESTIC_REST_USERNAME='a' # checked\nRESTIC_REST_PASSWORD=\"b #c\"":          "[RESTIC_REST_USERNAME=a RESTIC_REST_PASSWORD=b #c]",
-		"# RESTIC_REST_USERNAME=a\nHOME=/root":                                       "[]",
+		"RESTIC_REST_USERNAME=a\nRESTIC_REST_PASSWORD=b=#' c\n":                "[RESTIC_REST_USERNAME=a RESTIC_REST_PASSWORD=b=#' c]",
+		"export RESTIC_REST_USERNAME = \"a\"\r\nRESTIC_REST_PASSWORD=' b'\r\n": "[RESTIC_REST_USERNAME=a RESTIC_REST_PASSWORD= b]",
+		"RESTIC_REST_USERNAME='a' # checked\nRESTIC_REST_PASSWORD=\"b #c\"":    "[RESTIC_REST_USERNAME=a RESTIC_REST_PASSWORD=b #c]",
+		"# RESTIC_REST_USERNAME=a\nHOME=/root":                                 "[]",
 	} {
 		if got, err := restVariables(text); err != nil || fmt.Sprint(got) != want {
 			t.Errorf("%q: %v, %v", text, got, err)

@@ -2,8 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -11,11 +9,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/rookconvert"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
-
-// maxRookFile is the size limit for an input file. It is several times the total size of Rook's manifests, including the CRDs.
-const maxRookFile = 16 * storage.MiB
 
 func convertCommand() *cobra.Command {
 	var paths []string
@@ -58,11 +53,14 @@ func runConvert(cmd *cobra.Command, paths []string, options rookconvert.Options)
 	}
 	var files []rookconvert.File
 	for _, path := range paths {
-		file, err := readRookFile(cmd.InOrStdin(), path)
+		data, err := readText(cmd, path, userfile.TextLimit)
 		if err != nil {
 			return err
 		}
-		files = append(files, file)
+		if path == "-" {
+			path = "stdin"
+		}
+		files = append(files, rookconvert.File{Name: path, Data: data})
 	}
 	converter, err := rookconvert.New()
 	if err != nil {
@@ -94,21 +92,4 @@ func printConversion(cmd *cobra.Command, format string, result rookconvert.Resul
 		_, err = cmd.OutOrStdout().Write(text)
 	}
 	return err
-}
-
-func readRookFile(in io.Reader, path string) (rookconvert.File, error) {
-	name := "stdin"
-	if path != "-" {
-		file, err := os.Open(path)
-		if err != nil {
-			return rookconvert.File{}, err
-		}
-		defer file.Close()
-		in, name = file, path
-	}
-	data, err := io.ReadAll(io.LimitReader(in, int64(maxRookFile)+1))
-	if err == nil && storage.Bytes(len(data)) > maxRookFile {
-		err = fault.New(fault.Invalid, "%s is larger than %s: pass only Rook's objects", name, maxRookFile)
-	}
-	return rookconvert.File{Name: name, Data: data}, err
 }

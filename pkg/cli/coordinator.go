@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 func coordinatorCommand() *cobra.Command {
@@ -388,7 +389,7 @@ func coordinatorRestoreCommand() *cobra.Command {
 		Long: "The coordinators lose everything that was proposed, approved and done since the backup. Disks and pools stay as they are. " +
 			"Plans that were running when the backup was taken are paused until a user resumes or abandons them.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			data, err := os.ReadFile(args[0])
+			data, err := userfile.Read(args[0], coordinatorapi.MaxBackupSize)
 			if err != nil {
 				return fmt.Errorf("read backup: %w", err)
 			}

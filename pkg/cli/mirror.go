@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 func mirrorCommand() *cobra.Command {
@@ -179,8 +180,9 @@ func mirrorUnlock() *cobra.Command {
 
 func readPeerPassphrases(cmd *cobra.Command, keys, passphraseFile string) ([][]byte, error) {
 	if keys == "" {
-		passphrase, err := readTargetSecret(cmd, "passphrase", passphraseFile)
-		return [][]byte{[]byte(passphrase.Reveal())}, err
+		passphrase, err := readSecret(cmd, "passphrase", passphraseFile)
+		// Earlier versions made a file's byte order mark a part of the passphrase.
+		return [][]byte{[]byte(passphrase.Reveal()), []byte(userfile.ByteOrderMark + passphrase.Reveal())}, err
 	}
 	file, err := os.Open(keys)
 	if err != nil {

@@ -4,21 +4,16 @@ package cli
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 type notifyAddFlags struct {
@@ -120,7 +115,7 @@ func (f *notifyAddFlags) target(cmd *cobra.Command, name string) (t notify.Targe
 	t = notify.Target{Name: name, Settings: f.Settings}
 	t.DelaySeconds = int(f.delay.Seconds())
 	if f.caFile != "" {
-		data, err := os.ReadFile(f.caFile)
+		data, err := userfile.ReadText(f.caFile)
 		if err != nil {
 			return t, fault.New(fault.Invalid, "read --ca-file: %w", err)
 		}
@@ -130,70 +125,13 @@ func (f *notifyAddFlags) target(cmd *cobra.Command, name string) (t notify.Targe
 	}
 	if f.Type == notify.Mail {
 		if f.Username != "" || f.passwordFile != "" {
-			t.Password, err = readTargetSecret(cmd, "password", cmp.Or(f.passwordFile, "-"))
+			t.Password, err = readSecret(cmd, "password", cmp.Or(f.passwordFile, "-"))
 		}
 		return t, err
 	}
-	if t.URL, err = readTargetSecret(cmd, "URL", cmp.Or(f.urlFile, "-")); err != nil || f.tokenFile == "" {
+	if t.URL, err = readSecret(cmd, "URL", cmp.Or(f.urlFile, "-")); err != nil || f.tokenFile == "" {
 		return t, err
 	}
-	t.Token, err = readTargetSecret(cmd, "token", f.tokenFile)
+	t.Token, err = readSecret(cmd, "token", f.tokenFile)
 	return t, err
-}
-
-const maxTargetSecret = 8 << 10
-
-// readTargetSecret reads one line from a file, or from standard input if the path is "-". Its errors omit the path, which may be the secret
-// itself.
-func readTargetSecret(cmd *cobra.Command, what, path string) (storage.Secret, error) {
-	flag, in := "--"+strings.ToLower(what)+"-file", cmd.InOrStdin()
-	var data []byte
-	var err error
-	if path != "-" {
-		var file *os.File
-		if file, err = os.Open(path); err == nil {
-			defer file.Close()
-			in = file
-		}
-	}
-	if err == nil {
-		data, err = readHidden(cmd, in, "Enter the "+what+": ")
-	}
-	if withPath, ok := errors.AsType[*fs.PathError](err); ok {
-		err = withPath.Err
-	}
-	secret := notify.SecretOf(data)
-	switch {
-	case err != nil:
-		return secret, fault.New(fault.Invalid, "read %s: %w; the flag takes the path of a file that contains the %s", flag, err, what)
-	case secret.Reveal() == "" || len(data) > maxTargetSecret || strings.Contains(secret.Reveal(), "\n"):
-		return secret, fault.New(fault.Invalid, "the %s must be one line of at most 8 KiB: put it into a file, and pass that with %s", what, flag)
-	}
-	return secret, nil
-}
-
-// readHidden reads all input. From a terminal it reads one line, without echo.
-func readHidden(cmd *cobra.Command, in io.Reader, prompt string) ([]byte, error) {
-	read := func() ([]byte, error) { return io.ReadAll(io.LimitReader(in, maxTargetSecret+1)) }
-	if file, ok := in.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
-		if state, err := term.GetState(int(file.Fd())); err == nil {
-			defer func() { _ = term.Restore(int(file.Fd()), state) }() // a signal during the prompt would leave echo off
-		}
-		fmt.Fprint(cmd.ErrOrStderr(), prompt)
-		defer fmt.Fprintln(cmd.ErrOrStderr())
-		read = func() ([]byte, error) { return term.ReadPassword(int(file.Fd())) }
-	}
-	var data []byte
-	done := make(chan error, 1)
-	go func() { // a blocked read cannot be cancelled; it stops with the process
-		var err error
-		data, err = read()
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return data, err
-	case <-cmd.Context().Done():
-		return nil, cmd.Context().Err()
-	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 func volumeChangePassphrase() *cobra.Command {
@@ -29,8 +30,9 @@ func volumeChangePassphrase() *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use: "change-passphrase", Short: "Change the passphrase of encrypted volumes, and check that each can be unlocked",
-		Long: "The command asks for the new passphrase, or reads it from --passphrase-file or standard input. Every byte is significant, " +
-			"including a final line break. It stores the passphrase in DIR/keys/encryption.passphrase, wraps the key of every volume and snapshot " +
+		Long: "The command asks for the new passphrase, or reads it from --passphrase-file or standard input. A final line break is " +
+			"part of the passphrase; a byte order mark is not. " +
+			"The command stores the passphrase in DIR/keys/encryption.passphrase, wraps the key of every volume and snapshot " +
 			"with it, and checks that each opens without the old passphrase. Volumes stay mounted, and their data does not change.\n\n" +
 			"The previous passphrase moves to DIR/keys/encryption.passphrase.old, so all volumes still open if the command is " +
 			"interrupted. In that case, repeat the command. Volumes that use another KMS are not affected.",
@@ -46,7 +48,7 @@ func volumeChangePassphrase() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&file, "passphrase-file", "", "read the new passphrase from this `FILE`, byte for byte; - is standard input")
+	cmd.Flags().StringVar(&file, "passphrase-file", "", "read the new passphrase from this `FILE`; - is standard input")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only check that all volumes can be unlocked with the stored passphrases")
 	addOutputFlag(cmd)
 	return cmd
@@ -141,7 +143,7 @@ func readNewPassphrase(cmd *cobra.Command, file string) (storage.Secret, error) 
 		data []byte
 		err  error
 	}
-	read := func() ([]byte, error) { return io.ReadAll(io.LimitReader(in, passphrase.MaxLength+1)) }
+	read := func() ([]byte, error) { return userfile.ReadAll(in, maxSecret) }
 	if terminal, ok := in.(*os.File); ok && term.IsTerminal(int(terminal.Fd())) {
 		if state, err := term.GetState(int(terminal.Fd())); err == nil {
 			defer func() { _ = term.Restore(int(terminal.Fd()), state) }() // a signal during the prompt would leave echo off
@@ -162,10 +164,11 @@ func readNewPassphrase(cmd *cobra.Command, file string) (storage.Secret, error) 
 	if got.err != nil {
 		return storage.Secret{}, fmt.Errorf("read the new passphrase: %w", got.err)
 	}
-	if strings.HasSuffix(string(got.data), "\n") {
+	text := string(userfile.Text(got.data))
+	if strings.HasSuffix(text, "\n") {
 		fmt.Fprintln(cmd.ErrOrStderr(), "note: the trailing newline is part of the new passphrase; use printf instead of echo to avoid one")
 	}
-	next := storage.NewSecret(string(got.data))
+	next := storage.NewSecret(text)
 	return next, passphrase.Validate(next)
 }
 

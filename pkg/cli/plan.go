@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/stack"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 func planCommand() *cobra.Command {
@@ -83,7 +84,7 @@ func machineOf(cmd *cobra.Command) (*machine.Machine, error) {
 // findPlan reads a plan from a file, or looks it up by ID among the local plans and then, on a coordinated node, among the coordinators'
 // plans.
 func findPlan(cmd *cobra.Command, name string) (p plan.Plan, err error) {
-	data, err := os.ReadFile(name)
+	data, err := userfile.ReadText(name)
 	if err == nil {
 		p, err = plan.Parse(data)
 		return p, err

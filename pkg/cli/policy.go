@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
@@ -27,6 +26,7 @@ import (
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/stack/live"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // policyFile is the format of a policy file. A pool's policy inherits unset fields from its device class, then from the cluster, then from
@@ -149,7 +149,7 @@ type policyChange struct {
 }
 
 func runPolicyApply(cmd *cobra.Command, args []string) error {
-	data, err := readFileOrInput(cmd, args[0])
+	data, err := readText(cmd, args[0], userfile.TextLimit)
 	if err != nil {
 		return err
 	}
@@ -271,20 +271,4 @@ func policyFileOf(warn io.Writer, all map[string]*v1.Policy) *policyFile {
 		}
 	}
 	return f
-}
-
-// readFileOrInput reads a file, or standard input for "-".
-func readFileOrInput(cmd *cobra.Command, path string) ([]byte, error) {
-	if path == "-" {
-		data, err := io.ReadAll(cmd.InOrStdin())
-		if err != nil {
-			return nil, fmt.Errorf("read standard input: %w", err)
-		}
-		return data, nil
-	}
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("read policies: %w", err)
-	}
-	return data, nil
 }

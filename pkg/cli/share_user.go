@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -18,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 func shareUserCommand() *cobra.Command {
@@ -74,7 +74,7 @@ func readNewPassword(cmd *cobra.Command, accept func(storage.Secret) error) erro
 	if err != nil {
 		return fmt.Errorf("read the password: %w", err)
 	}
-	err = accept(storage.NewSecret(strings.TrimRight(string(typed), "\r\n")))
+	err = accept(userfile.Secret(typed))
 	if file, ok := cmd.InOrStdin().(*os.File); err != nil || !ok || !term.IsTerminal(int(file.Fd())) {
 		return err
 	}

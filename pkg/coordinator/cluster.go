@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/raftnode"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -111,9 +112,6 @@ func (s *Server) Backup(_ *coordinatorv1.BackupRequest, stream grpc.ServerStream
 	return nil
 }
 
-// maxBackupSize is the size of the largest backup that Restore accepts.
-const maxBackupSize = 1 << 30
-
 // Restore replaces the state by a backup.
 func (s *Server) Restore(stream grpc.ClientStreamingServer[coordinatorv1.Chunk, coordinatorv1.Status]) error {
 	var data bytes.Buffer
@@ -126,8 +124,8 @@ func (s *Server) Restore(stream grpc.ClientStreamingServer[coordinatorv1.Chunk, 
 			return fmt.Errorf("receive backup: %w", err)
 		}
 		data.Write(part.GetData())
-		if data.Len() > maxBackupSize {
-			return fault.New(fault.Range, "the backup is larger than %d bytes", maxBackupSize)
+		if data.Len() > coordinatorapi.MaxBackupSize {
+			return fault.New(fault.Range, "the backup is larger than %d bytes", coordinatorapi.MaxBackupSize)
 		}
 	}
 	if err := s.restore(stream.Context(), data.Bytes()); err != nil {

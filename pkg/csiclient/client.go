@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // Client holds connections to both drivers of the cluster in one data directory.
@@ -88,7 +89,7 @@ func (c *Client) Secrets(file string) (map[string]string, error) {
 		return all, nil
 	}
 	var more map[string]string
-	data, err := os.ReadFile(file)
+	data, err := userfile.ReadText(file)
 	if err != nil {
 		return nil, fmt.Errorf("read secrets: %w", err)
 	}

@@ -31,7 +31,7 @@ func isVerbatim(text, key, value string) bool {
 	if syntax.Unmarshal([]byte(text), &document) != nil || len(document.Content) != 1 {
 		return false
 	}
-	mapping, lines, same := document.Content[0], strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n"), false
+	mapping, lines, same := document.Content[0], strings.Split(text, "\n"), false
 	for i := 0; i+1 < len(mapping.Content); i += 2 {
 		name, node := mapping.Content[i], mapping.Content[i+1]
 		if name.Value != key || name.Line > len(lines) {

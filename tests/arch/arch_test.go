@@ -61,7 +61,7 @@ var layers = [][]string{
 		"pkg/internal/kube/progress", "pkg/internal/kube/optional", "pkg/internal/backups/restic", "pkg/internal/disks/osdhold",
 		"pkg/internal/files/filelock", "pkg/internal/files/pathid", "pkg/internal/machines/datadir", "pkg/internal/keys/keyexport",
 		"pkg/internal/supervisor/wait", "pkg/internal/shares/shareapi", "pkg/internal/shares/floating",
-		"pkg/internal/shares/sharefiles", "pkg/internal/shares/debianservers", "pkg/internal/backups/mirror/link"},
+		"pkg/internal/shares/sharefiles", "pkg/internal/shares/debianservers", "pkg/internal/backups/mirror/link", "pkg/userfile"},
 	// Pure: no files, no network, no clock, no randomness.
 	{"csi/capability", "csi/parameter", "csi/topology", "csi/volumeid", "pkg/coordinator/fsm", "pkg/crush", "pkg/disk/signature",
 		"pkg/executor", "pkg/fleet", "pkg/flight", "pkg/health", "pkg/keylock", "pkg/layout", "pkg/obs/alerts", "pkg/obs/codes", "pkg/partition",
@@ -85,6 +85,7 @@ var neighbours = map[string][]string{
 
 	"pkg/internal/files/filelock": {"*"},
 	"pkg/internal/files/pathid":   {"*"},
+	"pkg/userfile":                {"*"},
 	"pkg/internal/cephadmin":      {"pkg/ceph/native", "pkg/ceph/survey", "pkg/headroom"},
 	"pkg/pools":                   {"pkg/internal/admin/cluster"},
 

@@ -72,7 +72,7 @@ var concurrent = []string{
 	"./pkg/disk/...", "./pkg/durable", "./pkg/executor/...", "./pkg/filesystem", "./pkg/flight", "./pkg/gpt", "./pkg/headroom",
 	"./pkg/internal/admin/support", "./pkg/keylock", "./pkg/ledger", "./pkg/lvm", "./pkg/machine", "./pkg/md", "./pkg/metrics",
 	"./pkg/objectstore", "./pkg/osd", "./pkg/pools", "./pkg/process", "./pkg/rebalance", "./pkg/replaced", "./pkg/rescue", "./pkg/rpc/...",
-	"./pkg/smart", "./pkg/stack/live", "./pkg/standalone",
+	"./pkg/smart", "./pkg/stack/live", "./pkg/standalone", "./pkg/userfile",
 	"./pkg/internal/files/pathid", "./pkg/internal/machines/datadir", "./pkg/internal/keys/keyexport", "./pkg/internal/disks/osdfile",
 	"./pkg/internal/disks/bay", "./pkg/internal/files/filelock", "./pkg/internal/disks/nas", "./pkg/internal/webui/overview",
 	"./pkg/internal/webui/uibackend", "./pkg/ui", "./pkg/internal/backups/mirror/...",

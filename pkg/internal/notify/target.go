@@ -209,8 +209,3 @@ func (t Target) Secrets() (list []storage.Secret) {
 	}
 	return list
 }
-
-// SecretOf returns the secret in the content of a file. It drops the line break that editors and echo append.
-func SecretOf(content []byte) storage.Secret {
-	return storage.NewSecret(strings.TrimRight(string(content), "\r\n"))
-}

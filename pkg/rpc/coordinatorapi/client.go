@@ -281,3 +281,6 @@ func describe(err error) string {
 	}
 	return fmt.Sprint(status.Convert(err).Message())
 }
+
+// MaxBackupSize is the size of the largest backup that Restore accepts, in bytes.
+const MaxBackupSize = 1 << 30

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // hookTimeout is the timeout for a hook. It is long because many of certbot's hooks sleep until the record has propagated.
@@ -74,7 +75,7 @@ func (s Settings) checkWebhook() error {
 }
 
 func (s Settings) credentials() (user string, password storage.Secret, err error) {
-	text, err := os.ReadFile(s.CredentialsFile)
+	text, err := userfile.ReadText(s.CredentialsFile)
 	if err != nil {
 		return "", password, fault.New(fault.Invalid, "--webhook-credentials: %w", err)
 	}

@@ -10,13 +10,13 @@ import (
 	"net/mail"
 	"net/netip"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
 	"golang.org/x/net/idna"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // LetsEncrypt is the ACME directory URL of the default CA.
@@ -84,7 +84,7 @@ func serverAddress(text string) (string, bool) {
 func (s Settings) httpClient() (*http.Client, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if s.CAFile != "" {
-		text, err := os.ReadFile(s.CAFile)
+		text, err := userfile.ReadText(s.CAFile)
 		if err != nil {
 			return nil, fault.New(fault.Invalid, "--acme-ca: %w", err)
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // maxFileSize is the size limit for a PEM file. It is far above the size of any real certificate chain.
@@ -104,7 +105,7 @@ func readFile(path string) ([]byte, error) {
 	if err == nil && (!info.Mode().IsRegular() || info.Size() > maxFileSize) { // reading a pipe would block
 		return nil, fault.New(fault.Invalid, "%s is not a PEM file: expected a regular file of at most 1 MiB", path)
 	}
-	text, err := os.ReadFile(path)
+	text, err := userfile.ReadText(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fault.New(fault.NotFound, "read a certificate or key: %w", err)

@@ -7,9 +7,11 @@ package keyexport
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // File holds the secrets that are not stored on the OSDs' disks. Later versions must be able to read it.
@@ -39,11 +41,11 @@ func New(fsid string) File {
 
 // Parse parses an export. Its errors never quote the content.
 func Parse(r io.Reader) (f File, err error) {
-	data, err := io.ReadAll(io.LimitReader(r, maxSize))
+	data, err := userfile.ReadAll(r, maxSize)
 	switch {
 	case err != nil:
-		return f, err
-	case json.Unmarshal(data, &f) != nil || f.Kind != kind || f.FSID == "":
+		return f, fmt.Errorf("read the key export: %w", err)
+	case json.Unmarshal(userfile.Text(data), &f) != nil || f.Kind != kind || f.FSID == "":
 		return File{}, fault.New(fault.Invalid, "the file is not a complete export from `holdfast keys export`")
 	case f.Version > version:
 		return File{}, fault.New(fault.Invalid, "the file was written by a newer version of holdfast: use that version")

@@ -7,19 +7,19 @@ package clientfile
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/netip"
 	"strings"
 
 	"github.com/google/uuid"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 const (
@@ -55,10 +55,13 @@ func (f File) Encode() []byte {
 
 // Parse reads a client file, also with a byte order mark or in UTF-16. It returns fault.Invalid for any other content.
 func Parse(r io.Reader) (File, error) {
-	data, err := io.ReadAll(transform.NewReader(io.LimitReader(r, maxSize), unicode.BOMOverride(transform.Nop)))
-	if err != nil {
+	data, err := userfile.ReadAll(r, maxSize)
+	if errors.Is(err, fault.Invalid) {
+		return File{}, fmt.Errorf("this is not a client file, because %w", err)
+	} else if err != nil {
 		return File{}, fmt.Errorf("read the client file: %w", err)
 	}
+	data = userfile.Text(data)
 	var e encoded
 	err = json.Unmarshal(data, &e)
 	switch {

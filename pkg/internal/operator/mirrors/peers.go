@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 const tokenKey = "token"
@@ -169,7 +170,10 @@ func (s *service) unlock(ctx context.Context, object *v1alpha1.MirrorPeer, d mir
 		if export, err := keyexport.Parse(bytes.NewReader(value)); err == nil {
 			request.Passphrases = append(request.Passphrases, export.Passphrase, export.OldPassphrase)
 		} else {
-			request.Passphrases = append(request.Passphrases, slices.CompactFunc([][]byte{value, bytes.TrimRight(value, "\r\n")}, bytes.Equal)...)
+			text := userfile.Text(value)
+			variants := [][]byte{value, bytes.TrimRight(value, "\r\n"), text, bytes.TrimRight(text, "\r\n")}
+			slices.SortFunc(variants, bytes.Compare)
+			request.Passphrases = append(request.Passphrases, slices.CompactFunc(variants, bytes.Equal)...)
 		}
 	}
 	_, err := s.tasks.run("unlock/"+d.Volume, func(ctx context.Context) error {

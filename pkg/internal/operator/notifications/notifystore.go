@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // notifyStore reads the targets from a CephCluster and their Secrets, and keeps the state of the deliveries in a ConfigMap.
@@ -70,7 +71,7 @@ func notifyTarget(spec v1alpha1.NotificationTarget, data map[string][]byte) noti
 		if len(data[key]) == 0 {
 			t.Err = fault.New(fault.Precondition, "the Secret %s lacks the key %s: add it", spec.SecretName, key)
 		}
-		return notify.SecretOf(data[key])
+		return userfile.Secret(data[key])
 	}
 	if m := spec.Mail; m != nil {
 		t.Type, t.Server, t.TLS, t.From, t.To, t.Username = notify.Mail, m.Server, m.TLS, m.From, m.To, m.Username
@@ -79,7 +80,7 @@ func notifyTarget(spec v1alpha1.NotificationTarget, data map[string][]byte) noti
 		}
 	} else if w := spec.Webhook; w != nil {
 		t.URL = required("url")
-		t.Type, t.AllowHTTP, t.Token = notify.Type(w.Format), w.AllowHTTP, notify.SecretOf(data["token"])
+		t.Type, t.AllowHTTP, t.Token = notify.Type(w.Format), w.AllowHTTP, userfile.Secret(data["token"])
 	}
 	return t
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // parseSpec returns a share without an ID and a volume. The CRD has checked the rules that concern several fields.
@@ -110,7 +110,7 @@ func (p *pass) readPasswords(ctx context.Context, smb *v1alpha1.ShareSMB, users 
 	}
 	for _, u := range users {
 		password, exists := secret.Data[u.Name]
-		switch hash, err := share.HashPassword(storage.NewSecret(string(password))); {
+		switch hash, err := share.HashPassword(userfile.Secret(password)); {
 		case !exists:
 			report("%s cannot log in: add the key %[1]s with a password to the Secret %s", u.Name, smb.UsersSecret)
 		case err != nil:

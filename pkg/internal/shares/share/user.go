@@ -61,7 +61,7 @@ const minPassword, maxPassword = 8, 127
 
 // HashPassword returns a password's NT hash (MS-NLMP 3.3.1). The hash is enough to log in, so it is as secret as the password.
 func HashPassword(password storage.Secret) (storage.Secret, error) {
-	text := strings.TrimPrefix(strings.TrimRight(password.Reveal(), "\r\n"), "\ufeff") // as an editor saves it
+	text := password.Reveal()
 	if n := utf8.RuneCountInString(text); n < minPassword || n > maxPassword || !utf8.ValidString(text) ||
 		strings.ContainsFunc(text, unicode.IsControl) {
 		return storage.Secret{}, fault.New(fault.Invalid, "a password is one line of %d to %d characters", minPassword, maxPassword)

@@ -1,0 +1,23 @@
+package cli
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
+)
+
+// readText reads a text file, or the standard input if the path is "-".
+func readText(cmd *cobra.Command, path string, limit storage.Bytes) ([]byte, error) {
+	if path != "-" {
+		data, err := userfile.Read(path, limit)
+		return userfile.Text(data), err
+	}
+	data, err := userfile.ReadAll(cmd.InOrStdin(), limit)
+	if err != nil {
+		return nil, fmt.Errorf("read the standard input: %w", err)
+	}
+	return userfile.Text(data), nil
+}
