@@ -88,7 +88,7 @@ func (x *session) openNewTarget(ctx context.Context, r backupapi.AddRequest) (ad
 	}
 	t := target{Target: backupapi.Target{Name: r.Name, Location: r.Location, Repository: old.Repository}, Access: r.Access}
 	t.Untrusted, t.Removable = r.Untrusted, r.Removable
-	t.Access.Password = cmp.Or(r.Access.Password, old.Access.Password, rand.Text())
+	t.Access.Password = cmp.Or(plainPassword(r.Access.Password), old.Access.Password, rand.Text())
 	if r.ThisMachine || filepath.IsAbs(t.Location) {
 		t.Machine = x.Machine
 	}
@@ -96,7 +96,7 @@ func (x *session) openNewTarget(ctx context.Context, r backupapi.AddRequest) (ad
 	if err != nil {
 		return added, err
 	}
-	id, err := repositoryID(ctx, repo)
+	id, err := openWithEitherPassword(ctx, &repo)
 	if errors.Is(err, fault.NotFound) {
 		added.Created = true
 		id, err = x.createRepository(ctx, t, repo, r)
@@ -112,7 +112,8 @@ func (x *session) openNewTarget(ctx context.Context, r backupapi.AddRequest) (ad
 	if err := x.checkUnique(ctx, t.Name, id); err != nil {
 		return added, err
 	}
-	t.Repository, t.OnSystemDisk = id, x.isOnSystemDisk(t.Location)
+	x.ensurePlainKey(ctx, t.Name, repo)
+	t.Repository, t.Access.Password, t.OnSystemDisk = id, repo.Password.Reveal(), x.isOnSystemDisk(t.Location)
 	t.Local, added.Warnings = x.assess(ctx, t)
 	added.Warnings = append(added.Warnings, droppedSettings(old, t)...)
 	backups, err := backup.List(ctx, repo)

@@ -177,6 +177,7 @@ func (x *session) useHeld(ctx context.Context, t target, work func(restic.Reposi
 	}
 	return x.use(ctx, t, func(repo restic.Repository) error {
 		repo.Abandoned = func(l restic.Lock) bool { return l.Time.Before(state.Killed[l.Hostname]) }
+		x.ensurePlainKey(ctx, t.Name, repo)
 		return work(repo)
 	})
 }

@@ -203,6 +203,11 @@ func query[T any](ctx context.Context, r Repository, args ...string) (result T, 
 // Init creates the repository.
 func (r Repository) Init(ctx context.Context) error { return r.do(ctx, "init") }
 
+// AddKey lets another password open the repository. restic trims the white space around it.
+func (r Repository) AddKey(ctx context.Context, password storage.Secret) error {
+	return r.run(ctx, command.Cmd{Args: []string{"key", "add"}, Stdin: strings.NewReader(password.Reveal() + "\n"), Stdout: io.Discard})
+}
+
 // ID opens the repository and returns its ID.
 func (r Repository) ID(ctx context.Context) (string, error) {
 	config, err := query[struct{ ID string }](ctx, r, "cat", "config")
