@@ -3,9 +3,14 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
+	"io"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func TestTheKeysForS3AreFoundInUsualFiles(t *testing.T) {
@@ -52,6 +57,27 @@ func TestARestoreTimeIncludesItsWholeDayOrMinute(t *testing.T) {
 		if got, err := parseLatestTime(text, time.FixedZone("KST", 9*3600)); got.UTC().Format(time.DateTime) != want ||
 			got.IsZero() != (err != nil) {
 			t.Errorf("%q: %s, %v", text, got.UTC(), err)
+		}
+	}
+}
+
+func TestProtectShorterRuleInScript(t *testing.T) {
+	early := []localapi.EarlyExpiry{{Name: "data-auto-1", Time: time.Now(), Expires: time.Now()}}
+	for name, c := range map[string]struct {
+		surplus   *localapi.Surplus
+		yes, want bool
+	}{
+		"the rule keeps as much":    {&localapi.Surplus{Early: &[]localapi.EarlyExpiry{}}, false, true},
+		"it keeps less":             {&localapi.Surplus{Early: &early}, false, false},
+		"that is confirmed":         {&localapi.Surplus{Early: &early}, true, true},
+		"the target cannot be read": {&localapi.Surplus{Early: &[]localapi.EarlyExpiry{}, BackupsError: "not mounted"}, false, false},
+	} {
+		cmd := volumeProtect()
+		cmd.SetIn(strings.NewReader("y\n"))
+		cmd.SetErr(io.Discard)
+		err := cmp.Or(cmd.Flags().Set("yes", fmt.Sprint(c.yes)), confirmEarlyExpiry(cmd, localapi.Protected{Surplus: c.surplus}))
+		if (err == nil) != c.want || err != nil && !strings.Contains(err.Error(), "--yes") {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
@@ -27,8 +28,8 @@ func volumeProtect() *cobra.Command {
 			"quarters of an hour. Its shortest period is also the " +
 			"schedule: daily=7,weekly=4 runs once a day, and keeps the last 7 days and the last 4 weeks. The first run starts at once," +
 			" unless the current period has a backup already.\n\n" +
-			"Only what the schedule has created expires. If a rule keeps less, the command shows what it will delete, and asks on a " +
-			"terminal. \"none\" stops the schedule and deletes nothing. Without flags, the command shows the volume's rules. " +
+			"Only what the schedule has created expires. If a rule keeps less, the command shows what it will delete, and needs a " +
+			"confirmation. \"none\" stops the schedule and deletes nothing. Without flags, the command shows the volume's rules. " +
 			"What a command does not name stays as it is.\n\n" +
 			"--before and --after run as root on this machine, around the snapshot of each backup. If one fails, the backup fails. They " +
 			"are not stored in backups.",
@@ -65,7 +66,7 @@ func volumeProtect() *cobra.Command {
 	flags.String("mirror", "", "keep a standby copy at `PEER`, on the schedule of the snapshots or else hourly; none stops that")
 	addBackupOptions(cmd)
 	flags.BoolVar(&request.DryRun, "dry-run", false, "only show the rules that the volume would have, and what they would delete")
-	flags.Bool("yes", false, "do not ask on a terminal if the rule keeps less")
+	flags.Bool("yes", false, "confirm a rule that keeps less than the present one")
 	addOutputFlag(cmd)
 	return cmd
 }
@@ -98,9 +99,8 @@ func protectVolume(cmd *cobra.Command, request backupapi.ProtectRequest) error {
 		if err != nil {
 			return err
 		}
-		agreed, _ := cmd.Flags().GetBool("yes")
-		if warnOfEarlyExpiry(cmd.ErrOrStderr(), rows[0]) && !agreed && isInteractive(cmd) && !agreesToPreview(cmd) {
-			return unconfirmed(cmd)
+		if err := confirmEarlyExpiry(cmd, rows[0]); err != nil {
+			return err
 		}
 	}
 	rows, err := callSupervisor(cmd, call, request)
@@ -117,6 +117,15 @@ func protectVolume(cmd *cobra.Command, request backupapi.ProtectRequest) error {
 		fmt.Fprintf(cmd.ErrOrStderr(), "next: %s backup status\n", self(cmd))
 	}
 	return err
+}
+
+// confirmEarlyExpiry returns an error if the rules may keep less than the present ones, and the user has not agreed.
+func confirmEarlyExpiry(cmd *cobra.Command, preview localapi.Protected) error {
+	agreed, _ := cmd.Flags().GetBool("yes")
+	if !warnOfEarlyExpiry(cmd.ErrOrStderr(), preview) || agreed || agreesToPreview(cmd) {
+		return nil
+	}
+	return fault.New(fault.Precondition, "the rules were not changed, because the new ones may keep less: to confirm that, add --yes")
 }
 
 // warnOfEarlyExpiry reports whether the rules may keep less than the present ones.

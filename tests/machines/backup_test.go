@@ -122,6 +122,7 @@ func TestBackupsComeBack(t *testing.T) {
 	m.awaitNoRemains()
 	m.prints(`(?s)deletes 1 snapshot that.*deletes 1 backup on target usb that`,
 		"volume", "protect", "data", "--snapshots", "hourly=1", "--backups", "hourly=1", "--dry-run")
+	m.refused("add --yes", "volume", "protect", "data", "--snapshots", "hourly=1")
 	m.prints(`(?m)shared +usb +5 +5 `, "backup", "run", "shared") // no file is read again
 	// The age of the other backups depends on how fast the machine is.
 	m.prints(`data to usb: ok; last backup .* ago`, "status")
