@@ -88,6 +88,7 @@ func backupTargetAdd() *cobra.Command {
 	flags.StringArrayVar(&o.Access.Options, "option", nil,
 		"an extended option of restic, such as s3.storage-class=STANDARD_IA; can be repeated")
 	flags.BoolVar(&o.Removable, "removable", false, "the disk is not always connected: backups wait for it, and are late after 14 days")
+	flags.BoolVar(&o.SystemDisk, "system-disk", false, "accept a directory below /mnt or /media at which no other disk is mounted")
 	flags.BoolVar(&o.ThisMachine, "this-machine", false, "only this machine can reach the target; always true for a directory")
 	addOutputFlag(cmd)
 	return cmd

@@ -81,7 +81,7 @@ func followTutorial(t *testing.T, files string) {
 	// apt installs no recommended packages here: their services would act on this machine's clock and disks.
 	must(t, "", []string{"FILES=" + files, "INSTALL=" + install}, "../debian-root.sh", "bookworm", root, "--variant=minbase",
 		"--include=systemd-sysv", `--aptopt=APT::Get::Assume-Yes "true"`, `--aptopt=APT::Install-Recommends "false"`,
-		`--customize-hook=cp "$FILES"/*.deb "$1" && mkdir "$1/mnt/usb" && chroot "$1" sh -ec "$INSTALL"`)
+		`--customize-hook=cp "$FILES"/*.deb "$1" && chroot "$1" sh -ec "$INSTALL"`)
 	script := "holdfast version | grep -F " + version + "\n"
 	blocks, _ := manual.Read(t, tutorial)
 	for _, b := range blocks {

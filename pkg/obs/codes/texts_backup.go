@@ -57,11 +57,12 @@ func backupTexts() map[Code]Text {
 			Verify: "`holdfast status` shows no HF-BACKUP-COMMANDS-LOST.",
 		},
 		BackupLocal: {
-			Meaning:  "A backup target is stored in this cluster: on one of its volumes, or in its own S3 gateway. This is a reminder, not a fault.",
+			Meaning: "A backup target is stored in this cluster: on one of its volumes, or in its own S3 gateway. Or its directory is " +
+				"below /mnt or /media, but on the system disk. This is a reminder, not a fault.",
 			Impact:   "The backups help against deleted files, but are lost together with the cluster.",
 			Diagnose: "`holdfast backup target list` shows the locations. On Kubernetes, see the VolumeProtection's spec.repository.",
 			Fix: "Add a target on another disk or at another site, and run `holdfast volume protect NAME --to TARGET`. On Kubernetes, " +
-				"change spec.repository.",
+				"change spec.repository. If the system disk is meant, repeat `holdfast backup target add` with --system-disk.",
 			Verify: "`holdfast status` shows no HF-BACKUP-LOCAL.",
 		},
 	}

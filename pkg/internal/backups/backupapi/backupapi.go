@@ -99,6 +99,8 @@ type Target struct {
 	Repository string `json:"repository"` // restic's ID; empty until the repository has been opened
 	// OnSystemDisk is set if the directory was on the machine's system disk or in memory when it was added, or at the last backup.
 	OnSystemDisk bool `json:"on_system_disk,omitempty"`
+	// SystemDiskAccepted is set if the directory was on the system disk when it was added, and no other disk was expected there.
+	SystemDiskAccepted bool `json:"system_disk_accepted,omitempty"`
 	// HadBackups is set if the repository already had backups when it was added. No volume's history records those.
 	HadBackups bool `json:"had_backups,omitempty"`
 	// Untrusted is set if the web page has added the target.
@@ -132,6 +134,7 @@ type AddRequest struct {
 	ThisMachine bool   `json:"this_machine,omitempty"`
 	Untrusted   bool   `json:"untrusted,omitempty"` // see Target
 	Removable   bool   `json:"removable,omitempty"`
+	SystemDisk  bool   `json:"system_disk,omitempty"` // accept a directory below /mnt or /media at which no disk is mounted
 }
 
 // Added is the response to an AddRequest.

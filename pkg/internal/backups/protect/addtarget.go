@@ -15,8 +15,6 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
@@ -76,6 +74,9 @@ func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added 
 		return added, err
 	}
 	defer release()
+	if err := x.checkMounted(r, mountRoots()); err != nil {
+		return added, err
+	}
 	r.Removable = r.Removable || usbdisk.UUIDOf(r.Location) != ""
 	return x.openNewTarget(ctx, r)
 }
@@ -114,6 +115,7 @@ func (x *session) openNewTarget(ctx context.Context, r backupapi.AddRequest) (ad
 	}
 	x.ensurePlainKey(ctx, t.Name, repo)
 	t.Repository, t.Access.Password, t.OnSystemDisk = id, repo.Password.Reveal(), x.isOnSystemDisk(t.Location)
+	t.SystemDiskAccepted = t.OnSystemDisk
 	t.Local, added.Warnings = x.assess(ctx, t)
 	added.Warnings = append(added.Warnings, droppedSettings(old, t)...)
 	backups, err := backup.List(ctx, repo)
@@ -201,9 +203,7 @@ func (x *session) assess(ctx context.Context, t target) (local bool, warnings []
 	} else if filepath.IsAbs(t.Location) {
 		local, _ = datadir.IsOnVolume(x.DataDir, t.Location) // only a warning depends on it
 		if x.isOnSystemDisk(t.Location) {
-			warnings = append(warnings, fmt.Sprintf("%s is on the system disk or in memory, and would be lost with this machine. If you meant "+
-				"another disk, it is not mounted: run `%s`, mount it, and add the target again", t.Location,
-				x.Command("backup", "target", "remove", t.Name)))
+			warnings = append(warnings, t.Location+" is on the system disk or in memory, and would be lost with this machine")
 		}
 	}
 	if local {
@@ -220,15 +220,4 @@ func isPlainHTTP(location string) bool {
 	}
 	address, _ := netip.ParseAddr(u.Hostname()) // a name is not loopback
 	return !address.IsLoopback() && u.Hostname() != "localhost"
-}
-
-func (s *Service) isOnSystemDisk(location string) bool {
-	var stat unix.Statfs_t
-	return filepath.IsAbs(location) && (sameFilesystem(location, s.DataDir) || sameFilesystem(location, "/") ||
-		unix.Statfs(location, &stat) == nil && stat.Type == unix.TMPFS_MAGIC)
-}
-
-func sameFilesystem(a, b string) bool {
-	var one, other unix.Stat_t
-	return unix.Stat(a, &one) == nil && unix.Stat(b, &other) == nil && one.Dev == other.Dev
 }

@@ -161,9 +161,13 @@ func (s *Service) Status() (rows []localapi.Protected, checks []localapi.Check) 
 			note(codes.BackupLocal, "backup target %s is stored in this cluster, and would be lost with it", r.Target)
 		}
 	}
-	for _, t := range v.targets {
+	for _, t := range v.publicTargets() {
 		if state := v.states[t.Name]; state.Damaged { // also if none of its volumes exists
 			note(codes.BackupTestFailed, testFailed, t.Name, state.TestError)
+		}
+		if lacksDisk(t) {
+			note(codes.BackupLocal, "backup target %s is on the system disk, because no disk is mounted at %s: move its files to the disk, "+
+				"mount that, and run `%s`", t.Name, t.Location, s.Command("backup", "target", "add", t.Name, t.Location))
 		}
 	}
 	for _, state := range v.volumes {

@@ -51,6 +51,12 @@ func TestProblemsHaveHealthCodes(t *testing.T) {
 		"failed after a good one":   {history{Last: good.Last, Error: "full"}, func(*view) {}, []codes.Code{codes.BackupFailed}},
 		"the target is missing":     {good, func(v *view) { v.targets = nil }, []codes.Code{codes.BackupFailed}},
 		"the target is the cluster": {good, func(v *view) { v.targets[0].Local = true }, []codes.Code{codes.BackupLocal}},
+		"an earlier version has accepted an empty mount point": {good, func(v *view) {
+			v.targets[0].Location, v.states["usb"] = "/mnt/usb/holdfast", targetState{OnSystemDisk: true}
+		}, []codes.Code{codes.BackupLocal}},
+		"the system disk is meant": {good, func(v *view) {
+			v.targets[0].Location, v.targets[0].OnSystemDisk, v.targets[0].SystemDiskAccepted = "/mnt/usb/holdfast", true, true
+		}, nil},
 		"the test failed": {good, func(v *view) { v.states["usb"] = targetState{TestError: "x"} },
 			[]codes.Code{codes.BackupTestFailed}},
 		"a test cannot open the target": {good, unopenedAfter(7), nil},
