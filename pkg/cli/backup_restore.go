@@ -34,7 +34,10 @@ func backupRestore() *cobra.Command {
 		Long: "A restore overwrites nothing. It creates a new volume with the type, size, file system and parameters of the backup, or " +
 			"with --path writes into a directory. A volume that is restored under its own name also gets its schedule back. If the restore " +
 			"fails or is interrupted, the incomplete volume is removed.\n\n" +
-			"--all restores the newest backup of every volume that does not exist, including volumes that were deleted on purpose.",
+			"If the newest backup has no files although an older one has, or if several clusters have backups of the volume and the newest " +
+			"is not this cluster's, the command fails and names two backups: choose one with --id.\n\n" +
+			"--all restores the newest backup of every volume that does not exist, including volumes that were deleted on purpose. If it " +
+			"cannot restore one, it restores the others and then fails.",
 		Example: "  holdfast backup restore data --as data-old --at 2027-01-05\n" +
 			"  holdfast backup restore data --path docs/tax.pdf --into /tmp/found\n  holdfast backup restore --all",
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeFirst(completeVolumes),
@@ -58,6 +61,7 @@ func backupRestore() *cobra.Command {
 	flags.StringVar(&o.at, "at", "", `use the last backup at or before this local `+"`TIME`"+`: 2027-01-05 or "2027-01-05 14:30"`)
 	flags.StringVar(&o.ID, "id", "", "use the backup with this `ID` in \"holdfast backup list\"")
 	flags.StringVar(&o.Target, "from", "", "use only this `TARGET`")
+	flags.StringVar(&o.Cluster, "cluster", "", "use only the backups that the cluster with this `ID` has taken")
 	flags.StringVar(&o.Path, "path", "", "restore only this file or directory; the `PATH` starts at the volume's root")
 	flags.StringVar(&o.Into, "into", "", "`DIRECTORY` for --path")
 	flags.StringVar(&o.size, "size", "", "size of the new volume (default: the size in the backup)")
@@ -138,15 +142,6 @@ func printRestored(cmd *cobra.Command, w io.Writer, results []backupapi.Restored
 		}
 		for _, warning := range r.Warnings {
 			fmt.Fprintf(cmd.ErrOrStderr(), "warning: volume %s: %s\n", cmp.Or(r.Volume, r.From.Volume.Name), warning)
-		}
-		if older := r.WithFiles; older != nil && !r.Skipped {
-			fmt.Fprintf(cmd.ErrOrStderr(), "warning: this backup of volume %s has no files, but that of %s has: if you need that one, "+
-				"restore it by its name with --id %s\n", older.Volume.Name, localTime(older.Time), older.ShortID())
-		}
-		if other := r.Alternative; other != nil && !r.Skipped {
-			fmt.Fprintf(cmd.ErrOrStderr(), "warning: this backup is from cluster %s, but cluster %s also backed up a volume %s, last on %s: "+
-				"if you need that one, restore it by its name with --id %s\n",
-				r.From.Volume.Cluster, other.Volume.Cluster, other.Volume.Name, localTime(other.Time), other.ShortID())
 		}
 	}
 	if r := results[0]; len(results) == 1 && r.Volume != "" && !r.Skipped && !dryRun {

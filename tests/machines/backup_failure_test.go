@@ -136,7 +136,8 @@ func checkLaterVolumes(m *machine) {
 	m.holdfast(protect...)
 	m.awaitBackups("the second volume's backup", 2, isTested)
 	m.holdfast("backup", "run", "short") // it still has no file system
-	m.prints("has no files, but", "backup", "restore", "short", "--as", "old", "--dry-run")
+	m.refused("has no files, but", "backup", "restore", "short", "--as", "old")
+	m.prints("volume short exists", "backup", "restore", "--all", "--dry-run")
 	if list := m.backups("short"); len(list) != 3 {
 		m.lab.t.Errorf("the backups are %v", list)
 	}

@@ -147,31 +147,34 @@ func (s Selector) Newest(list []Backup, now time.Time) []Backup {
 	})
 }
 
-// Rival returns the newest matching backup that another cluster took of a volume of the same name, after the chosen backup's cluster took
-// its first one. The two volumes then existed at the same time, so the newer backup may be of the wrong one.
-func (s Selector) Rival(list []Backup, chosen Backup) (rival Backup, found bool) {
-	first := chosen.Time
-	for _, b := range list {
-		if b.Volume.Same(chosen.Volume) && b.Time.Before(first) {
-			first = b.Time
-		}
-	}
-	s.Name, s.Type = chosen.Volume.Name, chosen.Volume.Type
-	for _, b := range list {
-		if s.Matches(b) && !b.Volume.Same(chosen.Volume) && b.Time.After(first) && b.Time.After(rival.Time) {
-			rival, found = b, true
-		}
-	}
-	return rival, found
+// Doubt is another backup that the user may have meant instead of the newest one.
+type Doubt struct {
+	Reason string
+	Other  Backup
+	// OfCluster is set if the backups are of different clusters, and the newest one has files.
+	OfCluster bool
 }
 
-// Alternative returns the newest matching backup that another cluster took of a volume of the same name, or nil. After retention has
-// removed old backups, two clusters that shared a target look like a cluster and its successor, so only the user can tell them apart.
-func (s Selector) Alternative(list []Backup, chosen Backup, now time.Time) *Backup {
-	s.Name, s.Type = chosen.Volume.Name, chosen.Volume.Type
-	others := slices.DeleteFunc(slices.Clone(list), func(b Backup) bool { return b.Volume.Same(chosen.Volume) })
-	if newest := s.Newest(others, now); len(newest) > 0 {
-		return &newest[0]
+// Doubt returns nil if a restore may take the chosen backup without being given its ID. isOwn reports whether the restoring cluster has
+// taken a backup. After retention has removed old backups, two clusters that shared a target look like a cluster and its successor, so
+// only the user can tell them apart.
+func (s Selector) Doubt(list []Backup, chosen Backup, isOwn func(Backup) bool, now time.Time) *Doubt {
+	if s.ID != "" {
+		return nil
 	}
-	return nil
+	if older := chosen.LastWithFiles(list); older != nil {
+		return &Doubt{Reason: "the newest backup has no files, but an older one has", Other: *older}
+	}
+	s.Name, s.Type = chosen.Volume.Name, chosen.Volume.Type
+	others := slices.DeleteFunc(slices.Clone(list), func(b Backup) bool {
+		isSameClaim := b.Volume.Lineage != "" && b.Volume.Lineage == chosen.Volume.Lineage // through another VolumeProtection
+		return !s.Matches(b) || b.Volume.Same(chosen.Volume) || isSameClaim
+	})
+	if len(others) == 0 || isOwn(chosen) {
+		return nil
+	}
+	if slices.ContainsFunc(others, isOwn) {
+		others = slices.DeleteFunc(others, func(b Backup) bool { return !isOwn(b) })
+	}
+	return &Doubt{Reason: "several clusters have backups of a volume of that name", Other: s.Newest(others, now)[0], OfCluster: true}
 }

@@ -169,6 +169,8 @@ type Query struct {
 	backup.Selector
 
 	Target string `json:"target,omitempty"`
+	// Cluster is the ID of the cluster that has taken the backups, or its first characters.
+	Cluster string `json:"cluster,omitempty"`
 }
 
 // Backup is a backup with its place.
@@ -214,10 +216,6 @@ type Restored struct {
 	Volume  string `json:"volume,omitempty"`
 	Path    string `json:"path,omitempty"`
 	Skipped bool   `json:"skipped,omitempty"` // a volume of that name exists
-	// Alternative is an older backup of a volume of the same name, which neither this cluster nor that of From has taken.
-	Alternative *backup.Backup `json:"alternative,omitempty"`
-	// WithFiles is the last backup that has files, if From has none.
-	WithFiles *backup.Backup `json:"with_files,omitempty"`
 	// Schedule is nil if the volume has no rules.
 	Schedule *localapi.Protected `json:"schedule,omitempty"`
 	Warnings []string            `json:"warnings,omitempty"`

@@ -56,6 +56,8 @@ type Request struct {
 	Full      bool              `json:"full,omitempty"`      // the test reads all data
 	Selector  backup.Selector   `json:"selector,omitzero"`   // of the backup to find or restore
 	Namespace string            `json:"namespace,omitempty"` // whose backups Find prefers
+	// NamespaceUID distinguishes the backups of this namespace from those of an earlier one, or of another cluster.
+	NamespaceUID string `json:"namespaceUID,omitempty"`
 	// Snapshot is set if the volume's snapshot will be kept; see backup.Request. Changes is nil if they are unknown, and NoChanges may then
 	// have the reason.
 	Snapshot  string       `json:"snapshot,omitempty"`
@@ -117,7 +119,7 @@ type Report struct {
 	ReadAll    string `json:"readAll,omitempty"`
 	// Indexed is true if the next backup can skip files with the help of this one's snapshot.
 	Indexed bool `json:"indexed,omitempty"`
-	// Warning is about the backup's content, and Message about the expiry or the choice of backups.
+	// Warning is about the backup's content, and Message about the expiry.
 	Warning string `json:"warning,omitempty"`
 }
 

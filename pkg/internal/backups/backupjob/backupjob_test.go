@@ -3,6 +3,7 @@ package backupjob
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -119,8 +120,11 @@ func TestBackupsAreKeptOnRequestAndAnEmptyOneIsReported(t *testing.T) {
 	if found := runIn(t, root, Request{Action: Find, HasDirectory: true, Selector: backup.Selector{ID: saved[0].ID}}); !found.Done {
 		t.Errorf("the first backup has expired: %+v", found)
 	}
-	if found := runIn(t, root, Request{Action: Find, HasDirectory: true}); !found.Done || !strings.Contains(found.Message, saved[1].ID[:8]) {
-		t.Errorf("the restore does not name the last backup with files: %+v", found)
+	for _, meant := range saved[1:] {
+		wantFailure(t, runIn(t, root, Request{Action: Find, HasDirectory: true}), meant.ID[:8])
+	}
+	if found := runIn(t, root, Request{Action: Find, HasDirectory: true, Selector: backup.Selector{ID: saved[2].ID}}); !found.Done {
+		t.Errorf("the empty backup, by its ID: %+v", found)
 	}
 }
 
@@ -164,9 +168,14 @@ func TestARestoreDoesNotGuessBetweenNamespaces(t *testing.T) {
 			t.Errorf("%+v: got %q, %v", c, b.ID, err)
 		}
 	}
-	for i, want := range map[int]bool{1: true, 2: false} { // only namespace a exists in two clusters
-		if warning := alternativeWarning(list, backup.Selector{Name: "data"}, list[i], now); (warning != "") != want {
-			t.Errorf("%s has the warning %q", list[i].ID, warning)
+	for _, c := range []struct {
+		chosen  int
+		uid     string
+		refused bool
+	}{{1, "third", true}, {1, "old", true}, {1, "new", false}, {2, "third", false}} { // only namespace a exists in two clusters
+		request := Request{Selector: backup.Selector{Name: "data"}, NamespaceUID: c.uid}
+		if err := request.checkChoice(list, list[c.chosen], now); (err != nil) != c.refused {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }
@@ -175,20 +184,19 @@ func TestARestoreDoesNotGuessBetweenClustersOfMachines(t *testing.T) {
 	now := time.Now()
 	var list []backup.Backup
 	for i, cluster := range []string{"lost", "other", "lost"} {
-		list = append(list, backup.Backup{Time: now.Add(time.Duration(i-9) * time.Hour), Volume: backup.Volume{Cluster: cluster, Name: "data"}})
+		list = append(list, backup.Backup{
+			ID: fmt.Sprint("id", i), Time: now.Add(time.Duration(i-9) * time.Hour), Volume: backup.Volume{Cluster: cluster, Name: "data"},
+		})
 	}
-	if _, err := choose(list[:2], backup.Selector{Name: "data"}, "a", now); err != nil {
-		t.Errorf("one cluster has replaced the other: %v", err)
+	byName := Request{Selector: backup.Selector{Name: "data"}}
+	for _, newest := range []int{1, 2} {
+		err := byName.checkChoice(list[:newest+1], list[newest], now)
+		if err == nil || !strings.Contains(err.Error(), list[newest].ID) || !strings.Contains(err.Error(), list[newest-1].ID) {
+			t.Errorf("want a refusal that names a backup of each cluster: %v", err)
+		}
 	}
-	if warning := alternativeWarning(list[:2], backup.Selector{Name: "data"}, list[1], now); !strings.Contains(warning, "cluster lost also") {
-		t.Errorf("the warning does not name the older cluster: %q", warning)
-	}
-	list[1].ID = "1"
-	if warning := alternativeWarning(list, backup.Selector{ID: "1"}, list[1], now); warning != "" {
-		t.Errorf("a backup that was chosen by its ID has the warning %q", warning)
-	}
-	if b, err := choose(list, backup.Selector{Name: "data"}, "a", now); err == nil {
-		t.Errorf("both clusters ran at the same time, but the restore chose %s", b.Volume.Cluster)
+	if err := (Request{Selector: backup.Selector{ID: "id1"}}).checkChoice(list, list[1], now); err != nil {
+		t.Errorf("a backup that was chosen by its ID: %v", err)
 	}
 }
 

@@ -43,11 +43,7 @@ func choose(list []backup.Backup, s backup.Selector, namespace string, now time.
 	}
 	switch len(found) {
 	case 1:
-		rival, ambiguous := s.Rival(byOrigin[""], found[0])
-		if !ambiguous || namespaceOf(found[0]) != "" {
-			return found[0], nil
-		}
-		found = append(found, rival)
+		return found[0], nil
 	case 0:
 		volumes := slices.Sorted(maps.Keys(names))
 		return backup.Backup{}, fault.New(fault.NotFound, "no backup matches spec.backup; the repository has backups of these volumes: %q",
@@ -55,28 +51,27 @@ func choose(list []backup.Backup, s backup.Selector, namespace string, now time.
 	}
 	var choices []string
 	for _, b := range found[:min(len(found), maxNamed)] {
-		choices = append(choices, fmt.Sprintf("%s (%s, %s, from %s)", b.ShortID(), b.Volume.Type, b.Time.Format(time.RFC3339), b.Volume.Cluster))
+		choices = append(choices, describe(b))
 	}
 	return backup.Backup{}, fault.New(fault.Invalid, "backups of several volumes match; set spec.backup.id to one of %s",
 		strings.Join(choices, ", "))
 }
 
-// alternativeWarning names another backup that the user may have meant. It is empty if there is none.
-func alternativeWarning(list []backup.Backup, s backup.Selector, chosen backup.Backup, now time.Time) string {
+func describe(b backup.Backup) string {
+	return fmt.Sprintf("%s (%s, %s, from %s)", b.ShortID(), b.Volume.Type, b.Time.Format(time.RFC3339), b.Volume.Cluster)
+}
+
+// checkChoice returns an error with two IDs if the user may have meant another backup than the chosen one.
+func (r Request) checkChoice(list []backup.Backup, chosen backup.Backup, now time.Time) error {
 	list = slices.DeleteFunc(slices.Clone(list), func(b backup.Backup) bool { return namespaceOf(b) != namespaceOf(chosen) })
-	if older := chosen.LastWithFiles(list); older != nil && s.ID == "" {
-		return fmt.Sprintf("this backup has no files, but that of %s has: if you need that one, create a VolumeRestore with spec.backup.id %s",
-			older.Time.UTC().Format(time.RFC3339), older.ShortID())
+	isOwn := func(b backup.Backup) bool {
+		return r.NamespaceUID != "" && strings.HasSuffix(b.Volume.Cluster, "/"+r.NamespaceUID)
 	}
-	other := s.Alternative(slices.DeleteFunc(list, func(b backup.Backup) bool {
-		return b.Volume.Lineage != "" && b.Volume.Lineage == chosen.Volume.Lineage // the same claim, through another VolumeProtection
-	}), chosen, now)
-	if other == nil {
-		return ""
+	if doubt := r.Selector.Doubt(list, chosen, isOwn, now); doubt != nil {
+		return fault.New(fault.Precondition, "%s: create a VolumeRestore with spec.backup.id %s or %s", doubt.Reason, describe(chosen),
+			describe(doubt.Other))
 	}
-	return fmt.Sprintf("this backup is from cluster %s, but cluster %s also backed up a volume %s, last on %s: "+
-		"if you need that one, create a VolumeRestore with spec.backup.id %s",
-		chosen.Volume.Cluster, other.Volume.Cluster, other.Volume.Name, other.Time.UTC().Format(time.RFC3339), other.ShortID())
+	return nil
 }
 
 // namespaceOf returns the namespace of a backup's claim, or "" for a machine's volume. See Writer.
@@ -87,8 +82,8 @@ func namespaceOf(b backup.Backup) string {
 	return ""
 }
 
-// selected returns the requested backup, and adds a warning to the report if the choice is in doubt. In a damaged repository, it returns
-// only a backup that the request names by its ID, because an unreadable one may be newer.
+// selected returns the requested backup, unless the choice is in doubt. In a damaged repository, it returns only a backup that the
+// request names by its ID, because an unreadable one may be newer.
 func (j *job) selected(ctx context.Context) (backup.Backup, error) {
 	list, damage := backup.List(ctx, j.repo)
 	j.noteDamage(damage)
@@ -102,10 +97,8 @@ func (j *job) selected(ctx context.Context) (backup.Backup, error) {
 	case damage != nil && j.Selector.ID == "":
 		return b, fmt.Errorf("%w; to restore the newest readable backup, of %s, create a VolumeRestore with spec.backup.id %s",
 			damage, b.Time.UTC().Format(time.RFC3339), b.ShortID())
-	case j.Action == Find:
-		j.report.Message = alternativeWarning(list, j.Selector, b, time.Now())
 	}
-	return b, nil
+	return b, j.checkChoice(list, b, time.Now())
 }
 
 func (j *job) find(ctx context.Context) error {

@@ -366,13 +366,16 @@ func testRestoreWarning(b *bed) {
 	r := b.restore(rbdClass)
 	b.program = func(request backupjob.Request) (string, int32) {
 		if request.Action == backupjob.Find {
-			return message(backupjob.Report{Done: true, ID: "0123456789", Time: b.now, Bytes: 1 << 30, Message: "another cluster"}), 0
+			if request.NamespaceUID == "" {
+				b.t.Error("the Job cannot recognize the backups of its own namespace")
+			}
+			return message(backupjob.Report{Done: true, ID: "0123456789", Time: b.now, Bytes: 1 << 30, Warning: "paths were excluded"}), 0
 		}
 		return succeed(request)
 	}
 	b.settle(r, untilIdle)
 	b.wantReady(r.Status.Conditions, v1alpha1.ReasonRestored, "01234567")
-	if !slices.Contains(b.events, "OtherBackupMatches") {
+	if !slices.Contains(b.events, "RestoreWarning") {
 		b.t.Errorf("the Job's warning is not among the events %q", b.events)
 	}
 }

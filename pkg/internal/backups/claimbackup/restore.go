@@ -147,7 +147,8 @@ func (s *restore) step(ctx context.Context, r run) (*backupjob.Report, error) {
 		}
 		return r.awaitJob(ctx)
 	}
-	if _, err := r.namespace(ctx); err != nil {
+	namespace, err := r.namespace(ctx)
+	if err != nil {
 		return nil, err
 	}
 	if err := checkMetadata(s.Spec.Claim); err != nil {
@@ -163,7 +164,7 @@ func (s *restore) step(ctx context.Context, r run) (*backupjob.Report, error) {
 		if selector.ID == "" {
 			selector.Name = cmp.Or(selector.Name, s.Spec.Claim.Name)
 		}
-		return nil, r.startJob(ctx, backupjob.Request{Selector: selector, Namespace: s.Namespace}, nil)
+		return nil, r.startJob(ctx, backupjob.Request{Selector: selector, Namespace: s.Namespace, NamespaceUID: string(namespace.UID)}, nil)
 	}
 	found, encrypted := s.Status.Backup, class.Parameters[backupjob.EncryptedParameter] == "true"
 	switch size := s.Spec.Claim.Size; {
@@ -218,9 +219,6 @@ func (s *restore) record(ctx context.Context, r run, report *backupjob.Report) e
 		}
 		if report.Warning != "" {
 			s.events = append(s.events, event{corev1.EventTypeWarning, "RestoreWarning", report.Warning})
-		}
-		if report.Message != "" {
-			s.events = append(s.events, event{corev1.EventTypeWarning, "OtherBackupMatches", report.Message})
 		}
 	default:
 		claim, err := r.temporaryClaim(ctx)

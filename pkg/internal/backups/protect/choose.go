@@ -41,13 +41,7 @@ func (x *session) chooseSome(found []backupapi.Backup, selector backup.Selector)
 
 // choose returns the newest matching backup of each volume. The error names the volumes that it has left out.
 func choose(found []backupapi.Backup, selector backup.Selector, now time.Time) (chosen []backupapi.Backup, err error) {
-	var all, own []backup.Backup
-	for _, b := range found {
-		all = append(all, b.Backup)
-		if !b.OtherCluster {
-			own = append(own, b.Backup)
-		}
-	}
+	all := withoutTargets(found)
 	newest := selector.Newest(all, now)
 	if len(newest) > 1 && selector.Name != "" {
 		return nil, fault.New(fault.Invalid, "both an rbd and a cephfs volume were named %q: use --type rbd or --type cephfs", selector.Name)
@@ -61,31 +55,27 @@ func choose(found []backupapi.Backup, selector backup.Selector, now time.Time) (
 			tooNew = append(tooNew, volume.Name)
 			continue
 		}
-		b := found[slices.IndexFunc(found, func(b backupapi.Backup) bool { return b.ID == newest[i].ID })]
-		rival, ambiguous := volume.Rival(all, b.Backup)
-		if older := volume.Newest(own, now); len(older) > 0 {
-			rival, ambiguous = older[0], b.OtherCluster
-		}
-		if ambiguous {
-			err = errors.Join(err, fault.New(fault.Precondition, "volume %s was not restored, because several clusters have backups of that "+
-				"name: restore it by its name, with --id %s or --id %s", volume.Name, describe(b.Backup), describe(rival)))
-			continue
-		}
-		chosen = append(chosen, b)
+		chosen = append(chosen, found[slices.IndexFunc(found, func(b backupapi.Backup) bool { return b.ID == newest[i].ID })])
 	}
 	if len(tooNew) > 0 && len(newest) > 0 && selector.Name == "" {
-		err = errors.Join(err,
-			fault.New(fault.NotFound, "these volumes have only backups after that time, and are left out: %s", strings.Join(tooNew, ", ")))
+		err = fault.New(fault.NotFound, "these volumes have only backups after that time, and are left out: %s", strings.Join(tooNew, ", "))
 	}
 	return chosen, err
 }
 
-// alternativeTo returns the newest matching backup of a third cluster, if the chosen one is not this cluster's.
-func alternativeTo(chosen backupapi.Backup, found []backupapi.Backup, selector backup.Selector, now time.Time) *backup.Backup {
-	if !chosen.OtherCluster {
+// checkChoice returns an error with two IDs if the user may have meant another backup than the chosen one.
+func (s *Service) checkChoice(chosen backupapi.Backup, found []backupapi.Backup, selector backup.Selector) error {
+	isOwn := func(b backup.Backup) bool { return b.Volume.Cluster == s.FSID }
+	doubt := selector.Doubt(withoutTargets(found), chosen.Backup, isOwn, s.Now())
+	if doubt == nil {
 		return nil
 	}
-	return selector.Alternative(withoutTargets(found), chosen.Backup, now)
+	var forAll string
+	if doubt.OfCluster && selector.Name == "" {
+		forAll = "; or choose for all volumes with --cluster"
+	}
+	return fault.New(fault.Precondition, "%s: name the volume, with --id %s or --id %s%s", doubt.Reason, describe(chosen.Backup),
+		describe(doubt.Other), forAll)
 }
 
 func withoutTargets(found []backupapi.Backup) (all []backup.Backup) {

@@ -1,6 +1,7 @@
 package protect
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -9,24 +10,32 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 )
 
-func TestARestoreDoesNotGuessBetweenClusters(t *testing.T) {
+func TestRestoreChoiceInDoubt(t *testing.T) {
+	s := New(Config{FSID: "own", Now: func() time.Time { return noon }})
 	of := func(name, cluster string, hour int) backupapi.Backup {
-		return backupapi.Backup{OtherCluster: cluster != "own", Backup: backup.Backup{
-			ID: cluster + string(rune('0'+hour)), Time: noon.Add(time.Duration(hour-9) * time.Hour),
+		cluster, empty := strings.CutSuffix(cluster, "-empty")
+		return backupapi.Backup{Backup: backup.Backup{
+			ID: cluster + string(rune('0'+hour)), Time: noon.Add(time.Duration(hour-9) * time.Hour), Empty: empty,
 			Volume: backup.Volume{Name: name, Cluster: cluster},
 		}}
 	}
 	for name, c := range map[string]struct {
 		clusters      string // that backed up the volume "data", one in each hour
 		id            string
-		chosen, error string
+		chosen, named string
 	}{
-		"the other cluster's is newer": {"own a", "", "log0", "--id own0"},
-		"it is chosen by its ID":       {"own a", "a1", "a1", ""},
-		"this cluster's is newer":      {"own a own", "", "own2 log0", ""},
-		"this cluster is new":          {"a", "", "a0 log0", ""},
-		"the second total loss":        {"a a b b", "", "b3 (or a1) log0", ""},
-		"two clusters shared a target": {"a b a b", "", "log0", "--id a2"},
+		"the other cluster's is newer":      {"own a", "", "log0", "a1 own0"},
+		"a third cluster's is between":      {"own b a", "", "log0", "a2 own0"},
+		"it is chosen by its ID":            {"own a", "a1", "a1", ""},
+		"this cluster's is newer":           {"own a own", "", "own2 log0", ""},
+		"this cluster is new":               {"a", "", "a0 log0", ""},
+		"the second total loss":             {"a a b b", "", "log0", "b3 a1"},
+		"two clusters shared a target":      {"a b a b", "", "log0", "b3 a2"},
+		"the volume was wiped":              {"own own own-empty own-empty", "", "log0", "own3 own1"},
+		"it was created again after a loss": {"a own-empty", "", "log0", "own1 a0"},
+		"the empty one is chosen by its ID": {"own own-empty", "own1", "own1", ""},
+		"it never had files":                {"own-empty own-empty", "", "own1 log0", ""},
+		"it has files again":                {"own own-empty own", "", "own2 log0", ""},
 	} {
 		selector := backup.Selector{ID: c.id}
 		var found []backupapi.Backup
@@ -37,15 +46,18 @@ func TestARestoreDoesNotGuessBetweenClusters(t *testing.T) {
 			found = append(found, of("logs", "log", 0))
 		}
 		chosen, err := choose(found, selector, noon)
-		var ids []string
+		var ids, named []string
 		for _, b := range chosen {
-			ids = append(ids, b.ID)
-			if other := alternativeTo(b, found, selector, noon); other != nil {
-				ids = append(ids, "(or "+other.ID+")")
+			doubt := s.checkChoice(b, found, selector)
+			if doubt == nil {
+				ids = append(ids, b.ID)
+			}
+			for _, match := range regexp.MustCompile(`--id (\w+)`).FindAllStringSubmatch(errorText(doubt), -1) {
+				named = append(named, match[1])
 			}
 		}
-		if strings.Join(ids, " ") != c.chosen || (err == nil) != (c.error == "") || !strings.Contains(errorText(err), c.error) {
-			t.Errorf("%s: chose %q: %v", name, ids, err)
+		if err != nil || strings.Join(ids, " ") != c.chosen || strings.Join(named, " ") != c.named {
+			t.Errorf("%s: chose %q, and named %q: %v", name, ids, named, err)
 		}
 	}
 }

@@ -40,6 +40,9 @@ func (x *session) files(ctx context.Context, request backupapi.FilesRequest) (fi
 		return nil, errors.Join(err, found.damage)
 	}
 	b := chosen[0]
+	if err := x.checkChoice(b, found.backups, request.Selector); err != nil {
+		return nil, errors.Join(err, found.damage)
+	}
 	err = x.read(ctx, b, func(repo restic.Repository) error {
 		entry, content, err := backup.Lookup(ctx, repo, b.Backup, string(request.Path))
 		if err != nil {

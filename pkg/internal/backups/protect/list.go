@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
@@ -42,7 +43,7 @@ func (x *session) listReadable(ctx context.Context, q backupapi.Query) (list lis
 	for _, t := range targets {
 		found, failed := x.backupsOn(ctx, t)
 		for _, b := range found {
-			if q.Matches(b) {
+			if q.Matches(b) && strings.HasPrefix(b.Volume.Cluster, q.Cluster) {
 				list.backups = append(list.backups, backupapi.Backup{Backup: b, Target: t.Name, OtherCluster: b.Volume.Cluster != x.FSID})
 			}
 		}

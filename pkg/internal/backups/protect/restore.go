@@ -41,10 +41,7 @@ func (x *session) restore(ctx context.Context, request backupapi.RestoreRequest)
 			err = errors.Join(err, fmt.Errorf("restore volume %s: %w", b.Volume.Name, failed))
 			continue
 		}
-		if request.ID == "" {
-			result.Alternative = alternativeTo(b, found.backups, request.Selector, x.Now())
-			result.WithFiles = b.LastWithFiles(withoutTargets(found.backups))
-		} else if found.damage != nil {
+		if request.ID != "" && found.damage != nil {
 			result.Warnings = append(result.Warnings, errorText(found.damage))
 		}
 		results = append(results, result)
@@ -60,6 +57,9 @@ func (x *session) restoreOne(
 ) (result backupapi.Restored, err error) {
 	result.From = b
 	t, err := x.findTarget(ctx, b.Target)
+	if err == nil && (request.Path != "" || request.SkipExisting) { // otherwise the choice matters only if the volume does not exist
+		err = x.checkChoice(b, others, request.Selector)
+	}
 	if err != nil {
 		return result, err
 	}
@@ -129,6 +129,8 @@ func (x *session) restoreWhole(
 		}
 		if result.Skipped {
 			result.Schedule, result.Warnings = nil, nil
+		} else if err == nil {
+			err = x.checkChoice(b, others, request.Selector)
 		}
 		return r != nil, err
 	}
