@@ -1,6 +1,7 @@
 package machines
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -71,6 +72,63 @@ func TestBackupsWithOptionsAndCommands(t *testing.T) {
 			slices.Equal(o.Exclude, []string{"/cache", "*.tmp"})
 	})
 	m.awaitShell(`test -z "$(ls "$0"/backup-commands)"`)
+}
+
+// TestBackupsFollowChangedRules changes the rules of volumes that wait behind another one, in a scheduled round and in one by hand.
+func TestBackupsFollowChangedRules(t *testing.T) {
+	l := longLab(t, 1)
+	m := l.m(1)
+	m.up("--osds", "1", "--osd-size", "2GiB")
+	m.addTarget("cloud", filepath.Join(l.dir, "cloud"))
+	m.addTarget("nas", filepath.Join(l.dir, "nas"))
+	protect := func(volume string, flags ...string) {
+		m.holdfast(append([]string{"volume", "protect", volume, "--yes"}, flags...)...)
+	}
+	schedule := func(volume string, flags ...string) {
+		protect(volume, append(flags, "--backups", "yearly=2", "--to", "cloud")...)
+	}
+	hold := func(name string) string {
+		return "touch /mnt/" + name + ".runs; until [ -e /mnt/" + name + ".go ]; do sleep 0.2; done"
+	}
+	changeRules := func() {
+		protect("stopped", "--backups", "none")
+		protect("moved", "--to", "nas")
+		m.must("touch", "/mnt/first.go", "/mnt/large.go")
+	}
+	check := func(round string) {
+		m.awaitBackups("the end of the round "+round, 3, isTested)
+		if former := append(m.backups("stopped"), m.backups("moved", "--from", "cloud")...); len(former) > 0 {
+			t.Errorf("the round %s has followed the former rules: %v", round, former)
+		}
+	}
+	for _, volume := range []string{"first", "large", "moved", "stopped"} {
+		m.holdfast("volume", "create", volume, "--size", "32MiB")
+	}
+	schedule("first", "--before", hold("first"))
+	m.awaitShell("test -e /mnt/first.runs") // the others get their rules meanwhile, so that they are in one round
+	schedule("large", "--before", hold("large"))
+	schedule("moved")
+	schedule("stopped")
+	m.must("touch", "/mnt/first.go")
+	m.awaitShell("test -e /mnt/large.runs")
+	changeRules()
+	check("on schedule")
+
+	m.must("sh", "-c", "rm /mnt/first.* /mnt/large.*")
+	blocker := m.start("", "holdfast", "backup", "run", "first") // it keeps the schedule from using the target
+	m.awaitShell("test -e /mnt/first.runs")
+	schedule("moved")
+	schedule("stopped")
+	round := m.start("", "sh", "-c", "exec holdfast backup run 2>/mnt/round.log")
+	m.awaitShell("grep -q waiting /mnt/round.log")
+	changeRules()
+	_, _, blocked := blocker.wait()
+	_, _, err := round.wait()
+	l.must(errors.Join(blocked, err))
+	check("by hand")
+	if list := m.backups("moved", "--from", "nas"); len(list) != 2 {
+		t.Errorf("the new target has %d backups of the volume, want one of each round", len(list))
+	}
 }
 
 // TestBackupsOnARESTServer uses a server that refuses deletions.

@@ -1,7 +1,6 @@
 package protect
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,9 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/record"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 )
@@ -79,8 +76,11 @@ func (x *session) tendTarget(ctx context.Context, t target, v view) error {
 			return err
 		}
 		var errs []error
-		for _, s := range slices.DeleteFunc(v.scheduledTo(t.Name), func(s volumeState) bool { return !due(s) }) {
-			_, err := x.backUp(ctx, t, s, true)
+		for _, listed := range slices.DeleteFunc(v.scheduledTo(t.Name), func(s volumeState) bool { return !due(s) }) {
+			s, err := x.reload(ctx, listed)
+			if err == nil && s.isScheduledTo(t) && due(s) {
+				_, err = x.backUp(ctx, t, s, true)
+			}
 			errs = append(errs, err)
 		}
 		if v, err = x.view(ctx); err != nil {
@@ -183,53 +183,12 @@ func (x *session) prune(ctx context.Context, t target) error {
 	}))
 }
 
-// runByHand backs up one volume, or all that have a rule for backups.
-func (x *session) runByHand(ctx context.Context, request backupapi.RunRequest) (saved []backupapi.Saved, err error) {
-	volumes, err := x.volumesToRun(ctx, request)
-	if err != nil {
-		return nil, err
+// reload returns a volume's present state, because its rule may change while it waits for hours. If the volume was deleted, the result
+// has no rules.
+func (x *session) reload(ctx context.Context, known volumeState) (volumeState, error) {
+	now, err := load[volumeState](ctx, x.store, known.key())
+	if err != nil || now.ID != known.ID {
+		return volumeState{Name: known.Name, Type: known.Type, ID: known.ID}, err
 	}
-	defer x.wake.Wake() // for the first test
-	for _, v := range volumes {
-		t, failed := x.findTarget(ctx, cmp.Or(request.Target, v.Target))
-		if on := v.Commands.Machine; on != "" && on != x.Machine {
-			failed = fault.New(fault.Precondition, "the backups of volume %s have commands on %s: run this command there", v.Name, on)
-		}
-		if failed == nil {
-			failed = x.awaitTarget(ctx, t, func(ctx context.Context) error {
-				result, err := x.backUp(ctx, t, v, false)
-				state, unknown := load[targetState](context.WithoutCancel(ctx), x.store, targetKey(t.Name))
-				if result.ID != "" {
-					saved = append(saved, backupapi.Saved{Result: result, Target: t.Name, TargetDamaged: state.Damaged})
-				}
-				if err = cmp.Or(err, unknown); err != nil || state.PruneError == "" {
-					return err
-				}
-				return x.editTarget(ctx, t.Name, func(s *targetState) { s.Pruned = time.Time{} }) // the user may have fixed the cause
-			})
-		}
-		err = errors.Join(err, failed)
-	}
-	return saved, err
-}
-
-func (x *session) volumesToRun(ctx context.Context, request backupapi.RunRequest) (list []volumeState, err error) {
-	if request.Volume == "" {
-		all, err := x.view(ctx)
-		list = slices.DeleteFunc(all.volumes, func(v volumeState) bool { return v.Backups.IsZero() || v.Standby })
-		if err == nil && len(list) == 0 {
-			err = fault.New(fault.NotFound, "no volume has a rule for backups: name a volume, or see `%s`", x.Command("volume", "protect", "--help"))
-		}
-		return list, err
-	}
-	r, err := x.findVolume(ctx, request.Volume, request.Type)
-	if err != nil {
-		return nil, err
-	}
-	err = x.updateVolume(ctx, backup.TypeOf(r.Driver), r.Name, func(v *volumeState) error {
-		err := v.claim(r)
-		list = []volumeState{*v}
-		return err
-	})
-	return list, err
+	return now, nil
 }

@@ -93,10 +93,7 @@ func (x *session) save(
 	if err := errors.Join(x.removeScratch(ctx, t), x.recordRunningVolume(ctx, t, v)); err != nil {
 		return result, taken, err
 	}
-	all, _ := x.refresh(ctx) // without it, the backup only lacks the ID of the rule's repository, and may read all files
-	if i := slices.IndexFunc(all.volumes, func(now volumeState) bool { return now.key() == v.key() && now.ID == v.ID }); i >= 0 {
-		v.History = all.volumes[i].History // another backup may have run while this one waited for the target
-	}
+	all, _ := x.refresh(ctx) // without it, the backup only lacks the ID of the rule's repository
 	request := backup.Request{
 		Backup: backup.Backup{Scheduled: scheduled, Volume: x.describeVolume(r, v, all.targets)},
 		Policy: func() backup.Policy { return x.currentPolicy(ctx, t, v) },
