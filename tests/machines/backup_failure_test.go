@@ -34,6 +34,16 @@ func TestBrokenTargets(t *testing.T) {
 		m.awaitNoRemains()
 	}
 
+	for _, finder := range []string{"test", "list"} {
+		m.must("umount", "/mnt/usb")
+		m.refused("check that its disk is mounted", "backup", finder)
+		if s := m.status(); !reports(s, codes.BackupTestFailed, "usb") || s.Protected[0].TestError == "" || s.Health == localapi.HealthOK {
+			t.Errorf("after `backup %s`, the status has %+v and %+v", finder, s.Checks, s.Protected)
+		}
+		m.must("mount", "--bind", "/mnt/disk", "/mnt/usb")
+		m.awaitBackups("a target that opens again", 1, isTested)
+	}
+
 	messages := m.receiveMessages()
 	m.must("umount", "/mnt/usb")
 	fails("check that its disk is mounted")

@@ -30,12 +30,13 @@ func backupTexts() map[Code]Text {
 		},
 		BackupTestFailed: {
 			Meaning: "A test, a backup, a restore or a listing has found damage on a backup target: its files are unreadable, missing or " +
-				"changed. Or the weekly test could not open the target.",
+				"changed. Or it could not open the target.",
 			Impact: "Some backups on this target may not be restorable. A new backup fails if it shares the damaged data. After " +
 				"damage, no backup expires until a test has read all data.",
 			Diagnose: "`holdfast backup test TARGET --each-backup` reads all data, and names the backups that cannot be restored. On " +
 				"Kubernetes, run `kubectl describe volumeprotection NAME`.",
-			Fix: "Check the target's disk. Add a new target and back up to it, and keep the damaged one until the new one has passed its " +
+			Fix: "If the target does not open, connect it; add a disk that is often away again with --removable. After damage, " +
+				"check the target's disk. Add a new target and back up to it, and keep the damaged one until the new one has passed its " +
 				"test. If the disk is sound, docs/guides/backup-targets.md shows how to repair the repository.",
 			Verify: "`holdfast backup test TARGET` succeeds.",
 		},

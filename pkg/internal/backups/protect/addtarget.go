@@ -137,6 +137,7 @@ func (x *session) openNewTarget(ctx context.Context, r backupapi.AddRequest) (ad
 	if err := x.saveTarget(ctx, t); err != nil || old.Repository == "" {
 		return added, err
 	}
+	x.noteOpening(ctx, t, nil)
 	_ = x.editTarget(ctx, t.Name, func(s *targetState) { s.OnSystemDisk = false }) // it may have moved; the next backup also corrects this
 	return added, nil
 }

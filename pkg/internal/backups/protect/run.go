@@ -64,6 +64,7 @@ func (v view) restores() bool {
 
 // tendTarget does a target's scheduled work. A machine that cannot reach the target only cleans up after the one that can.
 func (x *session) tendTarget(ctx context.Context, t target, v view) error {
+	x.reopen(ctx, t, v.states[t.Name])
 	orphaned := v.states[t.Name].Running != nil // if this machine gets the lease
 	due := func(s volumeState) bool { return s.backupDue(t.Name, x.Now()) && x.shouldRun(ctx, t, s, orphaned) }
 	hasWork := slices.ContainsFunc(v.scheduledTo(t.Name), due) || v.testDue(t.Name, x.Now()) || v.pruneDue(t.Name, x.Now())

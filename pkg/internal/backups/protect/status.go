@@ -53,14 +53,11 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []localapi.Protected) {
 		h, state, none := s.History[name], v.states[name], retention.Rule{}.String()
 		row := localapi.Protected{
 			Volume: s.Name, Type: s.Type, Snapshots: none, Backups: none, Target: name, LastBackup: h.Last, Error: h.Error, LastTest: h.Tested,
-			TestError: state.TestError, Emptied: h.Emptied, Wiped: h.Wiped, Warning: h.Warning, AppendOnly: state.AppendOnly,
-			ReadAll: h.ReadAll, KeptSnapshot: h.Kept.Name,
+			TestError: cmp.Or(state.TestError, state.OpenError), Emptied: h.Emptied, Wiped: h.Wiped, Warning: h.Warning,
+			AppendOnly: state.AppendOnly, ReadAll: h.ReadAll, KeptSnapshot: h.Kept.Name,
 		}
 		t := v.target(name)
 		row.Removable = t.Removable
-		if len(v.scheduledTo(name)) > 0 && !t.Removable { // no test is due for a disk that is only connected now and then
-			row.TestError = cmp.Or(row.TestError, state.OpenError)
-		}
 		if state.Running != nil && state.Running.Volume == s.key() {
 			row.RunningOn = state.Running.Machine
 		}
@@ -162,8 +159,8 @@ func (s *Service) Status() (rows []localapi.Protected, checks []localapi.Check) 
 		}
 	}
 	for _, t := range v.publicTargets() {
-		if state := v.states[t.Name]; state.Damaged { // also if none of its volumes exists
-			note(codes.BackupTestFailed, testFailed, t.Name, state.TestError)
+		if state := v.states[t.Name]; state.Damaged || state.OpenError != "" { // also if none of its volumes exists
+			note(codes.BackupTestFailed, testFailed, t.Name, cmp.Or(state.TestError, state.OpenError))
 		}
 		if lacksDisk(t) {
 			note(codes.BackupLocal, "backup target %s is on the system disk, because no disk is mounted at %s: move its files to the disk, "+

@@ -34,9 +34,11 @@ func codesOf(v view, now time.Time) (list []string) {
 
 func TestProblemsHaveHealthCodes(t *testing.T) {
 	good := history{Last: noon.Add(-time.Hour)}
-	unopenedAfter := func(days int) func(*view) {
-		state := targetState{Tested: noon.AddDate(0, 0, -days)}
-		state.recordUnopened(fault.NotFound, noon)
+	opening := func(results ...error) func(*view) {
+		state := targetState{Tested: noon}
+		for _, err := range results {
+			state.recordOpening(err, noon)
+		}
 		return func(v *view) { v.states["usb"] = state }
 	}
 	for name, c := range map[string]struct {
@@ -59,12 +61,12 @@ func TestProblemsHaveHealthCodes(t *testing.T) {
 		}, nil},
 		"the test failed": {good, func(v *view) { v.states["usb"] = targetState{TestError: "x"} },
 			[]codes.Code{codes.BackupTestFailed}},
-		"a test cannot open the target": {good, unopenedAfter(7), nil},
-		"nor on the next day":           {good, unopenedAfter(8), []codes.Code{codes.BackupTestFailed}},
-		"a target without a schedule is unplugged": {good, func(v *view) {
-			unopenedAfter(30)(v)
-			v.volumes[0].Backups, v.volumes[0].Target = retention.Rule{}, ""
-		}, nil},
+		"the target does not open": {good, opening(fault.NotFound), []codes.Code{codes.BackupTestFailed}},
+		"it opens again":           {good, opening(fault.NotFound, nil), nil},
+		"a target without volumes does not open": {good, func(v *view) {
+			opening(fault.NotFound)(v)
+			v.volumes = nil
+		}, []codes.Code{codes.BackupTestFailed}},
 		"a removable target is away for a week": {history{Last: noon.AddDate(0, 0, -7)}, func(v *view) { v.targets[0].Removable = true }, nil},
 		"and for three": {
 			history{Last: noon.AddDate(0, 0, -21)}, func(v *view) { v.targets[0].Removable = true }, []codes.Code{codes.BackupLate},
@@ -90,6 +92,17 @@ func TestAFailedBackupIsRetriedAfterAPause(t *testing.T) {
 	for after, want := range map[time.Duration]bool{time.Minute: false, retryAfter: true, -24 * time.Hour: true} {
 		if v.backupDue("usb", noon.Add(after)) != want {
 			t.Errorf("after %s, due is not %v", after, want)
+		}
+	}
+}
+
+func TestUnopenedTargetRetry(t *testing.T) {
+	var state targetState
+	state.recordOpening(fault.NotFound, noon)
+	for location, atOnce := range map[string]bool{"/mnt/usb/holdfast": true, "sftp:nas:backups": false} {
+		to := target{Target: backupapi.Target{Location: location}}
+		if state.reopenDue(to, noon) != atOnce || !state.reopenDue(to, noon.Add(retryAfter)) || (targetState{}).reopenDue(to, noon) {
+			t.Errorf("%s: want a new attempt after the pause, and at once only if that is %t", location, atOnce)
 		}
 	}
 }

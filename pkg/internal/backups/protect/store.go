@@ -124,7 +124,8 @@ type targetState struct {
 	Tested       time.Time            `json:"tested,omitzero"`
 	TestError    string               `json:"test_error,omitempty"`
 	Damaged      bool                 `json:"damaged,omitempty"`    // damage was found, and no test has read all data since
-	OpenError    string               `json:"open_error,omitempty"` // see recordUnopened
+	OpenError    string               `json:"open_error,omitempty"` // why the last attempt to open it has failed
+	OpenFailed   time.Time            `json:"open_failed,omitzero"`
 	CleanupError string               `json:"cleanup_error,omitempty"`
 	PruneError   string               `json:"prune_error,omitempty"`
 	Pruned       time.Time            `json:"pruned,omitzero"`

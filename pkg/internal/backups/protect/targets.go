@@ -145,12 +145,22 @@ func repositoryID(ctx context.Context, repo restic.Repository) (string, error) {
 	return repo.ID(ctx)
 }
 
-// use runs work on a target's repository, and records the damage that it meets. A directory's disk cannot be unmounted meanwhile.
+// use runs work on a target's repository. It records whether the target opens, and the damage that it meets. A directory's disk cannot be
+// unmounted meanwhile.
 func (x *session) use(ctx context.Context, t target, work func(restic.Repository) error) error {
-	return x.reportDamage(ctx, t.Name, x.peek(ctx, t, work))
+	var hasOpened bool
+	err := x.peek(ctx, t, func(repo restic.Repository) error {
+		hasOpened = true
+		x.noteOpening(ctx, t, nil)
+		return work(repo)
+	})
+	if !hasOpened {
+		x.noteOpening(ctx, t, err)
+	}
+	return x.reportDamage(ctx, t.Name, err)
 }
 
-// peek is use for a dry run: it does not record damage.
+// peek is use for a dry run: it records nothing.
 func (x *session) peek(ctx context.Context, t target, work func(restic.Repository) error) error {
 	repo, err := x.repository(t)
 	if err != nil {

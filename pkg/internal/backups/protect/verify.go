@@ -36,7 +36,7 @@ func (x *session) test(ctx context.Context, t target, full bool, limit time.Dura
 		return nil
 	})
 	if err != nil {
-		return result, errors.Join(err, x.editTarget(ctx, t.Name, func(s *targetState) { s.recordUnopened(err, now) }))
+		return result, errors.Join(err, x.editTarget(ctx, t.Name, func(s *targetState) { s.TestTried = now }))
 	}
 	if ctx.Err() != nil {
 		return result, context.Cause(ctx)
@@ -68,18 +68,9 @@ func (s *targetState) recordTest(err error, percent int, start, end time.Time) {
 	if s.Damaged = backup.StaysDamaged(s.Damaged, errors.Is(err, restic.ErrDamaged), err == nil && percent == 100); err == nil && s.Damaged {
 		return // another command has found the damage during the test
 	}
-	s.TestError, s.OpenError, s.TestTried = errorText(err), "", end
+	s.TestError, s.TestTried = errorText(err), end
 	if err == nil {
 		s.TestTried, s.Tested = start, start
-	}
-}
-
-// recordUnopened records a test that could not open the repository. The backups may be intact, as on a disk that is unplugged, so this
-// only becomes a problem when the test is overdue by a day.
-func (s *targetState) recordUnopened(err error, now time.Time) {
-	s.TestTried = now
-	if !s.Tested.IsZero() && elapsed(s.Tested, now, testInterval+failedTestInterval) {
-		s.OpenError = "the weekly test is overdue: " + errorText(err)
 	}
 }
 
