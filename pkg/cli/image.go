@@ -123,6 +123,21 @@ func reportImage(i *vdisk.Image) (imageReport, error) {
 	return r, err
 }
 
+func addAsIsFlag(cmd *cobra.Command) {
+	cmd.Flags().Bool("as-is", false, "use a virtual disk although it has newer snapshots, is marked as corrupt, or is being written")
+}
+
+// requireCurrent checks the source of a copy, unless the user has passed the flag of addAsIsFlag.
+func requireCurrent(cmd *cobra.Command, i *vdisk.Image) error {
+	if asIs, _ := cmd.Flags().GetBool("as-is"); asIs {
+		return nil
+	}
+	if err := i.CheckCurrent(); err != nil {
+		return fmt.Errorf("%w. To use this file anyway, add --as-is", err)
+	}
+	return nil
+}
+
 // imageNotes returns warnings that explain why the image's content may differ from what the user expects.
 func imageNotes(i *vdisk.Image) (snapshots, notes []string) {
 	snapshots, err := i.Snapshots()

@@ -58,6 +58,7 @@ func imageConvert() *cobra.Command {
 	}
 	c.imageOptions.add(cmd)
 	c.innerGrowFlags.add(cmd)
+	addAsIsFlag(cmd)
 	f := cmd.Flags()
 	addFormatFlags(cmd, &c.format, &c.Subformat)
 	f.StringVar(&c.size, "size", "",
@@ -74,6 +75,9 @@ func (c *conversion) run(cmd *cobra.Command, source, target string) (err error) 
 		return err
 	}
 	return c.with(source, func(i *vdisk.Image) (err error) {
+		if err := requireCurrent(cmd, i); err != nil {
+			return err
+		}
 		var notes []string
 		if c.Size, notes, err = parseDiskSize(c.size, i.Size()); err != nil {
 			return err

@@ -45,6 +45,7 @@ func imageImport() *cobra.Command {
 		},
 	}
 	o.add(cmd)
+	addAsIsFlag(cmd)
 	f := cmd.Flags()
 	f.StringVar(&o.size, "size", "", "size of the image, such as 64GiB, or +10GiB to add to the disk's size (default: the same size)")
 	f.StringVar(&o.dataPool, "data-pool", "",
@@ -57,6 +58,9 @@ func imageImport() *cobra.Command {
 }
 
 func (o *rbdImport) run(cmd *cobra.Command, i *vdisk.Image, to string) error {
+	if err := requireCurrent(cmd, i); err != nil {
+		return err
+	}
 	request, err := o.request(i, to)
 	if err != nil {
 		return err

@@ -30,6 +30,7 @@ yes text | head -c 1M > data.raw
 qemu-img convert -c -O qcow2 data.raw damaged.qcow2; cp damaged.qcow2 marked.qcow2; cp damaged.qcow2 base.qcow2
 poke damaged.qcow2 $((5 << 16)) XXXXXXXXXXXXXXXX; poke marked.qcow2 79 '\2'
 qemu-img create -q -f qcow2 -b base.qcow2 -F qcow2 overlay.qcow2
+cp marked.qcow2 below.qcow2; qemu-img create -q -f qcow2 -u -b below.qcow2 -F qcow2 above.qcow2 1M
 cp data.raw cloud.img; qemu-img create -q -f qcow2 -b cloud.img -F raw instance.img
 qemu-img convert -O vmdk data.raw vm.vmdk
 qemu-img create -q -f vmdk -b vm.vmdk -F vmdk vm-000002.vmdk; qemu-img create -q -f vmdk -b vm-000002.vmdk -F vmdk vm-000001.vmdk
@@ -70,7 +71,12 @@ func TestOrdinaryImagesAreNotMisread(t *testing.T) {
 		{"image info instance.img", false, "parent       cloud.img"},
 		{"image grow cloud.img --size 1GiB", true, "instance.img"},
 		{"image convert backup backup.raw", true, "`vma extract`"},
-		{"image convert vm.vmdk vm.raw", false, "newer data is in vm-000002.vmdk, then in vm-000001.vmdk"},
+		{"image convert vm.vmdk vm.raw", true, "use the newest file, vm-000001.vmdk. To use this file anyway, add --as-is"},
+		{"image convert vm-000002.vmdk vm.raw --dry-run", true, "use the newest file, vm-000001.vmdk."},
+		{"image convert esxi-flat.vmdk vm.raw", true, "use the newest file, esxi-000001.vmdk."},
+		{"image import vm.vmdk rbd:rbd/vm", true, "use the newest file, vm-000001.vmdk."},
+		{"image convert vm-000001.vmdk newest.raw", false, "created"},
+		{"image convert vm.vmdk vm.raw --as-is", false, "newer data is in vm-000002.vmdk, then in vm-000001.vmdk"},
 		{"image info vm-000002.vmdk", false, "newer data is in vm-000001.vmdk"},
 		{"image info esxi-flat.vmdk", false, "newer data is in esxi-000001.vmdk"},
 		{"image info base.qcow2", false, "newer data is in overlay.qcow2"},
@@ -81,7 +87,9 @@ func TestOrdinaryImagesAreNotMisread(t *testing.T) {
 		{"image check base.qcow2", false, "nothing wrong"},
 		{"image check damaged.qcow2", true, "cannot be decompressed"},
 		{"image check marked.qcow2", true, "marked the image as corrupt"},
-		{"image convert marked.qcow2 marked.raw", false, "its content may be wrong"},
+		{"image convert marked.qcow2 marked.raw", true, "marked marked.qcow2 as corrupt"},
+		{"image convert above.qcow2 marked.raw", true, "marked below.qcow2 as corrupt"},
+		{"image convert marked.qcow2 marked.raw --as-is", false, "its content may be wrong"},
 		{"layout grow --disks 4TB --step add:4TB --rate 150", true, "--rate: 150 has no unit"},
 		{"layout grow --disks 4TB --step grow:disk1=+5TB", true, "cannot be relative"},
 	} {

@@ -144,6 +144,7 @@ func volumeCreate() *cobra.Command {
 	flags.BoolVar(&block, "block", false, "create an rbd volume without a file system, for use as a block device")
 	flags.StringVar(&image, "from-image", "", `fill the new volume from this virtual disk file (see "holdfast image"). The result is a raw `+
 		"block volume, unless --fs names the file system in the image. Use --size to make the volume larger than the image")
+	addAsIsFlag(cmd)
 	flags.StringToStringVar(&parameters, "parameter", nil, "StorageClass parameter, NAME=VALUE; can be repeated")
 	flags.BoolVar(&dryRun, "dry-run", false, "only show what would be created")
 	addOutputFlag(cmd)

@@ -82,8 +82,11 @@ func createFromImage(cmd *cobra.Command, c *csiclient.Client, request csiclient.
 	return emit(cmd, v, volumeTable([]csiclient.Volume{v}), nil)
 }
 
-// checkImage refuses an image that does not match --fs, and prints notes about anything in the image that may surprise the user.
+// checkImage refuses an image that is outdated or does not match --fs, and prints notes about anything that may surprise the user.
 func (m *volumeFromImage) checkImage() error {
+	if err := requireCurrent(m.cmd, m.image); err != nil {
+		return err
+	}
 	_, notes := imageNotes(m.image)
 	if kind := fileSystemOf(m.image); kind != "" && m.request.Block && !m.cmd.Flags().Changed("block") {
 		notes = append(notes, fmt.Sprintf("the volume is a raw block device; for a mountable file system volume, use --fs %s", kind))

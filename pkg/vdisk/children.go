@@ -195,6 +195,7 @@ func isRegular(path string) bool {
 type relatives struct {
 	descriptor string   // the descriptor of the VMDK that uses the file as an extent
 	snapshots  []string // snapshots of the file or of that VMDK, oldest first
+	newest     []string // the snapshots that have no snapshot of their own
 }
 
 func (i *Image) relatives() (r relatives, err error) {
@@ -218,10 +219,14 @@ func (i *Image) relatives() (r relatives, err error) {
 		}
 	}
 	for next := 0; next < len(family); next++ {
+		known := len(family)
 		for _, n := range others {
 			if n.isSnapshotOf(family[next]) && !slices.Contains(r.snapshots, n.path) {
 				r.snapshots, family = append(r.snapshots, n.path), append(family, n)
 			}
+		}
+		if len(family) == known && slices.Contains(r.snapshots, family[next].path) {
+			r.newest = append(r.newest, family[next].path)
 		}
 	}
 	return r, err

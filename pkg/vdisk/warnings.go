@@ -2,9 +2,31 @@ package vdisk
 
 import (
 	"fmt"
+	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/qcow2"
 )
+
+// CheckCurrent returns fault.Precondition if the image is known not to have the disk's present content: it has newer snapshots, or it or a
+// parent is marked as corrupt or is being written.
+func (i *Image) CheckCurrent() error {
+	r, _ := i.relatives() // an unreadable neighbour proves nothing; Snapshots reports it
+	if len(r.newest) > 0 {
+		return fault.New(fault.Precondition, "%s contains the disk as it was before a snapshot or linked clone: use the newest file, %s",
+			i.Path, strings.Join(r.newest, " or "))
+	}
+	for _, layer := range append([]*Image{i}, i.chain...) {
+		if layer.MarkedCorrupt() {
+			return fault.New(fault.Precondition, "QEMU has marked %s as corrupt: repair a copy of it with `qemu-img check -r all`", layer.Path)
+		}
+		if isWrittenByQEMU(layer.Path) {
+			return fault.New(fault.Precondition, "%s is open for writing in a virtual machine or another QEMU program: shut that down",
+				layer.Path)
+		}
+	}
+	return nil
+}
 
 // Warnings returns the reasons why the content of the image or of a parent may be wrong, although it can be read.
 func (i *Image) Warnings() (list []string) {
