@@ -54,7 +54,7 @@ Homepage: https://github.com/holdfast-storage/holdfast
 Installed-Size: $(du -sk "$root" | cut -f1)
 Depends: $libraries, $(listed Depends)
 Recommends: $(listed Recommends)
-Suggests: $(listed Suggests), libnss-wrapper, wsdd, ntfs-3g
+Suggests: $(listed Suggests), libnss-wrapper, wsdd, ntfs-3g, dosfstools, exfatprogs
 Description: Ceph on the disks you have
  Holdfast starts a Ceph cluster on this machine with one command, and makes,
  mounts and grows volumes in it. It also makes OSDs and storage stacks of disks

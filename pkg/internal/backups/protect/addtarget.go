@@ -178,6 +178,9 @@ func (x *session) createRepository(ctx context.Context, t target, repo restic.Re
 	if _, err := os.Stat(filepath.Dir(t.Location)); err != nil && filepath.IsAbs(t.Location) {
 		return "", fault.New(fault.NotFound, "the directory %s does not exist: check that its disk is mounted", filepath.Dir(t.Location))
 	}
+	if err := x.usb.CheckWritable(t.Location); err != nil {
+		return "", err
+	}
 	if err := x.saveTarget(ctx, t); err != nil {
 		return "", err
 	}
@@ -206,6 +209,9 @@ func (x *session) assess(ctx context.Context, t target) (local bool, warnings []
 		if x.isOnSystemDisk(t.Location) {
 			warnings = append(warnings, t.Location+" is on the system disk or in memory, and would be lost with this machine")
 		}
+	}
+	if err := x.usb.CheckWritable(t.Location); err != nil {
+		warnings = append(warnings, err.Error())
 	}
 	if local {
 		warnings = append(warnings, "this target is stored in the cluster itself, so it does not protect against the loss of the cluster")

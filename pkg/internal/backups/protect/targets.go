@@ -179,13 +179,16 @@ func (x *session) peek(ctx context.Context, t target, work func(restic.Repositor
 	return work(pinned)
 }
 
-// useHeld is use for a target whose lease the caller holds. The repository may remove the locks of runs that were killed.
+// useHeld is use for a target whose lease the caller holds in order to write. The repository may remove the locks of killed runs.
 func (x *session) useHeld(ctx context.Context, t target, work func(restic.Repository) error) error {
 	state, err := load[targetState](ctx, x.store, targetKey(t.Name))
 	if err != nil {
 		return err
 	}
 	return x.use(ctx, t, func(repo restic.Repository) error {
+		if err := x.usb.CheckWritable(t.Location); err != nil {
+			return fmt.Errorf("backup target %s: %w", t.Name, err)
+		}
 		repo.Abandoned = func(l restic.Lock) bool { return l.Time.Before(state.Killed[l.Hostname]) }
 		x.ensurePlainKey(ctx, t.Name, repo)
 		return work(repo)

@@ -44,6 +44,7 @@ type use struct {
 	holders int
 	ended   time.Time
 	medium  string // the result of mediumOf when the disk was mounted
+	unclean string // the result of whyUnclean
 }
 
 type probe struct {
@@ -72,7 +73,8 @@ func (m *Mounter) MayBeConnected(ctx context.Context, location string) bool {
 	})
 }
 
-// Hold mounts the disk of a location below Root, and keeps it mounted until release is called. It does nothing for another location.
+// Hold mounts the disk of a location below Root, and keeps it mounted until release is called. It does nothing for another location. A
+// file system that is not clean is mounted read-only, so that a restore still works; see CheckWritable.
 func (m *Mounter) Hold(ctx context.Context, location string) (release func(), _ error) {
 	uuid := UUIDOf(location)
 	if uuid == "" {
@@ -100,6 +102,19 @@ func (m *Mounter) Hold(ctx context.Context, location string) (release func(), _ 
 		u.holders, u.ended = u.holders-1, time.Now()
 	}
 	return release, nil
+}
+
+// CheckWritable returns fault.Precondition with the cause if the disk of a location, which the caller holds, is mounted read-only.
+func (m *Mounter) CheckWritable(location string) error {
+	uuid := UUIDOf(location)
+	var stat unix.Statfs_t
+	if uuid == "" || unix.Statfs(filepath.Join(Root, uuid), &stat) != nil || stat.Flags&unix.ST_RDONLY == 0 {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	const other = "it is write-protected, has had errors, or is NTFS without the package ntfs-3g: `dmesg` may show which"
+	return fault.New(fault.Precondition, "the disk can only be read, because %s", cmp.Or(cmp.Or(m.uses[uuid], &use{}).unclean, other))
 }
 
 // isStillThere reports whether a mount's disk was neither pulled nor exchanged. A card reader keeps its device for the next card.
@@ -143,13 +158,20 @@ func (m *Mounter) mount(ctx context.Context, uuid string, u *use) error {
 	}
 	found, err := m.find(ctx, uuid)
 	u.medium = found.medium
-	if err == nil {
-		err = createMountPoint(point)
-	}
 	if err != nil {
 		return err
 	}
-	args := []string{"--types", found.Kind, "--options", "nosuid,nodev,noexec,noatime", "--source", found.Device, "--target", point}
+	if u.unclean, err = m.whyUnclean(ctx, found); err != nil {
+		return fmt.Errorf("check the disk's %s file system: %w", found.Kind, err)
+	}
+	if err := createMountPoint(point); err != nil {
+		return err
+	}
+	options := "nosuid,nodev,noexec,noatime"
+	if u.unclean != "" {
+		options += ",ro"
+	}
+	args := []string{"--types", found.Kind, "--options", options, "--source", found.Device, "--target", point}
 	if _, err := m.Run.Run(ctx, command.Cmd{Name: "mount", Args: args}); err != nil {
 		return errors.Join(fmt.Errorf("mount the disk's %s file system: %w", found.Kind, err), os.Remove(point))
 	}
