@@ -25,8 +25,8 @@ func backupCommand() *cobra.Command {
 		Long: "restic stores the backups, encrypted and deduplicated, and can read them without Holdfast. Add a target, and then give each " +
 			"volume a schedule with `holdfast volume protect`.",
 	}
-	cmd.AddCommand(backupTargetCommand(), backupRun(), backupStatus(), backupList(), backupFiles(), backupFind(), backupRestore(),
-		backupTest(), backupDelete())
+	cmd.AddCommand(backupTargetCommand(), backupRun(), backupStatus(), backupList(), backupFiles(), backupFind(),
+		withKeyExport(backupRestore()), backupTest(), backupDelete())
 	return cmd
 }
 

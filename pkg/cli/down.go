@@ -15,7 +15,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
@@ -110,16 +109,6 @@ func previewDown(cmd *cobra.Command, subject string, wipe bool, all destroyTarge
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "- %s would be destroyed (dry run: nothing was done)\n"+note, subject)
 	all.printNextStep(cmd)
-}
-
-// warnOfBackupPasswords is silent only if the cluster is known to have no backup target.
-func warnOfBackupPasswords(cmd *cobra.Command, dir string) {
-	ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Second)
-	defer cancel()
-	if targets, err := backupapi.Targets.Call(ctx, unixhttp.NewClient(localapi.Socket(dir)), peer.None{}); err != nil || len(targets) > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the passwords of any backup targets are lost with the cluster, and backups cannot be read "+
-			"without them. While the cluster runs, `%s backup target password NAME` prints one\n", self(cmd))
-	}
 }
 
 // stopCluster passes the request to the running supervisor, or starts one only for the stop.

@@ -28,7 +28,7 @@ func osdCommand() *cobra.Command {
 	addCoordinatorFlags(cmd)
 	cmd.AddCommand(withNodeFlag(osdList()), withNodeFlag(osdActivate()), osdRestoreFile(), osdMoveToDisks())
 	for _, v := range osdVerbs {
-		cmd.AddCommand(withNodeFlag(osdChange(v)))
+		cmd.AddCommand(withKeyExport(withNodeFlag(osdChange(v))))
 	}
 	return cmd
 }

@@ -35,11 +35,9 @@ func volumeCommand() *cobra.Command {
 	}
 	cmd.PersistentFlags().String("type", "", "rbd (a block device for one node) or cephfs (a file system for many nodes)")
 	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions([]string{"rbd", "cephfs"}, cobra.ShellCompDirectiveNoFileComp))
-	cmd.AddCommand(volumeCreate(), volumeList(), volumeShow(), volumeMount(), volumeUnmount(), volumeExpand(), volumeDelete(), volumeAdopt(),
-		volumeManifest(),
-		volumeSnapshot(), volumeClone(), clusterOnly(volumeProtect()), volumeRollback(), volumeOrphans(), volumeWhyPending(), volumeRewrap(),
-		volumeChangePassphrase(),
-		volumeReclaim(), volumeUnpublish())
+	cmd.AddCommand(withKeyExport(volumeCreate()), volumeList(), volumeShow(), volumeMount(), volumeUnmount(), volumeExpand(), volumeDelete(),
+		volumeAdopt(), volumeManifest(), volumeSnapshot(), volumeClone(), clusterOnly(volumeProtect()), volumeRollback(), volumeOrphans(),
+		volumeWhyPending(), volumeRewrap(), withKeyExport(volumeChangePassphrase()), volumeReclaim(), volumeUnpublish())
 	return cmd
 }
 

@@ -100,6 +100,7 @@ func (s *Supervisor) localHandler() http.Handler {
 	mux.HandleFunc("POST "+localapi.PathCSIFiles, s.csi.handleCSIFiles)
 	mux.HandleFunc("GET "+localapi.PathKeys, s.handleKeys)
 	mux.HandleFunc("POST "+localapi.PathKeys, s.handleKeysExported)
+	machineapi.FindUnsaved.Handle(mux, s.findUnsaved)
 	machineapi.MoveMetrics.Handle(mux, s.moveMetrics)
 	if s.isClient() {
 		return mux

@@ -23,6 +23,8 @@ type unexported struct {
 	whyNotCopied           string // no export restores settings that are not on the OSDs
 }
 
+func (u unexported) hasEncryptedData() bool { return u.volumes+u.osds > 0 }
+
 // exportWatch caches the number of unexported keys. Counting lists all volumes, so the result is reused (see wait.RecountPause).
 type exportWatch struct {
 	mu    sync.Mutex
@@ -109,10 +111,12 @@ func (s *Supervisor) countUnexported(ctx context.Context) (count unexported, rea
 	return count, read, err
 }
 
-// exportChecks returns a reminder to export the keys. The reminder does not change the cluster's health.
+// exportChecks warns of encrypted data without an export. Backup targets only get a reminder, because the user has seen their passwords.
 func (f facts) exportChecks() []localapi.Check {
 	var losses []string
-	if u := f.unexported; u.volumes+u.osds > 0 {
+	severity := localapi.SeverityInfo
+	if u := f.unexported; u.hasEncryptedData() {
+		severity = localapi.HealthWarn
 		losses = append(losses, fmt.Sprintf("encrypted data (volumes and snapshots: %d, OSDs: %d)", u.volumes, u.osds))
 	}
 	if f.unexported.targets > 0 {
@@ -129,7 +133,7 @@ func (f facts) exportChecks() []localapi.Check {
 		return f.savedChecks()
 	}
 	return append([]localapi.Check{{
-		Code: string(codes.KeysNotExported), Severity: localapi.SeverityInfo,
+		Code: string(codes.KeysNotExported), Severity: severity,
 		Message: "the keys have not been exported, so the loss of the data directory would take " + strings.Join(losses, " and "),
 		Action:  fmt.Sprintf("run `%s`, and store the file on another machine", f.command("keys", "export", "FILE")),
 	}}, f.savedChecks()...)

@@ -1,13 +1,16 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -48,11 +51,15 @@ func (a *cephAccess) setSaved(ctx context.Context, key, value string) error {
 
 func (in *installation) hasBackups() bool { return in.state.CSI && !in.isClient() }
 
+func isConfirmed(saved map[string]string, identity string) bool {
+	return slices.Contains(strings.Fields(saved[confirmedKey]), fingerprint([]byte(identity)))
+}
+
 // secretsToSave returns the fingerprints of all secrets that belong elsewhere, and the names of those that are not confirmed.
 func (s *Supervisor) secretsToSave(saved map[string]string) (fingerprints, unconfirmed []string, err error) {
 	add := func(name, identity string) {
 		fingerprints = append(fingerprints, fingerprint([]byte(identity)))
-		if !slices.Contains(strings.Fields(saved[confirmedKey]), fingerprint([]byte(identity))) {
+		if !isConfirmed(saved, identity) {
 			unconfirmed = append(unconfirmed, name)
 		}
 	}
@@ -69,6 +76,30 @@ func (s *Supervisor) secretsToSave(saved map[string]string) (fingerprints, uncon
 		}
 	}
 	return fingerprints, unconfirmed, err
+}
+
+func (s *Supervisor) findUnsaved(ctx context.Context, _ peer.None) (unsaved machineapi.Unsaved, err error) {
+	if !s.life.isUp() {
+		return unsaved, fault.New(fault.Unavailable, "the cluster is not up")
+	}
+	ctx, cancel := context.WithTimeout(ctx, monTimeout)
+	defer cancel()
+	count, _, err := s.countUnexported(ctx)
+	unsaved.EncryptedData = count.hasEncryptedData()
+	if err != nil || !s.hasBackups() {
+		return unsaved, err
+	}
+	saved, err := s.access.readSaved(ctx)
+	if err = cmp.Or(err, s.protection.Refresh(ctx)); err != nil {
+		return unsaved, err
+	}
+	targets, err := s.protection.Targets()
+	for _, t := range targets {
+		if t.Repository != "" && !isConfirmed(saved, t.Repository) {
+			unsaved.Targets = append(unsaved.Targets, t.Name)
+		}
+	}
+	return unsaved, err
 }
 
 func (s *Supervisor) confirmSaved(ctx context.Context, request machineapi.ConfirmRequest) ([]string, error) {

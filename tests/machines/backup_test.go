@@ -143,6 +143,11 @@ func TestBackupsComeBack(t *testing.T) {
 		t.Error("a log has the password")
 	}
 
+	m.prints("backup target password usb", "down", "--wipe", "--dry-run")
+	m.holdfast("keys", "confirm")
+	if _, stderr, err := m.run("holdfast", "down", "--wipe", "--dry-run"); err != nil || strings.Contains(stderr, "password") {
+		t.Errorf("a wipe with saved passwords: %v\n%s", err, stderr)
+	}
 	m.holdfast("down", "--wipe", "--yes", "--force")
 	m.up("--osds", "1", "--osd-size", "3GiB")
 	m.refused("give its password", "backup", "target", "add", "usb", usb)

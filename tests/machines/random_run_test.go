@@ -81,6 +81,7 @@ func newRandomRun(t *testing.T, machines int) *randomRun {
 	}
 	r.connectBackupDisk()
 	first.addTarget("usb", filepath.Join(r.backupMount(), "holdfast"))
+	first.holdfast("keys", "export", filepath.Join(l.dir, "keys")) // otherwise an encrypted volume is a problem
 	return r
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/tests/realceph/release"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // volume is a volume whose content must survive.
@@ -29,6 +30,9 @@ func TestAClusterLivesThroughUpgrades(t *testing.T) {
 		{name: "secret", make: []string{"create", "secret", "--size", "1GiB", "--parameter", "encrypted=true"}},
 	}
 	c.make(pacific, before)
+	keys := scratch.Dir(t, "keys")
+	t.Cleanup(func() { _ = os.RemoveAll(keys) })
+	c.holdfast(pacific, "keys", "export", filepath.Join(keys, "export")) // otherwise the status warns
 	for _, name := range []string{"disk", "files"} {
 		c.holdfast(pacific, "volume", "snapshot", "create", name, name+"-then")
 	}

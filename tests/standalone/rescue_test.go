@@ -145,14 +145,14 @@ func TestRescueAfterTheSystemDiskDied(t *testing.T) {
 	c.s3(user, "put", letter, "s3://letters/first")
 
 	reminded := func(st *localapi.Status) bool { return check(st, string(codes.KeysNotExported)) }
-	c.await("a healthy status reminds of the export", func(st *localapi.Status) bool { return reminded(st) && healthy(st) })
+	c.await("the status warns of the export", func(st *localapi.Status) bool { return reminded(st) && st.Health == localapi.HealthWarn })
 	c.refused([]string{"in the data directory"}, "keys", "export", filepath.Join(c.dir, "copy"))
 	c.must("keys", "export", keys)
 	c.refused([]string{"already exists"}, "keys", "export", keys)
 	if info, err := os.Stat(keys); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the key file: %v, %v", info, err)
 	}
-	fsid := c.await("the reminder is gone", func(st *localapi.Status) bool { return !reminded(st) }).FSID
+	fsid := c.await("the reminder is gone", func(st *localapi.Status) bool { return !reminded(st) && healthy(st) }).FSID
 	c.refused([]string{"is running", "nothing was changed"}, "rescue")
 	elsewhere := &cluster{t: t, dir: c.dir + "2", holdfast: c.holdfast}
 	elsewhere.refused([]string{"is running", "nothing was changed"}, append([]string{"rescue"}, c.disks...)...)

@@ -12,7 +12,7 @@ func savedKeyTexts() map[Code]Text {
 		},
 		KeysNotExported: {
 			Meaning: "The cluster has encrypted volumes, encrypted OSDs or backup targets whose keys are not in the last `holdfast keys " +
-				"export`. This is a reminder, not a fault.",
+				"export`. On machines, it is a warning if encrypted data is affected, and otherwise a reminder.",
 			Impact: "The keys are in the data directory only. If the system disk dies, this data cannot be decrypted, " +
 				"although its disks are intact.",
 			Diagnose: "The status message shows what is affected. A new key export is needed after each passphrase change, " +

@@ -1,16 +1,14 @@
 package protect
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 )
 
 // mountRoots returns the directories below which a user expects another disk.
@@ -22,12 +20,7 @@ func (s *Service) checkMounted(r backupapi.AddRequest, roots []string) error {
 		return nil
 	}
 	i := slices.IndexFunc(roots, func(root string) bool { return pathid.Within(r.Location, root) })
-	if i < 0 {
-		return nil
-	}
-	dir := existingAncestor(r.Location)
-	isBareRoot := isInMemory(dir) && sameFilesystem(dir, roots[i]) // a tmpfs for mount points, such as /run
-	if !s.sharesSystemDisk(dir) && !isBareRoot {
+	if i < 0 || !datadir.IsUnmounted(s.DataDir, r.Location, roots[i]) {
 		return nil
 	}
 	override := ". If that place is meant, add --system-disk"
@@ -38,15 +31,6 @@ func (s *Service) checkMounted(r backupapi.AddRequest, roots []string) error {
 		"cluster: mount the disk first%s", r.Location, override)
 }
 
-func existingAncestor(path string) string {
-	for path = pathid.Resolve(path); path != "/"; path = filepath.Dir(path) {
-		if _, err := os.Stat(path); err == nil {
-			break
-		}
-	}
-	return path
-}
-
 // lacksDisk reports whether an earlier version has accepted a target that checkMounted refuses. It reads no file.
 func lacksDisk(t backupapi.Target) bool {
 	isBelow := func(root string) bool { return strings.HasPrefix(t.Location+"/", root+"/") }
@@ -54,19 +38,5 @@ func lacksDisk(t backupapi.Target) bool {
 }
 
 func (s *Service) isOnSystemDisk(location string) bool {
-	return filepath.IsAbs(location) && (s.sharesSystemDisk(location) || isInMemory(location))
-}
-
-func (s *Service) sharesSystemDisk(path string) bool {
-	return sameFilesystem(path, s.DataDir) || sameFilesystem(path, "/")
-}
-
-func isInMemory(path string) bool {
-	var stat unix.Statfs_t
-	return unix.Statfs(path, &stat) == nil && stat.Type == unix.TMPFS_MAGIC
-}
-
-func sameFilesystem(a, b string) bool {
-	var one, other unix.Stat_t
-	return unix.Stat(a, &one) == nil && unix.Stat(b, &other) == nil && one.Dev == other.Dev
+	return filepath.IsAbs(location) && datadir.IsOnSystemDisk(s.DataDir, location)
 }

@@ -60,3 +60,14 @@ const ConfirmSaved peer.Method[ConfirmRequest, []string] = "/v1/keys/confirm"
 type ConfirmRequest struct {
 	DryRun bool `json:"dry_run,omitempty"`
 }
+
+// FindUnsaved checks which secrets would be lost with the data directory. Unlike the status, it uses no earlier result.
+const FindUnsaved peer.Method[peer.None, Unsaved] = "/v1/keys/unsaved"
+
+// Unsaved is the response of FindUnsaved.
+type Unsaved struct {
+	// EncryptedData is set if no export has the keys of some encrypted volumes or OSDs.
+	EncryptedData bool `json:"encrypted_data,omitempty"`
+	// Targets are the backup targets whose passwords the user has not confirmed as stored elsewhere.
+	Targets []string `json:"targets,omitempty"`
+}

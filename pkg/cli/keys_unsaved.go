@@ -1,0 +1,86 @@
+//go:build linux
+
+package cli
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
+)
+
+// This file keeps a user from losing secrets that exist only in the data directory.
+
+func findUnsaved(cmd *cobra.Command, dir string) (machineapi.Unsaved, error) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), 10*time.Second)
+	defer cancel()
+	return machineapi.FindUnsaved.Call(ctx, unixhttp.NewClient(localapi.Socket(dir)), peer.None{})
+}
+
+// withKeyExport makes a command that can create a key ask for an export after it has succeeded on a terminal. Otherwise the status warns.
+func withKeyExport(cmd *cobra.Command) *cobra.Command {
+	cmd.PostRun = func(cmd *cobra.Command, _ []string) {
+		dir, err := dataDir(cmd)
+		if err != nil || !isInteractive(cmd) {
+			return
+		}
+		if unsaved, _ := findUnsaved(cmd, dir); unsaved.EncryptedData { // the command has succeeded, whatever this check returns
+			askForKeyExport(cmd, func(path string) error { return exportToOtherDisk(cmd, dir, path) })
+		}
+	}
+	return cmd
+}
+
+// askForKeyExport asks for a file until export succeeds, or the user gives up.
+func askForKeyExport(cmd *cobra.Command, export func(path string) error) {
+	out := cmd.ErrOrStderr()
+	fmt.Fprintln(out, "\nThe keys of the encrypted data have not been exported. If the system disk dies, that data is lost.")
+	for {
+		path := prompt(cmd, "Export them to a file on another disk, such as /mnt/usb/holdfast.keys (Enter skips this): ")
+		if path == "" {
+			fmt.Fprintf(out, "warning: the keys were not exported, and the status warns until you run `%s keys export FILE`\n", self(cmd))
+			return
+		}
+		err := export(path)
+		if err == nil {
+			return
+		}
+		fmt.Fprintln(out, "!", err)
+	}
+}
+
+func exportToOtherDisk(cmd *cobra.Command, dir, path string) error {
+	if err := checkKeyFile(path, dir); err != nil {
+		return err
+	}
+	if onVolume, _ := datadir.IsOnVolume(dir, path); onVolume || datadir.IsOnSystemDisk(dir, path) { // exportKeys reports the error
+		return fault.New(fault.Invalid, "%s would be lost together with the system or the cluster: mount another disk, and name a file on it",
+			path)
+	}
+	if err := (&overwriteConsent{overwrite: new(false)}).confirm(cmd, path); err != nil {
+		return fault.New(fault.Exists, "%s was not replaced: name another file", path)
+	}
+	return exportKeys(cmd, dir, path)
+}
+
+// warnOfBackupPasswords names the passwords that a wipe may destroy. It is silent only if the user has confirmed that all are saved.
+func warnOfBackupPasswords(cmd *cobra.Command, dir string) {
+	unsaved, err := findUnsaved(cmd, dir)
+	if err != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the passwords of any backup targets are lost with the cluster, and backups cannot be read "+
+			"without them. While the cluster runs, `%s backup target password NAME` prints one\n", self(cmd))
+	}
+	for _, name := range unsaved.Targets {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the password of backup target %s is lost with the cluster, and you have not confirmed that "+
+			"it is saved. The backups cannot be read without it: `%s backup target password %s` prints it\n", name, self(cmd), shell.Quote(name))
+	}
+}
