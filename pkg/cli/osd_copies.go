@@ -10,9 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/pools"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -36,9 +39,13 @@ type diskOutlook struct {
 // outlookOf returns false if the status has no pool with automatic replication, or does not know the size of an OSD.
 func outlookOf(s *localapi.Status, added storage.Bytes, keepsCopies bool) (o diskOutlook, ok bool) {
 	var sizes []storage.Bytes
+	disks := 1
 	for _, osd := range s.OSDs.List {
 		if osd.Up && osd.In {
 			sizes = append(sizes, storage.Bytes(osd.Size))
+			if osd.Store != (daemon.Paths{Dir: s.DataDir}).Block(osd.ID) { // a copy in a trial's file would tie the cluster to that file
+				disks++
+			}
 		}
 	}
 	var stored storage.Bytes
@@ -53,7 +60,7 @@ func outlookOf(s *localapi.Status, added storage.Bytes, keepsCopies bool) (o dis
 	}
 	grown := append(slices.Clone(sizes), added)
 	o.newCopies, o.usable, o.newUsable = o.copies, usableSpace(sizes, o.copies), usableSpace(grown, o.copies)
-	possible := placement.CopiesFor([]int{len(grown)}).Size
+	possible := placement.CopiesFor([]int{disks}).Size
 	switch space := usableSpace(grown, possible); {
 	case keepsCopies || possible <= o.copies:
 	case float64(stored) > maxFillAfterRaise*float64(space):
@@ -96,10 +103,26 @@ func previewNewDisk(cmd *cobra.Command, size storage.Bytes) (raises bool) {
 	}
 	keepsCopies, _ := cmd.Flags().GetBool("keep-copies")
 	o, ok := outlookOf(status, size, keepsCopies)
+	if ok && o.newCopies > o.copies && policiesNameCopies(cmd, status.Pools) {
+		o, ok = outlookOf(status, size, true)
+	}
 	if ok {
 		fmt.Fprint(cmd.ErrOrStderr(), o)
 	}
 	return ok && o.newCopies > o.copies
+}
+
+// policiesNameCopies reports whether policies fix the copies of all pools with automatic replication.
+func policiesNameCopies(cmd *cobra.Command, list []localapi.Pool) bool {
+	var policies map[string]*v1.Policy
+	_ = withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) (err error) { // the plan reports silent coordinators
+		policies, err = listPolicies(ctx, c)
+		return err
+	})
+	return !slices.ContainsFunc(list, func(p localapi.Pool) bool {
+		isNamed, _ := pools.Named(p.Name, "", func(name string) []byte { return policies[name].GetSpec() })
+		return p.Automatic && !isNamed
+	})
 }
 
 // raiseForNewDisk gives the pools the copies that the user has confirmed with a new disk.

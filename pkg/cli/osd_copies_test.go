@@ -33,4 +33,9 @@ func TestOutlookOfANewDisk(t *testing.T) {
 			t.Errorf("%s: %#v", name, o)
 		}
 	}
+	trial := &localapi.Status{DataDir: "/data", Pools: []localapi.Pool{{Size: 1, Automatic: true}}}
+	trial.OSDs.List = []localapi.OSD{{Up: true, In: true, Size: 4 << 30, Store: "/data/osd.0/block"}}
+	if o, _ := outlookOf(trial, 4*tb, false); o.newCopies != 1 {
+		t.Errorf("the first disk of a trial cluster: %#v", o)
+	}
 }

@@ -19,6 +19,9 @@ func (s *startup) startReserve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if s.state.Formed {
+		return cluster.ResumeReserve(ctx, c)
+	}
 	var sizes []storage.Bytes
 	disks := sizing.Read(s.paths).Disks
 	for _, o := range s.ownOSDs() {
@@ -28,11 +31,7 @@ func (s *startup) startReserve(ctx context.Context) error {
 		}
 		sizes = append(sizes, size)
 	}
-	capacity := placement.RawCapacity(sizes, s.config.Copies().Size)
-	if s.state.Formed {
-		return cluster.ResumeReserve(ctx, c, capacity)
-	}
-	return cluster.StartReserve(ctx, c, capacity)
+	return cluster.StartReserve(ctx, c, placement.RawCapacity(sizes, s.config.Copies().Size))
 }
 
 // reserveChecks reports a small cluster that still has Ceph's full ratio.

@@ -18,7 +18,7 @@ func TestDaemonsThatWaitForARemovedMonitorRestart(t *testing.T) {
 	m1.invite()
 	disk := m1.disk("2GiB")
 	m1.startAgentFor(disk, "STATE")
-	m1.holdfast("osd", "prepare", disk, "--keep-copies", "--yes")
+	m1.holdfast("osd", "prepare", disk, "--yes")
 	working := m1.pidOf("osd.0")
 	stuck := []string{"osd.1", "osd.2", "mgr.x", "mds.a"}
 	for _, name := range stuck {

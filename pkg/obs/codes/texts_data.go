@@ -51,8 +51,8 @@ func redundancyTexts() map[Code]Text {
 			Meaning:  "Some or all data has one copy, or all its copies are on one physical disk.",
 			Impact:   "If the disk with this copy fails, the data is lost.",
 			Diagnose: "`holdfast status`; `holdfast pool list` shows the size of each pool.",
-			Fix: "Add disks to the cluster (`holdfast osd prepare DISK --yes`), then run `holdfast pool raise --yes`. If OSDs are files on one " +
-				"disk, remove them afterwards (`holdfast osd remove ID --yes`). Without more disks, keep a copy of important data elsewhere.",
+			Fix: "If the OSDs are files, move them to disks: `holdfast osd move-to-disks DISK...`. Otherwise add a disk, which adds a copy: " +
+				"`holdfast osd prepare DISK`. Without more disks, keep a copy of important data elsewhere.",
 			Verify: "`holdfast status` reports the data as safe.",
 		},
 		CopiesFew: {

@@ -101,8 +101,12 @@ func (d Departure) isConfirmed(layouts string) bool {
 		!slices.ContainsFunc(d.changes, func(c poolChange) bool { return !slices.Contains(strings.Fields(layouts), c.layout()) })
 }
 
-// maxFillAfterDeparture is how full the remaining OSDs may become on average. It leaves a margin below Ceph's nearfull ratio of 0.85.
-const maxFillAfterDeparture = 0.8
+// maxFillAfterDeparture returns how full the remaining OSDs may become on average. It leaves a margin below the nearfull ratio that a
+// cluster of their size has.
+func maxFillAfterDeparture(sizes []storage.Bytes) float64 {
+	copies := placement.CopiesFor([]int{len(sizes)}).Size
+	return ratiosFor(placement.RawCapacity(sizes, copies)).NearFull - 0.05
+}
 
 // PlanDeparture returns fault.Precondition if the other hosts cannot store the data.
 func PlanDeparture(ctx context.Context, c ceph.Cluster, host string) (Departure, error) {
@@ -127,11 +131,13 @@ func PlanDeparture(ctx context.Context, c ceph.Cluster, host string) (Departure,
 // checkSpace returns fault.Precondition if the remaining OSDs are too small together, or if their hosts are too unequal.
 func (d Departure) checkSpace(usage []cephadmin.OSDUsage, pools []ceph.PoolInfo, remaining []int) error {
 	var needed, capacity storage.Bytes
+	var sizes []storage.Bytes
 	byHost := map[string]storage.Bytes{}
 	for _, u := range usage {
 		needed += storage.Bytes(u.UsedKB) * storage.KiB
 		if slices.Contains(remaining, u.ID) {
 			capacity += storage.Bytes(u.KB) * storage.KiB
+			sizes = append(sizes, storage.Bytes(u.KB)*storage.KiB)
 			byHost[d.hosts[u.ID]] += storage.Bytes(u.KB) * storage.KiB
 		}
 	}
@@ -148,7 +154,8 @@ func (d Departure) checkSpace(usage []cephadmin.OSDUsage, pools []ceph.PoolInfo,
 		dropped = storage.Bytes(float64(dropped) * float64(needed) / float64(logical))
 	}
 	needed -= dropped
-	if float64(needed) > maxFillAfterDeparture*float64(capacity) {
+	maxFill := maxFillAfterDeparture(sizes)
+	if float64(needed) > maxFill*float64(capacity) {
 		return fault.New(fault.Precondition,
 			"the other machines have %s, which is too little for %s of copies: add disks or delete volumes first", capacity, needed)
 	}
@@ -163,7 +170,7 @@ func (d Departure) checkSpace(usage []cephadmin.OSDUsage, pools []ceph.PoolInfo,
 		oneCopy, allCopies = storage.Bytes(share*float64(oneCopy))+1, needed // rounded up
 	}
 	for _, size := range byHost {
-		room += min(oneCopy, storage.Bytes(maxFillAfterDeparture*float64(size)))
+		room += min(oneCopy, storage.Bytes(maxFill*float64(size)))
 	}
 	if room < allCopies {
 		return fault.New(fault.Precondition, "each machine may store only one copy, so the other machines have room for %s of the %s of "+

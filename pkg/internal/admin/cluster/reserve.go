@@ -1,12 +1,14 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
 
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
@@ -33,9 +35,10 @@ func (r reserveRecord) explains(now Ratios) bool {
 		is(now.NearFull, r.From.NearFull, r.To.NearFull)
 }
 
-// ratiosFor keeps Ceph's distances between the ratios.
-func ratiosFor(capacity storage.Bytes) Ratios {
-	full := placement.FullRatioFor(capacity)
+func ratiosFor(capacity storage.Bytes) Ratios { return ratiosBelow(placement.FullRatioFor(capacity)) }
+
+// ratiosBelow keeps Ceph's distances between the ratios.
+func ratiosBelow(full float64) Ratios {
 	return Ratios{NearFull: roundRatio(full - 0.1), BackfillFull: roundRatio(full - 0.05), Full: full}
 }
 
@@ -59,11 +62,11 @@ func (s Snapshot) WantedRatios() (wanted Ratios, fullest float64, ok bool) {
 		}
 		sizes, fullest = append(sizes, storage.Bytes(usage.KB)*storage.KiB), max(fullest, float64(usage.Used)/float64(usage.KB))
 	}
-	copies := 0
-	for _, p := range s.OSDMap.Pools {
-		copies = max(copies, p.Size)
+	if len(s.Pools) == 0 {
+		return wanted, 0, false
 	}
-	capacity := placement.RawCapacity(sizes, min(copies, len(sizes)))
+	largest := slices.MaxFunc(s.Pools, func(a, b ceph.PoolInfo) int { return cmp.Compare(a.Stored, b.Stored) })
+	capacity := placement.RawCapacity(sizes, min(largest.Size, len(sizes)))
 	return ratiosFor(capacity), fullest, capacity > 0
 }
 
@@ -76,10 +79,10 @@ func StartReserve(ctx context.Context, c cephadmin.Conn, capacity storage.Bytes)
 	return changeReserve(ctx, c, ratiosOf(m), ratiosFor(capacity))
 }
 
-// ResumeReserve restores ReserveKey after the monitors were rebuilt, if the OSD map has lowered ratios that fit the capacity.
-func ResumeReserve(ctx context.Context, c cephadmin.Conn, capacity storage.Bytes) error {
+// ResumeReserve restores ReserveKey after the monitors were rebuilt, if the OSD map has ratios that look like the reserve's.
+func ResumeReserve(ctx context.Context, c cephadmin.Conn) error {
 	m, err := cephadmin.OSDDump(ctx, c)
-	if now := ratiosOf(m); err == nil && now == ratiosFor(capacity) && now.Full < placement.DefaultFullRatio {
+	if now := ratiosOf(m); err == nil && now == ratiosBelow(now.Full) && now.Full < placement.DefaultFullRatio {
 		err = changeReserve(ctx, c, now, now)
 	}
 	return err

@@ -3,9 +3,11 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
@@ -22,7 +24,7 @@ type ratioMonitor struct {
 
 func newRatioMonitor() *ratioMonitor {
 	return &ratioMonitor{accepts: -1, osds: cephadmin.OSDMap{
-		NearFullRatio: 0.85, BackfillFullRatio: 0.9, FullRatio: 0.95, OSDs: []cephadmin.OSD{{In: 1}}, Pools: []cephadmin.Pool{{Size: 1}},
+		NearFullRatio: 0.85, BackfillFullRatio: 0.9, FullRatio: 0.95, OSDs: []cephadmin.OSD{{In: 1}},
 	}}
 }
 
@@ -52,7 +54,9 @@ func (m *ratioMonitor) Mon(_ context.Context, cmd map[string]any, _ []byte) ([]b
 }
 
 func (m *ratioMonitor) follow(ctx context.Context, sizeGiB, usedGiB int64) Ratios {
-	_, _ = FollowReserve(ctx, m, Snapshot{OSDMap: m.osds, Usage: map[int]survey.Usage{0: {KB: sizeGiB << 20, Used: usedGiB << 20}}})
+	_, _ = FollowReserve(ctx, m, Snapshot{
+		OSDMap: m.osds, Pools: []ceph.PoolInfo{{Size: 1}}, Usage: map[int]survey.Usage{0: {KB: sizeGiB << 20, Used: usedGiB << 20}},
+	})
 	return ratiosOf(m.osds)
 }
 
@@ -70,7 +74,11 @@ func TestReserveFollowsTheClustersSize(t *testing.T) {
 	expect("the lower ratios would warn or stop writes", 4, 3, large)
 	expect("the user has turned the reserve on", 4, 1, small)
 	expect("an OSD is down", 0, 0, small)
-	expect("the cluster has moved to disks", 1000, 1, large)
+	m.key = ""
+	if err := ResumeReserve(t.Context(), m); err != nil {
+		t.Fatal(err)
+	}
+	expect("the rescued cluster has moved to disks", 1000, 1, large)
 	expect("it has shrunk again", 4, 1, small)
 	m.osds = newRatioMonitor().osds
 	expect("an administrator has set Ceph's defaults", 4, 1, large)
@@ -89,6 +97,26 @@ func TestReserveInterruptedAfterEachChange(t *testing.T) {
 		m.accepts = -1
 		if r := m.follow(t.Context(), 1000, 1); r != (Ratios{0.85, 0.9, 0.95}) {
 			t.Errorf("after %d changes: %v", accepts, r)
+		}
+	}
+}
+
+func TestReserveIgnoresASmallPoolWithMoreCopies(t *testing.T) {
+	s := Snapshot{
+		OSDMap: cephadmin.OSDMap{OSDs: []cephadmin.OSD{{ID: 0, In: 1}, {ID: 1, In: 1}, {ID: 2, In: 1}}},
+		Usage:  map[int]survey.Usage{0: {KB: 4 << 30}, 1: {KB: 4 << 30}, 2: {KB: 4 << 20}},
+		Pools:  []ceph.PoolInfo{{Size: 3, Stored: storage.MiB}, {Size: 2, Stored: storage.GiB}},
+	}
+	if wanted, _, ok := s.WantedRatios(); !ok || wanted.Full != 0.95 {
+		t.Errorf("%v, %t", wanted, ok)
+	}
+}
+
+func TestDepartureLeavesTheReserveOfASmallCluster(t *testing.T) {
+	for gib, want := range map[int64]error{4: fault.Precondition, 400: nil} {
+		usage := []cephadmin.OSDUsage{{ID: 0, KB: gib << 20}, {ID: 1, KB: gib << 20, UsedKB: gib << 20 / 4 * 3}}
+		if err := (Departure{}).checkSpace(usage, nil, []int{0}); !errors.Is(err, want) {
+			t.Errorf("75 %% of %d GiB: %v", gib, err)
 		}
 	}
 }
