@@ -31,8 +31,8 @@ func TestNetworkEncryptionOfEachRelease(t *testing.T) {
 	const address = "10.213.9.1"
 	for _, number := range []int{18, 20} {
 		t.Run(fmt.Sprintf("Ceph %d", number), func(t *testing.T) {
+			enter := ownNetwork(t, address) // first, because a machine has a copy of the mounts
 			m, older := release.With(t, number), release.With(t, 16)
-			enter := ownNetwork(t, address)
 			c, client := newCluster(t), newCluster(t)
 			c.last, c.enter, client.enter = &m, enter, enter
 			requireEncrypted := func(when string) {
