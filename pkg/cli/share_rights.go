@@ -56,8 +56,9 @@ func sharePrepare() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use: "prepare NAME", Short: "Let the SMB writers of a share change all its files, whoever has created them",
-		Long: "From then on, " + shareapi.PrepareEffect + ".\n\nA volume that is empty when you share it needs no such command. With --stop, " +
-			"Holdfast changes no more permissions; the existing ACLs remain, and new files still inherit them.",
+		Long: "From then on, " + shareapi.PrepareEffect + ".\n\nOn a volume that was empty when you shared it, the writers can " +
+			"change all files except private ones without this command. With --stop, Holdfast changes no more permissions; " +
+			"the existing ACLs remain, and new files still inherit them.",
 		Example: "  holdfast share prepare photos\n  holdfast share prepare photos --stop",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeFirst(completeShares),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -77,7 +77,17 @@ func checkNewFiles(nas *machine, _ *guest) {
 	nas.must("sh", "-ec", `cd /mnt/files; mkdir local; echo a > local/file; cp /bin/true local/setuid; chmod 4755 local/setuid
 mkdir -p /run/tree/private; echo a > /run/tree/private/file; echo a > /run/tree/file; chown -R 1000:1000 /run/tree
 chmod 700 /run/tree/private; chmod 400 /run/tree/private/file; rsync -a /run/tree/ copied; echo a > /run/outside; ln -s /run/outside link
-setpriv --reuid=999 --regid=999 --clear-groups sh -c 'mkdir pod; echo a > pod/file'`)
+(umask 077; echo a > secret); echo a > last
+setpriv --reuid=999 --regid=999 --groups=20000 sh -c 'mkdir pod; echo a > pod/file'
+if setpriv --reuid=999 --regid=999 --clear-groups cat /mnt/files/local/file; then exit 1; fi`)
+	joe.canChange("last")
+	for _, file := range []string{"secret", "copied/private/file"} {
+		joe.prints("get "+file+" -", "NT_STATUS_ACCESS_DENIED")
+	}
+	nas.holdfast("share", "prepare", "files", "--yes")
+	joe.canChange("secret")
+	nas.awaitShell("getfacl -n /mnt/files/local | grep -q default:group:20000")
+	nas.must("sh", "-ec", "cd /mnt/files/local; rm file; echo a > file")
 	joe.put("local/file", "at once") // it has inherited the ACL
 	for _, file := range []string{"copied/private/file", "copied/file", "pod/file"} {
 		bob.prints("put - "+file, "NT_STATUS_ACCESS_DENIED")
@@ -142,7 +152,7 @@ func checkExistingFiles(nas *machine, g *guest) {
 	g.await("umount /mnt/files")
 	t, ann := nas.lab.t, nas.smb(nas.address, "old", "ann")
 	nas.must("sh", "-ec", `cd "$0"; mkdir docs; echo a > docs/file`, nas.mount("old", "cephfs"))
-	describe := func() string { return nas.must("getfacl", "-Rnp", "/mnt/old") }
+	describe := func() string { return nas.must("getfacl", "-Rnp", "/mnt/old/docs") }
 	before := describe()
 	nas.prints("share prepare old", "share", "add", "old", "--smb", "--write", "ann")
 	nas.refused("--yes", "share", "prepare", "old")
@@ -152,11 +162,13 @@ func checkExistingFiles(nas *machine, g *guest) {
 	if now := describe(); now != before {
 		t.Errorf("without a request, %s became %s", before, now)
 	}
+	ann.canChange("at-the-top")
 	nas.must("rm", "-r", "/mnt/old/docs") // the volume was not empty when it was shared
 	nas.holdfast("down", "--force")
 	nas.up()
 	nas.awaitShares("available")
-	if now := describe(); strings.Contains(now, "20000") {
+	const top = "user::rwx\ngroup::rwx\nother::r-x"
+	if now := nas.must("getfacl", "-Rnpc", "/mnt/old"); strings.TrimSpace(now) != top {
 		t.Errorf("the emptied volume was prepared: %s", now)
 	}
 	nas.must("install", "-D", "/dev/null", "/mnt/old/docs/file")

@@ -122,7 +122,7 @@ func (k *server) config(s Spec) ([]byte, error) {
 			"client try dentry invalidate = true\nclient die on failed dentry invalidate = false\nclient die on failed remount = false\n")
 		// A client whose monitor has died with the MDS must find another one before the new MDS evicts it. The default takes up to 40 s.
 		b.WriteString("mon client ping interval = 3\nmon client ping timeout = 9\n")
-		// Like the kernel's client, honour ACLs. New files on a shared volume inherit the rights of its SMB users through them.
+		// Like the kernel's client, honour ACLs. They hold the rights of a shared volume's SMB users.
 		b.WriteString("client acl type = posix_acl\n")
 		// A mount that cannot succeed must fail before the caller times out.
 		fmt.Fprintf(&b, "client mount timeout = 30\nclient mountpoint = %s\n", quote(s.Directory))

@@ -174,8 +174,10 @@ containers: [{name: c, image: "holdfast:dev", volumeMounts: [{name: v, mountPath
 		f.kubectl(t, "wait", "pod/writer", "--for=jsonpath={.status.phase}=Succeeded", "--timeout=9m")
 		f.kubectl(t, "delete", "pod/writer")
 	}
-	run("", "mkdir -m 700 /v/pod; echo log > /v/pod/10:00.log; chmod 600 /v/pod/*")
+	run("", "umask 077; echo key > /v/key; mkdir -m 755 /v/pod; echo log > /v/pod/10:00.log; chmod 644 /v/pod/*")
 	f.laptop.await(t, "grep log /mnt/photos/pod/10*00.log; truncate -cs 0 /mnt/photos/pod/10*00.log; rm -r /mnt/photos/pod")
+	f.laptop.run(t, "if cat /mnt/photos/key; then false; fi")
+	run("", "rm /v/key")
 	f.laptop.run(t, "echo client > /mnt/photos/note")
 	run("fsGroup: 555", "echo pod >> /v/note")
 	f.laptop.await(t, "grep pod /mnt/photos/note; echo client >> /mnt/photos/note; rm /mnt/photos/note")

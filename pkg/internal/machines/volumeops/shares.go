@@ -40,7 +40,7 @@ func (o Volumes) MountWarnings(ctx context.Context, v csiclient.Volume) (warning
 	endpoints := o.sharesOf(ctx, v)
 	for _, e := range endpoints {
 		warnings = append(warnings, fmt.Sprintf("the volume is also share %s: %s", e.Name, share.Share{SMB: e.SMB}.LockLimit(e.Protocol)))
-		if e.IsPrepared {
+		if e.OpensPrivateFiles {
 			warnings = append(warnings, "no file on this volume stays private: the users of share "+e.Name+" get access to all of them")
 		}
 	}

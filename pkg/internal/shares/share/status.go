@@ -22,8 +22,9 @@ type Status struct {
 	// Limits describes what clients cannot do, with the alternatives. Warnings describes what the administrator should change.
 	Limits   []string `json:"limits,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
-	// IsPrepared is true if the server opens all files to the SMB users.
-	IsPrepared bool `json:"is_prepared,omitempty"`
+	// IsPrepared is true if the server lets the SMB writers change the files that they can read. With OpensPrivateFiles, that is every file.
+	IsPrepared        bool `json:"is_prepared,omitempty"`
+	OpensPrivateFiles bool `json:"opens_private_files,omitempty"`
 	// IsUnprepared is true if the SMB writers may be unable to change some files, and Share.Prepare is undecided.
 	IsUnprepared bool `json:"is_unprepared,omitempty"`
 }

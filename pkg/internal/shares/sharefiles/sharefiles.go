@@ -1,7 +1,8 @@
 // Package sharefiles watches the files of an SMB share. It finds the names that clients cannot see, and prepares the files: an ACL lets
-// the group of the SMB users change each of them. New files inherit that ACL, but a chmod masks it, so the work never ends.
+// the group of the SMB users change each file in a Scope. A chmod masks that ACL, so the work never ends.
 //
-// Invariant: it changes no owner, no group and no content, follows no link, and gives the mode's "others" no right to write.
+// Invariant: it changes no owner, no group and no content, follows no link, and gives the mode's "others" no right to write. Only AllFiles
+// opens a private file.
 //
 // It must not import a server.
 package sharefiles
@@ -27,7 +28,17 @@ const (
 	fullInterval, retryInterval = 24 * time.Hour, 10 * time.Minute
 )
 
-// PrepareIfEmpty prepares the top directory of a volume that has no files, so that its first ones inherit the ACL.
+// Scope selects the files that are prepared.
+type Scope int32
+
+// The scopes.
+const (
+	NoFiles       Scope = iota
+	ReadableFiles       // the files that the SMB users can already read
+	AllFiles
+)
+
+// PrepareIfEmpty prepares the top directory of a volume that has no files, so that the SMB writers can create the first ones.
 func PrepareIfEmpty(root string) (isEmpty bool, _ error) {
 	dir, err := os.Open(root)
 	if err != nil {
@@ -41,37 +52,39 @@ func PrepareIfEmpty(root string) (isEmpty bool, _ error) {
 	if err := unix.Fstat(int(dir.Fd()), &s); err != nil {
 		return true, err
 	}
-	return true, prepare(int(dir.Fd()), &s)
+	return true, updateACL(pathOf(int(dir.Fd())), accessACL, func(a acl) acl { return nextAccess(a, &s) })
 }
 
 // Watcher checks one volume in the background.
 type Watcher struct {
-	root    string
-	prepare atomic.Bool
-	wake    chan struct{} // starts a check of all files
-	cancel  context.CancelFunc
-	work    sync.WaitGroup
+	root   string
+	scope  atomic.Int32
+	wake   chan struct{} // starts a check of all files
+	cancel context.CancelFunc
+	work   sync.WaitGroup
 
 	found       findings
 	failure     atomic.Pointer[error] // the newest since the start of the last check of all files
 	hasSeenAll  atomic.Bool           // a check of all files has finished since the last name that is not UTF-8 was found
-	isPreparing atomic.Bool           // no check of all files has finished since the preparation was turned on
+	isPreparing atomic.Bool           // no check of all files has finished since the scope was widened
 }
 
 // Watch starts a Watcher, which the caller must stop.
-func Watch(root string, prepare bool) *Watcher {
+func Watch(root string, scope Scope) *Watcher {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &Watcher{root: root, wake: make(chan struct{}, 1), cancel: cancel}
-	w.prepare.Store(prepare)
-	w.isPreparing.Store(prepare)
+	w.scope.Store(int32(scope))
+	w.isPreparing.Store(scope != NoFiles)
 	w.work.Go(func() { w.checkAll(ctx) })
 	w.work.Go(func() { w.checkChanges(ctx) })
 	return w
 }
 
-// SetPrepare turns the preparation on or off. Prepared files keep their ACLs.
-func (w *Watcher) SetPrepare(prepare bool) {
-	if w.prepare.Swap(prepare) || !prepare {
+func (w *Watcher) currentScope() Scope { return Scope(w.scope.Load()) }
+
+// SetScope selects other files. Prepared files keep their ACLs.
+func (w *Watcher) SetScope(scope Scope) {
+	if scope <= Scope(w.scope.Swap(int32(scope))) {
 		return
 	}
 	w.isPreparing.Store(true)
@@ -86,7 +99,7 @@ func (w *Watcher) checkAllSoon() {
 }
 
 // IsPreparing reports whether some older files may not be prepared yet.
-func (w *Watcher) IsPreparing() bool { return w.prepare.Load() && w.isPreparing.Load() }
+func (w *Watcher) IsPreparing() bool { return w.currentScope() != NoFiles && w.isPreparing.Load() }
 
 // HasRawNames reports whether any name is not UTF-8.
 func (w *Watcher) HasRawNames() (has, isKnown bool) {
@@ -113,7 +126,7 @@ func (w *Watcher) Warnings() []string {
 func (w *Watcher) check(ctx context.Context, since time.Time) {
 	rested := time.Now()
 	walk{
-		since: since, settleTime: settleTime, prepare: w.prepare.Load, found: &w.found, fail: func(err error) { w.failure.Store(&err) },
+		since: since, settleTime: settleTime, scope: w.currentScope, found: &w.found, fail: func(err error) { w.failure.Store(&err) },
 		rest: func() {
 			if busy := time.Since(rested); busy > time.Second/10 {
 				pause(ctx, min(busy, changeInterval), nil)
@@ -125,7 +138,7 @@ func (w *Watcher) check(ctx context.Context, since time.Time) {
 
 func (w *Watcher) checkAll(ctx context.Context) {
 	for retry := retryInterval; ctx.Err() == nil; {
-		wasPreparing, oldFailure := w.prepare.Load(), w.failure.Load()
+		wasPreparing, oldFailure := w.currentScope() != NoFiles, w.failure.Load()
 		w.check(ctx, time.Time{})
 		if w.failure.CompareAndSwap(oldFailure, nil) {
 			retry = retryInterval

@@ -3,6 +3,7 @@ package sharefiles
 import (
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -67,9 +68,9 @@ func TestOnlyAnEmptyVolumeIsPreparedWithoutARequest(t *testing.T) {
 	}
 	for root, want := range map[string]bool{empty: true, used: false} {
 		got, err := PrepareIfEmpty(root)
-		inherited, unread := readACL(root, defaultACL)
-		if got != want || (inherited != nil) != want || err != nil || unread != nil {
-			t.Errorf("got %t and %v: %v, %v", got, inherited, err, unread)
+		rights, unread := readACL(root, accessACL)
+		if got != want || (rights != nil) != want || err != nil || unread != nil {
+			t.Errorf("got %t and %v: %v, %v", got, rights, err, unread)
 		}
 	}
 }
@@ -83,10 +84,10 @@ func TestAWalkPreparesSettledFilesAndFollowsNoLink(t *testing.T) {
 		t.Fatal(err)
 	}
 	var found findings
-	expect := func(prepare bool, settleTime time.Duration, want map[string]os.FileMode) {
+	expect := func(scope Scope, settleTime time.Duration, want map[string]os.FileMode) {
 		t.Helper()
 		walk{
-			prepare: func() bool { return prepare }, settleTime: settleTime, found: &found, fail: func(err error) { t.Error(err) },
+			scope: func() Scope { return scope }, settleTime: settleTime, found: &found, fail: func(err error) { t.Error(err) },
 			rest: func() {},
 		}.visit(t.Context(), unix.AT_FDCWD, root, ".", 0)
 		for name, mode := range want {
@@ -95,9 +96,9 @@ func TestAWalkPreparesSettledFilesAndFollowsNoLink(t *testing.T) {
 			}
 		}
 	}
-	expect(false, 0, map[string]os.FileMode{"d": 0o700, "d/file": 0o600})
-	expect(true, time.Hour, map[string]os.FileMode{"d": 0o770, "d/file": 0o600})
-	expect(true, 0, map[string]os.FileMode{"d/file": 0o660, "setuid": 0o700, "dir-link/file": 0o600, "fifo": 0o600})
+	expect(NoFiles, 0, map[string]os.FileMode{"d": 0o700, "d/file": 0o600})
+	expect(AllFiles, time.Hour, map[string]os.FileMode{"d": 0o770, "d/file": 0o600})
+	expect(AllFiles, 0, map[string]os.FileMode{"d/file": 0o660, "setuid": 0o700, "dir-link/file": 0o600, "fifo": 0o600})
 	if got := found.warnings(); len(got) != 2 || !strings.Contains(got[0], `"caf\xe9"`) || !strings.Contains(got[1], `"d/aux.txt"`) {
 		t.Errorf("got %q", got)
 	}
@@ -106,6 +107,52 @@ func TestAWalkPreparesSettledFilesAndFollowsNoLink(t *testing.T) {
 	if len(found.warnings()) != 1 {
 		t.Errorf("got %q", found.warnings())
 	}
+}
+
+// prepareTree runs a script in a directory, walks it, and checks the modes.
+func prepareTree(t *testing.T, root, script string, scope Scope, since time.Time, want map[string]os.FileMode) {
+	t.Helper()
+	if out, err := exec.CommandContext(t.Context(), "sh", "-ec", `cd "$0"; umask 022; `+script, root).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v", out, err)
+	}
+	walk{
+		since: since, scope: func() Scope { return scope }, found: &findings{}, fail: func(err error) { t.Error(err) }, rest: func() {},
+	}.visit(t.Context(), unix.AT_FDCWD, root, ".", 0)
+	for name, mode := range want {
+		if info, err := os.Stat(filepath.Join(root, name)); err != nil {
+			t.Error(err)
+		} else if info.Mode().Perm() != mode {
+			t.Errorf("after %q, %s has the mode %o, want %o", script, name, info.Mode().Perm(), mode)
+		}
+	}
+}
+
+func TestPrivateFilesStayPrivateWithoutARequest(t *testing.T) {
+	root, all := t.TempDir(), time.Time{}
+	prepareTree(t, root, "chmod 755 .; touch photo later", ReadableFiles, all, map[string]os.FileMode{".": 0o775, "later": 0o664})
+	prepareTree(t, root, "chmod 600 later; (umask 077; touch key); touch group; chmod 640 group; mkdir -m 700 ssh; touch ssh/config",
+		ReadableFiles, all, map[string]os.FileMode{
+			"photo": 0o664, "later": 0o600, "key": 0o600, "group": 0o640, "ssh": 0o700, "ssh/config": 0o644,
+		})
+	prepareTree(t, root, "true", AllFiles, all, map[string]os.FileMode{"key": 0o660, "group": 0o660, "ssh": 0o770, "ssh/config": 0o664})
+}
+
+func TestPrivateFolderThatIsOpenedHasItsOlderFilesPrepared(t *testing.T) {
+	root := t.TempDir()
+	prepareTree(t, root, "chmod 755 .; mkdir -m 700 copy; touch copy/old", ReadableFiles, time.Time{}, nil)
+	prepareTree(t, root, "sleep 0.1", ReadableFiles, time.Time{}, map[string]os.FileMode{"copy/old": 0o644})
+	prepareTree(t, root, "chmod 755 copy", ReadableFiles, time.Now().Add(-50*time.Millisecond), map[string]os.FileMode{"copy/old": 0o664})
+}
+
+func TestUmaskAppliesAgainWhereAnOlderVersionHasSetADefaultACL(t *testing.T) {
+	root, all := t.TempDir(), time.Time{}
+	prepareTree(t, root, "chmod 755 .; mkdir old own team; chmod g+s team", AllFiles, all, nil)
+	if err := unix.Setxattr(root+"/own", defaultACL, nextDefault(nil, 0o755).with(tagUser, 7, read).encode(), 0); err != nil {
+		t.Fatal(err)
+	}
+	prepareTree(t, root, "true", ReadableFiles, all, nil)
+	prepareTree(t, root, "umask 077; touch key old/key own/file team/file", NoFiles, all,
+		map[string]os.FileMode{"key": 0o600, "old/key": 0o600, "own/file": 0o664, "team/file": 0o664})
 }
 
 func TestNamesThatClientsCannotRecognizeAreFound(t *testing.T) {

@@ -25,7 +25,7 @@ const maxDepth = 1000
 // walk is one pass over a volume.
 type walk struct {
 	since      time.Time // files that have not changed since then are skipped; the zero time selects all
-	prepare    func() bool
+	scope      func() Scope
 	settleTime time.Duration
 	rest       func() // it is called after each batch of entries
 	found      *findings
@@ -55,13 +55,22 @@ func (w walk) visitOpen(ctx context.Context, fd int, where string, depth int) er
 		return err
 	}
 	isDir, changed := s.Mode&unix.S_IFMT == unix.S_IFDIR, time.Unix(s.Ctim.Unix())
+	if changed.Before(w.since) && (!isDir || lastChangeBelow(fd).Before(w.since)) {
+		return nil
+	}
 	var err error
-	// A directory whose entries keep changing never settles.
-	if w.prepare() && !changed.Before(w.since) && (isDir || time.Since(changed).Abs() >= w.settleTime) {
-		err = prepare(fd, &s)
+	if isDir || time.Since(changed).Abs() >= w.settleTime { // a directory whose entries keep changing never settles
+		var result outcome
+		switch result, err = prepare(pathOf(fd), &s, w.scope(), depth == 0); result {
+		case keptPrivate: // also the files below it
+			w.scope = func() Scope { return NoFiles }
+		case granted: // earlier walks may have found it private, as it is during `cp -a`
+			w.since = time.Time{}
+		case unchanged:
+		}
 	}
 	switch {
-	case !isDir || changed.Before(w.since) && lastChangeBelow(fd).Before(w.since):
+	case !isDir:
 		return err
 	case depth > maxDepth:
 		return fmt.Errorf("it is below more than %d directories", maxDepth)
@@ -82,7 +91,7 @@ func (w walk) visitEntries(ctx context.Context, fd int, where string, depth int)
 			if problem := problemOf(e.Name()); problem != "" {
 				w.found.addName(below, problem)
 			}
-			if ctx.Err() == nil && (e.IsDir() || e.Type().IsRegular() && w.prepare()) {
+			if ctx.Err() == nil && (e.IsDir() || e.Type().IsRegular() && w.scope() != NoFiles) {
 				w.visit(ctx, fd, e.Name(), below, depth+1)
 			}
 		}
@@ -121,23 +130,4 @@ func TimeAttribute(path, name string) (time.Time, error) {
 	seconds, err := strconv.ParseInt(whole, 10, 64)
 	nanoseconds, _ := strconv.ParseInt(fraction, 10, 64) // it only orders the snapshots of one second
 	return time.Unix(seconds, nanoseconds%1e9), err
-}
-
-// prepare leaves a setuid or setgid program unchanged: the SMB users must not get the rights of its owner.
-func prepare(fd int, s *unix.Stat_t) error {
-	kind, file := s.Mode&unix.S_IFMT, pathOf(fd)
-	if kind != unix.S_IFDIR && (kind != unix.S_IFREG || s.Mode&(unix.S_ISUID|unix.S_ISGID) != 0) {
-		return nil
-	}
-	update := func(name string, next func(acl) acl) error {
-		stored, err := readACL(file, name)
-		if a := next(stored); err == nil && a != nil {
-			err = unix.Setxattr(file, name, a.encode(), 0)
-		}
-		return err
-	}
-	if err := update(accessACL, func(a acl) acl { return nextAccess(a, s) }); err != nil || kind != unix.S_IFDIR {
-		return err
-	}
-	return update(defaultACL, func(a acl) acl { return nextDefault(a, s.Mode) })
 }

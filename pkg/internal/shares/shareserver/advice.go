@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/sharefiles"
 )
 
 // This file describes what the clients of a share cannot do.
@@ -72,8 +73,9 @@ func (s *server) advise(status share.Status, m *mount, p share.Protocol, spec Sp
 	if m.watcher == nil {
 		return status
 	}
-	status.Warnings, status.IsPrepared = m.watcher.Warnings(), m.last.isPrepared
-	status.IsUnprepared = !m.last.isPrepared && (m.last.preparation == undecided || m.last.preparation == prepareIfEmpty)
+	status.Warnings, status.IsPrepared = m.watcher.Warnings(), m.last.scope != sharefiles.NoFiles
+	status.OpensPrivateFiles = m.last.scope == sharefiles.AllFiles
+	status.IsUnprepared = !status.IsPrepared && (m.last.preparation == undecided || m.last.preparation == prepareIfEmpty)
 	limit(m.watcher.IsPreparing(), "the existing files are being checked; until then, some may be closed to the writers")
 	if !isKnown && time.Since(m.started) > 3*probeInterval { // Ceph has no statistics just after its start
 		status.Warnings = append(status.Warnings, "the cluster's free space is unknown, so SMB clients may see more than it has")

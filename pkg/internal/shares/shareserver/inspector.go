@@ -31,7 +31,8 @@ const (
 	keepFiles
 	undecided
 	prepareIfEmpty
-	prepareFiles
+	prepareReadable
+	prepareAll
 )
 
 func preparationOf(s share.Share) preparation {
@@ -40,8 +41,10 @@ func preparationOf(s share.Share) preparation {
 		return noSMB
 	case len(s.SMB.Write) == 0 || s.Prepare != nil && !*s.Prepare:
 		return keepFiles
-	case s.Prepare != nil || s.Default == share.WasEmpty:
-		return prepareFiles
+	case s.Prepare != nil:
+		return prepareAll
+	case s.Default == share.WasEmpty:
+		return prepareReadable
 	case s.Default == share.IfEmpty:
 		return prepareIfEmpty
 	}
@@ -54,7 +57,7 @@ type measurement struct {
 	pool  string // "" if unknown
 
 	preparation  preparation
-	isPrepared   bool
+	scope        sharefiles.Scope
 	lacksEarlier bool  // the snapshots from before a rollback are not mounted yet
 	versionsErr  error // why Previous Versions are missing
 }
@@ -91,14 +94,7 @@ func (i *inspector) measure(s share.Share, dir, earlierDir string) (got measurem
 		return got
 	}
 	got.preparation = preparationOf(s)
-	got.isPrepared = got.preparation == prepareFiles
-	if got.preparation == prepareIfEmpty {
-		if i.wasEmpty == nil {
-			isEmpty, _ := sharefiles.PrepareIfEmpty(i.rootPath()) // the watcher repeats the preparation, and reports its failure
-			i.wasEmpty = &isEmpty
-		}
-		got.isPrepared = *i.wasEmpty
-	}
+	got.scope = i.scopeOf(got.preparation)
 	snapshots, err := listSnapshots(dir)
 	if err == nil && s.NFS != nil {
 		i.announce(snapshots)
@@ -114,6 +110,21 @@ func (i *inspector) measure(s share.Share, dir, earlierDir string) (got measurem
 	}
 	got.versionsErr = cmp.Or(i.versions.update(snapshots), err)
 	return got
+}
+
+// scopeOf opens private files only if the administrator has requested that.
+func (i *inspector) scopeOf(p preparation) sharefiles.Scope {
+	if p == prepareIfEmpty && i.wasEmpty == nil {
+		isEmpty, _ := sharefiles.PrepareIfEmpty(i.rootPath()) // the watcher repeats the preparation, and reports its failure
+		i.wasEmpty = &isEmpty
+	}
+	switch {
+	case p == prepareAll:
+		return sharefiles.AllFiles
+	case p == prepareReadable || p == prepareIfEmpty && *i.wasEmpty:
+		return sharefiles.ReadableFiles
+	}
+	return sharefiles.NoFiles
 }
 
 func listEarlier(dir string, subvolumes []string) ([]snapshot, error) {

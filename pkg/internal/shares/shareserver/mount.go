@@ -111,9 +111,9 @@ func (m *mount) measure() error {
 func (m *mount) watchFiles() {
 	switch {
 	case m.watcher != nil:
-		m.watcher.SetPrepare(m.last.isPrepared)
+		m.watcher.SetScope(m.last.scope)
 	case m.share.SMB != nil:
-		m.watcher = sharefiles.Watch(m.inspector.rootPath(), m.last.isPrepared)
+		m.watcher = sharefiles.Watch(m.inspector.rootPath(), m.last.scope)
 	}
 }
 

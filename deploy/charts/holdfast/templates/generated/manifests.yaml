@@ -10851,7 +10851,8 @@ spec:
                   prepareFiles:
                     description: |-
                       PrepareFiles lets the users in write change all files, whoever has created them. All files and folders, also later ones, get an ACL
-                      that lets these users and the file's group read and change them. The default is true if the claim is empty when it is shared.
+                      that lets these users and the file's group read and change them. If the field is not set and the claim is empty when it is
+                      shared, only the files that the users can already read get the ACL, so private files stay private.
                     type: boolean
                   read:
                     description: Read lists the users who may only read.
