@@ -23,8 +23,14 @@ import (
 // granule is the size to which quotas are rounded. Kernel and FUSE clients round a quota to 4 MiB for df (Ceph: doc/cephfs/quota.rst).
 const granule = 4 * storage.MiB
 
-// rootMode is the mode of a volume's root directory. Pods with any user ID must be able to write; Kubernetes restricts it by fsGroup.
-const rootMode = 0o777
+// rootMode returns the mode of a volume's root directory. Pods with any user ID must be able to write; Kubernetes restricts it
+// by fsGroup.
+func rootMode(r *record.Record) uint32 {
+	if r.Owner[parameter.ClosedRoot] != "" {
+		return 0o755
+	}
+	return 0o777
+}
 
 // Backend satisfies controller.Backend for CephFS.
 type Backend struct {

@@ -60,7 +60,7 @@ func (b *Backend) Locate(ctx context.Context, site clustermap.Site, r *record.Re
 
 // createEmpty creates an empty subvolume. It bypasses the manager if the cluster map requests that and the cluster allows it.
 func (b *Backend) createEmpty(ctx context.Context, site clustermap.Site, r *record.Record) error {
-	group, spec := subvolumes(site, r), ceph.SubvolumeSpec{Size: r.Size, DataPool: r.Settings()["pool"], Mode: rootMode}
+	group, spec := subvolumes(site, r), ceph.SubvolumeSpec{Size: r.Size, DataPool: r.Settings()["pool"], Mode: rootMode(r)}
 	if site.Entry.CreateDirectly {
 		path, err := group.CreateDirectly(ctx, r.BackendName(), spec)
 		b.logFallback(site, err)

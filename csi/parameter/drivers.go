@@ -79,3 +79,7 @@ func CephFS() Rules {
 		"encrypted":          OneOf("false"),
 	}
 }
+
+// ClosedRoot is a key of a request's metadata, which follows the prefix csi.storage.k8s.io/. With it, only root can write to the root
+// directory of a new CephFS volume. It is no parameter, so that clones, backups and older controllers do not depend on it.
+const ClosedRoot = "holdfast/closed-root"

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 	"sigs.k8s.io/yaml"
 
+	"github.com/holdfast-storage/holdfast/csi/parameter"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
@@ -235,6 +236,9 @@ func (c *Client) Create(ctx context.Context, r Request) (Volume, error) {
 	parameters := map[string]string{}
 	if err := readYAML(filepath.Join(c.dir, "csi", files[r.Driver]+"-params.yaml"), &parameters); err != nil {
 		return Volume{}, err
+	}
+	if r.Driver == storage.CephFS && r.source() == nil { // like the root of an RBD volume; a machine has other accounts
+		parameters["csi.storage.k8s.io/"+parameter.ClosedRoot] = "true"
 	}
 	if r.FromVolume != "" {
 		if err := c.sync(ctx, r.FromVolume); err != nil {

@@ -87,7 +87,7 @@ type AddRequest struct {
 	SMB    *share.SMBAccess `json:"smb,omitempty"`
 	NFS    *share.NFSAccess `json:"nfs,omitempty"`
 	DryRun bool             `json:"dry_run,omitempty"`
-	// KeepFiles keeps a new share from preparing an empty volume.
+	// KeepFiles keeps a new share from preparing an empty volume, and from opening its top directory to the SMB writers.
 	KeepFiles bool `json:"keep_files,omitempty"`
 	// IgnorePorts lets a dry run pass although another server has a port, because the command would stop that one.
 	IgnorePorts bool `json:"ignore_ports,omitempty"`

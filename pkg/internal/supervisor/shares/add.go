@@ -59,6 +59,9 @@ func (s *Service) add(ctx context.Context, r shareapi.AddRequest) (o shareapi.Ov
 			return o, err
 		}
 	}
+	if err := s.admitNewClients(ctx, client, v, r, stored.Share(r.Name), trial.Share(r.Name)); err != nil {
+		return o, err
+	}
 	if err := s.publish(ctx, client, v, put); err != nil {
 		return o, err
 	}

@@ -48,6 +48,11 @@ func (s *Service) change(
 }
 
 func (s *Service) changeRights(ctx context.Context, r shareapi.RightsRequest) (shareapi.Overview, error) {
+	if len(r.Write) > 0 && len(r.Revoke) == 0 && !r.DryRun {
+		if err := s.admitNewWriters(ctx, r); err != nil {
+			return shareapi.Overview{}, err
+		}
+	}
 	return s.change(ctx, r.DryRun, func(c *share.Config) error {
 		if len(r.Revoke) > 0 {
 			return c.Revoke(r.Name, r.Revoke...)
