@@ -26,7 +26,7 @@ func volumeMount() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "mount NAME PATH", Short: "Mount a volume on this machine",
 		Long: "The mount lasts until `holdfast volume umount`: `holdfast up` mounts the volume again, also after a reboot. While the volume is " +
-			"not mounted, writes to PATH fail.\n\n" +
+			"not mounted, writes to PATH fail. Setuid bits and device files have no effect, unless you add --allow-setuid.\n\n" +
 			"Only one machine at a time can write to an rbd volume. --take blocks the access of the machine that has the volume attached, and " +
 			"data that it has not written yet is lost. On a terminal, you confirm by typing the volume's name. In a script, use the " +
 			"token that --dry-run prints.",
@@ -68,6 +68,9 @@ func volumeMount() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&o.ReadOnly, "read-only", false, "mount the volume read-only")
 	cmd.Flags().BoolVar(&o.Block, "block", false, "expose the raw block device at PATH instead of mounting a file system")
+	cmd.Flags().BoolVar(&o.AllowSetuid, "allow-setuid", false,
+		"omit the options nosuid and nodev, as for the root of a container. Everyone who can write to the volume as root can then become "+
+			"root here")
 	cmd.Flags().StringVar(&o.Filesystem, "fs", "", "file system to create on a new volume: xfs or ext4")
 	take.addFlags(cmd)
 	return cmd

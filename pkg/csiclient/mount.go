@@ -33,6 +33,8 @@ type mountRecord struct {
 	// Temporary is set if the mounts belong to a running command. Such mounts are not restored.
 	Temporary bool `json:"temporary,omitempty"`
 	Confined  bool `json:"confined,omitempty"`
+	// AllowSetuid is nil in the records of older versions, which allowed it for all mounts that are not confined.
+	AllowSetuid *bool `json:"allowSetuid,omitempty"`
 	// ID, Name and Driver are empty in the records of older versions.
 	ID     string         `json:"id,omitempty"`
 	Name   string         `json:"name,omitempty"`
@@ -149,9 +151,12 @@ type MountOptions struct {
 	Filesystem string
 	// Temporary means that the caller unmounts the volume before it exits. The mount is neither guarded nor restored after a reboot.
 	Temporary bool
-	// Confined mounts the file system with nosuid and nodev. All mounts of a volume on a machine have the same setting; a temporary one
-	// takes that of the others.
+	// Confined marks a mount of the web page, which never allows setuid programs. All mounts of a volume on a machine have the same
+	// setting; a temporary one takes that of the others.
 	Confined bool
+	// AllowSetuid omits the options nosuid and nodev. They are the default, because any volume may get files from NFS clients, a mirror,
+	// a backup or an image. A further mount of a volume takes the setting of the others.
+	AllowSetuid bool
 }
 
 // Mount publishes the volume to this node, stages it and mounts it at the target. A repeated call with the same target changes nothing if
@@ -175,6 +180,7 @@ func (c *Client) Mount(ctx context.Context, v Volume, o MountOptions) error {
 // mount implements Mount. The caller must hold the volume's lock.
 func (c *Client) mount(ctx context.Context, v Volume, o MountOptions) error {
 	m := c.mounts(v.ID)
+	setuid := m.nextSetuid(o)
 	o, err := m.admit(v, o)
 	if err != nil {
 		return err
@@ -206,7 +212,7 @@ func (c *Client) mount(ctx context.Context, v Volume, o MountOptions) error {
 	// The record is written first, so that an unmount after a crash finds the mount.
 	before := m
 	m.Block, m.ReadOnly, m.Confined, m.ID, m.Name, m.Driver = o.Block, o.ReadOnly, o.Confined, v.ID, v.Name, v.Driver
-	m.Temporary = o.Temporary && (len(m.Targets) == 0 || m.Temporary)
+	m.Temporary, m.AllowSetuid = o.Temporary && (len(m.Targets) == 0 || m.Temporary), setuid
 	if !slices.Contains(m.Targets, o.Target) {
 		m.Targets = append(slices.Clone(m.Targets), o.Target)
 	}
@@ -238,7 +244,7 @@ func (c *Client) stageAndPublish(
 	if err := os.MkdirAll(c.staging(v.ID), 0o700); err != nil && !errors.Is(err, os.ErrExist) { // a dead mount does not look like a directory
 		return fmt.Errorf("create the staging path: %w", err)
 	}
-	if o.Confined && !o.Block {
+	if !o.AllowSetuid && !o.Block {
 		wanted.GetMount().MountFlags = []string{"nosuid", "nodev"}
 	}
 	_, err := c.node(v.Driver).NodeStageVolume(ctx, &csi.NodeStageVolumeRequest{

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
@@ -11,19 +13,56 @@ import (
 func (m mountRecord) admit(v Volume, o MountOptions) (MountOptions, error) {
 	switch {
 	case len(m.Targets) == 0:
+		o.AllowSetuid = o.AllowSetuid && !o.Confined
+		return o, nil
 	case m.Block != o.Block || m.ReadOnly != o.ReadOnly:
 		return o, fault.New(fault.Precondition,
 			"volume %s is mounted at %v with different options (block=%v, read-only=%v): unmount it there first",
 			v.Name, m.Targets, m.Block, m.ReadOnly)
+	case o.AllowSetuid && !m.allowsSetuid():
+		return o, fault.New(fault.Precondition, "volume %s is mounted at %v with nosuid,nodev: unmount it there first", v.Name, m.Targets)
 	case o.Temporary || m.Confined && m.find(o.Target) != "": // the command may repair a mount of the web page
 		o.Confined = m.Confined
 	case m.Confined && !o.Confined && m.Temporary:
 		return o, fault.New(fault.Busy, "the web page is restoring files into volume %s, or reading it: wait for that", v.Name)
 	case m.Confined != o.Confined:
-		return o, fault.New(fault.Precondition, "volume %s is mounted at %v with different options (nosuid,nodev=%v): unmount it there first",
-			v.Name, m.Targets, m.Confined)
+		return o, fault.New(fault.Precondition, "volume %s is mounted at %v, and the web page and the commands cannot both mount a "+
+			"volume: unmount it there first", v.Name, m.Targets)
 	}
+	o.AllowSetuid = m.allowsSetuid()
 	return o, nil
+}
+
+func (m mountRecord) allowsSetuid() bool {
+	return !m.Confined && (m.AllowSetuid == nil || *m.AllowSetuid)
+}
+
+// nextSetuid returns the record's AllowSetuid after a mount that admit accepts.
+func (m mountRecord) nextSetuid(o MountOptions) *bool {
+	if len(m.Targets) == 0 || o.AllowSetuid {
+		return &o.AllowSetuid
+	}
+	return m.AllowSetuid
+}
+
+// hasUnrequestedSetuid reports whether an older version has made a mount on which the kernel honours setuid bits.
+func (m mountRecord) hasUnrequestedSetuid(table mountTable) bool {
+	return m.AllowSetuid == nil && !m.Block && slices.ContainsFunc(m.Targets, func(target string) bool {
+		at := table.at(target)
+		return at != nil && !slices.Contains(strings.Split(at.Options, ","), "nosuid")
+	})
+}
+
+// HasUnrequestedSetuid reports whether a volume's mounts on this machine allow setuid programs, without MountOptions.AllowSetuid.
+func (c *Client) HasUnrequestedSetuid(v Volume) (bool, error) {
+	table, err := readMountTable()
+	return err == nil && c.mounts(v.ID).hasUnrequestedSetuid(table), err
+}
+
+// isOpenToAll reports whether every account can delete the files in a directory. It reads only cached attributes, so it cannot block.
+func isOpenToAll(dir string) bool {
+	var s unix.Statx_t
+	return unix.Statx(unix.AT_FDCWD, dir, unix.AT_STATX_DONT_SYNC, unix.STATX_MODE, &s) == nil && s.Mode&(unix.S_ISVTX|0o002) == 0o002
 }
 
 // requireFlags checks that the kernel has applied mount options.
@@ -34,7 +73,7 @@ func requireFlags(point string, flags []string) error {
 	table, err := readMountTable()
 	for _, flag := range flags {
 		if at := table.at(point); err == nil && (at == nil || !slices.Contains(strings.Split(at.Options, ","), flag)) {
-			err = fault.New(fault.Precondition, "the volume was attached without the option %s: check its parameters", flag)
+			err = fault.New(fault.Precondition, "the volume was attached without the option %s: check its parameters, or add --allow-setuid", flag)
 		}
 	}
 	return err

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // MountState is the state of a volume that should be mounted on this machine.
@@ -46,6 +47,8 @@ type MountCheck struct {
 	Reason  string // "" if the mounts work
 	// Eviction describes the last eviction of the volume's CephFS client, also after the mount has been repaired. Mount clears it.
 	Eviction string
+	// These are the defaults of older versions. IsOpenToAll means that every account can delete the files in a CephFS volume's root.
+	HasUnrequestedSetuid, IsOpenToAll bool
 }
 
 // Expected returns the volumes that should be mounted on this machine, with outer mount points before inner ones. Only ID, Name and Driver
@@ -177,6 +180,9 @@ func (c *Client) checkMounts(ctx context.Context, v Volume) (MountCheck, error) 
 	if m.ReadOnly {
 		check.Flags = append(check.Flags, "--read-only")
 	}
+	if m.AllowSetuid != nil && m.allowsSetuid() {
+		check.Flags = append(check.Flags, "--allow-setuid")
+	}
 	if len(m.Targets) == 0 {
 		return check, nil
 	}
@@ -189,7 +195,9 @@ func (c *Client) checkMounts(ctx context.Context, v Volume) (MountCheck, error) 
 		grpc.Trailer(&trailer))
 	if len(v.Mounts) > 0 && !m.Block && !m.ReadOnly {
 		check.Volume.Space = spaceOf(v.Driver, stats)
+		check.IsOpenToAll = err == nil && v.Driver == storage.CephFS && isOpenToAll(path)
 	}
+	check.HasUnrequestedSetuid = m.hasUnrequestedSetuid(table)
 	if evicted := trailer.Get(volumeapi.TrailerEvicted); len(evicted) > 0 && !m.ReadOnly {
 		check.Eviction = evicted[0]
 	}

@@ -96,7 +96,7 @@ func (f facts) evictionChecks() (list []localapi.Check) {
 
 // volumeChecks returns all checks of the volumes that this machine mounts.
 func (f facts) volumeChecks() []localapi.Check {
-	return slices.Concat(f.mountChecks(), f.evictionChecks(), f.fullVolumeChecks(), f.cached, f.waitingVolumeChecks())
+	return slices.Concat(f.mountChecks(), f.evictionChecks(), f.fullVolumeChecks(), f.cached, f.waitingVolumeChecks(), f.openVolumeChecks())
 }
 
 // upgradeChecks reports the daemons of a single machine that were started before the installed Ceph.

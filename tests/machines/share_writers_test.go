@@ -22,6 +22,7 @@ func TestSharesWithOtherWriters(t *testing.T) {
 	}
 	g.mountAsPrinted(nas.holdfast("share", "add", "files", "--smb", "--write", "ann,joe", "--read", "bob", "--size", "256MiB"))
 	nas.prints("fcntl", "volume", "mount", "files", "/mnt/files")
+	nas.must("sh", "-c", "findmnt -no OPTIONS /mnt/files | grep nosuid,nodev")
 	for _, check := range []func(*machine, *guest){
 		checkSharedLocks, checkNewFiles, checkFileNames, checkKernelClientRecovers, checkExistingFiles, checkFreeSpace, checkNFSSnapshots,
 		checkNFSCommits,

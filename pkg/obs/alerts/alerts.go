@@ -97,6 +97,7 @@ func Quiet() []codes.Code {
 		codes.NotifyFailing, codes.BackupLocal, codes.VolumeCached, codes.VolumeWaits, codes.MemoryLow, codes.KeysExposed, codes.KeysRotating,
 		codes.NetworkUnencrypted, codes.SecretsNotSaved,
 		codes.ReserveLow,
+		codes.VolumeOpen,
 		codes.OSDPending, // only the CephCluster's status and the notifications have it
 	}
 }

@@ -64,6 +64,7 @@ const (
 	VolumeEvicted   Code = "HF-VOLUME-EVICTED"
 	VolumeCached    Code = "HF-VOLUME-CACHED"
 	VolumeWaits     Code = "HF-VOLUME-WAITS"
+	VolumeOpen      Code = "HF-VOLUME-OPEN"
 	MemoryLow       Code = "HF-MEMORY-LOW"
 	VolumeLost      Code = "HF-VOLUME-LOST"
 	VolumeNearFull  Code = "HF-VOLUME-NEARFULL"

@@ -29,6 +29,16 @@ func mountTexts() map[Code]Text {
 				"It applies to files that are opened afterwards.",
 			Verify: "Within a minute, `holdfast status` shows no HF-VOLUME-CACHED.",
 		},
+		VolumeOpen: {
+			Meaning: "A mounted volume has an unsafe default of an older version: every account can write to its root, or it is mounted " +
+				"without nosuid and nodev.",
+			Impact: "Any local account can delete or replace the files in that root. A setuid program or a device file that came from an NFS " +
+				"client, a mirror, a backup or an image gives local accounts other rights.",
+			Diagnose: "`stat PATH` shows the mode, and `findmnt PATH` the options.",
+			Fix: "Run `chmod o-w PATH`, or `chmod +t PATH` if other accounts or NFS clients create files there. For the options, unmount the " +
+				"volume and mount it again. If it needs setuid programs, repeat `holdfast volume mount` with --allow-setuid.",
+			Verify: "Within a minute, `holdfast status` shows no HF-VOLUME-OPEN.",
+		},
 		VolumeWaits: {
 			Meaning: "This machine has mounted a CephFS volume, and another machine does not respond, or the metadata server reports " +
 				"waiting requests. CephFS lets a machine cache the files that it uses, and others must wait until it gives them back.",

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -29,6 +30,9 @@ func (s *Service) add(ctx context.Context, r shareapi.AddRequest) (o shareapi.Ov
 	}
 	v, err := findVolume(ctx, client, cmp.Or(r.Volume, cmp.Or(stored.Share(r.Name), &share.Share{}).Volume.ID, r.Name), r.Size)
 	if err = cmp.Or(err, s.CheckComplete(ctx, v)); err != nil {
+		return o, err
+	}
+	if err := checkNFSWriters(client, v, stored.Share(r.Name), r.NFS); err != nil {
 		return o, err
 	}
 	put := func(now *state, located share.Volume) error {
@@ -66,6 +70,19 @@ func (s *Service) add(ctx context.Context, r shareapi.AddRequest) (o shareapi.Ov
 		return o, err
 	}
 	return s.settle(ctx)
+}
+
+// checkNFSWriters refuses the first NFS writers of a volume on which they could create setuid programs for this machine.
+func checkNFSWriters(client *csiclient.Client, v csiclient.Volume, before *share.Share, wanted *share.NFSAccess) error {
+	if wanted == nil || wanted.ReadOnly || clientsOf(before).nfsWriters {
+		return nil
+	}
+	allows, err := client.HasUnrequestedSetuid(v)
+	if allows {
+		return fault.New(fault.Precondition, "volume %q is mounted without nosuid, and NFS clients could create programs that run as other "+
+			"users: run `holdfast volume umount %s`, mount it again, and repeat this command", v.Name, shell.Quote(v.Name))
+	}
+	return err
 }
 
 // tryShare is try for a change that may need a new server. Only then does it check the holder: a fault must not prevent a revocation.
