@@ -24,7 +24,7 @@ func (a *Agent) checks(list []ledger.Entry) []agentapi.Check {
 		if err != nil {
 			all = append(all, agentapi.Check{
 				Code: string(codes.StackDown), Severity: localapi.HealthErr, Message: fmt.Sprintf("stack %s failed to start: %v", name, err),
-				Action: "holdfast plan activate " + shell.Quote(name),
+				Action: "holdfast plan activate " + shell.Quote(name), Subject: "stack " + name,
 			})
 		}
 	}
@@ -59,7 +59,7 @@ func expiryChecks(ends, now time.Time) []agentapi.Check {
 
 // planChecks returns the problems of one plan.
 func planChecks(p agentapi.Plan) []agentapi.Check {
-	check := agentapi.Check{Code: string(codes.PlanStopped), Severity: localapi.HealthWarn}
+	check := agentapi.Check{Code: string(codes.PlanStopped), Severity: localapi.HealthWarn, Subject: "plan " + string(p.Plan.ID)}
 	switch {
 	case p.Error != "":
 		check.Message = fmt.Sprintf("plan %s cannot be read: %s", p.Plan.ID, p.Error)

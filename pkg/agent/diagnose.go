@@ -18,10 +18,14 @@ import (
 // Checks derives the problems from an observation. It is a pure function.
 func (s Sight) Checks() []agentapi.Check {
 	var all []agentapi.Check
+	var subject string
 	add := func(code codes.Code, severity, action, format string, args ...any) {
-		all = append(all, agentapi.Check{Code: string(code), Severity: severity, Message: fmt.Sprintf(format, args...), Action: action})
+		all = append(all, agentapi.Check{
+			Code: string(code), Severity: severity, Message: fmt.Sprintf(format, args...), Action: action, Subject: subject,
+		})
 	}
 	for _, d := range s.Inventory.Disks {
+		subject = "disk " + string(d.ID)
 		switch h := s.Health[d.ID]; h.Known() {
 		case smart.Failing:
 			add(codes.DiskFailing, localapi.HealthErr, "replace the disk while it still works", "disk %s (%s) is failing: %s",
@@ -32,13 +36,16 @@ func (s Sight) Checks() []agentapi.Check {
 		}
 	}
 	for _, m := range s.Missing {
+		subject = "disk " + string(m.Disk)
 		add(codes.DiskGone, localapi.HealthErr, "reconnect the disk; if it is lost: "+replaceBy(m.Stack, m.Disk),
 			"disk %s of stack %s is missing from this machine", m.Disk, m.Stack)
 	}
 	for _, a := range s.Arrays {
 		for _, d := range a.Failed {
+			subject = "disk " + string(d)
 			add(codes.DiskFailing, localapi.HealthErr, replaceBy(a.Stack, d), "disk %s has failed in array %s of stack %s", d, a.Name, a.Stack)
 		}
+		subject = fmt.Sprintf("array %s of stack %s", a.Name, a.Stack)
 		switch {
 		case !a.Runs:
 			add(codes.ArrayDown, localapi.HealthErr, "holdfast plan activate "+shell.Quote(a.Stack), "array %s of stack %s is not running",
@@ -53,6 +60,7 @@ func (s Sight) Checks() []agentapi.Check {
 		}
 	}
 	if s.Err != "" {
+		subject = ""
 		add(codes.ArrayDown, localapi.HealthUnknown, "", "cannot read the state of the arrays: %s", s.Err)
 	}
 	return all

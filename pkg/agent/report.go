@@ -33,7 +33,9 @@ func (a *Agent) report(context.Context, struct{}) (overview.Node, error) {
 	}
 	node := overview.Node{Name: a.Node, Partial: a.Examined != nil && !a.Examined()}
 	for _, c := range a.checks(list) {
-		node.Checks = append(node.Checks, localapi.Check{Code: c.Code, Severity: c.Severity, Message: c.Message, Action: c.Action})
+		node.Checks = append(node.Checks, localapi.Check{
+			Code: c.Code, Severity: c.Severity, Message: c.Message, Action: c.Action, Subjects: c.Subjects(),
+		})
 	}
 	for _, e := range list {
 		if p := a.view(e); !a.Coordinated && e.Err == nil {

@@ -52,7 +52,7 @@ func secretExpiryChecks(secret *corev1.Secret, user string, now time.Time) []loc
 		return nil
 	}
 	return []localapi.Check{{
-		Code: string(codes.CertificateExpires), Severity: localapi.HealthWarn,
+		Code: string(codes.CertificateExpires), Severity: localapi.HealthWarn, Subjects: []string{"Secret " + secret.Name},
 		Message: fmt.Sprintf("the certificate of %s (Secret %s) %s", user, secret.Name, tlscert.DescribeExpiry(pair.Leaf, now)),
 		Action: fmt.Sprintf("renew the certificate in the Secret %s; with cert-manager, `kubectl -n %s describe certificates` shows the cause",
 			secret.Name, shell.Quote(secret.Namespace)),

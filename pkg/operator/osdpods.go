@@ -48,6 +48,6 @@ func unreadyOSDChecks(cluster *v1alpha1.CephCluster, seen observe.Observation) [
 	const maxNamed = 5
 	return []localapi.Check{{
 		Code: string(codes.OSDDown), Severity: localapi.HealthWarn, Action: nextStep(cluster, seen, nil, codes.OSDDown),
-		Message: "Ceph lists OSDs as up whose pods are not ready: " + plural.List(seen.Unready, maxNamed),
+		Message: "Ceph lists OSDs as up whose pods are not ready: " + plural.List(seen.Unready, maxNamed), Subjects: seen.Unready,
 	}}
 }

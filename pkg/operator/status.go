@@ -242,10 +242,10 @@ func healthChanges(before, after *v1alpha1.CephClusterStatus) (changes []workloa
 // statusChecks returns the checks that a cluster's status gets for an observation.
 func (c *clusterReconciler) statusChecks(
 	ctx context.Context, cluster *v1alpha1.CephCluster, seen observe.Observation,
-) []v1alpha1.StatusCheck {
-	var status v1alpha1.CephClusterStatus
-	setHealthStatus(&status, cluster, c.healthReport(ctx, cluster, seen))
-	return status.Checks
+) []localapi.Check {
+	checks := c.healthReport(ctx, cluster, seen).Checks
+	slices.SortStableFunc(checks, func(a, b localapi.Check) int { return moreSevereFirst(a.Severity, b.Severity) })
+	return checks
 }
 
 // setRescueStatus reports the progress of a rescue, which err describes.

@@ -2,6 +2,7 @@ package standalone
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -52,6 +53,7 @@ func (s *Supervisor) certificateChecks(now time.Time) (list []localapi.Check) {
 		if r := s.certificates().Report(service, now, facts{dir: s.dir}.command); r.Problem != "" {
 			list = append(list, localapi.Check{
 				Code: string(codes.CertificateExpires), Severity: localapi.HealthWarn, Message: r.Problem, Action: r.Action,
+				Subjects: []string{fmt.Sprint("the certificate for ", service)},
 			})
 		}
 	}

@@ -61,7 +61,8 @@ func (h *hangWatch) checks(daemons []localapi.Daemon) (list []localapi.Check) {
 		}
 		list = append(list, localapi.Check{
 			Code: string(code), Severity: localapi.HealthWarn, Message: fmt.Sprintf("%s is running but does not respond, so %s", d.Name, effect),
-			Action: fmt.Sprintf("check `dmesg` for a hung disk, then run `kill -9 %d`; the supervisor restarts the process", d.PID),
+			Action:   fmt.Sprintf("check `dmesg` for a hung disk, then run `kill -9 %d`; the supervisor restarts the process", d.PID),
+			Subjects: []string{d.Name},
 		})
 	}
 	return list

@@ -163,7 +163,7 @@ func (f facts) lockedChecks() []localapi.Check {
 		}}
 	}
 	return []localapi.Check{{
-		Code: string(codes.KeysMissing), Severity: localapi.HealthWarn,
+		Code: string(codes.KeysMissing), Severity: localapi.HealthWarn, Count: len(f.locked),
 		Message: fmt.Sprintf("the cluster's keys do not open encrypted data (volumes and snapshots: %d, such as %q)",
 			len(f.locked), f.locked[0].Name),
 		Action: fmt.Sprintf("find the key export from before the keys were lost, run `%s`, then `%s`; to dismiss this warning, delete %s",

@@ -126,6 +126,7 @@ func (f facts) holdChecks() (list []localapi.Check) {
 	for _, id := range slices.Sorted(maps.Keys(f.holds)) {
 		hold := f.holds[id]
 		check := localapi.Check{Code: string(codes.OSDDiverged), Severity: localapi.HealthWarn, Message: fmt.Sprintf("osd.%d %s", id, hold)}
+		check.Subjects = []string{fmt.Sprint("osd.", id)}
 		switch pgs := f.observed.Status.PGMap; {
 		case hold.State != osdhold.Unverified && !pgs.All(pgstate.State.Serving):
 			check.Action = fmt.Sprintf("keep its disk, which may have the only copy of data that is unavailable; see `%s`",

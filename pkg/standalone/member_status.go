@@ -171,21 +171,22 @@ func (f facts) memberChecks() (list []localapi.Check) {
 	}
 	var versions, outdated []string
 	for _, m := range f.machines.List {
+		subjects := []string{"machine " + m.Name}
 		switch m.State {
 		case localapi.MachineDown:
 			list = append(list, localapi.Check{
-				Code: string(codes.MachineDown), Severity: localapi.HealthWarn, Action: f.machineDownAction(m.Name),
+				Code: string(codes.MachineDown), Severity: localapi.HealthWarn, Action: f.machineDownAction(m.Name), Subjects: subjects,
 				Message: fmt.Sprintf("machine %s (%s) does not respond", m.Name, m.Address),
 			})
 		case localapi.MachineRefusing:
 			list = append(list, localapi.Check{
-				Code: string(codes.MachineRefused), Severity: localapi.HealthWarn, Action: f.refusalAction(),
+				Code: string(codes.MachineRefused), Severity: localapi.HealthWarn, Action: f.refusalAction(), Subjects: subjects,
 				Message: fmt.Sprintf("machine %s (%s) %s", m.Name, m.Address, m.Refusal),
 			})
 		case localapi.MachineMaintenance:
 			list = append(list, localapi.Check{
 				Code: string(codes.MachineDown), Severity: localapi.HealthWarn, Message: "machine " + m.Name + " is in maintenance",
-				Action: fmt.Sprintf("when the work is done, run `%s`", f.command("nodes", "maintenance", m.Name, "--end")),
+				Action: fmt.Sprintf("when the work is done, run `%s`", f.command("nodes", "maintenance", m.Name, "--end")), Subjects: subjects,
 			})
 		}
 		if m.Ceph != "" {

@@ -28,7 +28,8 @@ func (f facts) deadDiskChecks() (list []localapi.Check) {
 		}
 		list = append(list, localapi.Check{
 			Code: string(codes.OSDDiskDead), Severity: localapi.HealthWarn, Action: f.deadDiskAction(d),
-			Message: fmt.Sprintf("osd.%d %s: %s %s", d.osd, state, d.label, d.why),
+			Subjects: []string{daemon.OSDRef(d.osd).Name()},
+			Message:  fmt.Sprintf("osd.%d %s: %s %s", d.osd, state, d.label, d.why),
 		})
 	}
 	return list
@@ -49,9 +50,11 @@ func (f facts) deadDiskAction(d deadDisk) string {
 	return fmt.Sprintf("replace %s: %s", d.label, replace)
 }
 
+func subjectOf(v csiclient.Volume) []string { return []string{"volume " + v.Name} }
+
 func (f facts) mountChecks() (list []localapi.Check) {
 	for _, m := range f.mounts {
-		check := localapi.Check{Code: string(codes.VolumeDown), Severity: localapi.HealthErr, Message: m.Message()}
+		check := localapi.Check{Code: string(codes.VolumeDown), Severity: localapi.HealthErr, Message: m.Message(), Subjects: subjectOf(m.Volume)}
 		switch {
 		case m.State == csiclient.MountWorks:
 			continue
@@ -85,7 +88,7 @@ func (f facts) evictionChecks() (list []localapi.Check) {
 			continue
 		}
 		list = append(list, localapi.Check{
-			Code: string(codes.VolumeEvicted), Severity: localapi.HealthWarn,
+			Code: string(codes.VolumeEvicted), Severity: localapi.HealthWarn, Subjects: subjectOf(m.Volume),
 			Message: fmt.Sprintf("volume %q at %s: %s", m.Volume.Name, strings.Join(m.Targets, ", "), m.Eviction),
 			Action: fmt.Sprintf("check the files that programs changed just before that time, then run `%s` to clear this warning",
 				f.command("volume", "mount", m.Volume.Name, m.Targets[0])),
@@ -151,7 +154,7 @@ func changedOptionHint(dir string) string {
 // crashLoopCheck reports a daemon that has exited several times.
 func (f facts) crashLoopCheck(d localapi.Daemon) localapi.Check {
 	c := localapi.Check{
-		Code: string(codes.DaemonCrashloop), Severity: localapi.HealthWarn, Action: f.logHint(d.Name + ".out"),
+		Code: string(codes.DaemonCrashloop), Severity: localapi.HealthWarn, Action: f.logHint(d.Name + ".out"), Subjects: []string{d.Name},
 		Message: fmt.Sprintf("%s exited %d times (%s)", d.Name, d.Restarts, d.LastExit), SelfClearing: d.Uptime >= stableSeconds,
 	}
 	if c.SelfClearing {
@@ -231,6 +234,6 @@ func (f facts) spaceChecks(v csiclient.Volume, where string) []localapi.Check {
 	}
 	return []localapi.Check{{
 		Code: string(code), Severity: localapi.HealthWarn, Message: fmt.Sprintf("volume %q %s is %s: %s", v.Name, where, state, v.Space),
-		Action: fmt.Sprintf("delete files, or run `%s`", f.command("volume", "expand", v.Name, "NEWSIZE")),
+		Action: fmt.Sprintf("delete files, or run `%s`", f.command("volume", "expand", v.Name, "NEWSIZE")), Subjects: subjectOf(v),
 	}}
 }

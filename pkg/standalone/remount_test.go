@@ -4,7 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
+	"reflect"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -32,15 +32,16 @@ func TestAStartupReportsTheVolumesThatAreNotMountedYet(t *testing.T) {
 		c.must(errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "mounts.json"), []byte(record), 0o600)))
 	}
 	c.must(os.Symlink("/", filepath.Join(c.s.dir, "mounts", "mounted", "stage")))
-	pending := func(message string) localapi.Check {
+	pending := func(name, message string) localapi.Check {
 		return localapi.Check{
 			Code: string(codes.VolumeDown), Severity: localapi.HealthWarn, Action: "wait until the startup has finished", Message: message,
+			Subjects: []string{"volume " + name},
 		}
 	}
 	want := []localapi.Check{
-		pending(`volume "covered": not mounted at / yet`), pending(`volume "data": not mounted at ` + c.s.dir + "/data yet"),
+		pending("covered", `volume "covered": not mounted at / yet`), pending("data", `volume "data": not mounted at `+c.s.dir+"/data yet"),
 	}
-	if got := checks(); !slices.Equal(got, want) {
+	if got := checks(); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 

@@ -102,6 +102,7 @@ func (f facts) machineChecks() (list []localapi.Check) {
 		case d.State == localapi.DaemonBackoff && f.state != localapi.StateStopping:
 			add(codes.DaemonDown, localapi.HealthWarn, "it will be restarted automatically; "+f.logHint(d.Name+".out"), "%s exited: %s",
 				d.Name, d.LastExit)
+			list[len(list)-1].Subjects = []string{d.Name}
 		}
 	}
 	list = append(list, f.hung...)

@@ -30,6 +30,7 @@ type Check struct {
 	Muted    bool   `json:"muted"`
 	Summary  struct {
 		Message string `json:"message"`
+		Count   int    `json:"count"` // of the affected daemons, pools, PGs or objects
 	} `json:"summary"`
 }
 

@@ -84,7 +84,7 @@ func (s Source) mergeOSDFailures(announced bool) (rest, failures []localapi.Chec
 
 // describeFailure returns the check for one failed OSD, with the most specific cause and advice that the related checks have.
 func describeFailure(name, description string, related []localapi.Check) localapi.Check {
-	merged := localapi.Check{Code: string(codes.OSDDown), Severity: string(health.Warn), Message: description}
+	merged := localapi.Check{Code: string(codes.OSDDown), Severity: string(health.Warn), Message: description, Subjects: []string{name}}
 	var own, general string
 	for _, c := range related {
 		switch {

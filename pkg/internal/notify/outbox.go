@@ -152,7 +152,7 @@ func Checks(list []Status, site Site) (checks []localapi.Check) {
 		}
 		c := localapi.Check{
 			Code: string(codes.NotifyFailing), Severity: string(health.Warn), Message: "the notification target " + s.Name + " fails: " + s.Error,
-			Action: "fix the cause, then run `" + site.Command("notify", "test", s.Name) + "`",
+			Action: "fix the cause, then run `" + site.Command("notify", "test", s.Name) + "`", Subjects: []string{"target " + s.Name},
 		}
 		if s.Queued > 0 {
 			c.Message = fmt.Sprintf("cannot notify %s (%s queued): %s", s.Name, plural.Count(s.Queued, "message"), s.Error)

@@ -58,7 +58,9 @@ func nodeSource(node string, report agentapi.Health, coordinated bool) Source {
 	for _, c := range report.Checks {
 		// The coordinators already report failed plans. They cannot report an unreadable plan, which is recognized by its check having no action.
 		if !coordinated || c.Code != string(codes.PlanStopped) || c.Action == "" {
-			s.Checks = append(s.Checks, localapi.Check{Code: c.Code, Severity: c.Severity, Message: c.Message, Action: c.Action})
+			s.Checks = append(s.Checks, localapi.Check{
+				Code: c.Code, Severity: c.Severity, Message: c.Message, Action: c.Action, Subjects: c.Subjects(),
+			})
 		}
 	}
 	return s
@@ -95,14 +97,14 @@ func readMembers(ctx context.Context, client *coordinatorapi.Client) (s Source, 
 	}
 	queries.Wait()
 	s.Name = "coordinators"
-	add := func(code, message string) {
-		if c := (localapi.Check{Code: code, Severity: string(health.Warn), Message: message}); !slices.Contains(s.Checks, c) {
-			s.Checks = append(s.Checks, c)
+	add := func(code, message string, subjects ...string) {
+		if !slices.ContainsFunc(s.Checks, func(c localapi.Check) bool { return c.Code == code && c.Message == message }) {
+			s.Checks = append(s.Checks, localapi.Check{Code: code, Severity: string(health.Warn), Message: message, Subjects: subjects})
 		}
 	}
 	for i, status := range statuses {
 		if status == nil {
-			add(string(codes.CoordinatorDown), "the coordinator at "+addresses[i]+" does not respond")
+			add(string(codes.CoordinatorDown), "the coordinator at "+addresses[i]+" does not respond", "coordinator "+addresses[i])
 			s.Unread = []codes.Code{codes.CertificateExpires}
 			continue
 		}

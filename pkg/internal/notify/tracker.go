@@ -79,18 +79,6 @@ type problem struct {
 	Returns int       `json:"returns,omitempty"` // how often the problem has reappeared within flapMemory
 }
 
-// level describes the severity of a problem. The zero value means that the problem is absent.
-type level struct {
-	Severity health.Level `json:"severity,omitempty"`
-	Count    int          `json:"count,omitempty"` // the number of affected objects, such as disks
-	// Dead counts the OSDs that are known to be down because of their disks.
-	Dead int `json:"dead,omitempty"`
-}
-
-func (l level) exceeds(other level) bool {
-	return l.Count > other.Count || l.Dead > other.Dead || l.Count > 0 && health.Worse(l.Severity, other.Severity) != other.Severity
-}
-
 // timer measures how long a problem has differed from its announced level. An interval counts only if the observations at both of its ends
 // agree.
 type timer struct {
@@ -189,47 +177,34 @@ func (t *tracker) isOpen(source, name string) bool {
 	return p != nil && p.Count > 0
 }
 
-// levelOf returns a problem's level. It counts all of Ceph's checks as one, because several of them describe the same fault.
-func levelOf(code string, checks []localapi.Check) (l level) {
-	merged := code == string(codes.OSDDown)
-	for _, c := range checks {
-		l.Severity = health.Worse(l.Severity, health.Level(c.Severity))
-		if c.Ceph == "" {
-			l.Count++
-		}
-		if isDeadDisk(c) && merged {
-			l.Dead++
-		}
-	}
-	l.Count = max(l.Count, min(len(checks), 1))
-	return l
-}
-
 // advance updates one problem, and returns its message if one is due.
 func (t *tracker) advance(key string, checks []localapi.Check, canClear bool, elapsed, delay time.Duration) (Message, bool) {
 	clock := t.timers[key]
 	is := levelOf(clock.problem.Code, checks)
 	p := cmp.Or(t.Problems[key], &clock.problem)
 	worse := is.exceeds(p.level)
+	if !worse && p.Count > 0 && len(p.Subjects) == 0 { // an older version has announced the problem
+		p.level = p.including(is)
+	}
 	clock.count(worse, !worse && canClear && p.exceeds(is), elapsed)
 	if clock.calm >= clearAfter(delay, 0) { // short episodes add up only if they follow each other closely
 		clock.worse = 0
 	}
 	switch {
 	case worse && clock.worse >= delay:
-		event := Worsened
+		event, added := Worsened, is.subjectsBeyond(p.level)
 		if p.Count == 0 {
 			event, p.Since = Appeared, t.observedAt.Add(-clock.worse)
 		}
 		if !p.Cleared.IsZero() {
 			p.Returns++
 		}
-		p.level, p.Cleared = level{health.Worse(p.Severity, is.Severity), max(p.Count, is.Count), max(p.Dead, is.Dead)}, time.Time{}
+		p.level, p.Cleared = p.including(is), time.Time{}
 		t.Problems[key], t.timers[key] = p, &timer{problem: *p}
-		return p.announcement(event, checks), true
+		return p.announcement(event, checks, added), true
 	case clock.better >= clearAfter(delay, p.Returns):
 		absent := clock.better
-		p.level, p.Cleared = is, t.observedAt // an improvement is recorded silently, so that the next failure is announced
+		p.level, p.Cleared = level{}.including(is), t.observedAt // an improvement is recorded silently, so that the next failure is announced
 		delete(t.timers, key)
 		return p.clearance(absent), is.Count == 0
 	case p.Count == 0 && clock.calm >= clearAfter(delay, 0):
@@ -262,10 +237,18 @@ func (p *problem) label() string {
 	return p.Name
 }
 
-func (p *problem) announcement(event Event, checks []localapi.Check) Message {
+// announcement takes the subjects that no earlier message has named.
+func (p *problem) announcement(event Event, checks []localapi.Check, added []string) Message {
 	m := Message{Event: event, Source: p.Source, Code: p.Code, Severity: string(p.Severity), Title: p.label() + ": " + checks[0].Message}
 	if event == Worsened {
 		m.Title = p.label() + " has become worse"
+	}
+	const maxNamed = 10
+	if event == Worsened && len(added) > 0 {
+		m.Title = p.label() + " now also affects " + plural.List(added, maxNamed)
+	}
+	if slices.ContainsFunc(checks, func(c localapi.Check) bool { return len(c.Subjects) > 1 }) { // its message may name only the first
+		m.Details = append(m.Details, "Affected: "+plural.List(slices.Concat(added, p.subjectsBeyond(level{Subjects: added})), maxNamed))
 	}
 	var actions []string
 	explainCommand := "holdfast explain " + shell.Quote(p.Code)

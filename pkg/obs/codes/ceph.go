@@ -45,6 +45,15 @@ func OfCeph(code string) Code {
 	}
 }
 
+// CountsSubjects reports whether a higher count of one of Ceph's checks is a new fault. Other counts, such as those of slow requests or
+// degraded objects, vary during a single fault.
+func CountsSubjects(name string) bool {
+	return slices.Contains([]string{
+		"MON_DOWN", "MON_DISK_LOW", "MON_DISK_CRIT", "OSD_NEARFULL", "OSD_BACKFILLFULL", "OSD_FULL", "POOL_FULL", "POOL_NEAR_FULL",
+		"PG_DAMAGED", "OSD_TOO_MANY_REPAIRS", "MDS_DAMAGE", "DEVICE_HEALTH", "BLUEFS_SPILLOVER", "BLUESTORE_SPURIOUS_READ_ERRORS",
+	}, name)
+}
+
 // IsCeph reports whether Ceph 16 to 20 has a health check of that name.
 func IsCeph(name string) bool {
 	return families.MatchString(name) || slices.Contains(strings.Fields(cephChecks), name)

@@ -166,4 +166,13 @@ type Check struct {
 	Severity string `json:"severity"` // see package localapi
 	Message  string `json:"message"`
 	Action   string `json:"action,omitempty"`
+	Subject  string `json:"subject,omitempty"` // see localapi.Check.Subjects
+}
+
+// Subjects returns the subject as a list, which is empty if the check has none.
+func (c Check) Subjects() []string {
+	if c.Subject == "" {
+		return nil
+	}
+	return []string{c.Subject}
 }

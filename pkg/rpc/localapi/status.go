@@ -95,6 +95,10 @@ type Check struct {
 	Action   string `json:"action,omitempty"`
 	Ceph     string `json:"ceph,omitempty"`    // the name of Ceph's health check
 	Machine  string `json:"machine,omitempty"` // the other machine that has the problem
+	// Subjects names the affected objects, such as "volume data". A name stays the same while the problem lasts, and a new one causes a
+	// notification. Count replaces the names if only their number is known.
+	Subjects []string `json:"subjects,omitempty"`
+	Count    int      `json:"count,omitempty"`
 	// SelfClearing is set if the check outlasts its cause, and normally clears without help. The next step is then that of another check.
 	SelfClearing bool `json:"self_clearing,omitempty"`
 }

@@ -53,7 +53,7 @@ func LostVolumeChecks(n int, action string) []localapi.Check {
 		return nil
 	}
 	return []localapi.Check{{
-		Code: string(codes.VolumeLost), Severity: localapi.HealthErr, Action: action,
+		Code: string(codes.VolumeLost), Severity: localapi.HealthErr, Action: action, Count: n,
 		Message: fmt.Sprintf("volumes or snapshots were removed outside of Holdfast, and their data is missing: the last search found %d", n),
 	}}
 }

@@ -143,6 +143,9 @@ func (e Evidence) cephChecks() (list []localapi.Check) {
 		c := localapi.Check{
 			Code: string(code), Ceph: name, Severity: string(severity), Message: checks[name].Summary.Message, Action: e.action(code),
 		}
+		if codes.CountsSubjects(name) {
+			c.Count = checks[name].Summary.Count
+		}
 		if strings.HasPrefix(name, "OSD_SLOW_PING_TIME") {
 			c.Action, c.SelfClearing = slowHeartbeatAction, true
 		}

@@ -130,7 +130,7 @@ func checksOf(list []v1alpha1.VolumeProtection) (checks []localapi.Check) {
 			severity = localapi.SeverityInfo
 		}
 		checks = append(checks, localapi.Check{
-			Code: string(code), Severity: severity, Message: message,
+			Code: string(code), Severity: severity, Message: message, Subjects: names,
 			Action: fmt.Sprintf("to see the cause, run `kubectl -n %s describe volumeprotection %s`",
 				shell.Quote(first[code].Namespace), shell.Quote(first[code].Name)),
 		})

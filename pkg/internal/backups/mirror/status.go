@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -160,10 +159,10 @@ func (s *Service) Status() (rows []localapi.Mirror, checks []localapi.Check) {
 	v, failure, since := s.known.view, s.known.failure, s.known.since
 	s.known.mu.Unlock()
 	// There is one check for each code, because notifications and alerts identify a problem by its code.
-	problems := map[codes.Code][]string{}
+	problems, subject := localapi.Findings{}, "all mirrors"
 	note := func(applies bool, code codes.Code, format string, args ...any) {
 		if applies {
-			problems[code] = append(problems[code], fmt.Sprintf(format, args...))
+			problems.Add(code, subject, format, args...)
 		}
 	}
 	note(errors.Is(failure, fault.Precondition) || errors.Is(failure, fault.Unsupported) ||
@@ -178,6 +177,7 @@ func (s *Service) Status() (rows []localapi.Mirror, checks []localapi.Check) {
 			}
 			rows[i].Volume = r.Volume
 		}
+		subject = "volume " + r.Volume
 		age := "it has no complete copy yet"
 		if !r.Complete.IsZero() {
 			age = "its newest complete copy is from " + plural.Ago(r.Complete, s.Now())
@@ -187,14 +187,9 @@ func (s *Service) Status() (rows []localapi.Mirror, checks []localapi.Check) {
 		note(r.Late && !r.Diverged, codes.MirrorLate, "the mirror of volume %s is overdue: %s", r.Volume, age)
 		note(r.Locked, codes.MirrorLocked, "the standby copy %s cannot be used without the passphrase of %s", r.Volume, r.Peer)
 	}
-	for _, code := range []codes.Code{codes.MirrorDiverged, codes.MirrorFailed, codes.MirrorLate, codes.MirrorLocked} {
-		if list := problems[code]; len(list) > 0 {
-			c := localapi.Check{Code: string(code), Severity: localapi.HealthWarn, Message: list[0], Action: s.Command("explain", string(code))}
-			if len(list) > 1 {
-				c.Message += fmt.Sprintf(" (and %d more)", len(list)-1)
-			}
-			checks = append(checks, c)
-		}
+	for _, c := range problems.Checks() {
+		c.Action = s.Command("explain", c.Code)
+		checks = append(checks, c)
 	}
 	return rows, checks
 }

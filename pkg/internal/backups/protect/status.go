@@ -3,7 +3,6 @@ package protect
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -118,71 +117,67 @@ func (s *Service) Status() (rows []localapi.Protected, checks []localapi.Check) 
 	v, failing, lastFail := s.seen, s.failing, s.lastFail
 	s.mu.Unlock()
 	// There is one check for each code, because notifications and alerts identify a problem by its code.
-	problems := map[codes.Code][]string{}
-	note := func(code codes.Code, format string, args ...any) {
-		if text := fmt.Sprintf(format, args...); !slices.Contains(problems[code], text) {
-			problems[code] = append(problems[code], text)
-		}
-	}
+	problems := localapi.Findings{}
+	note := problems.Add
 	if isDamaged(lastFail) || lastFail != nil && time.Since(failing) > unreadableAfter && len(v.volumes)+len(v.targets) > 0 {
-		note(codes.BackupLate, "the state of the backups is unknown: %v", lastFail)
+		note(codes.BackupLate, "all backups", "the state of the backups is unknown: %v", lastFail)
 	}
 	for _, problem := range v.damaged {
-		note(codes.BackupLate, "the state of the backups is unknown: %v", problem)
+		note(codes.BackupLate, "all backups", "the state of the backups is unknown: %v", problem)
 	}
 	rows = v.rows(s.Now())
 	for _, r := range rows {
+		volume, place := "volume "+r.Volume, "target "+r.Target
 		if r.CommandsLost {
-			note(codes.BackupCommandsLost, "the backups of volume %s have lost their commands (--before, --after)", r.Volume)
+			note(codes.BackupCommandsLost, volume, "the backups of volume %s have lost their commands (--before, --after)", r.Volume)
 		}
 		if r.SnapshotError != "" {
-			note(codes.SnapshotFailed, "scheduled snapshots of volume %s: %s", r.Volume, r.SnapshotError)
+			note(codes.SnapshotFailed, volume, "scheduled snapshots of volume %s: %s", r.Volume, r.SnapshotError)
 		}
 		if r.TestError != "" {
-			note(codes.BackupTestFailed, testFailed, r.Target, r.TestError)
+			note(codes.BackupTestFailed, place, testFailed, r.Target, r.TestError)
 		}
 		if r.Backups == (retention.Rule{}).String() {
 			continue
 		}
 		if r.Error != "" {
-			note(codes.BackupFailed, "the backup of volume %s to %s has failed: %s", r.Volume, r.Target, r.Error)
+			note(codes.BackupFailed, volume+" to "+place, "the backup of volume %s to %s has failed: %s", r.Volume, r.Target, r.Error)
 		}
 		if r.Wiped {
-			note(codes.BackupEmpty, "the last backup found volume %s empty, although it had files before", r.Volume)
+			note(codes.BackupEmpty, volume, "the last backup found volume %s empty, although it had files before", r.Volume)
 		}
 		if r.Late {
-			note(codes.BackupLate, "the backup of volume %s to %s is overdue%s", r.Volume, r.Target,
+			note(codes.BackupLate, volume+" to "+place, "the backup of volume %s to %s is overdue%s", r.Volume, r.Target,
 				map[bool]string{true: ": connect and mount its disk"}[r.Removable])
 		}
 		if slices.ContainsFunc(v.targets, func(t target) bool { return t.Name == r.Target && t.Local }) {
-			note(codes.BackupLocal, "backup target %s is stored in this cluster, and would be lost with it", r.Target)
+			note(codes.BackupLocal, place, "backup target %s is stored in this cluster, and would be lost with it", r.Target)
 		}
 	}
 	for _, t := range v.publicTargets() {
 		if state := v.states[t.Name]; state.Damaged || state.OpenError != "" { // also if none of its volumes exists
-			note(codes.BackupTestFailed, testFailed, t.Name, cmp.Or(state.TestError, state.OpenError))
+			note(codes.BackupTestFailed, "target "+t.Name, testFailed, t.Name, cmp.Or(state.TestError, state.OpenError))
 		}
 		if lacksDisk(t) {
-			note(codes.BackupLocal, "backup target %s is on the system disk, because no disk is mounted at %s: move its files to the disk, "+
-				"mount that, and run `%s`", t.Name, t.Location, s.Command("backup", "target", "add", t.Name, t.Location))
+			note(codes.BackupLocal, "target "+t.Name,
+				"backup target %s is on the system disk, because no disk is mounted at %s: move its files to the disk, "+
+					"mount that, and run `%s`", t.Name, t.Location, s.Command("backup", "target", "add", t.Name, t.Location))
 		}
 	}
 	for _, state := range v.volumes {
 		if state.Restoring != nil && state.Restoring.Error != "" {
-			note(codes.BackupFailed, "%s", state.Restoring.Error)
+			note(codes.BackupFailed, "the restore of volume "+state.Name, "%s", state.Restoring.Error)
 		}
 	}
-	for _, code := range slices.Sorted(maps.Keys(problems)) {
-		checks = append(checks, s.check(code, problems[code]))
+	for _, c := range problems.Checks() {
+		checks = append(checks, s.advise(c))
 	}
 	return rows, checks
 }
 
-func (s *Service) check(code codes.Code, problems []string) localapi.Check {
-	c := localapi.Check{Code: string(code), Severity: localapi.HealthWarn, Message: problems[0], Action: s.Command("backup", "status")}
-	if len(problems) > 1 {
-		c.Message += fmt.Sprintf(" (and %d more)", len(problems)-1)
-	}
+func (s *Service) advise(c localapi.Check) localapi.Check {
+	code := codes.Code(c.Code)
+	c.Action = s.Command("backup", "status")
 	// `backup status` has no advice on these, and no row for a target without volumes.
 	if code == codes.BackupLocal || code == codes.BackupEmpty || code == codes.BackupTestFailed || code == codes.BackupCommandsLost {
 		c.Action = s.Command("explain", string(code))

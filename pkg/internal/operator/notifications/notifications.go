@@ -32,7 +32,7 @@ type Controller struct {
 	Observer *observe.Observer
 	Jobs     *observe.Jobs
 	// Checks returns the health checks that the cluster's status would show for an observation.
-	Checks func(context.Context, *v1alpha1.CephCluster, observe.Observation) []v1alpha1.StatusCheck
+	Checks func(context.Context, *v1alpha1.CephCluster, observe.Observation) []localapi.Check
 
 	mu  sync.Mutex
 	all map[types.NamespacedName]*runningNotifier
@@ -117,13 +117,7 @@ func (c *Controller) notifySources(ctx context.Context, name types.NamespacedNam
 		return nil
 	}
 	if seen, _ := c.Observer.Last(name); seen.Attempted() {
-		own := notify.Source{Name: notify.ClusterSource, FailedOSDs: seen.FailedOSDs()}
-		for _, check := range c.Checks(ctx, &cluster, seen) {
-			own.Checks = append(own.Checks, localapi.Check{
-				Code: check.Code, Severity: check.Severity, Message: check.Message, Action: check.Action, Ceph: check.Ceph,
-			})
-		}
-		sources = append(sources, own)
+		sources = append(sources, notify.Source{Name: notify.ClusterSource, FailedOSDs: seen.FailedOSDs(), Checks: c.Checks(ctx, &cluster, seen)})
 	}
 	return notify.Merge(sources, approval.PoolPlans(ctx, c.Client, name.Namespace),
 		c.clearRemovedNodes(ctx, name, c.coordinatorSources(ctx, &cluster)))

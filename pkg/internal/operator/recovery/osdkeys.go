@@ -164,7 +164,7 @@ func (k osdKeys) checks(ctx context.Context) (checks []localapi.Check, err error
 	maps.DeleteFunc(secret.Data, func(_ string, key []byte) bool { return len(key) == 0 })
 	if lost := all - len(secret.Data); lost > 0 {
 		checks = append(checks, localapi.Check{
-			Code: string(codes.KeysMissing), Severity: localapi.HealthWarn,
+			Code: string(codes.KeysMissing), Severity: localapi.HealthWarn, Count: lost,
 			Message: "the key of " + plural.Count(lost, "encrypted OSD") + " was lost with the monitors, so a restart of the node loses that data",
 			Action: "apply the file of `kubectl holdfast keys export`, or replace each OSD whose UUID has an empty entry in the Secret " +
 				secret.Name,

@@ -32,7 +32,7 @@ func FewCopiesChecks(ctx context.Context, api client.Reader, namespace string) (
 		}
 		for _, p := range pools {
 			checks = append(checks, localapi.Check{
-				Code: string(codes.CopiesFew), Severity: localapi.HealthWarn,
+				Code: string(codes.CopiesFew), Severity: localapi.HealthWarn, Subjects: []string{"pool " + p.Name},
 				Message: fmt.Sprintf("pool %s has the size %d, although the OSDs allow %d", p.Name, p.Size, p.Plan.Size),
 				Action: fmt.Sprintf("approve the change with `kubectl -n %s annotate --overwrite %s %s %s=%s`, or set replicated.size to keep "+
 					"the size", shell.Quote(namespace), shell.Quote(resource+".holdfast.io"), shell.Quote(name), v1alpha1.Approve,

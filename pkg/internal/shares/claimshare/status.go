@@ -194,7 +194,7 @@ func (c *Controller) Checks(ctx context.Context) ([]localapi.Check, error) {
 	for _, code := range slices.Sorted(maps.Keys(names)) {
 		checks = append(checks, localapi.Check{
 			Code: string(code), Severity: localapi.HealthWarn, Message: "a Share is " + states[code] + ": " + plural.List(names[code], 5),
-			Action: "to see the cause, run `kubectl get shares.holdfast.io --all-namespaces`",
+			Action: "to see the cause, run `kubectl get shares.holdfast.io --all-namespaces`", Subjects: names[code],
 		})
 	}
 	return checks, nil

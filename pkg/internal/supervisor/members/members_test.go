@@ -3,6 +3,7 @@ package members
 import (
 	"errors"
 	"net"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -104,8 +105,10 @@ func TestProblemsNameTheirMachineAndOmitNotes(t *testing.T) {
 	p := Problems{Causes: []localapi.Check{
 		{Severity: localapi.HealthErr, Message: "full", Action: "delete"}, {Severity: localapi.SeverityInfo, Message: "note"},
 	}}
-	want := []localapi.Check{{Severity: localapi.HealthErr, Message: "m2: full", Action: "on m2: delete", Machine: "m2"}}
-	if got := p.On("m2").Causes; !slices.Equal(got, want) {
+	want := []localapi.Check{{
+		Severity: localapi.HealthErr, Message: "m2: full", Action: "on m2: delete", Machine: "m2", Subjects: []string{"machine m2"},
+	}}
+	if got := p.On("m2").Causes; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -28,6 +28,7 @@ func (p Problems) On(machine string) Problems {
 				continue
 			}
 			c.Machine, c.Message = machine, machine+": "+c.Message
+			c.Subjects = subjectsOn(machine, c.Subjects)
 			if c.Action != "" {
 				c.Action = "on " + machine + ": " + c.Action
 			}
@@ -36,6 +37,16 @@ func (p Problems) On(machine string) Problems {
 		return list
 	}
 	return Problems{Causes: attribute(p.Causes), Effects: attribute(p.Effects), Agent: attribute(p.Agent)}
+}
+
+func subjectsOn(machine string, subjects []string) (list []string) {
+	if len(subjects) == 0 {
+		return []string{"machine " + machine}
+	}
+	for _, subject := range subjects {
+		list = append(list, subject+" on "+machine)
+	}
+	return list
 }
 
 const agentTimeout = 20 * time.Second
@@ -59,7 +70,9 @@ func AgentChecks(ctx context.Context, dir string) (list []localapi.Check) {
 		return []localapi.Check{unknown}
 	}
 	for _, c := range agent.Checks {
-		list = append(list, localapi.Check{Code: c.Code, Severity: c.Severity, Message: c.Message, Action: c.Action})
+		list = append(list, localapi.Check{
+			Code: c.Code, Severity: c.Severity, Message: c.Message, Action: c.Action, Subjects: c.Subjects(),
+		})
 	}
 	return list
 }

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 

@@ -104,7 +104,7 @@ func (s *Service) Checks() (list []localapi.Check) {
 		}
 	}
 	for _, problem := range slices.Sorted(maps.Keys(names)) {
-		check.Message = "share " + plural.List(names[problem], 3) + ": " + problem
+		check.Message, check.Subjects = "share "+plural.List(names[problem], 3)+": "+problem, names[problem]
 		list = append(list, check)
 	}
 	return list

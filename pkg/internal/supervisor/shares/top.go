@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/filetree"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
 )
 
 // top holds the permissions of a volume's top directory, which decide who can enter the volume and create files there.
