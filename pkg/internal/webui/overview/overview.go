@@ -61,6 +61,7 @@ type Overview struct {
 	Targets []Target `json:"targets"`
 	// Browsers lists the logins that are remembered.
 	Browsers []Browser `json:"browsers,omitempty"`
+	Logouts  Logouts   `json:"logouts,omitzero"`
 	// Accounts is the last known list, also while the monitors do not respond. It is empty on Kubernetes.
 	Accounts []Account `json:"accounts,omitempty"`
 	// Recovery is nil unless Ceph is copying data.
@@ -291,4 +292,25 @@ type Browser struct {
 	Stamp    string    `json:"stamp,omitempty"` // of the account, unless a link has logged the browser in
 	// Revoked records that the login is invalid, including its cookie from before it was remembered.
 	Revoked bool `json:"revoked,omitempty"`
+	// LoggedOutFor is set by a logout, whether the browser is remembered or not. It is how long a copy of the cookie could be valid.
+	LoggedOutFor time.Duration `json:"logged_out_for,omitempty"`
+}
+
+// Logouts lists the logins that their users have ended, because a copy of the cookie would still have a valid signature.
+type Logouts struct {
+	List []Logout `json:"list,omitempty"` // the oldest first
+	// AllBefore ends every login that was issued earlier. It replaces the entries that do not fit into the list.
+	AllBefore time.Time `json:"all_before,omitzero"`
+}
+
+// Logout is the end of one login.
+type Logout struct {
+	ID      string    `json:"id"`
+	At      time.Time `json:"at"`
+	Expires time.Time `json:"expires"`
+}
+
+// Ends reports whether a login has ended.
+func (l Logouts) Ends(id string, issued time.Time) bool {
+	return issued.Before(l.AllBefore) || slices.ContainsFunc(l.List, func(one Logout) bool { return one.ID == id })
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -193,6 +194,30 @@ func TestARememberedBrowserOutlivesARestartUntilItExpiresOrIsRevoked(t *testing.
 		}
 		if list := after(t, m.start(t), 20*day).Browsers; len(list) != 1 || list[0].ID != "used" {
 			t.Errorf("the browsers are %+v", list)
+		}
+	})
+}
+
+func TestLogoutOutlivesARestartAndAnyNumberOfOtherLogouts(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		m, issued := &machine{}, time.Now()
+		b := m.start(t)
+		logOut := func(id string) {
+			browser := overview.Browser{ID: id, LoggedOutFor: 400 * day}
+			if _, err := b.Act(t.Context(), overview.Action{Verb: overview.ForgetBrowser, Browser: browser}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		after(t, b, time.Minute)
+		logOut("first")
+		if got := after(t, m.start(t), 0).Logouts; !got.Ends("first", issued) || got.Ends("other", issued) {
+			t.Errorf("the logouts are %+v", got)
+		}
+		for i := range maxLogouts {
+			logOut(strconv.Itoa(i))
+		}
+		if got := after(t, m.start(t), 40*day).Logouts; !got.Ends("first", issued) || got.Ends("new", time.Now()) || len(got.List) != maxLogouts {
+			t.Errorf("%d logouts, and all before %s", len(got.List), got.AllBefore)
 		}
 	})
 }

@@ -37,6 +37,7 @@ type stored struct {
 	Usage    []sample                    `json:"usage"`
 	Labels   map[string]string           `json:"labels"` // keyed by the result of labelKey
 	Browsers []overview.Browser          `json:"browsers,omitempty"`
+	Logouts  overview.Logouts            `json:"logouts,omitzero"`
 	Graphs   map[string][]overview.Point `json:"graphs,omitempty"` // by period
 	Jobs     []job                       `json:"jobs,omitempty"`
 }
@@ -47,7 +48,7 @@ type sample struct {
 }
 
 // history holds the data that no other component stores: changes of health, users' actions, daily usage, the names of disks,
-// remembered browsers, jobs, and the graphs.
+// remembered browsers, logouts, jobs, and the graphs.
 type history struct {
 	load func(context.Context) ([]byte, error)
 	save func(context.Context, []byte) error
@@ -176,6 +177,7 @@ func (h *history) apply(ctx context.Context, o *overview.Overview, others []over
 	_ = h.update(ctx, func(s *stored) bool { // update logs its errors
 		checks, usage := !seen.InTransition && s.recordChecks(o, seen.Snapshot.Unresolved(), now), s.recordUsage(o, now)
 		o.Events, o.FullInDays, o.Browsers = append(o.Events, s.Events...), s.forecast(o, now), s.currentBrowsers(now)
+		o.Logouts = s.Logouts
 		for _, n := range o.Nodes {
 			for i, d := range n.Disks {
 				n.Disks[i].Label = s.Labels[labelKey(n.Name, d.ID)]

@@ -224,9 +224,9 @@ func (s *Server) startSession(w http.ResponseWriter, c claims) (claims, error) {
 }
 
 func (s *Server) logout(w http.ResponseWriter, r *http.Request) {
-	if session, ok := s.session(r); ok && session.Remembered {
+	if session, ok := s.session(r); ok {
 		if err := s.changeBrowser(r, overview.ForgetBrowser, session); err != nil {
-			s.Log.Warn("cannot revoke the login of a remembered browser", obs.KeyError, err)
+			s.Log.Warn("cannot revoke a login", obs.KeyError, err)
 			s.setCookie(w, forSession, "", -time.Second)
 			v := s.newView(r, loginPage, claims{})
 			v.Error = v.language.text("remember.not-revoked")

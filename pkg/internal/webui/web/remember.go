@@ -19,14 +19,17 @@ const (
 
 func browserTag(key []byte, id string) string { return signature(key, "browser", id)[:12] }
 
-// isRevoked checks a session against the backend's list of browsers, which a remembered one must be in. While the backend does not respond,
-// its last list applies.
+// isRevoked checks a session against the backend's logouts, and its list of browsers, which a remembered one must be in. While the backend
+// does not respond, its last lists apply.
 func (s *Server) isRevoked(ctx context.Context, c claims) bool {
 	last := s.feed.latest.Load()
-	list := last.Browsers
 	if c.Remembered || last.Asked.IsZero() { // after a restart, the list has not been read yet
-		list = s.feed.within(ctx, maxPageAge).Browsers
+		last = s.feed.within(ctx, maxPageAge)
 	}
+	if last.Logouts.Ends(c.ID, c.issued()) {
+		return true
+	}
+	list := last.Browsers
 	if i := slices.IndexFunc(list, func(b overview.Browser) bool { return b.ID == c.ID }); i >= 0 {
 		return list[i].Revoked
 	}
@@ -36,10 +39,14 @@ func (s *Server) isRevoked(ctx context.Context, c claims) bool {
 func (s *Server) changeBrowser(r *http.Request, verb overview.Verb, c claims) error {
 	ctx, cancel := context.WithTimeout(r.Context(), fetchTimeout)
 	defer cancel()
-	_, err := s.Backend.Act(ctx, overview.Action{Verb: verb, User: c.Name, Browser: overview.Browser{
+	browser := overview.Browser{
 		ID: c.ID, Tag: browserTag(s.key(), c.ID), User: c.Name, Role: string(c.Role), Stamp: c.Stamp, Agent: describeAgent(r.UserAgent()),
-	}})
-	if err == nil {
+	}
+	if verb == overview.ForgetBrowser {
+		browser.LoggedOutFor = c.Life
+	}
+	_, err := s.Backend.Act(ctx, overview.Action{Verb: verb, User: c.Name, Browser: browser})
+	if err == nil || verb == overview.ForgetBrowser { // the backend also applies a logout that it cannot store yet
 		s.feed.within(r.Context(), 0)
 	}
 	return err

@@ -61,6 +61,19 @@ func TestARememberedLoginIsListedAndCanBeRevoked(t *testing.T) {
 	wantResponse(t, s.request("settings", nil, "Cookie", s.logIn(Admin)), http.StatusOK, "!Chrome, Android")
 }
 
+func TestLogoutRevokesACopyOfTheCookie(t *testing.T) {
+	s := fineSite(t)
+	copied, other := s.logIn(Admin), s.logIn(Admin)
+	wantResponse(t, s.request("./", nil, "Cookie", copied), http.StatusOK)
+	wantResponse(t, s.request("logout", url.Values{}, "Cookie", copied), http.StatusSeeOther)
+	wantResponse(t, s.request("./", nil, "Cookie", copied), http.StatusSeeOther)
+	s.request("remember", url.Values{}, "Cookie", copied)
+	if len(s.actions) != 1 {
+		t.Errorf("the copy has caused an action: %+v", s.actions)
+	}
+	wantResponse(t, s.request("./", nil, "Cookie", other), http.StatusOK)
+}
+
 func TestALoginWithAChosenLifetimeCannotBeExtended(t *testing.T) {
 	s := fineSite(t)
 	link, err := LoginLink(origin, s.key(), User{Name: "guest", Role: Viewer, Life: 24 * time.Hour}, s.now())

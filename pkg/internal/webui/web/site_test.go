@@ -84,7 +84,9 @@ func (s *site) Act(_ context.Context, a overview.Action) (result overview.Result
 		if a.Verb == overview.RememberBrowser {
 			s.example.Browsers = append(s.example.Browsers, a.Browser)
 		}
-		if a.Verb == overview.ForgetBrowser {
+		if a.Browser.LoggedOutFor > 0 {
+			s.example.Logouts.List = append(slices.Clone(s.example.Logouts.List), overview.Logout{ID: a.Browser.ID})
+		} else if a.Verb == overview.ForgetBrowser {
 			s.example.Browsers = slices.Clone(s.example.Browsers)
 			s.example.Browsers[slices.IndexFunc(s.example.Browsers, func(b overview.Browser) bool { return b.ID == a.Browser.ID })].Revoked = true
 		}
