@@ -36,12 +36,14 @@ spec:
         severity: critical
     - alert: HoldfastDataDamaged
       annotations:
-        fix: '{{ if eq $labels.code "HF-DATA-DAMAGED" }}For copies that differ, run
-          `ceph pg repair PGID`. For objects without a copy, first bring all OSDs
-          back. Then find the disk that caused the damage.{{ else if eq $labels.code
-          "HF-VOLUME-LOST" }}Move the image out of the trash with `holdfast rbd --
-          trash restore POOL/ID`, or recover the file system (docs/volumes.md). Otherwise
-          delete the volume or snapshot, and restore a backup.{{ end }}'
+        fix: '{{ if eq $labels.code "HF-DATA-DAMAGED" }}If the bad copies have read
+          or checksum errors and the others agree, Holdfast starts the repair within
+          minutes, and HF-DATA-REPAIRED names the disk. Otherwise find out which copy
+          is right before you run `ceph pg repair PGID`. For objects without a copy,
+          first bring all OSDs back.{{ else if eq $labels.code "HF-VOLUME-LOST" }}Move
+          the image out of the trash with `holdfast rbd -- trash restore POOL/ID`,
+          or recover the file system (docs/volumes.md). Otherwise delete the volume
+          or snapshot, and restore a backup.{{ end }}'
         impact: '{{ if eq $labels.code "HF-DATA-DAMAGED" }}Some data may be unreadable.
           The other copies are normally good.{{ else if eq $labels.code "HF-VOLUME-LOST"
           }}The volume cannot be mounted, or the snapshot cannot be restored. Ceph
@@ -206,23 +208,35 @@ spec:
           find it with `holdfast disks list`, and run `holdfast osd prepare NEWDISK
           --yes`. When Ceph has copied the data, run `holdfast osd remove ID --yes`
           for the dead OSD. If an OSD still runs on a deleted file, do not stop it:
-          run `holdfast osd restore-file ID`.{{ end }}'
+          run `holdfast osd restore-file ID`.{{ else if eq $labels.code "HF-ARRAY-MISMATCH"
+          }}First find and remove the cause. Then compare your files with a backup,
+          and let md write the parity again: `echo repair > /sys/block/mdN/md/sync_action`.{{
+          end }}'
         impact: '{{ if eq $labels.code "HF-DISK-FAILING" }}The data on this disk is
           in danger. If there are other copies, the storage stack or cluster keeps
           working, but tolerates fewer additional failures.{{ else if eq $labels.code
           "HF-DISK-GONE" }}If the disk''s arrays can survive the loss, they keep running
           with less protection.{{ else if eq $labels.code "HF-OSD-DISK-DEAD" }}The
           copies on this disk are missing. Ceph can rebuild them only if enough other
-          OSDs are available.{{ end }}'
-        runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-disk-dies
+          OSDs are available.{{ else if eq $labels.code "HF-ARRAY-MISMATCH" }}All
+          data is still readable. If a disk fails, the affected blocks may be rebuilt
+          with wrong data. md cannot determine which disk has the wrong data.{{ end
+          }}'
+        runbook_url: '{{ if eq $labels.code "HF-DISK-FAILING" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-disk-dies{{
+          else if eq $labels.code "HF-DISK-GONE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-disk-dies{{
+          else if eq $labels.code "HF-OSD-DISK-DEAD" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-disk-dies{{
+          else if eq $labels.code "HF-ARRAY-MISMATCH" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-array-mismatch{{
+          end }}'
         summary: '{{ if eq $labels.code "HF-DISK-FAILING" }}A disk reports that it
           is failing (SMART), cannot read some of its data, or was removed from its
           array after errors.{{ else if eq $labels.code "HF-DISK-GONE" }}A disk of
           a storage stack is no longer in this machine.{{ else if eq $labels.code
           "HF-OSD-DISK-DEAD" }}The disk or the file of an OSD is missing, the file
           was replaced while the OSD was running, or the disk cannot be read, has
-          shrunk or returns only zeros.{{ end }}'
-      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DISK-FAILING|HF-DISK-GONE|HF-OSD-DISK-DEAD"})
+          shrunk or returns only zeros.{{ else if eq $labels.code "HF-ARRAY-MISMATCH"
+          }}The last scrub of an array found parity that does not match the data.{{
+          end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DISK-FAILING|HF-DISK-GONE|HF-OSD-DISK-DEAD|HF-ARRAY-MISMATCH"})
         > 0
       for: 5m
       labels:
@@ -296,15 +310,16 @@ spec:
           cluster is full: on a full cluster, even deleting a file blocks.{{ else
           if eq $labels.code "HF-HOST-NEARFULL" }}Free some space on this file system.
           Files that do not belong to the cluster also use this space.{{ end }}'
-        impact: '{{ if eq $labels.code "HF-POOL-NEARFULL" }}Writes still work. At
-          95 %, they stop for all pools.{{ else if eq $labels.code "HF-HOST-NEARFULL"
-          }}There is no impact yet. When no space is left, the OSDs stop.{{ end }}'
+        impact: '{{ if eq $labels.code "HF-POOL-NEARFULL" }}Writes still work. When
+          the OSD has used another 10 % of its size, they stop for all pools.{{ else
+          if eq $labels.code "HF-HOST-NEARFULL" }}There is no impact yet. When no
+          space is left, the OSDs stop.{{ end }}'
         runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#the-cluster-is-full
         summary: '{{ if eq $labels.code "HF-POOL-NEARFULL" }}An OSD is more than 85
-          % full. This affects every pool that has data on the OSD.{{ else if eq $labels.code
-          "HF-HOST-NEARFULL" }}The file system that contains the cluster''s directory
-          has little free space. The OSDs'' files and the logs are stored there and
-          keep growing.{{ end }}'
+          % full, or down to 50 % in small clusters. This affects every pool that
+          has data on the OSD.{{ else if eq $labels.code "HF-HOST-NEARFULL" }}The
+          file system that contains the cluster''s directory has little free space.
+          The OSDs'' files and the logs are stored there and keep growing.{{ end }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-POOL-NEARFULL|HF-HOST-NEARFULL"})
         > 0
       for: 15m
@@ -464,6 +479,37 @@ spec:
       for: 1h
       labels:
         severity: warning
+    - alert: HoldfastKeys
+      annotations:
+        fix: '{{ if eq $labels.code "HF-KEYS-MISSING" }}Run `holdfast down`, then
+          `holdfast rescue --keys FILE --dry-run` with the export from before the
+          loss. Without such an export, the data cannot be decrypted: delete the volumes.{{
+          else if eq $labels.code "HF-KEYS-EXPOSED" }}If a disk was stolen, sold or
+          returned, run `holdfast keys rotate`. If you have wiped or destroyed it,
+          or keep it in a safe place, run `holdfast keys rotate --dismiss`. After
+          a rescue, check your data and run `holdfast keys clean`.{{ end }}'
+        impact: '{{ if eq $labels.code "HF-KEYS-MISSING" }}These volumes cannot be
+          mounted. Their data is intact, but a new key export does not contain their
+          passphrase: keep the earlier export.{{ else if eq $labels.code "HF-KEYS-EXPOSED"
+          }}Anybody who has that disk and reaches the cluster''s network can read,
+          change and delete all data.{{ end }}'
+        runbook_url: '{{ if eq $labels.code "HF-KEYS-MISSING" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-keys-missing{{
+          else if eq $labels.code "HF-KEYS-EXPOSED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-keys-exposed{{
+          end }}'
+        summary: '{{ if eq $labels.code "HF-KEYS-MISSING" }}The cluster''s keys do
+          not open some encrypted volumes or snapshots. They were encrypted before
+          a `holdfast rescue` that got no key export or an outdated one, or before
+          the passphrase file was lost. On Kubernetes, the keys of open encrypted
+          OSDs were lost with the monitors: apply a key export, or replace these OSDs
+          before their nodes restart.{{ else if eq $labels.code "HF-KEYS-EXPOSED"
+          }}A machine was removed with `holdfast nodes remove`, so its system disk
+          may still have the cluster''s keys. As a note, the code means that a rescue
+          has left copies of the keys in the data directory.{{ end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-KEYS-MISSING|HF-KEYS-EXPOSED",severity!="info"})
+        > 0
+      for: 5m
+      labels:
+        severity: warning
     - alert: HoldfastBackup
       annotations:
         fix: '{{ if eq $labels.code "HF-BACKUP-FAILED" }}Fix the cause in the message.
@@ -572,10 +618,11 @@ spec:
           reclaim NAME`. 3. If that is not enough, add a disk: `holdfast osd prepare
           DISK --yes`. Do this before the cluster is full: on a full cluster, even
           deleting a file blocks.'
-        impact: Writes still work. At 95 %, they stop for all pools.
+        impact: Writes still work. When the OSD has used another 10 % of its size,
+          they stop for all pools.
         runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#the-cluster-is-full
-        summary: An OSD is more than 85 % full. This affects every pool that has data
-          on the OSD.
+        summary: An OSD is more than 85 % full, or down to 50 % in small clusters.
+          This affects every pool that has data on the OSD.
       expr: |-
         min by (cluster, instance, pool) (holdfast_pool_available_bytes / (holdfast_pool_available_bytes + holdfast_pool_stored_bytes)) < 0.3
         and min by (cluster, instance, pool) (predict_linear(holdfast_pool_available_bytes[3d], 14 * 86400)) < 0

@@ -35,7 +35,7 @@ func keysCommand() *cobra.Command {
 			"after that directory is lost.",
 	}
 	cmd.AddCommand(withKubernetes(keysExportCommand(), exportKubernetesKeys), clusterOnly(keysConfirmCommand()),
-		clusterOnly(keysRotateCommand()))
+		clusterOnly(keysRotateCommand()), clusterOnly(keysCleanCommand()))
 	return cmd
 }
 

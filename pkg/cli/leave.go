@@ -19,7 +19,8 @@ func leaveCommand() *cobra.Command {
 		Use:   "leave",
 		Short: "Move the data and daemons off this machine, and take it out of the cluster",
 		Long: "The command shows what will happen, and asks for confirmation. If the remaining machines are too few for the pools' copies, " +
-			"it shows how the copies will be reduced. Volumes on the other machines keep working.\n\n" +
+			"it shows how the copies will be reduced. Volumes on the other machines keep working. At the end, it deletes " +
+			"the data directory, with this machine's copies of the keys.\n\n" +
 			"The cluster continues if the command is interrupted; repeat it to follow the progress. For a machine that is dead, use " +
 			"`holdfast nodes remove` on another one.",
 		Example: "  holdfast leave --dry-run\n  holdfast leave --token 3f9c2a71b0de",
@@ -40,13 +41,16 @@ func leaveCommand() *cobra.Command {
 				return me != nil && me.State == localapi.MachineUp
 			})
 			dir, _ := dataDir(cmd) // the call has checked it
-			if id, _ := localapi.ReadIdentity(dir); !id.Removed {
+			if id, _ := localapi.ReadIdentity(dir); !id.Removed && !localapi.IsWiped(dir) {
 				return cmp.Or(err, fault.New(fault.Aborted, "the departure was cancelled, so this machine stays"))
 			}
 			if err := localapi.AwaitEnd(cmd.Context(), dir); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "this machine has left the cluster\nnext: `%s down --wipe` deletes its keys and other files\n", self(cmd))
+			if !localapi.IsWiped(dir) {
+				return fault.New(fault.Precondition, "this machine has left the cluster, but still has its keys: run `%s down --wipe`", self(cmd))
+			}
+			fmt.Fprintln(cmd.ErrOrStderr(), "this machine has left the cluster, and its keys are deleted")
 			return nil
 		},
 	}

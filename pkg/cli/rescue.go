@@ -164,7 +164,7 @@ func printRescue(w io.Writer, found localapi.Rescue) {
 		fmt.Fprintln(w, "The monitors will be rebuilt from the OSDs. The data on the disks will not be changed.")
 	}
 	if found.SetAside != "" {
-		fmt.Fprintf(w, "Files that the rescue replaces are kept in %s.\n", found.SetAside)
+		fmt.Fprintf(w, "Files that the rescue replaces are kept in %s, until you run `holdfast keys clean`.\n", found.SetAside)
 	}
 	if len(found.Kept) > 0 {
 		fmt.Fprintf(w, "\nkept:\n- %s\n", strings.Join(found.Kept, "\n- "))

@@ -36,6 +36,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs/alerts"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/smart"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/boards"
@@ -154,6 +155,17 @@ func alertCases() []alertCase {
 		{"a coordinator is silent", "HoldfastCoordinators", codes.CoordinatorDown, func(c *scene) { c.silent = "coordinator.c1" }},
 		{"the balancer is on", "HoldfastCoordinators", codes.BalancerOn, func(c *scene) { c.member.balancer = "on" }},
 		{"a certificate ends", "HoldfastCertificateExpires", codes.CertificateExpires, func(c *scene) { c.agent.Expires = time.Now }},
+		{"a volume does not open", "HoldfastKeys", codes.KeysMissing, func(c *scene) { c.s.locked.list.Store(&[]volumeapi.Record{{}}) }},
+		{"the keys are being tested", "", "", func(c *scene) { c.s.locked.err.Store(&errKeysUntested) }},
+		{"a removed machine has the keys", "HoldfastKeys", codes.KeysExposed, func(c *scene) {
+			c.addMember(members.Report{}, nil)
+			exposed := c.s.member.Roster().Clone()
+			exposed.Exposed, c.s.rotator.Members = []roster.Exposure{{Name: "m3"}}, c.s.member
+			c.s.member.Use(exposed)
+		}},
+		{"the parity of an array is wrong", "HoldfastDiskFailing", codes.ArrayMismatch, func(c *scene) {
+			c.sight.Arrays = []agent.ArraySight{{Stack: "media", Name: "a", Runs: true, Array: md.Array{Disks: 3, Mismatches: 8}}}
+		}},
 		{"a backup fails", "HoldfastBackup", codes.BackupFailed, backupsHave(codes.BackupFailed)},
 		{"a share is down", "HoldfastServiceDown", codes.ShareDown, func(c *scene) { c.s.shares = stoppedShares{c.s.shares} }},
 		{"a backup is late", "HoldfastBackup", codes.BackupLate, backupsHave(codes.BackupLate)},

@@ -106,6 +106,7 @@ func (s *Supervisor) localHandler() http.Handler {
 		return mux
 	}
 	machineapi.ConfirmSaved.Handle(mux, s.confirmSaved)
+	machineapi.DeleteRescueCopies.Handle(mux, s.deleteRescueCopies)
 	s.registerClients(mux)
 	s.registerMachines(mux)
 	s.protection.Register(mux)

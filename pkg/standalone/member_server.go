@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,7 +103,7 @@ func (s *Supervisor) registerMachines(mux *http.ServeMux) {
 	})
 	machineapi.Maintain.Handle(mux, s.member.Maintain)
 	machineapi.Leave.Handle(mux, func(ctx context.Context, r machineapi.ChangeRequest) (machineapi.Change, error) {
-		return s.member.Leave(ctx, r, s.attachments.mountHost().CheckUnused)
+		return s.member.Leave(ctx, r, func() error { return cmp.Or(s.attachments.mountHost().CheckUnused(), checkNoRescueCopies(s.dir)) })
 	})
 	machineapi.Remove.Handle(mux, s.member.Remove)
 	machineapi.Rescue.Handle(mux, s.rescue.rescueQuorum)

@@ -95,7 +95,7 @@ func (s *Supervisor) readMachine(ctx context.Context, f *facts) {
 		f.outdated = s.processes.outdated()
 	}
 	if !s.isClient() {
-		f.rotation = s.rotator.Checks(ctx)
+		f.rotation = append(s.rotator.Checks(ctx), rescueCopyChecks(s.dir)...)
 	}
 	f.whySmallCaches, f.smallCaches = sizing.Read(s.paths).WhySmallCaches(), s.options.smallCaches()
 	f.state, f.startupErr = s.life.current()

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -101,6 +102,8 @@ func TestReplaceTheFirst(t *testing.T) {
 		return strings.Contains(next, "down --wipe"), next
 	})
 	m1.wipe()
+	m3.awaitCheck(codes.KeysExposed, true)
+	m3.holdfast("keys", "rotate", "--dismiss")
 	m1.join(m3.invite(), "--disk", m1.disk("2GiB"))
 	m3.followAdvice()
 	m3.awaitSettled(3, 3, 1)
@@ -108,7 +111,7 @@ func TestReplaceTheFirst(t *testing.T) {
 	if plan := m2.confirmed("leave"); !strings.Contains(plan, "2 copies on different hosts instead of 3") {
 		t.Errorf("the plan does not mention the copies:\n%s", plan)
 	}
-	m2.wipe()
+	m2.must("test", "!", "-e", filepath.Join(m2.dir, "keys"))
 	m3.awaitSettled(2, 2, 0)
 	m1.confirmed("leave")
 	m3.awaitSettled(1, 1, 0)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/model"
 )
@@ -202,10 +203,9 @@ func leaveStep(r *randomRun, c *choices) func() {
 			}
 		}
 		r.do(holdfastOn(m, "leave").confirmed().killedAfter(kill).unless(func() bool {
-			s, _ := r.status(m)
-			return strings.Contains(s.Verdict.Next, "down --wipe")
+			_, _, err := m.run("test", "!", "-e", localapi.StateFile(m.dir))
+			return err == nil
 		}))
-		r.do(holdfastOn(m, "down", "--wipe").confirmed())
 	}, func() {
 		var invitation struct {
 			Token string `json:"token"`

@@ -65,7 +65,7 @@ func All() []Alert {
 			codes.MDSDown, codes.CSIDown, codes.MgrDown, codes.AddressLost, codes.ShareDown,
 		}, ""},
 		{"HoldfastBlind", Critical, "5m", []codes.Code{codes.MonUnreachable, codes.MetricsSilent}, unreachableQuery},
-		{"HoldfastDiskFailing", Warning, "5m", []codes.Code{codes.DiskFailing, codes.DiskGone, codes.OSDDiskDead}, ""},
+		{"HoldfastDiskFailing", Warning, "5m", []codes.Code{codes.DiskFailing, codes.DiskGone, codes.OSDDiskDead, codes.ArrayMismatch}, ""},
 		{"HoldfastOSDDown", Warning, "15m", []codes.Code{
 			codes.OSDDown, codes.MonDown, codes.DaemonCrashloop, codes.MachineDown, codes.MachineRefused, codes.OSDDiverged,
 		}, ""},
@@ -79,6 +79,9 @@ func All() []Alert {
 		{"HoldfastCoordinators", Warning, "10m", []codes.Code{codes.CoordinatorNoLeader, codes.CoordinatorDown, codes.BalancerOn},
 			checks("", codes.CoordinatorNoLeader, codes.BalancerOn) + "\nor " + memberDownQuery},
 		{"HoldfastCertificateExpires", Warning, "1h", []codes.Code{codes.CertificateExpires}, ""},
+		// As notes, these codes only report a test that has not finished, or the copies that a rescue has kept.
+		{"HoldfastKeys", Warning, "5m", []codes.Code{codes.KeysMissing, codes.KeysExposed},
+			checks(`,severity!="info"`, codes.KeysMissing, codes.KeysExposed)},
 		{"HoldfastBackup", Warning, "30m", []codes.Code{
 			codes.BackupFailed, codes.BackupLate, codes.BackupTestFailed, codes.BackupEmpty, codes.SnapshotFailed, codes.BackupCommandsLost,
 		}, ""},
@@ -92,9 +95,9 @@ func Quiet() []codes.Code {
 	return []codes.Code{
 		codes.ClusterDown, codes.SupervisorDown, // no process is left to report these codes: see MetricsSilent
 		codes.UpIncomplete, codes.DaemonDown, codes.DaemonCrashed, codes.DataUnknown, // these clear automatically or lead to another code
-		codes.OpsSlow, codes.CephOther, codes.DiskWorn, codes.ArrayMismatch, codes.KeysOld, codes.UpgradePending,
-		codes.NoRedundancy, codes.CopiesFew, codes.VolumeOrphans, codes.KeysNotExported, codes.KeysMissing,
-		codes.NotifyFailing, codes.BackupLocal, codes.VolumeCached, codes.VolumeWaits, codes.MemoryLow, codes.KeysExposed, codes.KeysRotating,
+		codes.OpsSlow, codes.CephOther, codes.DiskWorn, codes.KeysOld, codes.UpgradePending,
+		codes.NoRedundancy, codes.CopiesFew, codes.VolumeOrphans, codes.KeysNotExported,
+		codes.NotifyFailing, codes.BackupLocal, codes.VolumeCached, codes.VolumeWaits, codes.MemoryLow, codes.KeysRotating,
 		codes.NetworkUnencrypted, codes.SecretsNotSaved,
 		codes.ReserveLow,
 		codes.VolumeOpen,

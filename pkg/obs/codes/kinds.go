@@ -24,7 +24,7 @@ func WhyNotReported(c Code, kind Kind) string {
 	)
 	return map[Kind]map[Code]string{
 		OneMachine: {
-			MachineDown: alone, OSDDiverged: alone, VolumeCached: alone, VolumeWaits: alone, KeysExposed: alone,
+			MachineDown: alone, OSDDiverged: alone, VolumeCached: alone, VolumeWaits: alone,
 			MachineRefused: alone, OSDPending: noSpec,
 		},
 		Members: {OSDPending: noSpec},

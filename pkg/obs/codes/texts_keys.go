@@ -39,12 +39,12 @@ func savedKeyTexts() map[Code]Text {
 func securityTexts() map[Code]Text {
 	return map[Code]Text{
 		KeysExposed: {
-			Meaning: "A machine was removed with `holdfast nodes remove`, so its system disk may still have the cluster's keys. This is a " +
-				"reminder, not a fault.",
+			Meaning: "A machine was removed with `holdfast nodes remove`, so its system disk may still have the cluster's keys. As a note, " +
+				"the code means that a rescue has left copies of the keys in the data directory.",
 			Impact:   "Anybody who has that disk and reaches the cluster's network can read, change and delete all data.",
 			Diagnose: "The status message names the machines. Find out where their system disks are.",
 			Fix: "If a disk was stolen, sold or returned, run `holdfast keys rotate`. If you have wiped or destroyed it, or keep it in a safe " +
-				"place, run `holdfast keys rotate --dismiss`.",
+				"place, run `holdfast keys rotate --dismiss`. After a rescue, check your data and run `holdfast keys clean`.",
 			Verify: "`holdfast status` shows no HF-KEYS-EXPOSED.",
 		},
 		KeysRotating: {

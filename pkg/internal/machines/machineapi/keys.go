@@ -71,3 +71,12 @@ type Unsaved struct {
 	// Targets are the backup targets whose passwords the user has not confirmed as stored elsewhere.
 	Targets []string `json:"targets,omitempty"`
 }
+
+// DeleteRescueCopies deletes the directories in which rescues have kept the earlier keys and monitors, and returns them. It refuses unless
+// all encrypted volumes and OSDs open without them.
+const DeleteRescueCopies peer.Method[RescueCopiesRequest, []string] = "/v1/rescue/delete-copies"
+
+// RescueCopiesRequest is the request of DeleteRescueCopies.
+type RescueCopiesRequest struct {
+	DryRun bool `json:"dry_run,omitempty"`
+}

@@ -37,8 +37,8 @@ func (s *Member) Confirm(change *machineapi.Change, request machineapi.ChangeReq
 	return request.Token != "", nil
 }
 
-const keysRemain = "%s keeps copies of the cluster's keys, with which root on it can still reach all data: run `holdfast down --wipe` " +
-	"there, wipe its system disk, or run `holdfast keys rotate` afterwards"
+const keysRemain = "%s keeps copies of the cluster's keys, with which root on it can still reach all data: run `holdfast keys rotate` " +
+	"afterwards, or wipe its system disk and run `holdfast keys rotate --dismiss`"
 
 // checkReplaceable returns an error unless another machine can run the monitors.
 func checkReplaceable(r *roster.Roster, name string) error {
@@ -48,7 +48,7 @@ func checkReplaceable(r *roster.Roster, name string) error {
 	return nil
 }
 
-// Leave starts or cancels the departure of this machine. checkUnused returns an error while volumes are mounted.
+// Leave starts or cancels the departure of this machine. checkUnused returns an error while its volumes or files are needed.
 func (s *Member) Leave(
 	ctx context.Context, request machineapi.ChangeRequest, checkUnused func() error,
 ) (change machineapi.Change, err error) {
@@ -79,12 +79,13 @@ func (s *Member) Leave(
 	if err != nil {
 		return change, err
 	}
-	change.Warnings = append(departure.Reductions(), fmt.Sprintf(keysRemain, me.Name))
+	change.Warnings = departure.Reductions()
 	if len(departure.OSDs) > 0 {
 		change.Steps = append(change.Steps, fmt.Sprintf("move the data of %s to the other machines", OSDNames(departure.OSDs)))
 	}
 	change.Steps = append(change.Steps, "move this machine's monitor, coordinator, manager and MDS, if it has them",
-		"revoke its certificates, stop it, and delete its OSDs from the cluster")
+		"revoke its certificates, stop it, and delete its OSDs from the cluster",
+		"delete its data directory, with its copies of the cluster's keys")
 	if confirmed, err := s.Confirm(&change, request, append(departure.Reductions(), "leave", me.Key)...); !confirmed {
 		return change, err
 	}

@@ -17,7 +17,7 @@ func (r *Rotator) exposureChecks(rotate string) []localapi.Check {
 		return nil
 	}
 	return []localapi.Check{{
-		Code: string(codes.KeysExposed), Severity: localapi.SeverityInfo,
+		Code: string(codes.KeysExposed), Severity: localapi.HealthWarn, Subjects: r.Members.Roster().ExposedTo(),
 		Message: "removed machines may still have the cluster's keys: " + strings.Join(r.Members.Roster().ExposedTo(), ", "),
 		Action:  fmt.Sprintf("run `%s`; if their system disks are wiped or safe, run `%s --dismiss`", rotate, rotate),
 	}}
