@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"path"
+	"slices"
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
+	"github.com/holdfast-storage/holdfast/csi/parameter"
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -17,7 +19,28 @@ func (b *Backend) Snapshot(ctx context.Context, site clustermap.Site, r *record.
 	if err != nil {
 		return false, err
 	}
+	if r.Owner[parameter.LeaveReserve] != "" {
+		if err := from.checkReserve(ctx, site, r.BackendName()); err != nil {
+			return false, err
+		}
+	}
 	return false, from.take(ctx, r)
+}
+
+// checkReserve refuses a new snapshot that would use the reserve.
+func (l snapshotSource) checkReserve(ctx context.Context, site clustermap.Site, snapshot string) error {
+	list, err := l.subvolumeGroup.Snapshots(ctx, l.name)
+	if err != nil || len(list) < ceph.DefaultMaxSnapshots-parameter.ReservedSnapshots || slices.Contains(list, snapshot) {
+		return err
+	}
+	limit, err := ceph.MaxSnapshots(ctx, site.Cluster)
+	if err != nil { // this Ceph user may be unable to read the configuration
+		limit = ceph.DefaultMaxSnapshots
+	}
+	if len(list) >= limit-parameter.ReservedSnapshots {
+		return parameter.ErrReserved(len(list))
+	}
+	return nil
 }
 
 // snapshotSource is the source subvolume of a snapshot.

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -83,3 +84,16 @@ func CephFS() Rules {
 // ClosedRoot is a key of a request's metadata, which follows the prefix csi.storage.k8s.io/. With it, only root can write to the root
 // directory of a new CephFS volume. It is no parameter, so that clones, backups and older controllers do not depend on it.
 const ClosedRoot = "holdfast/closed-root"
+
+// LeaveReserve is a key of a snapshot request's metadata, like ClosedRoot. With it, the request fails unless ReservedSnapshots remain below
+// the volume's limit, for backups, mirrors and clones.
+const (
+	LeaveReserve      = "holdfast/leave-reserve"
+	ReservedSnapshots = 15
+)
+
+// ErrReserved returns the error for a request with LeaveReserve.
+func ErrReserved(snapshots int) error {
+	return fault.New(fault.Exhausted, "the volume has %d snapshots, and the last %d are reserved for backups and mirrors: delete a snapshot",
+		snapshots, ReservedSnapshots)
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
+	"github.com/holdfast-storage/holdfast/csi/parameter"
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -25,7 +26,26 @@ func (b *Backend) Snapshot(ctx context.Context, site clustermap.Site, r *record.
 	if err != nil {
 		return false, err
 	}
+	if r.Owner[parameter.LeaveReserve] != "" {
+		if err := from.checkReserve(ctx, r.BackendName()); err != nil {
+			return false, err
+		}
+	}
 	return from.take(ctx, r.BackendName())
+}
+
+// checkReserve refuses a new snapshot that would use the reserve. It ignores deleted snapshots, which flattening frees.
+func (s source) checkReserve(ctx context.Context, snapshot string) error {
+	const limit = maxSnapshots - parameter.ReservedSnapshots
+	if n, err := s.images.SnapshotCount(ctx, s.name); err != nil || n < limit {
+		return err
+	}
+	list, err := s.images.Snapshots(ctx, s.name)
+	taken := slices.ContainsFunc(list, func(s ceph.ImageSnapshot) bool { return s.Name == snapshot })
+	if n := len(list) - countRemoved(list); n >= limit && !taken {
+		return parameter.ErrReserved(n)
+	}
+	return err
 }
 
 // take takes a snapshot of the image, unless the snapshot exists. Its boolean result has the same meaning as in checkSnapshotLimit.

@@ -33,6 +33,9 @@ type Client struct {
 	secrets map[string]map[string]string // keyed by csi-sanity's names, such as CreateVolumeSecret
 }
 
+// metadataPrefix marks the parameters of a request that are no part of its class.
+const metadataPrefix = "csi.storage.k8s.io/"
+
 // files maps each driver to the name used for its files in DIR/csi.
 var files = map[storage.Driver]string{storage.RBD: "rbd", storage.CephFS: "cephfs"}
 
@@ -238,7 +241,7 @@ func (c *Client) Create(ctx context.Context, r Request) (Volume, error) {
 		return Volume{}, err
 	}
 	if r.Driver == storage.CephFS && r.source() == nil { // like the root of an RBD volume; a machine has other accounts
-		parameters["csi.storage.k8s.io/"+parameter.ClosedRoot] = "true"
+		parameters[metadataPrefix+parameter.ClosedRoot] = "true"
 	}
 	if r.FromVolume != "" {
 		if err := c.sync(ctx, r.FromVolume); err != nil {

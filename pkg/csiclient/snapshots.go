@@ -6,6 +6,7 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
+	"github.com/holdfast-storage/holdfast/csi/parameter"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -26,12 +27,12 @@ func snapshotOf(driver storage.Driver, s *csi.Snapshot) Snapshot {
 	}
 }
 
-// Snapshot takes a snapshot of a volume, or returns the existing snapshot with that name.
+// Snapshot takes a user's snapshot of a volume, or returns the existing snapshot with that name.
 func (c *Client) Snapshot(ctx context.Context, v Volume, name string) (Snapshot, error) {
-	return c.SnapshotWith(ctx, v, name, nil)
+	return c.SnapshotWith(ctx, v, name, map[string]string{metadataPrefix + parameter.LeaveReserve: "true"})
 }
 
-// SnapshotWith is Snapshot with parameters.
+// SnapshotWith is Snapshot with parameters. It may use the snapshots that are reserved for backups and mirrors.
 func (c *Client) SnapshotWith(ctx context.Context, v Volume, name string, parameters map[string]string) (Snapshot, error) {
 	if err := c.sync(ctx, v.ID); err != nil {
 		return Snapshot{}, err

@@ -7,7 +7,10 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strconv"
 
+	"github.com/holdfast-storage/holdfast/csi/parameter"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
@@ -115,4 +118,14 @@ func EnsureSerialClones(ctx context.Context, c cephadmin.Conn) error {
 		return err
 	}
 	return nil
+}
+
+// EnsureSnapshotReserve raises CephFS's limit of snapshots by the reserve for backups and mirrors, unless an administrator has set a limit.
+// Users then keep Ceph's default, and a volume that has reached it can be backed up again.
+func EnsureSnapshotReserve(ctx context.Context, c cephadmin.Conn) error {
+	current, err := cephadmin.ConfigDump(ctx, c)
+	if err != nil || slices.ContainsFunc(current, func(o cephadmin.Option) bool { return o.Name == ceph.MaxSnapshotsOption }) {
+		return err
+	}
+	return cephadmin.ConfigSet(ctx, c, "mds", ceph.MaxSnapshotsOption, strconv.Itoa(ceph.DefaultMaxSnapshots+parameter.ReservedSnapshots))
 }

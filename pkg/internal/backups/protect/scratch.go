@@ -44,7 +44,7 @@ func (x *session) takeSnapshot(ctx context.Context, t target, r *volumeapi.Recor
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	name := t.snapshotName(r)
-	snapshot, err := x.csi.Snapshot(ctx, volumeOf(r), name)
+	snapshot, err := x.csi.SnapshotWith(ctx, volumeOf(r), name, nil)
 	return snapshot, name, err
 }
 
