@@ -96,6 +96,7 @@ func (s *Supervisor) readMachine(ctx context.Context, f *facts) {
 	}
 	if !s.isClient() {
 		f.rotation = append(s.rotator.Checks(ctx), rescueCopyChecks(s.dir)...)
+		f.repairs = s.observer.upkeep.Checks()
 	}
 	f.whySmallCaches, f.smallCaches = sizing.Read(s.paths).WhySmallCaches(), s.options.smallCaches()
 	f.state, f.startupErr = s.life.current()

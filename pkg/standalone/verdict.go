@@ -31,6 +31,7 @@ type facts struct {
 	probe               health.Probe
 	mounts              []mounts.Status
 	cached              []localapi.Check // see mounts.PageCache
+	repairs             []localapi.Check // see reconcile.Upkeep
 	noAgent             bool             // OSDs need the agent, and none responds
 	absentOSDs          []string         // the names of the OSDs that are down and have no directory here
 	outdated            []string         // the daemons of a single machine that run a replaced program
@@ -105,7 +106,7 @@ func (f facts) machineChecks() (list []localapi.Check) {
 			list[len(list)-1].Subjects = []string{d.Name}
 		}
 	}
-	list = append(list, f.hung...)
+	list = slices.Concat(list, f.hung, f.repairs)
 	for _, socket := range f.unresponsiveSockets {
 		add(codes.CSIDown, localapi.HealthWarn, f.logHint("csi.out"), "no CSI service responds on %s", socket)
 	}

@@ -244,6 +244,11 @@ func TestRescueOfABackup(t *testing.T) {
 	if rebuilt, _ := filepath.Glob(filepath.Join(found.SetAside, "mon.*", "holdfast-rebuilt")); len(rebuilt) > 0 {
 		t.Errorf("a repeated run replaced the outdated monitors: %v", rebuilt)
 	}
+	c.refused([]string{found.SetAside, "--yes"}, "keys", "clean")
+	c.must("keys", "clean", "--yes")
+	if _, err := os.Stat(found.SetAside); err == nil {
+		t.Error("the earlier keys are left")
+	}
 	c.fill("files")
 	c.must("down")
 	c.must("up")

@@ -22,6 +22,8 @@ import (
 // cluster is one connection.
 type cluster struct {
 	conn        *rados.Conn
+	to          ceph.Endpoint
+	as          ceph.Credentials
 	dialer      *Dialer
 	forget      func()
 	renew       func() bool

@@ -137,7 +137,7 @@ func (d *Dialer) slotFor(to ceph.Endpoint, as ceph.Credentials) (*slot, error) {
 				},
 				renew: func() bool { return d.renew(key, s) }, createdAt: time.Now(), used: time.Now(),
 				pools: newMemo[[]ceph.PoolInfo](), filesystems: newMemo[[]ceph.Filesystem](),
-				groups: map[[2]string]*groupMount{},
+				groups: map[[2]string]*groupMount{}, to: to, as: as,
 			}
 			d.supersede(s)
 		}

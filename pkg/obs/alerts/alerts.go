@@ -101,7 +101,8 @@ func Quiet() []codes.Code {
 		codes.NetworkUnencrypted, codes.SecretsNotSaved,
 		codes.ReserveLow,
 		codes.VolumeOpen,
-		codes.OSDPending, // only the CephCluster's status and the notifications have it
+		codes.DataRepaired, // it follows DataDamaged, and only the status and the notifications have it
+		codes.OSDPending,   // only the CephCluster's status and the notifications have it
 	}
 }
 

@@ -31,6 +31,7 @@ const (
 	DataUnavailable Code = "HF-DATA-UNAVAILABLE"
 	DataDegraded    Code = "HF-DATA-DEGRADED"
 	DataDamaged     Code = "HF-DATA-DAMAGED"
+	DataRepaired    Code = "HF-DATA-REPAIRED"
 	OpsSlow         Code = "HF-OPS-SLOW"
 	PoolNearFull    Code = "HF-POOL-NEARFULL"
 	PoolFull        Code = "HF-POOL-FULL"

@@ -38,9 +38,17 @@ func dataTexts() map[Code]Text {
 			Meaning:  "A scrub found copies that differ, or objects without any copy.",
 			Impact:   "Some data may be unreadable. The other copies are normally good.",
 			Diagnose: "`ceph health detail`; `rados list-inconsistent-obj PGID`.",
-			Fix: "For copies that differ, run `ceph pg repair PGID`. For objects without a copy, first bring all OSDs back. " +
-				"Then find the disk that caused the damage.",
+			Fix: "If the bad copies have read or checksum errors and the others agree, Holdfast starts the repair within minutes, and " +
+				"HF-DATA-REPAIRED names the disk. Otherwise find out which copy is right before you run `ceph pg repair PGID`. For objects " +
+				"without a copy, first bring all OSDs back.",
 			Verify: "Run `ceph pg deep-scrub PGID`. Afterwards `holdfast status` shows no HF-DATA-DAMAGED.",
+		},
+		DataRepaired: {
+			Meaning:  "A scrub found copies with read or checksum errors on a disk, and Holdfast has started to replace them with good copies.",
+			Impact:   "None once HF-DATA-DAMAGED has cleared. A disk that has damaged data often fails soon.",
+			Diagnose: "The message names the OSD and its disk. Check the disk's SMART values, and the kernel's log.",
+			Fix:      "Replace the disk if it has other symptoms, or if this happens again.",
+			Verify:   "The warning clears two hours after the last repair.",
 		},
 	}
 }

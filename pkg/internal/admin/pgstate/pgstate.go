@@ -34,6 +34,11 @@ func (s State) Damaged() bool {
 	return s.has("inconsistent", "incomplete", "recovery_unfound", "backfill_unfound", "failed_repair")
 }
 
+// AwaitsRepair reports whether a scrub has found errors in a PG that has all its copies, and no scrub or repair is running or has failed.
+func (s State) AwaitsRepair() bool {
+	return s.Clean() && s.has("inconsistent") && !s.has("scrubbing", "repair", "failed_repair")
+}
+
 // Down reports whether the PG waits for an OSD that has the only copy of some writes.
 func (s State) Down() bool { return s.has("down") }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const (
@@ -34,6 +35,8 @@ const (
 	RepeerLaggyPGs      Duty = "repeer laggy PGs"
 	ResetFullRatio      Duty = "restore the full ratio"
 	FitReserve          Duty = "fit the full ratios to the cluster's size"
+	RepairDamage        Duty = "repair the damage that a scrub has found"
+	ReserveSnapshots    Duty = "reserve snapshots for backups and mirrors"
 	RecreateFilesystem  Duty = "recreate the removed file system"
 	RestartStuckMonitor Duty = "restart the monitor with a stuck operation"
 	CompleteUpgrade     Duty = "finish the upgrade"
@@ -49,9 +52,11 @@ var duties = []struct {
 	{RepeerLaggyPGs, true, (*Upkeep).repeerLaggyPGs},
 	{ResetFullRatio, false, (*Upkeep).resetFullRatio},
 	{FitReserve, false, (*Upkeep).fitReserve},
+	{ReserveSnapshots, false, (*Upkeep).reserveSnapshots},
 	{RecreateFilesystem, false, (*Upkeep).recreateFilesystem},
 	{RestartStuckMonitor, false, (*Upkeep).restartStuckMonitor},
 	{CompleteUpgrade, false, (*Upkeep).completeUpgrade},
+	{RepairDamage, false, (*Upkeep).repairDamage},
 }
 
 // UpkeepRuntime runs the daemons of a cluster.
@@ -88,9 +93,12 @@ type Upkeep struct {
 
 	laggy    cluster.LaggyRepair
 	hasLaggy atomic.Bool
+	damage   cluster.ScrubRepair
 
 	ratioChecked      time.Time
 	reserveChecked    time.Time
+	damageChecked     time.Time
+	hasSnapshotRoom   bool
 	filesystemChecked time.Time
 	filesystemMissing time.Time // zero while it exists
 	filesystemFailure error     // of the last attempt to recreate it
@@ -180,6 +188,34 @@ func (u *Upkeep) fitReserve(ctx context.Context, round Round) error {
 		u.Log.Info("changed the full ratio to fit the cluster's size", "ratio", ratio)
 	}
 	return nil
+}
+
+// Checks reports the repairs that the user should know of.
+func (u *Upkeep) Checks() []localapi.Check { return u.damage.Checks() }
+
+func (u *Upkeep) repairDamage(ctx context.Context, round Round) error {
+	if time.Since(u.damageChecked) < dutyTimeout {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	defer cancel()
+	pgs, err := u.damage.Run(ctx, round.Ceph, round.Seen)
+	u.damageChecked = time.Now()
+	if len(pgs) > 0 {
+		u.Log.Warn("started to repair copies that a scrub could not read", "pgs", pgs)
+	}
+	return err
+}
+
+func (u *Upkeep) reserveSnapshots(ctx context.Context, round Round) error {
+	if u.hasSnapshotRoom || !round.Seen.Status.HasActiveMDS() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	defer cancel()
+	err := cluster.EnsureSnapshotReserve(ctx, round.Ceph)
+	u.hasSnapshotRoom = err == nil
+	return err
 }
 
 // recreateFilesystem gives the monitors a removed file system back. Its pools still contain the files.

@@ -251,6 +251,7 @@ func (o *Observer) Forget(name types.NamespacedName) {
 var omittedDuties = map[reconcile.Duty]string{
 	reconcile.RecreateFilesystem: "each CephFilesystem recreates its own file system, with the pools of its spec",
 	reconcile.FitReserve:         "the CephCluster has the ratios",
+	reconcile.ReserveSnapshots:   "the CSI controller cannot tell the snapshots of backups from those of users",
 }
 
 // ErrNotObserved is returned for every cluster briefly after the operator starts, until the first observation has finished.
