@@ -518,16 +518,18 @@ spec:
           which itself needs a few MiB.{{ else if eq $labels.code "HF-BACKUP-LATE"
           }}Start the machine that has the target, or run `holdfast backup run NAME`.
           If backups take too long, run them less often.{{ else if eq $labels.code
-          "HF-BACKUP-TEST-FAILED" }}Check the target''s disk. Add a new target and
-          back up to it, and keep the damaged one until the new one has passed its
-          test. If the disk is sound, docs/guides/backup-targets.md shows how to repair
-          the repository.{{ else if eq $labels.code "HF-BACKUP-EMPTY" }}Restore the
-          last backup that has files. If the volume should be empty, confirm that
-          with `holdfast backup run NAME`, or on Kubernetes with the annotation holdfast.io/backup-now.{{
-          else if eq $labels.code "HF-SNAPSHOT-FAILED" }}Fix the cause in the message.
-          The snapshot is retried automatically.{{ else if eq $labels.code "HF-BACKUP-COMMANDS-LOST"
-          }}Run `holdfast volume protect NAME --before COMMAND --after COMMAND`. If
-          the volume needs no commands, pass an empty text for both.{{ end }}'
+          "HF-BACKUP-TEST-FAILED" }}If the target does not open, connect it; add a
+          disk that is often away again with --removable. After damage, check the
+          target''s disk. Add a new target and back up to it, and keep the damaged
+          one until the new one has passed its test. If the disk is sound, docs/guides/backup-targets.md
+          shows how to repair the repository.{{ else if eq $labels.code "HF-BACKUP-EMPTY"
+          }}Restore the last backup that has files. If the volume should be empty,
+          confirm that with `holdfast backup run NAME`, or on Kubernetes with the
+          annotation holdfast.io/backup-now.{{ else if eq $labels.code "HF-SNAPSHOT-FAILED"
+          }}Fix the cause in the message. The snapshot is retried automatically.{{
+          else if eq $labels.code "HF-BACKUP-COMMANDS-LOST" }}Run `holdfast volume
+          protect NAME --before COMMAND --after COMMAND`. If the volume needs no commands,
+          pass an empty text for both.{{ end }}'
         impact: '{{ if eq $labels.code "HF-BACKUP-FAILED" }}Earlier backups are unchanged.
           Changes since the last good backup are lost if the cluster is lost.{{ else
           if eq $labels.code "HF-BACKUP-LATE" }}Changes since the last good backup
@@ -554,14 +556,14 @@ spec:
           most a day), or the state of the backups cannot be read. A removable target
           may be away for 14 days.{{ else if eq $labels.code "HF-BACKUP-TEST-FAILED"
           }}A test, a backup, a restore or a listing has found damage on a backup
-          target: its files are unreadable, missing or changed. Or the weekly test
-          could not open the target.{{ else if eq $labels.code "HF-BACKUP-EMPTY" }}A
-          scheduled backup found a volume empty that had files before. A raw volume
-          has only zeros.{{ else if eq $labels.code "HF-SNAPSHOT-FAILED" }}A scheduled
-          snapshot could not be created or expired, or is overdue.{{ else if eq $labels.code
-          "HF-BACKUP-COMMANDS-LOST" }}A volume''s backups had commands (--before,
-          --after), which only their machine stored. The volume was restored since,
-          or that machine was reinstalled, rescued or removed.{{ end }}'
+          target: its files are unreadable, missing or changed. Or it could not open
+          the target.{{ else if eq $labels.code "HF-BACKUP-EMPTY" }}A scheduled backup
+          found a volume empty that had files before. A raw volume has only zeros.{{
+          else if eq $labels.code "HF-SNAPSHOT-FAILED" }}A scheduled snapshot could
+          not be created or expired, or is overdue.{{ else if eq $labels.code "HF-BACKUP-COMMANDS-LOST"
+          }}A volume''s backups had commands (--before, --after), which only their
+          machine stored. The volume was restored since, or that machine was reinstalled,
+          rescued or removed.{{ end }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-BACKUP-FAILED|HF-BACKUP-LATE|HF-BACKUP-TEST-FAILED|HF-BACKUP-EMPTY|HF-SNAPSHOT-FAILED|HF-BACKUP-COMMANDS-LOST"})
         > 0
       for: 30m

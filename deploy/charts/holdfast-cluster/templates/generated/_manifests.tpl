@@ -253,12 +253,14 @@ spec:
         severity: critical
     - alert: HoldfastDataDamaged
       annotations:
-        fix: '{{ "{{" }} if eq $labels.code "HF-DATA-DAMAGED" }}For copies that differ, run
-          `ceph pg repair PGID`. For objects without a copy, first bring all OSDs
-          back. Then find the disk that caused the damage.{{ "{{" }} else if eq $labels.code
-          "HF-VOLUME-LOST" }}Move the image out of the trash with `holdfast rbd --
-          trash restore POOL/ID`, or recover the file system (docs/volumes.md). Otherwise
-          delete the volume or snapshot, and restore a backup.{{ "{{" }} end }}'
+        fix: '{{ "{{" }} if eq $labels.code "HF-DATA-DAMAGED" }}If the bad copies have read
+          or checksum errors and the others agree, Holdfast starts the repair within
+          minutes, and HF-DATA-REPAIRED names the disk. Otherwise find out which copy
+          is right before you run `ceph pg repair PGID`. For objects without a copy,
+          first bring all OSDs back.{{ "{{" }} else if eq $labels.code "HF-VOLUME-LOST" }}Move
+          the image out of the trash with `holdfast rbd -- trash restore POOL/ID`,
+          or recover the file system (docs/volumes.md). Otherwise delete the volume
+          or snapshot, and restore a backup.{{ "{{" }} end }}'
         impact: '{{ "{{" }} if eq $labels.code "HF-DATA-DAMAGED" }}Some data may be unreadable.
           The other copies are normally good.{{ "{{" }} else if eq $labels.code "HF-VOLUME-LOST"
           }}The volume cannot be mounted, or the snapshot cannot be restored. Ceph
@@ -423,23 +425,35 @@ spec:
           find it with `holdfast disks list`, and run `holdfast osd prepare NEWDISK
           --yes`. When Ceph has copied the data, run `holdfast osd remove ID --yes`
           for the dead OSD. If an OSD still runs on a deleted file, do not stop it:
-          run `holdfast osd restore-file ID`.{{ "{{" }} end }}'
+          run `holdfast osd restore-file ID`.{{ "{{" }} else if eq $labels.code "HF-ARRAY-MISMATCH"
+          }}First find and remove the cause. Then compare your files with a backup,
+          and let md write the parity again: `echo repair > /sys/block/mdN/md/sync_action`.{{ "{{" }}
+          end }}'
         impact: '{{ "{{" }} if eq $labels.code "HF-DISK-FAILING" }}The data on this disk is
           in danger. If there are other copies, the storage stack or cluster keeps
           working, but tolerates fewer additional failures.{{ "{{" }} else if eq $labels.code
           "HF-DISK-GONE" }}If the disk''s arrays can survive the loss, they keep running
           with less protection.{{ "{{" }} else if eq $labels.code "HF-OSD-DISK-DEAD" }}The
           copies on this disk are missing. Ceph can rebuild them only if enough other
-          OSDs are available.{{ "{{" }} end }}'
-        runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-disk-dies
+          OSDs are available.{{ "{{" }} else if eq $labels.code "HF-ARRAY-MISMATCH" }}All
+          data is still readable. If a disk fails, the affected blocks may be rebuilt
+          with wrong data. md cannot determine which disk has the wrong data.{{ "{{" }} end
+          }}'
+        runbook_url: '{{ "{{" }} if eq $labels.code "HF-DISK-FAILING" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-disk-dies{{ "{{" }}
+          else if eq $labels.code "HF-DISK-GONE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-disk-dies{{ "{{" }}
+          else if eq $labels.code "HF-OSD-DISK-DEAD" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-disk-dies{{ "{{" }}
+          else if eq $labels.code "HF-ARRAY-MISMATCH" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-array-mismatch{{ "{{" }}
+          end }}'
         summary: '{{ "{{" }} if eq $labels.code "HF-DISK-FAILING" }}A disk reports that it
           is failing (SMART), cannot read some of its data, or was removed from its
           array after errors.{{ "{{" }} else if eq $labels.code "HF-DISK-GONE" }}A disk of
           a storage stack is no longer in this machine.{{ "{{" }} else if eq $labels.code
           "HF-OSD-DISK-DEAD" }}The disk or the file of an OSD is missing, the file
           was replaced while the OSD was running, or the disk cannot be read, has
-          shrunk or returns only zeros.{{ "{{" }} end }}'
-      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DISK-FAILING|HF-DISK-GONE|HF-OSD-DISK-DEAD"})
+          shrunk or returns only zeros.{{ "{{" }} else if eq $labels.code "HF-ARRAY-MISMATCH"
+          }}The last scrub of an array found parity that does not match the data.{{ "{{" }}
+          end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DISK-FAILING|HF-DISK-GONE|HF-OSD-DISK-DEAD|HF-ARRAY-MISMATCH"})
         > 0
       for: 5m
       labels:
@@ -513,15 +527,16 @@ spec:
           cluster is full: on a full cluster, even deleting a file blocks.{{ "{{" }} else
           if eq $labels.code "HF-HOST-NEARFULL" }}Free some space on this file system.
           Files that do not belong to the cluster also use this space.{{ "{{" }} end }}'
-        impact: '{{ "{{" }} if eq $labels.code "HF-POOL-NEARFULL" }}Writes still work. At
-          95 %, they stop for all pools.{{ "{{" }} else if eq $labels.code "HF-HOST-NEARFULL"
-          }}There is no impact yet. When no space is left, the OSDs stop.{{ "{{" }} end }}'
+        impact: '{{ "{{" }} if eq $labels.code "HF-POOL-NEARFULL" }}Writes still work. When
+          the OSD has used another 10 % of its size, they stop for all pools.{{ "{{" }} else
+          if eq $labels.code "HF-HOST-NEARFULL" }}There is no impact yet. When no
+          space is left, the OSDs stop.{{ "{{" }} end }}'
         runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#the-cluster-is-full
         summary: '{{ "{{" }} if eq $labels.code "HF-POOL-NEARFULL" }}An OSD is more than 85
-          % full. This affects every pool that has data on the OSD.{{ "{{" }} else if eq $labels.code
-          "HF-HOST-NEARFULL" }}The file system that contains the cluster''s directory
-          has little free space. The OSDs'' files and the logs are stored there and
-          keep growing.{{ "{{" }} end }}'
+          % full, or down to 50 % in small clusters. This affects every pool that
+          has data on the OSD.{{ "{{" }} else if eq $labels.code "HF-HOST-NEARFULL" }}The
+          file system that contains the cluster''s directory has little free space.
+          The OSDs'' files and the logs are stored there and keep growing.{{ "{{" }} end }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-POOL-NEARFULL|HF-HOST-NEARFULL"})
         > 0
       for: 15m
@@ -681,6 +696,37 @@ spec:
       for: 1h
       labels:
         severity: warning
+    - alert: HoldfastKeys
+      annotations:
+        fix: '{{ "{{" }} if eq $labels.code "HF-KEYS-MISSING" }}Run `holdfast down`, then
+          `holdfast rescue --keys FILE --dry-run` with the export from before the
+          loss. Without such an export, the data cannot be decrypted: delete the volumes.{{ "{{" }}
+          else if eq $labels.code "HF-KEYS-EXPOSED" }}If a disk was stolen, sold or
+          returned, run `holdfast keys rotate`. If you have wiped or destroyed it,
+          or keep it in a safe place, run `holdfast keys rotate --dismiss`. After
+          a rescue, check your data and run `holdfast keys clean`.{{ "{{" }} end }}'
+        impact: '{{ "{{" }} if eq $labels.code "HF-KEYS-MISSING" }}These volumes cannot be
+          mounted. Their data is intact, but a new key export does not contain their
+          passphrase: keep the earlier export.{{ "{{" }} else if eq $labels.code "HF-KEYS-EXPOSED"
+          }}Anybody who has that disk and reaches the cluster''s network can read,
+          change and delete all data.{{ "{{" }} end }}'
+        runbook_url: '{{ "{{" }} if eq $labels.code "HF-KEYS-MISSING" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-keys-missing{{ "{{" }}
+          else if eq $labels.code "HF-KEYS-EXPOSED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-keys-exposed{{ "{{" }}
+          end }}'
+        summary: '{{ "{{" }} if eq $labels.code "HF-KEYS-MISSING" }}The cluster''s keys do
+          not open some encrypted volumes or snapshots. They were encrypted before
+          a `holdfast rescue` that got no key export or an outdated one, or before
+          the passphrase file was lost. On Kubernetes, the keys of open encrypted
+          OSDs were lost with the monitors: apply a key export, or replace these OSDs
+          before their nodes restart.{{ "{{" }} else if eq $labels.code "HF-KEYS-EXPOSED"
+          }}A machine was removed with `holdfast nodes remove`, so its system disk
+          may still have the cluster''s keys. As a note, the code means that a rescue
+          has left copies of the keys in the data directory.{{ "{{" }} end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-KEYS-MISSING|HF-KEYS-EXPOSED",severity!="info"})
+        > 0
+      for: 5m
+      labels:
+        severity: warning
     - alert: HoldfastBackup
       annotations:
         fix: '{{ "{{" }} if eq $labels.code "HF-BACKUP-FAILED" }}Fix the cause in the message.
@@ -689,16 +735,18 @@ spec:
           which itself needs a few MiB.{{ "{{" }} else if eq $labels.code "HF-BACKUP-LATE"
           }}Start the machine that has the target, or run `holdfast backup run NAME`.
           If backups take too long, run them less often.{{ "{{" }} else if eq $labels.code
-          "HF-BACKUP-TEST-FAILED" }}Check the target''s disk. Add a new target and
-          back up to it, and keep the damaged one until the new one has passed its
-          test. If the disk is sound, docs/guides/backup-targets.md shows how to repair
-          the repository.{{ "{{" }} else if eq $labels.code "HF-BACKUP-EMPTY" }}Restore the
-          last backup that has files. If the volume should be empty, confirm that
-          with `holdfast backup run NAME`, or on Kubernetes with the annotation holdfast.io/backup-now.{{ "{{" }}
-          else if eq $labels.code "HF-SNAPSHOT-FAILED" }}Fix the cause in the message.
-          The snapshot is retried automatically.{{ "{{" }} else if eq $labels.code "HF-BACKUP-COMMANDS-LOST"
-          }}Run `holdfast volume protect NAME --before COMMAND --after COMMAND`. If
-          the volume needs no commands, pass an empty text for both.{{ "{{" }} end }}'
+          "HF-BACKUP-TEST-FAILED" }}If the target does not open, connect it; add a
+          disk that is often away again with --removable. After damage, check the
+          target''s disk. Add a new target and back up to it, and keep the damaged
+          one until the new one has passed its test. If the disk is sound, docs/guides/backup-targets.md
+          shows how to repair the repository.{{ "{{" }} else if eq $labels.code "HF-BACKUP-EMPTY"
+          }}Restore the last backup that has files. If the volume should be empty,
+          confirm that with `holdfast backup run NAME`, or on Kubernetes with the
+          annotation holdfast.io/backup-now.{{ "{{" }} else if eq $labels.code "HF-SNAPSHOT-FAILED"
+          }}Fix the cause in the message. The snapshot is retried automatically.{{ "{{" }}
+          else if eq $labels.code "HF-BACKUP-COMMANDS-LOST" }}Run `holdfast volume
+          protect NAME --before COMMAND --after COMMAND`. If the volume needs no commands,
+          pass an empty text for both.{{ "{{" }} end }}'
         impact: '{{ "{{" }} if eq $labels.code "HF-BACKUP-FAILED" }}Earlier backups are unchanged.
           Changes since the last good backup are lost if the cluster is lost.{{ "{{" }} else
           if eq $labels.code "HF-BACKUP-LATE" }}Changes since the last good backup
@@ -725,14 +773,14 @@ spec:
           most a day), or the state of the backups cannot be read. A removable target
           may be away for 14 days.{{ "{{" }} else if eq $labels.code "HF-BACKUP-TEST-FAILED"
           }}A test, a backup, a restore or a listing has found damage on a backup
-          target: its files are unreadable, missing or changed. Or the weekly test
-          could not open the target.{{ "{{" }} else if eq $labels.code "HF-BACKUP-EMPTY" }}A
-          scheduled backup found a volume empty that had files before. A raw volume
-          has only zeros.{{ "{{" }} else if eq $labels.code "HF-SNAPSHOT-FAILED" }}A scheduled
-          snapshot could not be created or expired, or is overdue.{{ "{{" }} else if eq $labels.code
-          "HF-BACKUP-COMMANDS-LOST" }}A volume''s backups had commands (--before,
-          --after), which only their machine stored. The volume was restored since,
-          or that machine was reinstalled, rescued or removed.{{ "{{" }} end }}'
+          target: its files are unreadable, missing or changed. Or it could not open
+          the target.{{ "{{" }} else if eq $labels.code "HF-BACKUP-EMPTY" }}A scheduled backup
+          found a volume empty that had files before. A raw volume has only zeros.{{ "{{" }}
+          else if eq $labels.code "HF-SNAPSHOT-FAILED" }}A scheduled snapshot could
+          not be created or expired, or is overdue.{{ "{{" }} else if eq $labels.code "HF-BACKUP-COMMANDS-LOST"
+          }}A volume''s backups had commands (--before, --after), which only their
+          machine stored. The volume was restored since, or that machine was reinstalled,
+          rescued or removed.{{ "{{" }} end }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-BACKUP-FAILED|HF-BACKUP-LATE|HF-BACKUP-TEST-FAILED|HF-BACKUP-EMPTY|HF-SNAPSHOT-FAILED|HF-BACKUP-COMMANDS-LOST"})
         > 0
       for: 30m
@@ -789,10 +837,11 @@ spec:
           reclaim NAME`. 3. If that is not enough, add a disk: `holdfast osd prepare
           DISK --yes`. Do this before the cluster is full: on a full cluster, even
           deleting a file blocks.'
-        impact: Writes still work. At 95 %, they stop for all pools.
+        impact: Writes still work. When the OSD has used another 10 % of its size,
+          they stop for all pools.
         runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#the-cluster-is-full
-        summary: An OSD is more than 85 % full. This affects every pool that has data
-          on the OSD.
+        summary: An OSD is more than 85 % full, or down to 50 % in small clusters.
+          This affects every pool that has data on the OSD.
       expr: |-
         min by (cluster, instance, pool) (holdfast_pool_available_bytes / (holdfast_pool_available_bytes + holdfast_pool_stored_bytes)) < 0.3
         and min by (cluster, instance, pool) (predict_linear(holdfast_pool_available_bytes[3d], 14 * 86400)) < 0
