@@ -52,16 +52,12 @@ type rosterFollower struct {
 // followRoster applies each new roster until ctx is done. It stops the machine once the cluster has removed it. After `holdfast leave`, it
 // also deletes the machine's keys and other files. A machine that was removed by force keeps them, because it may hold unique data.
 func (f *rosterFollower) followRoster(ctx context.Context) {
-	isLeaving := false
 	for pause, last := followRosterInterval, ""; wait.For(ctx, pause); {
 		if f.wasRemoved() || slices.Contains(f.roster().Revoked, f.member.Cert.KeyHash()) {
 			f.tools.Log.Warn("the cluster has removed this machine; stopping its daemons", obs.KeyError, f.recordRemoval())
-			isForced := slices.Contains(f.roster().ExposedTo(), f.state.Member)
-			f.life.requestStop(localapi.DownRequest{Force: true, Wipe: isLeaving && !isForced && len(rescueCopies(f.dir)) == 0})
+			hasLeft := f.member.HasLeft(f.member.Cert.KeyHash())
+			f.life.requestStop(localapi.DownRequest{Force: true, Wipe: hasLeft && len(rescueCopies(f.dir)) == 0})
 			return
-		}
-		if stage := f.self().Stage; stage != roster.Removed {
-			isLeaving = stage == roster.Leaving
 		}
 		err := f.converge(ctx, false)
 		pause = followRosterInterval

@@ -62,6 +62,8 @@ type Roster struct {
 	Invitations     []Invitation `json:"invitations,omitempty"`
 	// Revoked lists the keys of the machines that were removed.
 	Revoked []string `json:"revoked,omitempty"`
+	// Left lists the revoked keys of machines whose data has moved to the others. An older program may drop it.
+	Left []string `json:"left,omitempty"`
 	// SingleCopyWrites is the user's consent to writes that reach only one copy. It lasts until all copies are back.
 	SingleCopyWrites bool `json:"single_copy_writes,omitempty"`
 	// Release is the major version of Ceph that the cluster requires of its OSDs, or 0. An older program may drop it.
@@ -259,6 +261,7 @@ func (r *Roster) Clone() *Roster {
 	c.Machines, c.Coordinators = slices.Clone(r.Machines), slices.Clone(r.Coordinators)
 	c.Managers, c.MetadataServers = slices.Clone(r.Managers), slices.Clone(r.MetadataServers)
 	c.Invitations, c.Revoked, c.Exposed = slices.Clone(r.Invitations), slices.Clone(r.Revoked), slices.Clone(r.Exposed)
+	c.Left = slices.Clone(r.Left)
 	return &c
 }
 

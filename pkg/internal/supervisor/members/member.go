@@ -76,6 +76,8 @@ type Member struct {
 	current        atomic.Pointer[roster.Roster]
 	adopting       sync.Mutex                // serialises the writes of node.json
 	monitorRemoved atomic.Pointer[time.Time] // when this process last adopted a roster that drops a monitor; nil for never
+
+	hasLeft atomic.Bool // another machine has reported it
 }
 
 // New returns a Member without a roster.

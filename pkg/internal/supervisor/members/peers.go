@@ -45,8 +45,9 @@ type reportRequest struct {
 
 // Report is a supervisor's description of its machine.
 type Report struct {
-	// Revoked reports that the caller was removed from the cluster. All other fields are then empty.
+	// Revoked reports that the caller was removed from the cluster. All other fields but Left are then empty.
 	Revoked  bool            `json:"revoked,omitempty"`
+	Left     bool            `json:"left,omitempty"` // see Member.HasLeft
 	Version  roster.Version  `json:"version"`
 	Roster   json.RawMessage `json:"roster,omitempty"` // if it is newer than the caller's
 	Phase    string          `json:"phase"`
@@ -199,6 +200,9 @@ func (s *Member) AskPeer(ctx context.Context, client *http.Client, fresh bool) (
 	switch {
 	case err != nil:
 	case report.Revoked:
+		if report.Left { // first, because the machine stops when it sees its removal
+			s.hasLeft.Store(true)
+		}
 		err = errors.Join(s.machine.RecordRemoval(), RemovedError(s.Dir))
 	case report.Roster != nil:
 		if err = s.adoptEncoded(report.Roster); err != nil {
@@ -306,8 +310,6 @@ func (s *Member) report(ctx context.Context, request reportRequest) Report {
 // Serve adds the calls between members to a mux, which may have further ones. The result admits only the machines whose keys the roster
 // lists.
 func (s *Member) Serve(mux *http.ServeMux) http.Handler {
-	revoked := http.NewServeMux()
-	callReport.Handle(revoked, func(context.Context, reportRequest) (Report, error) { return Report{Revoked: true}, nil })
 	callReport.Handle(mux, func(ctx context.Context, r reportRequest) (Report, error) { return s.report(ctx, r), nil })
 	CallPutRoster.Handle(mux, func(_ context.Context, data json.RawMessage) (peer.None, error) {
 		return peer.None{}, s.adoptEncoded(data)
@@ -320,6 +322,8 @@ func (s *Member) Serve(mux *http.ServeMux) http.Handler {
 		key, known := certs.KeyHashOf(r.TLS.PeerCertificates[0]), s.Roster()
 		switch {
 		case slices.Contains(known.Revoked, key):
+			revoked, report := http.NewServeMux(), Report{Revoked: true, Left: slices.Contains(known.Left, key)}
+			callReport.Handle(revoked, func(context.Context, reportRequest) (Report, error) { return report, nil })
 			revoked.ServeHTTP(w, r)
 		case slices.ContainsFunc(known.Machines, func(m roster.Machine) bool { return m.HasKey(key) }):
 			mux.ServeHTTP(w, r)

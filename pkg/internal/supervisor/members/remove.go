@@ -132,12 +132,29 @@ func (p *pass) evacuate(ctx context.Context, m roster.Machine) error {
 	case len(DaemonsOf(r, m))+len(r.CoordinatorsOn(m)) > 0:
 		return busy("%s is leaving: its daemons are moving", m.Name)
 	}
+	isSilent := p.StateOf(ctx, m).Err != nil
 	return p.ChangeMachine(ctx, m.Name, m.Name+" has left", func(r *roster.Roster, m *roster.Machine) error {
-		if m.Stage == roster.Leaving {
-			r.Remove(m)
-		}
+		recordDeparture(r, m, isSilent)
 		return nil
 	})
+}
+
+// recordDeparture removes a machine whose data has moved. A silent machine does not learn that, and so keeps its keys.
+func recordDeparture(r *roster.Roster, m *roster.Machine, isSilent bool) {
+	if m.Stage != roster.Leaving {
+		return
+	}
+	r.Left = append(r.Left, m.Key)
+	if isSilent {
+		r.Exposed = append(r.Exposed, roster.Exposure{Name: m.Name, Key: m.Key})
+	}
+	r.Remove(m)
+}
+
+// HasLeft reports whether the cluster has confirmed that the machine with this key has finished its departure, and holds no unique data.
+// A machine that was removed by force in the middle of one has not.
+func (s *Member) HasLeft(key string) bool {
+	return s.hasLeft.Load() || slices.Contains(s.Roster().Left, key)
 }
 
 // undoEvacuation follows a cancelled departure. It runs in the leader's pass, so that no evacuation is in progress.
