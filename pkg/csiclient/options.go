@@ -1,6 +1,7 @@
 package csiclient
 
 import (
+	"os"
 	"slices"
 	"strings"
 
@@ -59,10 +60,12 @@ func (c *Client) HasUnrequestedSetuid(v Volume) (bool, error) {
 	return err == nil && c.mounts(v.ID).hasUnrequestedSetuid(table), err
 }
 
-// isOpenToAll reports whether every account can delete the files in a directory. It reads only cached attributes, so it cannot block.
+// isOpenToAll reports whether a directory has the old default, with which every account can delete its files. A share for both SMB and NFS
+// writers needs that mode, and has its own group. Only cached attributes are read, so the call cannot block.
 func isOpenToAll(dir string) bool {
 	var s unix.Statx_t
-	return unix.Statx(unix.AT_FDCWD, dir, unix.AT_STATX_DONT_SYNC, unix.STATX_MODE, &s) == nil && s.Mode&(unix.S_ISVTX|0o002) == 0o002
+	err := unix.Statx(unix.AT_FDCWD, dir, unix.AT_STATX_DONT_SYNC, unix.STATX_MODE|unix.STATX_GID, &s)
+	return err == nil && s.Mode&(unix.S_ISVTX|0o002) == 0o002 && int(s.Gid) == os.Getgid()
 }
 
 // requireFlags checks that the kernel has applied mount options.

@@ -24,6 +24,10 @@ func prepare(file string, s *unix.Stat_t, scope Scope, isTop bool) (outcome, err
 		return unchanged, nil
 	}
 	stored, err := readACL(file, accessACL)
+	if scope != AllFiles && err == nil && isWithdrawn(stored, s) {
+		rest := slices.DeleteFunc(stored.withMode(s.Mode), func(e entry) bool { return e.Tag == tagGroup && e.ID == share.GID })
+		return keptPrivate, unix.Setxattr(file, accessACL, rest.encode(), 0)
+	}
 	if scope != AllFiles && (err != nil || isPrivate(stored, s)) {
 		return keptPrivate, err
 	}
@@ -37,6 +41,14 @@ func prepare(file string, s *unix.Stat_t, scope Scope, isTop bool) (outcome, err
 		return result, err
 	}
 	return result, prepareInheritance(file, s, scope, isTop)
+}
+
+// isWithdrawn reports whether a local owner has closed a prepared file, as with `chmod 640`. The entry of the SMB users would still let
+// them read it.
+func isWithdrawn(stored acl, s *unix.Stat_t) bool {
+	now := stored.withMode(s.Mode)
+	return s.Gid != share.GID && !share.IsUID(int(s.Uid)) && now.rights(tagOthers, noID)&read == 0 &&
+		now.rights(tagGroup, share.GID)&write != 0 && now.effective(tagGroup, share.GID)&(read|write) == read
 }
 
 // isPrivate reports whether a file is closed to the SMB users. A file that one of them has created is not, even if it has another group.

@@ -137,6 +137,19 @@ func TestPrivateFilesStayPrivateWithoutARequest(t *testing.T) {
 	prepareTree(t, root, "true", AllFiles, all, map[string]os.FileMode{"key": 0o660, "group": 0o660, "ssh": 0o770, "ssh/config": 0o664})
 }
 
+func TestPreparedFileThatItsOwnerClosesBecomesPrivate(t *testing.T) {
+	root, all := t.TempDir(), time.Time{}
+	prepareTree(t, root, "chmod 755 .; touch key; mkdir keys", ReadableFiles, all, map[string]os.FileMode{"key": 0o664, "keys": 0o775})
+	for _, script := range []string{"chmod 640 key; chmod 750 keys", "true"} {
+		prepareTree(t, root, script, ReadableFiles, all, map[string]os.FileMode{"key": 0o640, "keys": 0o750})
+	}
+	for _, name := range []string{"key", "keys"} {
+		if stored, err := readACL(root+"/"+name, accessACL); err != nil || stored.find(tagGroup, share.GID) >= 0 {
+			t.Errorf("the SMB users can still read %s: %v, %v", name, stored, err)
+		}
+	}
+}
+
 func TestPrivateFolderThatIsOpenedHasItsOlderFilesPrepared(t *testing.T) {
 	root := t.TempDir()
 	prepareTree(t, root, "chmod 755 .; mkdir -m 700 copy; touch copy/old", ReadableFiles, time.Time{}, nil)

@@ -17,7 +17,7 @@ type top struct{ uid, gid, mode uint32 }
 
 // isDefault reports whether Holdfast has chosen the permissions. The ACL of a prepared volume turns 0755 into 0775.
 func (t top) isDefault() bool {
-	modes := map[uint32][]uint32{0: {0o755, 0o775}, share.GID: {0o755, 0o770, 0o775, 0o1777}}
+	modes := map[uint32][]uint32{0: {0o755, 0o775}, share.GID: {0o755, 0o770, 0o775, 0o777, 0o1777}}
 	return t.uid == 0 && slices.Contains(modes[t.gid], t.mode)
 }
 
@@ -36,6 +36,8 @@ func clientsOf(s *share.Share) clients {
 func (t top) admitting(c clients, isNew bool) top {
 	switch {
 	case !t.isDefault():
+	case c.nfsWriters && c.smbWriters: // with the sticky bit, an SMB user could not replace another one's file, as Office does to save it
+		t.gid, t.mode = share.GID, 0o777
 	case c.nfsWriters:
 		t.gid, t.mode = share.GID, 0o1777
 	case isNew && !c.nfsReaders:

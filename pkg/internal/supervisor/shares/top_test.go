@@ -21,6 +21,8 @@ func TestTopDirectoryAdmitsOnlyTheClientsOfTheShare(t *testing.T) {
 		"other SMB users":                   {closed, smb, false, closed},
 		"NFS readers are added":             {closed, both, false, readable},
 		"a new NFS share":                   {created, nfs, true, sticky},
+		"NFS writers join SMB writers":      {closed, clients{true, true, true}, false, top{0, share.GID, 0o777}},
+		"the NFS writers leave again":       {top{0, share.GID, 0o777}, both, false, readable},
 		"a new read-only NFS share":         {created, clients{nfsReaders: true}, true, created},
 		"SMB writers replace NFS writers":   {sticky, both, false, readable},
 		"SMB writers on an existing volume": {created, smb, false, readable},
