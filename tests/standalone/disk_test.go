@@ -79,7 +79,7 @@ func TestRawDisks(t *testing.T) {
 			t.Fatalf("the refusal must name the manual, and offer no wipe: %s", out)
 		}
 		c.refused([]string{"use the token"}, "disks", "wipe", named[1], "--token", "wipe it")
-		token := regexp.MustCompile(`--token '(.*)'`).FindStringSubmatch(c.must("disks", "wipe", named[1]))
+		token := regexp.MustCompile(`--token '(.*)'`).FindStringSubmatch(c.must("disks", "wipe", named[1], "--dry-run"))
 		if token == nil {
 			t.Fatal("the preview has no token")
 		}
