@@ -1,6 +1,7 @@
 package coordinator_test
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -30,6 +31,10 @@ func (c *cluster) goesOnAfter(t *testing.T, client *coordinatorapi.Client, ceph 
 	t.Log(s)
 	nothingMoves(t, ceph, "commits are slow", upmapsOf(t, ceph))
 
+	var ratios struct {
+		NearFull float64 `json:"nearfull_ratio"`
+	}
+	admin.Of(t, ceph).Ask(t, &ratios, "osd dump")
 	ceph.Tool(t, "ceph", "osd", "set-nearfull-ratio", "0.99") // above the backfillfull ratio
 	until(t, "the plan is paused for the cluster's health", func() bool {
 		m := c.planOf(client, p.ID)
@@ -40,7 +45,7 @@ func (c *cluster) goesOnAfter(t *testing.T, client *coordinatorapi.Client, ceph 
 	before := upmapsOf(t, ceph) // from here on, no data may move while the health is an error
 	c.asAdmin("coordinator", "throttle", "--latency", "0")
 	nothingMoves(t, ceph, "the cluster's health is an error", before)
-	ceph.Tool(t, "ceph", "osd", "set-nearfull-ratio", "0.85")
+	ceph.Tool(t, "ceph", "osd", "set-nearfull-ratio", fmt.Sprint(ratios.NearFull))
 	until(t, "the plan goes on", func() bool {
 		return c.planOf(client, p.ID).GetPausedBy() == "" && !maps.EqualFunc(upmapsOf(t, ceph), before, slices.Equal[[][2]int32])
 	})
