@@ -11,9 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic/restictest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 func must(t *testing.T, err error) {
@@ -75,6 +78,24 @@ func newContainer(t *testing.T) (root, file string) {
 	t.Setenv("RESTIC_REPOSITORY", filepath.Join(root, RepositoryDir))
 	t.Setenv("RESTIC_PASSWORD", restictest.Password)
 	return root, file
+}
+
+func TestSecretFromAnEditorOpensWithThePlainPassword(t *testing.T) {
+	root, _ := newContainer(t)
+	save := Request{Action: Backup, HasDirectory: true}
+	save.Backup = backup.Backup{Time: time.Now(), Volume: backup.Volume{Name: "data", Type: "cephfs", Bytes: 1}}
+	t.Setenv("RESTIC_PASSWORD", "\ufeff"+restictest.Password+"\r\n")
+	if report := runIn(t, root, save); !report.Done {
+		t.Errorf("a repository that has only the plain password: %+v", report)
+	}
+	created := restic.Repository{
+		Runner: command.Child{}, Location: filepath.Join(root, RepositoryDir, "new"), Password: storage.NewSecret(restictest.Password),
+	}
+	t.Setenv("RESTIC_REPOSITORY", created.Location)
+	report := runIn(t, root, save)
+	if id, err := created.ID(t.Context()); err != nil || id != report.RepositoryID {
+		t.Errorf("the plain password does not open the repository of %+v: %v", report, err)
+	}
 }
 
 func TestEachJobReportsAnUnreadableSnapshot(t *testing.T) {

@@ -15,6 +15,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // lockWait exceeds the 30 minutes after which restic ignores the lock of a dead process on another host.
@@ -34,6 +36,7 @@ func (j *job) openRepository(ctx context.Context) error {
 	}
 	j.repo = restic.Repository{
 		Runner: command.Child{}, CacheDir: j.path(ScratchDir, "cache"), LockWait: lockWait,
+		Location: os.Getenv("RESTIC_REPOSITORY"), Password: storage.NewSecret(os.Getenv("RESTIC_PASSWORD")),
 		// The Jobs of one object have the same host name, and run one at a time.
 		Abandoned: func(l restic.Lock) bool { return l.Hostname == host },
 	}
@@ -43,12 +46,7 @@ func (j *job) openRepository(ctx context.Context) error {
 	if err := j.configureSSH(); err != nil {
 		return fmt.Errorf("configure ssh: %w", err)
 	}
-	id, err := j.repo.ID(ctx)
-	if errors.Is(err, fault.NotFound) && j.Action == Backup && j.RepositoryID == "" {
-		if err = j.repo.Init(ctx); err == nil {
-			id, err = j.repo.ID(ctx)
-		}
-	}
+	id, err := j.unlock(ctx)
 	const howToChange = "to start with another repository, put it into a Secret with a new name"
 	switch {
 	case errors.Is(err, fault.NotFound) && j.RepositoryID != "":
@@ -60,6 +58,26 @@ func (j *job) openRepository(ctx context.Context) error {
 	}
 	j.report.RepositoryID, j.report.S3 = id, backup.S3Endpoint(os.Getenv("RESTIC_REPOSITORY"))
 	return nil
+}
+
+// unlock returns the repository's ID. The Secret's password and its plain form both open a repository after a backup.
+func (j *job) unlock(ctx context.Context) (string, error) {
+	id, err := j.repo.ID(ctx)
+	if plain, differs := j.repo.WithPlainPassword(); differs && errors.Is(err, restic.ErrWrongPassword) {
+		j.repo = plain
+		return j.repo.ID(ctx)
+	}
+	if errors.Is(err, fault.NotFound) && j.Action == Backup && j.RepositoryID == "" {
+		if err = j.repo.Init(ctx); err == nil {
+			id, err = j.repo.ID(ctx)
+		}
+	}
+	if err == nil && j.Action == Backup {
+		if err := j.repo.EnsurePlainKey(ctx); err != nil { // the backup matters more, and the next one tries again
+			j.log.Warn("cannot add the plain password as a second key", obs.KeyError, err)
+		}
+	}
+	return id, err
 }
 
 // checkLocation refuses a directory that would be lost with the pod. Its errors omit the location, which may contain a password.

@@ -89,7 +89,7 @@ func (x *session) openNewTarget(ctx context.Context, r backupapi.AddRequest) (ad
 	}
 	t := target{Target: backupapi.Target{Name: r.Name, Location: r.Location, Repository: old.Repository}, Access: r.Access}
 	t.Untrusted, t.Removable = r.Untrusted, r.Removable
-	t.Access.Password = cmp.Or(plainPassword(r.Access.Password), old.Access.Password, rand.Text())
+	t.Access.Password = cmp.Or(restic.PlainPassword(r.Access.Password), old.Access.Password, rand.Text())
 	if r.ThisMachine || filepath.IsAbs(t.Location) {
 		t.Machine = x.Machine
 	}

@@ -3,7 +3,6 @@ package protect
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
@@ -13,11 +12,6 @@ import (
 
 // Earlier versions made the byte order mark of a password file a part of the password. restic ignores the mark in a file, and nobody can
 // type it. Such a target keeps its stored password, which also opens older copies of the repository.
-
-// plainPassword returns a password as restic reads it from a file.
-func plainPassword(password string) string {
-	return strings.TrimSpace(strings.TrimPrefix(password, userfile.ByteOrderMark))
-}
 
 // openWithEitherPassword returns the repository's ID. If only the password with a byte order mark opens it, it changes repo.Password.
 func openWithEitherPassword(ctx context.Context, repo *restic.Repository) (string, error) {
@@ -37,18 +31,9 @@ func openWithEitherPassword(ctx context.Context, repo *restic.Repository) (strin
 // ensurePlainKey lets the plain password open a repository whose password has a byte order mark. It only logs a failure, because the
 // repository may be read-only, and the next use tries again.
 func (s *Service) ensurePlainKey(ctx context.Context, name string, repo restic.Repository) {
-	if !strings.HasPrefix(repo.Password.Reveal(), userfile.ByteOrderMark) {
-		return
-	}
-	plain := repo
-	plain.Password = storage.NewSecret(plainPassword(repo.Password.Reveal()))
-	_, err := repositoryID(ctx, plain)
-	if errors.Is(err, restic.ErrWrongPassword) {
-		ctx, cancel := context.WithTimeout(ctx, openTimeout)
-		defer cancel()
-		err = repo.WithoutWaiting().AddKey(ctx, plain.Password)
-	}
-	if err != nil {
+	ctx, cancel := context.WithTimeout(ctx, 2*openTimeout)
+	defer cancel()
+	if err := repo.EnsurePlainKey(ctx); err != nil {
 		s.Log.Warn("cannot add the password without its byte order mark as a second key; will retry", "target", name, obs.KeyError, err)
 	}
 }
