@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/layout"
@@ -149,15 +150,18 @@ func planNew() *cobra.Command {
 	f.StringVar(&v.MountPoint, "mount", "", "directory where the file system is mounted")
 	f.BoolVar(&withOSD, "osd", false, "create an OSD instead of a file system")
 	f.StringVar(&o.Class, "class", "", "with --osd: device class of the OSD (default: chosen by Ceph)")
+	f.Bool("encrypt", false, "stacks cannot be encrypted; on a machine with encrypted OSDs, --osd needs --encrypt=false")
 	cmd.MarkFlagsMutuallyExclusive("osd", "fs")
 	cmd.MarkFlagsMutuallyExclusive("osd", "mount")
 	addPlanFlags(cmd, &rate, &out)
 	_ = cmd.MarkFlagRequired("disk")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		switch {
+		switch encrypt, _ := cmd.Flags().GetBool("encrypt"); {
+		case encrypt:
+			return fault.New(fault.Unsupported, "stacks cannot be encrypted: `%s osd prepare --encrypt` encrypts a single disk", self(cmd))
 		case withOSD:
 			v.FileSystem, v.OSD = "", &o
-			return requireLocalCluster(cmd)
+			return checkStackOSD(cmd)
 		case o.Class != "":
 			return errors.New("--class needs --osd")
 		case v.FileSystem == "none":
@@ -172,11 +176,25 @@ func planNew() *cobra.Command {
 	return cmd
 }
 
-// requireLocalCluster returns an error if the data directory has no cluster that an OSD could join.
-func requireLocalCluster(cmd *cobra.Command) error {
+// checkStackOSD refuses an OSD that has no cluster to join, or that would get unencrypted copies of the data on encrypted OSDs.
+func checkStackOSD(cmd *cobra.Command) error {
 	dir, err := dataDir(cmd)
-	if err == nil && fsidIn(dir) == "" {
-		err = fault.New(fault.NotFound, "there is no cluster in %s for the OSD: `holdfast up` creates one", dir)
+	if err != nil {
+		return err
+	}
+	fsid := fsidIn(dir)
+	if fsid == "" {
+		return fault.New(fault.NotFound, "there is no cluster in %s for the OSD: `holdfast up` creates one", dir)
+	}
+	if declinesEncryption(cmd) {
+		return nil
+	}
+	inventory, err := disk.NewScanner(diskConfig(cmd)).Scan(cmd.Context())
+	for _, d := range inventory.Disks {
+		if label := disk.OSDLabel(d); label != nil && label.Encrypted && label.FSID == fsid {
+			return fault.New(fault.Precondition, "the OSD on disk %s is encrypted, and a stack would store copies of its data unencrypted: "+
+				"use `%s osd prepare` for each disk, or add --encrypt=false", d.ID, self(cmd))
+		}
 	}
 	return err
 }
