@@ -99,7 +99,8 @@ func TestAWipeIsShownBeforeItIsDone(t *testing.T) {
 	}
 	out, err := wipe("naa.50014ee200000001", "")
 	if want := "naa.50014ee200000001 (sda, 4 TB) contains: xfs\n" +
-		"to destroy this data: holdfast disks wipe naa.50014ee200000001 --token 'wipe WD-1'\n"; !errors.Is(err, fault.Precondition) || out != want {
+		"to destroy this data: holdfast disks wipe naa.50014ee200000001 --token 'wipe WD-1'\n"; !errors.Is(err, fault.Precondition) ||
+		out != want {
 		t.Errorf("got %q, %v", out, err)
 	}
 	if _, err := wipe("naa.50014ee200000001", "wipe WD-2"); err == nil || !strings.Contains(err.Error(), `use the token "wipe WD-1"`) {

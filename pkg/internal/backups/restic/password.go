@@ -10,7 +10,8 @@ import (
 )
 
 // A password that was saved by an editor may start with a byte order mark, and end with a line break. restic removes both from a password
-// file, but not from RESTIC_PASSWORD. Without a second key, neither typing the password nor giving restic that file opens such a repository.
+// file, but not from RESTIC_PASSWORD. Without a second key, neither typing the password nor giving restic that file opens such a
+// repository.
 
 // PlainPassword returns a password as restic reads it from a file.
 func PlainPassword(password string) string {
