@@ -209,6 +209,9 @@ func (c *Client) mount(ctx context.Context, v Volume, o MountOptions) error {
 	if err != nil {
 		return err
 	}
+	if !o.Block {
+		wanted.GetMount().MountFlags = mountFlags(o.AllowSetuid, setuid)
+	}
 	// The record is written first, so that an unmount after a crash finds the mount.
 	before := m
 	m.Block, m.ReadOnly, m.Confined, m.ID, m.Name, m.Driver = o.Block, o.ReadOnly, o.Confined, v.ID, v.Name, v.Driver
@@ -243,9 +246,6 @@ func (c *Client) stageAndPublish(
 ) error {
 	if err := os.MkdirAll(c.staging(v.ID), 0o700); err != nil && !errors.Is(err, os.ErrExist) { // a dead mount does not look like a directory
 		return fmt.Errorf("create the staging path: %w", err)
-	}
-	if !o.AllowSetuid && !o.Block {
-		wanted.GetMount().MountFlags = []string{"nosuid", "nodev"}
 	}
 	_, err := c.node(v.Driver).NodeStageVolume(ctx, &csi.NodeStageVolumeRequest{
 		VolumeId: v.ID, StagingTargetPath: c.staging(v.ID), VolumeCapability: wanted, PublishContext: publishContext,

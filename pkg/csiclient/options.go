@@ -46,6 +46,18 @@ func (m mountRecord) nextSetuid(o MountOptions) *bool {
 	return m.AllowSetuid
 }
 
+// mountFlags returns the options for a mount. recorded is the result of nextSetuid. FUSE has nosuid and nodev unless it is told otherwise,
+// and a mount of an older version keeps that.
+func mountFlags(allowsSetuid bool, recorded *bool) []string {
+	switch {
+	case !allowsSetuid:
+		return []string{"nosuid", "nodev"}
+	case recorded != nil:
+		return []string{"suid", "dev"}
+	}
+	return nil
+}
+
 // hasUnrequestedSetuid reports whether an older version has made a mount on which the kernel honours setuid bits.
 func (m mountRecord) hasUnrequestedSetuid(table mountTable) bool {
 	return m.AllowSetuid == nil && !m.Block && slices.ContainsFunc(m.Targets, func(target string) bool {
@@ -68,18 +80,28 @@ func isOpenToAll(dir string) bool {
 	return err == nil && s.Mode&(unix.S_ISVTX|0o002) == 0o002 && int(s.Gid) == os.Getgid()
 }
 
-// requireFlags checks that the kernel has applied mount options.
+// requireFlags checks that the kernel has applied the result of mountFlags.
 func requireFlags(point string, flags []string) error {
 	if len(flags) == 0 {
 		return nil
 	}
 	table, err := readMountTable()
+	if err != nil {
+		return err
+	}
+	var options []string
+	if at := table.at(point); at != nil {
+		options = strings.Split(at.Options, ",")
+	}
 	for _, flag := range flags {
-		if at := table.at(point); err == nil && (at == nil || !slices.Contains(strings.Split(at.Options, ","), flag)) {
-			err = fault.New(fault.Precondition, "the volume was attached without the option %s: check its parameters, or add --allow-setuid", flag)
+		if strings.HasPrefix(flag, "no") && !slices.Contains(options, flag) {
+			return fault.New(fault.Precondition, "the volume was attached without the option %s: check its parameters, or add --allow-setuid", flag)
+		}
+		if slices.Contains(options, "no"+flag) {
+			return fault.New(fault.Precondition, "the volume is attached with the option no%s: unmount it, and mount it again", flag)
 		}
 	}
-	return err
+	return nil
 }
 
 // IsConfined reports whether the volume's mounts on this machine have MountOptions.Confined.

@@ -44,6 +44,21 @@ func TestMountsHideAndRemoveNothing(t *testing.T) {
 	}
 }
 
+func TestSetuidWorksOnlyOnRequest(t *testing.T) {
+	b := newBed(t)
+	for _, kind := range []string{"rbd", "cephfs"} {
+		v, at := b.volume(t, "--type", kind, "--size", "64MiB"), filepath.Join(t.TempDir(), "at")
+		for flag, want := range map[string]int64{"--allow-setuid=false": unix.ST_NOSUID | unix.ST_NODEV, "--allow-setuid": 0} {
+			b.run(t, "mount", v.ID, at, flag)
+			var stat unix.Statfs_t
+			if err := unix.Statfs(at, &stat); err != nil || stat.Flags&(unix.ST_NOSUID|unix.ST_NODEV) != want {
+				t.Errorf("%s with %s has the flags %#x: %v", kind, flag, stat.Flags, err)
+			}
+			b.run(t, "umount", v.ID)
+		}
+	}
+}
+
 // A clone contains recently written data, whether or not the data was fsynced, and whether the clone is mounted read-only or writable.
 func TestACopyHasWhatWasJustWritten(t *testing.T) {
 	for _, fs := range []string{"xfs", "ext4"} {
