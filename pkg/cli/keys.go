@@ -59,7 +59,7 @@ func keysExportCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := checkKeyFile(args[0], dir); err != nil {
+			if err := checkExportPlace(args[0], dir); err != nil {
 				return err
 			}
 			if isDryRun(cmd) {
@@ -133,6 +133,23 @@ func checkKeyFile(path, dir string) error {
 	return nil
 }
 
+// checkExportPlace is checkKeyFile for an export, which must outlive the system disk and the cluster.
+func checkExportPlace(path, dir string) error {
+	if err := checkKeyFile(path, dir); err != nil {
+		return err
+	}
+	switch onVolume, err := datadir.IsOnVolume(dir, path); {
+	case err != nil:
+		return fmt.Errorf("check that %s is outside the cluster: %w", path, err)
+	case onVolume:
+		return fault.New(fault.Invalid, "%s is on a volume of this cluster, where a rescue cannot read it: name a file on another disk", path)
+	case datadir.IsUnmounted(dir, path, datadir.MountRoots()):
+		return fault.New(fault.Precondition, "no other disk is mounted at %s, so the keys would be lost together with the system: mount the "+
+			"disk first, or write the file to your home directory and move it to another machine", filepath.Dir(path))
+	}
+	return nil
+}
+
 func exportKeys(cmd *cobra.Command, dir, path string) error {
 	client, messages := localapi.NewClient(dir), cmd.ErrOrStderr()
 	content, err := client.Keys(cmd.Context())
@@ -146,14 +163,6 @@ func exportKeys(cmd *cobra.Command, dir, path string) error {
 		return err
 	}
 	warnOfLockedVolumes(cmd, client)
-	switch onVolume, err := datadir.IsOnVolume(dir, path); {
-	case err != nil:
-		return fmt.Errorf("wrote %s, but cannot check that it is outside the cluster: %w", path, err)
-	case onVolume:
-		fmt.Fprintf(messages, "warning: wrote %s, but it is on a volume of this cluster, where a rescue cannot read it. "+
-			"It does not count as an export: repeat the command with a file on another disk\n", path)
-		return nil
-	}
 	if err := client.KeysExported(cmd.Context(), content); err != nil {
 		return err
 	}

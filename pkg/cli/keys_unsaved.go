@@ -59,10 +59,10 @@ func askForKeyExport(cmd *cobra.Command, export func(path string) error) {
 }
 
 func exportToOtherDisk(cmd *cobra.Command, dir, path string) error {
-	if err := checkKeyFile(path, dir); err != nil {
+	if err := checkExportPlace(path, dir); err != nil {
 		return err
 	}
-	if onVolume, _ := datadir.IsOnVolume(dir, path); onVolume || datadir.IsOnSystemDisk(dir, path) { // exportKeys reports the error
+	if datadir.IsOnSystemDisk(dir, path) {
 		return fault.New(fault.Invalid, "%s would be lost together with the system or the cluster: mount another disk, and name a file on it",
 			path)
 	}

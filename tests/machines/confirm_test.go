@@ -72,9 +72,12 @@ func TestDryRunsAndPromptsOnARealCluster(t *testing.T) {
 	m.changesOnlyIfAnswered("y", "pool raise", ceph("osd pool get rbd size"))
 	m.changesOnlyIfAnswered("y", "pool create vms --bytes 10MB --size 2", ceph("osd pool ls"))
 
-	m.must("touch", "/mnt/keys", "/mnt/laptop")
+	m.must("mkdir", "/mnt/usb")
+	m.refused("mount the disk first", "keys", "export", "/mnt/usb/keys")
+	m.must("mount", "-t", "tmpfs", "none", "/mnt/usb")
+	m.must("touch", "/mnt/usb/keys", "/mnt/laptop")
 	clients := func() string { return m.holdfast("clients", "list") }
-	m.changesOnlyIfAnswered("keys", "keys export /mnt/keys", func() string { return m.must("wc", "/mnt/keys") })
+	m.changesOnlyIfAnswered("keys", "keys export /mnt/usb/keys", func() string { return m.must("wc", "/mnt/usb/keys") })
 	m.changesOnlyIfAnswered("laptop", "client export laptop --file /mnt/laptop", clients)
 	m.changesOnlyIfAnswered("y", "client revoke laptop", clients)
 

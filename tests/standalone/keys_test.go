@@ -25,9 +25,7 @@ func TestRescueWithoutKeysPreservesTheExport(t *testing.T) {
 	c.must("volume", "create", "secret", "--size", "320MiB", "--parameter", "encrypted=true")
 	c.fill("secret")
 	c.must("volume", "mount", "secret", c.point)
-	if out := c.must("keys", "export", filepath.Join(c.point, "keys")); !strings.Contains(out, "on a volume of this cluster") {
-		t.Errorf("an export onto a volume: %s", out)
-	}
+	c.refused([]string{"on a volume of this cluster"}, "keys", "export", filepath.Join(c.point, "keys"))
 	c.must("volume", "umount", "secret")
 	c.await("the reminder stays", reports(false, true))
 	c.must("keys", "export", keys)

@@ -74,7 +74,7 @@ func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added 
 		return added, err
 	}
 	defer release()
-	if err := x.checkMounted(r, mountRoots()); err != nil {
+	if err := x.checkMounted(r, datadir.MountRoots()); err != nil {
 		return added, err
 	}
 	r.Removable = r.Removable || usbdisk.UUIDOf(r.Location) != ""

@@ -7,20 +7,12 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 )
 
-// mountRoots returns the directories below which a user expects another disk.
-func mountRoots() []string { return []string{"/mnt", "/media", "/run/media"} }
-
 // checkMounted refuses a directory below one of the roots if no other disk is mounted there.
 func (s *Service) checkMounted(r backupapi.AddRequest, roots []string) error {
-	if r.SystemDisk || !filepath.IsAbs(r.Location) {
-		return nil
-	}
-	i := slices.IndexFunc(roots, func(root string) bool { return pathid.Within(r.Location, root) })
-	if i < 0 || !datadir.IsUnmounted(s.DataDir, r.Location, roots[i]) {
+	if r.SystemDisk || !filepath.IsAbs(r.Location) || !datadir.IsUnmounted(s.DataDir, r.Location, roots) {
 		return nil
 	}
 	override := ". If that place is meant, add --system-disk"
@@ -34,7 +26,7 @@ func (s *Service) checkMounted(r backupapi.AddRequest, roots []string) error {
 // lacksDisk reports whether an earlier version has accepted a target that checkMounted refuses. It reads no file.
 func lacksDisk(t backupapi.Target) bool {
 	isBelow := func(root string) bool { return strings.HasPrefix(t.Location+"/", root+"/") }
-	return t.OnSystemDisk && !t.SystemDiskAccepted && slices.ContainsFunc(mountRoots(), isBelow)
+	return t.OnSystemDisk && !t.SystemDiskAccepted && slices.ContainsFunc(datadir.MountRoots(), isBelow)
 }
 
 func (s *Service) isOnSystemDisk(location string) bool {

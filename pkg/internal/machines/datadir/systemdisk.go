@@ -3,6 +3,7 @@ package datadir
 import (
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -15,11 +16,15 @@ func IsOnSystemDisk(dir, path string) bool {
 	return sharesSystemDisk(dir, path) || isInMemory(path)
 }
 
-// IsUnmounted is IsOnSystemDisk for a path below a directory of mount points, such as /mnt. A tmpfs that is mounted below that directory
+// MountRoots returns the directories below which a user expects another disk.
+func MountRoots() []string { return []string{"/mnt", "/media", "/run/media"} }
+
+// IsUnmounted is IsOnSystemDisk for a path below one of the roots, and false for other paths. A tmpfs that is mounted below that root
 // counts as a disk, because the user has chosen it.
-func IsUnmounted(dir, path, mountRoot string) bool {
+func IsUnmounted(dir, path string, roots []string) bool {
+	i := slices.IndexFunc(roots, func(root string) bool { return pathid.Within(path, root) })
 	path = existingAncestor(path)
-	return sharesSystemDisk(dir, path) || isInMemory(path) && sameFilesystem(path, mountRoot)
+	return i >= 0 && (sharesSystemDisk(dir, path) || isInMemory(path) && sameFilesystem(path, roots[i]))
 }
 
 func sharesSystemDisk(dir, path string) bool {
