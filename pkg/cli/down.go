@@ -7,6 +7,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
@@ -31,7 +35,8 @@ func downCommand() *cobra.Command {
 		Use:   "down",
 		Short: "Stop the cluster, or this machine's part of it",
 		Long: "The data stays in --data-dir, and `holdfast up` starts the same cluster again. With --wipe, the command also removes the " +
-			"cluster with all its data; this needs a confirmation, or the token that `holdfast down --wipe --dry-run` prints.\n\n" +
+			"cluster with all its data; this needs a confirmation, or the token that `holdfast down --wipe --dry-run` prints. It does not " +
+			"erase the disks of OSDs.\n\n" +
 			"In a cluster of several machines, the command stops this machine, unless the others need it. --all stops all machines.",
 		Example: "  holdfast down\n  holdfast down --wipe --dry-run",
 		Args:    cobra.NoArgs,
@@ -88,6 +93,7 @@ func runDown(cmd *cobra.Command, consent destroyConsent) error {
 			return err
 		}
 	}
+	hasDisks := id.Member != "" || hasOSDsOnDisks(dir)
 	show := newProgress(cmd.ErrOrStderr())
 	err = stopCluster(cmd, dir, id, request, show.event)
 	show.close()
@@ -98,7 +104,20 @@ func runDown(cmd *cobra.Command, consent destroyConsent) error {
 		switchUnit(cmd.Context(), "stop", cmd.ErrOrStderr())
 	}
 	reportDown(cmd, dir, id, request)
+	if request.Wipe && hasDisks {
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: the disks of OSDs were not erased, and their data can still be read. `%s disks wipe DISK` frees "+
+			"a disk; overwrite all of it before you give it away\n", self(cmd))
+	}
 	return nil
+}
+
+// hasOSDsOnDisks reports whether an OSD's data is outside the data directory.
+func hasOSDsOnDisks(dir string) bool {
+	blocks, _ := fs.Glob(os.DirFS(dir), "osd.*/"+daemon.BlockFile) // fails only for a bad pattern
+	return slices.ContainsFunc(blocks, func(block string) bool {
+		_, err := os.Readlink(filepath.Join(dir, block))
+		return err == nil
+	})
 }
 
 func previewDown(cmd *cobra.Command, subject string, wipe bool, all destroyTarget) {
@@ -170,7 +189,7 @@ func reportDown(cmd *cobra.Command, dir string, id localapi.Identity, request lo
 	case id.Member != "" && wiped && !request.All:
 		fmt.Fprintf(w, "down: the files of machine %s in %s were removed\n", id.Member, dir)
 	case id.Member != "" && wiped:
-		fmt.Fprintf(w, "down: the cluster in %s and its data were removed from all machines that responded\n", dir)
+		fmt.Fprintf(w, "down: the cluster in %s was removed from all machines that responded\n", dir)
 	case id.Member != "" && request.All:
 		fmt.Fprintln(w, "down: the data is kept\nnext: `holdfast up` on each machine, in any order, starts the cluster again")
 	case id.Member != "":
@@ -180,7 +199,7 @@ func reportDown(cmd *cobra.Command, dir string, id localapi.Identity, request lo
 	case id.Client != "":
 		fmt.Fprintf(w, "down: client %s has stopped\nnext: %s up starts it again\n", id.Client, self(cmd))
 	case wiped:
-		fmt.Fprintf(w, "down: the cluster in %s and its data were removed\n", dir)
+		fmt.Fprintf(w, "down: the cluster in %s was removed\n", dir)
 	default:
 		fmt.Fprintf(w, "down: the data is kept in %s\nnext: holdfast up --data-dir %s starts the cluster again\n", dir, shell.Quote(dir))
 	}
