@@ -163,7 +163,7 @@ func (s Selector) Doubt(list []Backup, chosen Backup, isOwn func(Backup) bool, n
 		return nil
 	}
 	if older := chosen.LastWithFiles(list); older != nil {
-		return &Doubt{Reason: "the newest backup has no files, but an older one has", Other: *older}
+		return &Doubt{Reason: "the newest backup has no files, but the older one, " + older.ShortID() + ", has", Other: *older}
 	}
 	s.Name, s.Type = chosen.Volume.Name, chosen.Volume.Type
 	others := slices.DeleteFunc(slices.Clone(list), func(b Backup) bool {

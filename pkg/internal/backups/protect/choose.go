@@ -70,12 +70,15 @@ func (s *Service) checkChoice(chosen backupapi.Backup, found []backupapi.Backup,
 	if doubt == nil {
 		return nil
 	}
-	var forAll string
+	next, forAll := "add", ""
+	if selector.Name == "" {
+		next = "name the volume, with"
+	}
 	if doubt.OfCluster && selector.Name == "" {
 		forAll = "; or choose for all volumes with --cluster"
 	}
-	return fault.New(fault.Precondition, "%s: name the volume, with --id %s or --id %s%s", doubt.Reason, describe(chosen.Backup),
-		describe(doubt.Other), forAll)
+	return fault.New(fault.Precondition, "%s: %s --id %s or --id %s%s", doubt.Reason, next, describe(chosen.Backup), describe(doubt.Other),
+		forAll)
 }
 
 func withoutTargets(found []backupapi.Backup) (all []backup.Backup) {
