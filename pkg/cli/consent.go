@@ -47,6 +47,11 @@ func emitDryRun(cmd *cobra.Command, token string, changes ...string) error {
 	})
 }
 
+// emitToken is emitDryRun for a command that has already printed its preview as text.
+func emitToken(cmd *cobra.Command, token string, changes ...string) error {
+	return emit(cmd, dryRunResult{DryRun: true, Changes: append([]string{}, changes...), Token: token}, nil, func(io.Writer) {})
+}
+
 // repeatWithYes returns the next step after a preview.
 func repeatWithYes(cmd *cobra.Command) string {
 	if isDryRun(cmd) {

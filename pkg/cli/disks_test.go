@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"strings"
@@ -102,6 +103,13 @@ func TestAWipeIsShownBeforeItIsDone(t *testing.T) {
 		"to destroy this data: holdfast disks wipe naa.50014ee200000001 --token 'wipe WD-1'\n"; !errors.Is(err, fault.Precondition) ||
 		out != want {
 		t.Errorf("got %q, %v", out, err)
+	}
+	var asJSON strings.Builder
+	preview, result := disksWipe(), dryRunResult{}
+	preview.SetOut(&asJSON)
+	err = cmp.Or(preview.ParseFlags([]string{"--dry-run", "-o", "json"}), wipeDisk(t.Context(), preview, scanner, "WD-1", "", ""))
+	if err = cmp.Or(err, json.Unmarshal([]byte(asJSON.String()), &result)); err != nil || result.Token != "wipe WD-1" {
+		t.Errorf("a dry run with JSON: %q, %v", asJSON.String(), err)
 	}
 	if _, err := wipe("naa.50014ee200000001", "wipe WD-2"); err == nil || !strings.Contains(err.Error(), `use the token "wipe WD-1"`) {
 		t.Errorf("a wrong token: %v", err)

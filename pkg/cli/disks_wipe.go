@@ -5,6 +5,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -40,6 +41,7 @@ func disksWipe() *cobra.Command {
 	cmd.Flags().StringVar(&root, "root", "/", "root directory of the machine; in a container, the directory where the host's root is mounted")
 	cmd.Flags().StringVar(&token, "token", "", tokenUsage)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what is on the disk, and print the confirmation token")
+	addOutputFlag(cmd)
 	return cmd
 }
 
@@ -72,21 +74,33 @@ func confirmAndWipe(cmd *cobra.Command, token string, wipe func(token string) (d
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s is blank\n", d.ID)
 		return nil
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s (%s, %s) contains: %s\n", d.ID, d.Name, d.Size.Decimal(), orDash(d.Why()))
-	for _, part := range report.Inside {
-		fmt.Fprintf(cmd.OutOrStdout(), "  %s\n", part)
+	if err := previewWipe(cmd, report); err != nil || len(d.Contents) == 0 {
+		return err
 	}
-	if len(d.Contents) > 0 {
-		if isInteractive(cmd) && askToDestroy(cmd, "everything on this disk", disk.Token(d)) {
-			return confirmAndWipe(cmd, disk.Token(d), wipe)
-		}
-		words := []string{string(d.ID)}
-		if node := remoteNode(cmd); node != "" {
-			words = append(words, "--node", node)
-		}
+	if isInteractive(cmd) && askToDestroy(cmd, "everything on this disk", disk.Token(d)) {
+		return confirmAndWipe(cmd, disk.Token(d), wipe)
+	}
+	words := []string{string(d.ID)}
+	if node := remoteNode(cmd); node != "" {
+		words = append(words, "--node", node)
+	}
+	if format, _ := cmd.Flags().GetString("output"); format != "json" && format != "yaml" {
 		fmt.Fprintf(cmd.OutOrStdout(), "to destroy this data: %s disks wipe %s --token %s\n",
 			self(cmd), shell.Join(words...), shell.Quote(disk.Token(d)))
-		return unconfirmed(cmd)
 	}
-	return nil
+	return unconfirmed(cmd)
+}
+
+// previewWipe prints what is on a disk.
+func previewWipe(cmd *cobra.Command, report disk.WipeReport) error {
+	d, result := report.Disk, dryRunResult{DryRun: true, Changes: []string{}}
+	if len(d.Contents) > 0 {
+		result.Changes, result.Token = []string{fmt.Sprintf("wipe disk %s: %s", d.ID, d.Why())}, disk.Token(d)
+	}
+	return emit(cmd, result, nil, func(w io.Writer) {
+		fmt.Fprintf(w, "%s (%s, %s) contains: %s\n", d.ID, d.Name, d.Size.Decimal(), orDash(d.Why()))
+		for _, part := range report.Inside {
+			fmt.Fprintf(w, "  %s\n", part)
+		}
+	})
 }

@@ -51,7 +51,7 @@ func volumeUnpublish() *cobra.Command {
 				if dryRun || !consent.given() && !isInteractive(cmd) {
 					fmt.Fprintln(out, "nothing was done; make sure that nothing on the node uses the volume")
 					lost.printNextStep(cmd)
-					return unconfirmed(cmd)
+					return cmp.Or(emitToken(cmd, lost.token, "detach volume "+r.Name+" from node "+node.ID), unconfirmed(cmd))
 				}
 				if !consent.given() {
 					fmt.Fprintln(out, "! make sure that nothing on the node uses the volume")
@@ -68,6 +68,7 @@ func volumeUnpublish() *cobra.Command {
 	consent.addFlags(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be done, and print the confirmation token")
 	addAdminFlag(cmd)
+	addOutputFlag(cmd)
 	return cmd
 }
 
