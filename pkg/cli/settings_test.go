@@ -21,7 +21,7 @@ var storesNoSetting = []string{
 	"image check", "image convert", "image export", "image grow", "image info", "image map", "keys export", "layout", "notify test",
 	"osd activate", "osd restore-file", "placement", "plan watch", "pool explain", "pool simulate", "preflight", "rescue", "support",
 	"upgrade", "version", "volume adopt", "volume manifest", "volume orphans", "volume reclaim", "volume snapshot restore",
-	"volume why-pending", "watchdog", "takeover", "mirror run",
+	"volume why-pending", "watchdog", "takeover", "mirror run", "keys clean",
 }
 
 func TestARescueKeepsEachSettingOrListsItAsLost(t *testing.T) {
