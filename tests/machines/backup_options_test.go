@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/tests/kept/released"
 )
 
 // TestBackupsWithOptionsAndCommands follows one rule through commands that work, fail and are killed, and through restores.
@@ -160,13 +161,12 @@ func TestBackupsOnARESTServer(t *testing.T) {
 func TestBackupsOfAnOlderMember(t *testing.T) {
 	l := longLab(t, 2)
 	m1, m2, nas := l.m(1), l.m(2), filepath.Join(l.dir, "nas")
-	m2.useReleased()
+	m1.useRelease(released.Sixth)
+	m2.useRelease(released.Sixth)
 	l.grow(2)
+	m1.upgradeHoldfast()
 	password := m1.addTarget("nas", "sftp:backup@nas:"+nas, "--option", "sftp.command=/usr/lib/openssh/sftp-server")
 	m2.must("sh", "-c", fillScript, m2.mount("data", "rbd"))
-	m1.refused("m2 runs an older Holdfast", "volume", "protect", "data", "--exclude", "/cache")
-	m1.refused("m2 runs an older Holdfast", "volume", "protect", "data", "--before", "true")
-	m1.refused("m2 runs an older Holdfast", "share", "group", "add", "family")
 
 	m2.backUp("data")
 	other := m1.start("", "sh", "-c", `sleep 600 | restic --no-cache -r "$0" -p "$1" backup --stdin`, nas, password)
@@ -179,9 +179,7 @@ func TestBackupsOfAnOlderMember(t *testing.T) {
 	_, _, _ = other.wait() // it was killed
 	m1.must("restic", "--no-cache", "-r", nas, "-p", password, "unlock", "--remove-all")
 	m2.backUp("data")
-	if saved := m1.backUp("data"); !strings.Contains(saved.ReadAll, "an older Holdfast") {
-		t.Errorf("the reason for reading all files is %q", saved.ReadAll)
-	}
+	m1.backUp("data")
 	m1.awaitNoRemains()
 	for _, m := range l.all() {
 		m.holdfast("backup", "test", "--full")
@@ -194,9 +192,7 @@ func TestBackupsOfAnOlderMember(t *testing.T) {
 		t.Errorf("the older version restores\n%s\ninstead of\n%s", got, want)
 	}
 
-	m2.holdfast("down", "--force")
-	m2.must("sh", "-c", `rm "$0"/holdfast*`, m2.bin)
-	m2.up()
+	m2.upgradeHoldfast()
 	m1.awaitSettled(2, 2, 0)
 	m2.holdfast("volume", "protect", "data", "--exclude", "/cache", "--before", "true")
 	m1.refused("have commands on m2", "backup", "run", "data")

@@ -69,35 +69,3 @@ func TestAReleasedClusterGrows(t *testing.T) {
 		})
 	}
 }
-
-// useReleased makes the machine run the programs of the first version that had members.
-func (m *machine) useReleased() { m.useRelease(released.Fourth) }
-
-func (m *machine) useRelease(commit string) {
-	m.lab.t.Helper()
-	for _, program := range []string{"holdfast", "holdfastd"} {
-		m.must("cp", filepath.Join(released.ProgramsOf(m.lab.t, commit), program), m.bin)
-	}
-}
-
-// TestReleasedMembersAreKept builds a cluster with the released programs, upgrades its machines, and lets another one join.
-func TestReleasedMembersAreKept(t *testing.T) {
-	l := longLab(t, 3)
-	m1, m2, m3 := l.m(1), l.m(2), l.m(3)
-	m1.useReleased()
-	m2.useReleased()
-	l.grow(2)
-	w := m2.write(m2.mount("data", "rbd"))
-	w.stop()
-	m2.holdfast("volume", "umount", "data")
-	for _, m := range []*machine{m2, m1} {
-		m.holdfast("down", "--force")
-		m.must("sh", "-c", `rm "$0"/holdfast*`, m.bin)
-		m.up()
-		m.awaitSettled(2, 2, 0)
-	}
-	m3.join(m2.invite(), "--disk", m3.disk("2GiB"))
-	m3.raise()
-	m3.awaitSettled(3, 3, 1)
-	m3.verify(m3.mount("data", ""), w)
-}

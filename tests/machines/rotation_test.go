@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/tests/kept/released"
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
@@ -259,8 +260,8 @@ func TestKeysOfAStolenMachineAreReplaced(t *testing.T) {
 func TestKeysAndEncryptionWaitForAnOlderMember(t *testing.T) {
 	l := longLab(t, 2)
 	m1, m2 := l.m(1), l.m(2)
-	m1.useReleased()
-	m2.useReleased()
+	m1.useRelease(released.Fourth)
+	m2.useRelease(released.Fourth)
 	l.grow(2)
 	upgrade := func(m *machine) {
 		m.holdfast("down", "--force")
@@ -271,10 +272,11 @@ func TestKeysAndEncryptionWaitForAnOlderMember(t *testing.T) {
 	upgrade(m1)
 	m1.refused("m2 runs another version", "keys", "rotate", "--yes")
 	m1.refused("runs an older Holdfast", "network", "encrypt", "--yes", "--allow-pause")
+	m1.refused("m2 runs an older Holdfast", "share", "group", "add", "family")
 	upgrade(m2)
 	m1.holdfast("network", "encrypt", "--yes", "--allow-pause")
 	m2.holdfast("down", "--force")
-	m2.useReleased()
+	m2.useRelease(released.Fourth)
 	m2.refused("a newer Holdfast", "up")
 }
 

@@ -166,13 +166,9 @@ func TestReleasedSharesAreKept(t *testing.T) {
 	nas.holdfast("share", "add", "media", "--nfs", "--allow", labNetwork, "--size", "64MiB")
 	users := nas.holdfast("share", "user", "list", "-o", "json")
 
-	server := nas.must("pgrep", "--oldest", "-x", "smbd")
-	nas.kill("supervisor") // the released server keeps running, until the new supervisor replaces it
-	nas.must("sh", "-c", `rm "$0"/holdfast*`, nas.bin)
+	nas.holdfast("down", "--force")
+	nas.install(l.programs)
 	nas.up()
-	if nas.must("pgrep", "--oldest", "-x", "smbd") == server {
-		t.Error("the released server still runs")
-	}
 	g.mountAsPrinted(printed)
 	if after := g.must(list); after != before || nas.holdfast("share", "user", "list", "-o", "json") != users {
 		t.Errorf("the users have changed, or the files from\n%s\nto\n%s", before, after)

@@ -191,8 +191,8 @@ func longParts() []part {
 		{
 			name: "kept",
 			shows: "data of the released versions, opened by today's: clusters, volumes, buckets, plans, OSDs, stacks, mounts, keys, settings, " +
-				"members, clients, backups, shares",
-			minutes: 32, cores: 0.7, needs: []command{buildReleased},
+				"members, clients, backups, shares; three machines that are upgraded under writes",
+			minutes: 38, cores: 0.7, needs: []command{buildReleased},
 			run: []command{
 				test("-timeout 1h", "./tests/kept"), test("-timeout 1h -run Released", "./pkg/internal/certificates/certstore", "./tests/uml"),
 				test("-timeout 1h -run "+keptMemberTests, "./tests/machines"),
@@ -204,9 +204,12 @@ func longParts() []part {
 		onMachines("shares", 7, "-run "+shareFailoverTests, "the shares also move after a dead supervisor and a shutdown"),
 		onMachines("upgrades", 19, "-run "+upgradeTests, "several machines: upgrades of Ceph under writes; a released cluster grows"),
 		{
-			name: "kept-operator", shows: "a cluster of the released operator, taken over by today's while pods write", minutes: 25, cores: 1,
-			needs: []command{buildReleased}, holds: "kubernetes",
-			run: []command{test("-timeout 1h -run TestReleasedOperator$", "./tests/kube/operator")},
+			name: "kept-operator", shows: "clusters of the last and the first released operator, taken over by today's while pods write",
+			minutes: 50, cores: 1, needs: []command{buildReleased}, holds: "kubernetes",
+			run: []command{
+				test("-timeout 1h -run TestReleasedOperator$", "./tests/kube/operator"),
+				test("-timeout 1h -run TestFirstReleasedOperator$", "./tests/kube/operator"),
+			},
 		},
 		{
 			name: "nodes", shows: "three nodes of Kubernetes that lose their power one after another", minutes: 3, cores: 1, holds: "kubernetes",
@@ -226,7 +229,7 @@ func longParts() []part {
 			shows: "Ceph on three nodes of Kubernetes: reinstallation beside an old cluster, files in the wrong order, pods deleted at random, " +
 				"drains, a node that is lost",
 			run: []command{
-				test("-timeout 2h -skip TestCephOnKubernetes$|TestGrowthOnKubernetes$|TestReleasedOperator$|TestPodsUnderAdministratorsRules$|"+
+				test("-timeout 2h -skip TestCephOnKubernetes$|TestGrowthOnKubernetes$|ReleasedOperator$|TestPodsUnderAdministratorsRules$|"+
 					"TestZonesClassesAndNetworks$|TestIPv6OnFourNodes$|Helm$|TestGrowthOfAClusterInUse$|TestUpgrade$|"+variantTests+"|"+
 					"^TestClaims|^TestRook|TestShares$|"+
 					"TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$|TestTheOnlyDiskOfANodeIsReplaced$|TestKernelNames$",
@@ -358,6 +361,6 @@ const (
 	outageTests     = "EachMachineFails|ColdBoot|SecondFailures|StuckOperation|NewAddress|LongOutage"
 	departureTests  = "OneAtATime|ReplaceTheFirst|TwoMachines|Returns?$|SecondCluster|AfterARescue|RemovedMonitor"
 	upgradeTests    = "Upgrade|ReleasedClusterGrows"
-	keptMemberTests = "TestReleased(Members|Shares)"
+	keptMemberTests = "TestReleased(Members|Mounts|Shares)"
 	variantTests    = "TestBuckets$|TestCeph18$|TestEncrypted$|TestOnTheHostsNetwork$"
 )

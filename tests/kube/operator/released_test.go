@@ -11,13 +11,20 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// TestReleasedOperator creates a cluster with the manifests and programs of 58dc6d2. Today's operator takes it over while pods write.
-func TestReleasedOperator(t *testing.T) {
+// TestReleasedOperator upgrades a cluster of the last released version while pods write.
+func TestReleasedOperator(t *testing.T) { testOperatorUpgrade(t, released.Sixth) }
+
+// TestFirstReleasedOperator upgrades a cluster of the first version that had an operator. Kubernetes has no command that stops a whole
+// cluster, so this upgrade is a rolling one too.
+func TestFirstReleasedOperator(t *testing.T) { testOperatorUpgrade(t, released.Second) }
+
+// testOperatorUpgrade creates a cluster with the manifests and programs of a commit. Today's operator takes it over while pods write.
+func testOperatorUpgrade(t *testing.T, commit string) {
 	long.Only(t)
 	b := newBed(t)
-	must(t, b.AddImageOf(t.Context(), "released", released.ProgramsOf(t, released.Second)))
+	must(t, b.AddImageOf(t.Context(), "released", released.ProgramsOf(t, commit)))
 	old := t.TempDir()
-	released.Files(t, released.Second, old, "deploy")
+	released.Files(t, commit, old, "deploy")
 	manifest := filepath.Join(old, "deploy", "operator.yaml")
 	text, err := os.ReadFile(manifest)
 	must(t, err)
