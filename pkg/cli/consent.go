@@ -64,14 +64,13 @@ func repeatWithYes(cmd *cobra.Command) string {
 // object with the same name.
 type destroyConsent struct {
 	token string
-	yes   bool // --yes, which earlier versions accepted
+	yes   bool
 }
 
-// addFlags adds --token, and a hidden --yes for compatibility.
+// addFlags adds --token and --yes.
 func (d *destroyConsent) addFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&d.token, "token", "", tokenUsage)
-	cmd.Flags().BoolVarP(&d.yes, "yes", "y", false, "do not ask for confirmation")
-	_ = cmd.Flags().MarkHidden("yes")
+	cmd.Flags().BoolVarP(&d.yes, "yes", "y", false, "confirm without a prompt or a token")
 }
 
 // given reports whether either flag is set.

@@ -26,7 +26,7 @@ func TestNothingIsDestroyedWithoutItsOwnToken(t *testing.T) {
 		{"the token of another volume of that name", destroyConsent{token: "id-0"}, fault.Denied},
 		{"another token, and --yes", destroyConsent{token: "id-0", yes: true}, fault.Denied},
 		{"its token", destroyConsent{token: "id-1"}, nil},
-		{"--yes, as scripts of earlier versions have it", destroyConsent{yes: true}, nil},
+		{"--yes", destroyConsent{yes: true}, nil},
 	} {
 		cmd := New(Streams{In: &bytes.Buffer{}, Out: &bytes.Buffer{}, Err: &bytes.Buffer{}}, "test")
 		err := c.consent.confirm(cmd, it)

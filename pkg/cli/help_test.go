@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// commands returns the command tree, root first, without the commands that only older versions had.
+// commands returns the command tree, root first.
 func commands(t *testing.T) []*cobra.Command {
 	t.Helper()
 	var all []*cobra.Command

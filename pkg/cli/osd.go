@@ -233,8 +233,6 @@ func osdChange(v osdVerb) *cobra.Command {
 	if v.wipe {
 		cmd.Flags().StringVar(&token, "token", "",
 			"confirmation token to apply the change and then wipe the old disk; --dry-run prints it")
-		cmd.Flags().StringVar(&r.Wipe, "wipe", "", "older form of --token, kept for compatibility; use it with --yes")
-		_ = cmd.Flags().MarkHidden("wipe")
 	}
 	addOutputFlag(cmd)
 	return cmd

@@ -60,8 +60,6 @@ func planRun() *cobra.Command {
 		},
 	}
 	consent.addFlags(cmd)
-	cmd.Flags().StringVar(&consent.token, "approve", "", "alias for --token, kept for compatibility with earlier versions")
-	_ = cmd.Flags().MarkHidden("approve")
 	cmd.Flags().StringVar(&limit, "limit", "", "maximum speed of md RAID resyncs, such as 20MB/s (default: no limit)")
 	cmd.Flags().StringVar(&hours, "full-speed", "", "hours of the day during which --limit does not apply, such as 22-6")
 	cmd.Flags().DurationVar(&latency, "latency", 0, "throttle copying while client latency exceeds this value, such as 30ms (default: never)")

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/manual"
 )
 
-// parseCommandLine finds a command and parses its flags. It refuses hidden flags, which exist only for older scripts.
+// parseCommandLine finds a command and parses its flags. It refuses hidden flags, which exist only for tests.
 func parseCommandLine(args []string) (*cobra.Command, error) {
 	cmd, rest, err := New(Streams{}, "test").Find(args)
 	if err == nil {

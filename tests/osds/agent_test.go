@@ -273,7 +273,7 @@ func TestTheAgentLooksAfterOSDs(t *testing.T) {
 	if out := b.holdfast(t, "osd", "remove", "3", "--dry-run"); !strings.Contains(out, token) {
 		t.Fatal(out)
 	}
-	t.Log(b.holdfast(t, "osd", "remove", "3", "--wipe", token, "--yes"))
+	t.Log(b.holdfast(t, "osd", "remove", "3", "--token", token))
 	if d, err := b.node().Disks.Find(t.Context(), first); err != nil || !d.Free() {
 		t.Errorf("the disk is %v, %v", d, err)
 	}
