@@ -73,9 +73,6 @@ func backupTargetAdd() *cobra.Command {
 					printBackupSheet(w, added)
 				}
 			})
-			if o.Removable && !added.Removable {
-				added.Warnings = append(added.Warnings, "the supervisor has an older version, and has ignored --removable")
-			}
 			printTargetAdded(cmd, added)
 			return err
 		},

@@ -67,10 +67,10 @@ func TestProtectShorterRuleInScript(t *testing.T) {
 		surplus   *localapi.Surplus
 		yes, want bool
 	}{
-		"the rule keeps as much":    {&localapi.Surplus{Early: &[]localapi.EarlyExpiry{}}, false, true},
-		"it keeps less":             {&localapi.Surplus{Early: &early}, false, false},
-		"that is confirmed":         {&localapi.Surplus{Early: &early}, true, true},
-		"the target cannot be read": {&localapi.Surplus{Early: &[]localapi.EarlyExpiry{}, BackupsError: "not mounted"}, false, false},
+		"the rule keeps as much":    {&localapi.Surplus{Early: []localapi.EarlyExpiry{}}, false, true},
+		"it keeps less":             {&localapi.Surplus{Early: early}, false, false},
+		"that is confirmed":         {&localapi.Surplus{Early: early}, true, true},
+		"the target cannot be read": {&localapi.Surplus{Early: []localapi.EarlyExpiry{}, BackupsError: "not mounted"}, false, false},
 	} {
 		cmd := volumeProtect()
 		cmd.SetIn(strings.NewReader("y\n"))

@@ -51,8 +51,7 @@ func addAdminFlag(cmd *cobra.Command) {
 // isSearchFailure is false for a pool that the CSI services may not read. Such a pool belongs to other programs, and would otherwise fail
 // every search.
 func isSearchFailure(problem string) bool {
-	const older = "no right to look into" // from the services of the first releases, which keep running until their restart
-	return !strings.Contains(problem, volumeapi.NoPermission) && !strings.Contains(problem, older)
+	return !strings.Contains(problem, volumeapi.NoPermission)
 }
 
 func volumeOrphans() *cobra.Command {

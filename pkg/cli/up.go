@@ -107,9 +107,7 @@ func runUp(cmd *cobra.Command, _ []string) error {
 		}
 		if listen, _ := cmd.Flags().GetString("listen"); cmd.Flags().Changed("listen") {
 			_, moved := callSupervisor(cmd, machineapi.MoveMetrics, listen)
-			if !errors.Is(moved, fault.Unsupported) { // an older supervisor needs a restart
-				applied, err = applied+2, errors.Join(err, moved)
-			}
+			applied, err = applied+2, errors.Join(err, moved)
 		}
 		if len(upArgs(cmd, dir)) > applied {
 			fmt.Fprintln(cmd.ErrOrStderr(), "note:", whyFlagsAreIgnored(cmd))

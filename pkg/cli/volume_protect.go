@@ -89,13 +89,10 @@ func protectAndMirror(cmd *cobra.Command, request backupapi.ProtectRequest) erro
 }
 
 func protectVolume(cmd *cobra.Command, request backupapi.ProtectRequest) error {
-	changes, call := request.HasRules(), backupapi.Protect
-	if request.HasOptions() {
-		changes, call = true, backupapi.ProtectWithOptions
-	}
+	changes := request.HasRules() || request.HasOptions()
 	request.DryRun = request.DryRun || !changes
 	if request.ChangesExpiry() && !request.DryRun {
-		rows, err := callSupervisor(cmd, call, request.Preview())
+		rows, err := callSupervisor(cmd, backupapi.Protect, request.Preview())
 		if err != nil {
 			return err
 		}
@@ -103,13 +100,13 @@ func protectVolume(cmd *cobra.Command, request backupapi.ProtectRequest) error {
 			return err
 		}
 	}
-	rows, err := callSupervisor(cmd, call, request)
+	rows, err := callSupervisor(cmd, backupapi.Protect, request)
 	if err != nil {
 		return err
 	}
 	err = emitProtected(cmd, rows)
 	if changes && request.DryRun {
-		if request.ChangesExpiry() && !warnOfEarlyExpiry(cmd.ErrOrStderr(), rows[0]) { // the first row has the rules
+		if rows[0].Surplus != nil && !warnOfEarlyExpiry(cmd.ErrOrStderr(), *rows[0].Surplus) { // the first row has the rules
 			warnOfSurplus(cmd.ErrOrStderr(), rows[0])
 		}
 		fmt.Fprintln(cmd.ErrOrStderr(), "dry run: nothing was changed")
@@ -121,20 +118,19 @@ func protectVolume(cmd *cobra.Command, request backupapi.ProtectRequest) error {
 
 // confirmEarlyExpiry returns an error if the rules may keep less than the present ones, and the user has not agreed.
 func confirmEarlyExpiry(cmd *cobra.Command, preview localapi.Protected) error {
+	if preview.Surplus == nil || preview.Surplus.Early == nil {
+		return fault.New(fault.Unsupported, "the supervisor is older than this program: run `holdfastd restart`")
+	}
 	agreed, _ := cmd.Flags().GetBool("yes")
-	if !warnOfEarlyExpiry(cmd.ErrOrStderr(), preview) || agreed || agreesToPreview(cmd) {
+	if !warnOfEarlyExpiry(cmd.ErrOrStderr(), *preview.Surplus) || agreed || agreesToPreview(cmd) {
 		return nil
 	}
 	return fault.New(fault.Precondition, "the rules were not changed, because the new ones may keep less: to confirm that, add --yes")
 }
 
 // warnOfEarlyExpiry reports whether the rules may keep less than the present ones.
-func warnOfEarlyExpiry(w io.Writer, p localapi.Protected) bool {
-	if p.Surplus == nil || p.Surplus.Early == nil { // an older supervisor only counts the next run
-		warnOfSurplus(w, p)
-		return true
-	}
-	warnings := backupapi.EarlyWarnings(*p.Surplus, time.Now())
+func warnOfEarlyExpiry(w io.Writer, s localapi.Surplus) bool {
+	warnings := backupapi.EarlyWarnings(s, time.Now())
 	for _, line := range warnings {
 		fmt.Fprintln(w, "warning:", line)
 	}
@@ -143,10 +139,6 @@ func warnOfEarlyExpiry(w io.Writer, p localapi.Protected) bool {
 
 // warnOfSurplus describes the next run.
 func warnOfSurplus(w io.Writer, p localapi.Protected) {
-	if p.Surplus == nil {
-		fmt.Fprintln(w, "warning: it is unknown what the rules would delete, because the supervisor has an older version")
-		return
-	}
 	if n := p.Surplus.Snapshots; n > 0 {
 		fmt.Fprintf(w, "warning: the rule would delete %s, at once or with its next snapshot\n", plural.Count(n, "snapshot"))
 	}

@@ -129,21 +129,6 @@ func TestTheFirstRosterWaitsForOldAndSilentCoordinators(t *testing.T) {
 	requireError(t, client.SetRoster(ctx, 1, coordinatorapi.Roster{Revision: 2, Data: []byte(`{}`)}, ""), nil, "")
 }
 
-func TestAnOldFollowerDoesNotHideACurrentLeader(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	ca := certstest.CA(t)
-	c1, old := startMember(t, ca, "c1"), startMember(t, ca, "old")
-	admin := certstest.Store(t, ca, certs.Identity{Role: certs.Admin, Name: "a"})
-	requireError(t, addThrough(ctx, clientOf(t, admin, c1), old), nil, "")
-	both := coordinatorapi.New(admin, []string{old.Address, c1.Address})
-	defer both.Close()
-	_, err := both.Roster(ctx)
-	requireError(t, err, nil, "")
-	_, err = clientOf(t, admin, old).Roster(ctx)
-	requireError(t, err, fault.Unsupported, "")
-}
-
 func TestTheRosterIsSwappedAndRevokesKeys(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

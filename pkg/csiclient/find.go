@@ -74,11 +74,8 @@ func (c *Client) lookUp(ctx context.Context, nameOrID string, driver storage.Dri
 		return nil, err
 	}
 	records = slices.DeleteFunc(records, func(r volumeapi.Record) bool { return r.State == "creating" })
-	if slices.ContainsFunc(records, func(r volumeapi.Record) bool { return r.Condition == nil }) { // the services run an older version
-		list, err := c.List(ctx)
-		return slices.DeleteFunc(list, func(v Volume) bool {
-			return !slices.ContainsFunc(records, func(r volumeapi.Record) bool { return r.ID == v.ID })
-		}), err
+	if slices.ContainsFunc(records, func(r volumeapi.Record) bool { return r.Condition == nil }) {
+		return nil, fault.New(fault.Unsupported, "the CSI services are older than this program: run `holdfastd restart`")
 	}
 	table, err := readMountTable()
 	if err != nil {

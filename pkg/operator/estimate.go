@@ -26,7 +26,7 @@ const estimateTTL = time.Hour
 func estimatePlan(ctx context.Context, api *coordinatorapi.Client, changes []*coordinatorv1.OSDChange) (planEstimate, error) {
 	started := time.Now()
 	dry, err := planRebalance(ctx, api, &coordinatorv1.PlanRebalanceRequest{Changes: changes, DryRun: true})
-	if errors.Is(err, fault.Precondition) || errors.Is(err, fault.Invalid) { // older coordinators
+	if errors.Is(err, fault.Precondition) || errors.Is(err, fault.Invalid) { // the planner refuses these changes
 		return planEstimate{refusal: err, expires: time.Now().Add(20 * time.Since(started))}, nil
 	}
 	if err != nil {

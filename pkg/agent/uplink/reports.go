@@ -42,7 +42,7 @@ func (u *Uplink) reportLoop(ctx context.Context) error {
 		switch err := r.send(ctx); {
 		case err == nil || ctx.Err() != nil:
 			last = ""
-		case errors.Is(err, fault.Unsupported), errors.Is(err, fault.Unavailable): // old coordinators, or an outage (reconcileLoop logs it)
+		case errors.Is(err, fault.Unavailable): // reconcileLoop logs an outage
 			u.Log.Debug("cannot send the report for the web page", obs.KeyError, err)
 		case err.Error() != last:
 			last = err.Error()

@@ -27,7 +27,7 @@ func Rosters(api coordinatorv1.CoordinatorClient) coordinatorv1.RostersClient {
 }
 
 // Roster reads the roster from the leader. The result reflects every change that finished before the call. Without a leader, Roster
-// retries until ctx is done and returns fault.Unavailable. A leader of an older version responds with fault.Unsupported.
+// retries until ctx is done and returns fault.Unavailable.
 func (c *Client) Roster(ctx context.Context) (Roster, error) {
 	m, err := Call(ctx, c,
 		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...CallOption) (*coordinatorv1.GetRosterResponse, error) {

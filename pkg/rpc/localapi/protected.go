@@ -51,8 +51,8 @@ type Surplus struct {
 	// BackupsError is set if the target could not be read completely, so that there may be more such backups.
 	BackupsError string `json:"backups_error,omitempty"`
 	// Early lists the snapshots and backups that the new rules keep for a shorter time than the present ones, also beyond the next run. It
-	// is nil in the response of an older supervisor. The pointer keeps the struct comparable.
-	Early *[]EarlyExpiry `json:"early,omitempty"`
+	// is never nil, so that it is always in the JSON.
+	Early []EarlyExpiry `json:"early,omitzero"`
 }
 
 // EarlyExpiry is a snapshot or a backup that a change of the rules deletes earlier.

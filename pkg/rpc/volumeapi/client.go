@@ -150,7 +150,7 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte, sum
 	var f Failure
 	if err := json.NewDecoder(response.Body).Decode(&f); err != nil {
 		if response.StatusCode == http.StatusNotFound {
-			return nil, fault.New(fault.Unsupported, "the CSI services run an older version that lacks this call: restart them")
+			return nil, fault.New(fault.Unsupported, "the CSI services run an older version that lacks this call: run `holdfastd restart`")
 		}
 		return nil, fmt.Errorf("call the CSI services: %s", response.Status)
 	}

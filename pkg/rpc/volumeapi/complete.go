@@ -21,7 +21,7 @@ func (c *Client) AllRecords(ctx context.Context) ([]Record, error) {
 	return c.allRecords(ctx, PathRecords)
 }
 
-// CheckedRecords is like AllRecords, and also returns the Condition of each ready snapshot, unless the services run an older version.
+// CheckedRecords is like AllRecords, and also returns the Condition of each ready snapshot.
 func (c *Client) CheckedRecords(ctx context.Context) ([]Record, error) {
 	return c.allRecords(ctx, PathRecords+"?condition=true")
 }

@@ -2,7 +2,6 @@ package volumeapi
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -52,9 +51,7 @@ func (c *Client) Lookup(ctx context.Context, q Query) ([]Record, error) {
 		"adopted": {strconv.FormatBool(q.Adopted)}, "condition": {strconv.FormatBool(q.Condition)},
 	}
 	all, err := callJSON[Inventory](ctx, c, http.MethodGet, PathRecords+"?"+parameters.Encode(), nil)
-	found := slices.DeleteFunc(all.Records, func(r Record) bool { // an older service ignores the query
-		return r.Kind != q.Kind || r.Name != q.Name && r.ID != q.Name || q.Driver != "" && r.Driver != q.Driver
-	})
+	found := all.Records
 	switch problems := strings.Join(all.Problems, "; "); {
 	case err != nil || problems == "":
 	case len(found) == 0:
@@ -83,19 +80,5 @@ type Counts struct {
 
 // Counts counts the volumes. It reads only the records that have changed since the last call.
 func (c *Client) Counts(ctx context.Context) (Counts, error) {
-	counts, err := callJSON[Counts](ctx, c, http.MethodGet, PathCounts, nil)
-	if !errors.Is(err, fault.Unsupported) {
-		return counts, err
-	}
-	all, err := c.AllRecords(ctx) // the services run an older version
-	counts = Counts{Volumes: map[storage.Driver]int{}, Encrypted: map[string]int{}}
-	for _, r := range all {
-		if r.Kind == "volume" && r.State != "creating" {
-			counts.Volumes[r.Driver]++
-		}
-		if r.Encryption != "" {
-			counts.Encrypted[r.Encryption]++
-		}
-	}
-	return counts, err
+	return callJSON[Counts](ctx, c, http.MethodGet, PathCounts, nil)
 }

@@ -3,11 +3,15 @@ package volumeapi_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net"
 	"net/http"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -17,8 +21,10 @@ import (
 func serving(t *testing.T, inventory volumeapi.Inventory) *volumeapi.Client {
 	t.Helper()
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET "+volumeapi.PathRecords, func(w http.ResponseWriter, _ *http.Request) {
-		if err := json.NewEncoder(w).Encode(inventory); err != nil {
+	mux.HandleFunc("GET "+volumeapi.PathRecords, func(w http.ResponseWriter, r *http.Request) {
+		name, found := r.URL.Query().Get("name"), inventory
+		found.Records = slices.DeleteFunc(slices.Clone(found.Records), func(r volumeapi.Record) bool { return r.Name != name && r.ID != name })
+		if err := json.NewEncoder(w).Encode(found); err != nil {
 			t.Error(err)
 		}
 	})
@@ -37,22 +43,6 @@ func serving(t *testing.T, inventory volumeapi.Inventory) *volumeapi.Client {
 	return volumeapi.NewClient(socket)
 }
 
-// After an upgrade, the released CSI process runs until it is restarted. It ignores queries and cannot count.
-func TestLookupsAndCountsWorkWithAReleasedService(t *testing.T) {
-	ctx := t.Context()
-	client := serving(t, volumeapi.Inventory{Records: []volumeapi.Record{
-		{Kind: "volume", Driver: storage.RBD, Name: "a", State: "ready", Encryption: "default"},
-		{Kind: "snapshot", Driver: storage.RBD, Name: "a", State: "ready", Encryption: "default"},
-		{Kind: "volume", Driver: storage.RBD, Name: "b", State: "creating"},
-	}})
-	if found, err := client.Lookup(ctx, volumeapi.Query{Kind: "snapshot", Name: "a"}); err != nil || len(found) != 1 {
-		t.Errorf("lookup: %+v, %v", found, err)
-	}
-	if counts, err := client.Counts(ctx); err != nil || counts.Volumes[storage.RBD] != 1 || counts.Encrypted["default"] != 2 {
-		t.Errorf("counts: %+v, %v", counts, err)
-	}
-}
-
 func TestANameIsAmbiguousWhileADriverCannotBeRead(t *testing.T) {
 	client := serving(t, volumeapi.Inventory{
 		Records: []volumeapi.Record{{Kind: "volume", Driver: storage.RBD, Name: "data", ID: "hf1"}}, Problems: []string{"cephfs: timed out"},
@@ -64,5 +54,12 @@ func TestANameIsAmbiguousWhileADriverCannotBeRead(t *testing.T) {
 		if _, err := client.Lookup(t.Context(), q); (err == nil) != succeeds {
 			t.Errorf("%+v: %v", q, err)
 		}
+	}
+}
+
+func TestCountsRefuseAnOlderService(t *testing.T) {
+	_, err := serving(t, volumeapi.Inventory{}).Counts(t.Context())
+	if !errors.Is(err, fault.Unsupported) || !strings.Contains(err.Error(), "holdfastd restart") {
+		t.Error(err)
 	}
 }

@@ -14,9 +14,7 @@ import (
 // The calls.
 const (
 	Status  peer.Method[peer.None, []localapi.Protected]      = "/v1/backup/status"
-	Protect peer.Method[ProtectRequest, []localapi.Protected] = "/v1/backup/protect"
-	// ProtectWithOptions is Protect for a request with options, which an older supervisor would ignore.
-	ProtectWithOptions peer.Method[ProtectRequest, []localapi.Protected] = "/v1/backup/protect-with-options"
+	Protect peer.Method[ProtectRequest, []localapi.Protected] = "/v1/backup/protect-with-options"
 
 	AddTarget    peer.Stream[AddRequest, Added]   = "/v1/backup/add-target"
 	Targets      peer.Method[peer.None, []Target] = "/v1/backup/targets"

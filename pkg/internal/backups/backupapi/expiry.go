@@ -18,17 +18,14 @@ func (r ProtectRequest) Preview() ProtectRequest {
 // EarlyWarnings describes all that new rules delete earlier than the present ones, with one line for the snapshots and one for each
 // target. It returns nothing if they keep at least as much.
 func EarlyWarnings(s localapi.Surplus, now time.Time) (lines []string) {
-	if s.Early == nil {
-		return nil
-	}
 	var targets []string
-	for _, e := range *s.Early {
+	for _, e := range s.Early {
 		if !slices.Contains(targets, e.Target) {
 			targets = append(targets, e.Target)
 		}
 	}
 	for _, target := range targets {
-		items := slices.DeleteFunc(slices.Clone(*s.Early), func(e localapi.EarlyExpiry) bool { return e.Target != target })
+		items := slices.DeleteFunc(slices.Clone(s.Early), func(e localapi.EarlyExpiry) bool { return e.Target != target })
 		slices.SortFunc(items, func(a, b localapi.EarlyExpiry) int { return a.Time.Compare(b.Time) })
 		what := plural.Count(len(items), "snapshot")
 		if target != "" {

@@ -254,7 +254,6 @@ func (s *Service) Register(mux *http.ServeMux) {
 		return v.rows(s.Now()), err
 	})
 	backupapi.Protect.Handle(mux, quiet(serve(s, (*session).protect)))
-	backupapi.ProtectWithOptions.Handle(mux, quiet(serve(s, (*session).protect)))
 	backupapi.AddTarget.Handle(mux, serve(s, (*session).addTarget))
 	backupapi.Targets.Handle(mux, quiet(serve(s, (*session).listTargets)))
 	backupapi.Password.Handle(mux, quiet(serve(s, (*session).password)))

@@ -22,8 +22,8 @@ type ruleChange struct {
 
 func (x *session) findSurplus(ctx context.Context, c ruleChange, all view, request backupapi.ProtectRequest) (*localapi.Surplus, error) {
 	existing, _, err := x.lookUpSnapshots(ctx, c.next)
-	early := c.earlySnapshots(existing, x.Now())
-	surplus := &localapi.Surplus{Snapshots: c.next.surplusAmong(existing, x.Now()), Early: &early}
+	early := append([]localapi.EarlyExpiry{}, c.earlySnapshots(existing, x.Now())...)
+	surplus := &localapi.Surplus{Snapshots: c.next.surplusAmong(existing, x.Now()), Early: early}
 	if !request.ChangesBackupExpiry() {
 		return surplus, err
 	}
@@ -37,7 +37,7 @@ func (x *session) findSurplus(ctx context.Context, c ruleChange, all view, reque
 			continue
 		}
 		found, failed := x.peekBackups(ctx, t)
-		early, unread = append(early, c.earlyBackups(t, found, x.Now())...), append(unread, failed)
+		surplus.Early, unread = append(surplus.Early, c.earlyBackups(t, found, x.Now())...), append(unread, failed)
 		next := c.next.local(firstTime(x.Now(), func(at time.Time) bool { return c.next.backupDue(t.Name, at) }))
 		count := backup.CountSurplus(append(found, backup.Backup{Time: next, Volume: c.volume, Scheduled: true}), c.volume, next)
 		if isCounted && (failed == nil || count > 0) {

@@ -60,7 +60,7 @@ func checkSurplus(ctx context.Context, t *testing.T, x *session) error {
 			return err
 		}
 		isBackup := func(e localapi.EarlyExpiry) bool { return e.Target != "" }
-		if early := *rows[0].Surplus.Early; len(early) != want || slices.ContainsFunc(early, isBackup) {
+		if early := rows[0].Surplus.Early; len(early) != want || slices.ContainsFunc(early, isBackup) {
 			t.Errorf("%v: want %d snapshots to expire early: %+v", rule, want, early)
 		}
 	}
@@ -129,7 +129,7 @@ func TestAShorterRuleListsAllThatItDrops(t *testing.T) {
 		{monthly, retention.Rule{Weekly: 80}, ""},
 	} {
 		change := ruleChange{old: volumeState{Snapshots: c.old}, next: volumeState{Snapshots: c.next}}
-		lines := backupapi.EarlyWarnings(localapi.Surplus{Early: new(change.earlySnapshots(year, noon))}, noon)
+		lines := backupapi.EarlyWarnings(localapi.Surplus{Early: change.earlySnapshots(year, noon)}, noon)
 		if got := strings.Join(lines, "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("from %v to %v: %q", c.old, c.next, got)
 		}

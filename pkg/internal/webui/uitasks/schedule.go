@@ -43,12 +43,12 @@ func (m Machine) setSchedule(ctx context.Context, _ volumeops.Volumes, v csiclie
 	if err != nil {
 		return t, err
 	}
-	now, err := backupapi.ProtectWithOptions.Call(ctx, m.supervisor(), backupapi.ProtectRequest{Volume: v.ID}.Preview())
+	now, err := backupapi.Protect.Call(ctx, m.supervisor(), backupapi.ProtectRequest{Volume: v.ID}.Preview())
 	t.Current = overview.ScheduleSettings(now)
 	if err != nil || !maps.Equal(t.Current, a.Seen) { // the request may name a target that is gone
 		return t, err
 	}
-	rows, err := backupapi.ProtectWithOptions.Call(ctx, m.supervisor(), request.Preview())
+	rows, err := backupapi.Protect.Call(ctx, m.supervisor(), request.Preview())
 	if err != nil {
 		return t, err
 	}
@@ -61,7 +61,7 @@ func (m Machine) setSchedule(ctx context.Context, _ volumeops.Volumes, v csiclie
 		t.Warnings = backupapi.EarlyWarnings(*rows[0].Surplus, time.Now())
 	}
 	t.Run = func(ctx context.Context, _ func(string)) (result, error) {
-		_, err := backupapi.ProtectWithOptions.Call(ctx, m.supervisor(), request)
+		_, err := backupapi.Protect.Call(ctx, m.supervisor(), request)
 		return result{}, err
 	}
 	return t, nil
