@@ -23,6 +23,11 @@ import (
 // Controller is the administrative interface of a driver's controller service.
 type Controller interface {
 	Inventory(ctx context.Context) (volumeapi.Inventory, error)
+	// CheckedInventory also checks the data of all snapshots.
+	CheckedInventory(ctx context.Context) (volumeapi.Inventory, error)
+	// Lookup and Count do not read all records.
+	Lookup(ctx context.Context, q volumeapi.Query) (volumeapi.Inventory, error)
+	Count(ctx context.Context) (volumeapi.Counts, error)
 	Adoptable(ctx context.Context) (volumeapi.Adoptables, error)
 	Orphans(ctx context.Context) (volumeapi.Orphans, error)
 	// Summary returns the result of the last search for orphans.
@@ -31,6 +36,9 @@ type Controller interface {
 	DeleteOrphans(ctx context.Context, ids []string) ([]volumeapi.Deletion, error)
 	Pending(ctx context.Context, name string) ([]volumeapi.Pending, error)
 	Rewrap(ctx context.Context, id string, secrets map[string]string) (volumeapi.Rewrapped, error)
+	// CheckKey returns fault.Denied unless the secrets unlock an encrypted volume.
+	CheckKey(ctx context.Context, id string, secrets map[string]string) error
+	Rollback(ctx context.Context, request volumeapi.RollbackRequest) (volumeapi.RolledBack, error)
 	Sparsify(ctx context.Context, id string) (volumeapi.Reclaimed, error)
 	// Unpublish detaches a volume from a node, and fences the node if it still uses the volume.
 	Unpublish(ctx context.Context, id string, node storage.NodeID) error

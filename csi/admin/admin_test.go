@@ -26,6 +26,22 @@ func (d *driver) Inventory(context.Context) (volumeapi.Inventory, error) {
 	return volumeapi.Inventory{Records: []volumeapi.Record{{Name: "볼륨", ID: volume}}, Problems: []string{"c2 is away"}}, nil
 }
 
+func (d *driver) CheckedInventory(ctx context.Context) (volumeapi.Inventory, error) {
+	return d.Inventory(ctx)
+}
+
+func (d *driver) Lookup(ctx context.Context, _ volumeapi.Query) (volumeapi.Inventory, error) {
+	return d.Inventory(ctx)
+}
+
+func (*driver) Count(context.Context) (volumeapi.Counts, error) { return volumeapi.Counts{}, nil }
+
+func (*driver) CheckKey(context.Context, string, map[string]string) error { return nil }
+
+func (*driver) Rollback(context.Context, volumeapi.RollbackRequest) (volumeapi.RolledBack, error) {
+	return volumeapi.RolledBack{Done: true}, nil
+}
+
 func (*driver) Adoptable(context.Context) (volumeapi.Adoptables, error) {
 	return volumeapi.Adoptables{Volumes: []volumeapi.Adoptable{{Name: "옛것"}}, Problems: []string{"p"}}, nil
 }

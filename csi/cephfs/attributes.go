@@ -15,16 +15,15 @@ type attributeWork struct {
 	copy        ceph.AttributeCopy
 }
 
-// CompleteCopy adds what Ceph's clone lacks to a volume that was just created from a snapshot; see ceph.AttributeCopier. The site must have
+// CompleteCopy adds what Ceph's clone lacks to a volume that was just created from a snapshot; see ceph.Subvolumes. The site must have
 // a node's user. If ctx ends first, the next call continues. It returns the number of entries that cannot be copied exactly.
 func (b *Backend) CompleteCopy(ctx context.Context, site clustermap.Site, r *record.Record) (inexact int, err error) {
-	copier, ok := subvolumes(site, r).(ceph.AttributeCopier)
-	if !ok || r.Origin.Path == "" {
+	if r.Origin.Path == "" {
 		return 0, fault.New(fault.Unsupported, "the snapshot's files cannot be read directly")
 	}
 	work := b.swapWork(r.Name, attributeWork{})
 	if work.incarnation != r.Incarnation {
-		work = attributeWork{r.Incarnation, copier.CopyAttributes(r.Origin.Path, r.Context["subvolumePath"])}
+		work = attributeWork{r.Incarnation, subvolumes(site, r).CopyAttributes(r.Origin.Path, r.Context["subvolumePath"])}
 	}
 	if inexact, err = work.copy.Continue(ctx); err != nil && ctx.Err() != nil {
 		b.swapWork(r.Name, work)
@@ -37,12 +36,12 @@ func (b *Backend) swapWork(volume string, work attributeWork) attributeWork {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.attributes == nil {
-		b.attributes = &map[string]attributeWork{}
+		b.attributes = map[string]attributeWork{}
 	}
-	earlier := (*b.attributes)[volume]
-	delete(*b.attributes, volume)
+	earlier := b.attributes[volume]
+	delete(b.attributes, volume)
 	if work.copy != nil {
-		(*b.attributes)[volume] = work
+		b.attributes[volume] = work
 	}
 	return earlier
 }

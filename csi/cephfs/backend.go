@@ -37,8 +37,8 @@ type Backend struct {
 	Log *slog.Logger
 
 	mu             sync.Mutex
-	fallbackReason string                    // why the last direct creation fell back to the manager
-	attributes     *map[string]attributeWork // by the volume's name; a pointer, so that the type stays comparable
+	fallbackReason string                   // why the last direct creation fell back to the manager
+	attributes     map[string]attributeWork // by the volume's name
 }
 
 // Driver names the driver.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
-	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -22,8 +21,8 @@ func (b *Backend) Expand(ctx context.Context, site clustermap.Site, r *record.Re
 			"volume %q is backed by a snapshot and cannot be expanded; restore the snapshot without backingSnapshot", r.Name)
 	}
 	group, name := subvolumes(site, r), r.BackendName()
-	if shortcuts, ok := group.(ceph.SubvolumeShortcuts); ok && size > r.Size && r.Foreign == nil {
-		if err := shortcuts.SetQuota(ctx, name, size); !errors.Is(err, fault.Invalid) { // Invalid: a higher quota is already in use
+	if size > r.Size && r.Foreign == nil {
+		if err := group.SetQuota(ctx, name, size); !errors.Is(err, fault.Invalid) { // Invalid: a higher quota is already in use
 			return false, err
 		}
 	}

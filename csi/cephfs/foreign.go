@@ -120,13 +120,8 @@ func adoptSnapshot(
 	return r, err
 }
 
-// Adoptable lists the volumes in the journals of all file systems.
-func (b *Backend) Adoptable(ctx context.Context, site clustermap.Site) ([]volumeid.Handle, error) {
-	return b.AdoptableOfKind(ctx, site, record.KindVolume)
-}
-
-// AdoptableOfKind is like Adoptable, for volumes or snapshots.
-func (b *Backend) AdoptableOfKind(ctx context.Context, site clustermap.Site, kind string) ([]volumeid.Handle, error) {
+// Adoptable lists the volumes or snapshots in the journals of all file systems.
+func (b *Backend) Adoptable(ctx context.Context, site clustermap.Site, kind string) ([]volumeid.Handle, error) {
 	list, err := site.Cluster.Filesystems(ctx)
 	if err != nil {
 		return nil, err

@@ -68,11 +68,7 @@ func locate(ctx context.Context, site clustermap.Site, r *record.Record) (snapsh
 }
 
 func (l snapshotSource) take(ctx context.Context, r *record.Record) error {
-	create := l.subvolumeGroup.CreateSnapshot
-	if shortcuts, ok := l.subvolumeGroup.(ceph.SubvolumeShortcuts); ok {
-		create = shortcuts.EnsureSnapshot
-	}
-	if err := create(ctx, l.name, r.BackendName()); err != nil && !errors.Is(err, fault.Exists) {
+	if err := l.subvolumeGroup.EnsureSnapshot(ctx, l.name, r.BackendName()); err != nil {
 		return err
 	}
 	// A snapshot is taken of the parent directory of the volume's root (Ceph: mgr/volumes, subvolume_v2.py).

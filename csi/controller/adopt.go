@@ -117,7 +117,7 @@ func (s *Server) Adoptable(ctx context.Context) (volumeapi.Adoptables, error) {
 		return found, err
 	}
 	problems, err := s.eachSite(ctx, func(site clustermap.Site) error {
-		handles, err := s.Backend.Adoptable(ctx, site)
+		handles, err := s.Backend.Adoptable(ctx, site, record.KindVolume)
 		if err != nil {
 			return err
 		}

@@ -37,8 +37,8 @@ type Backend interface {
 	// journal lacks the handle, and fault.Precondition if adoption is impossible. If the image is gone, the record's state is Deleting.
 	Adopt(ctx context.Context, site clustermap.Site, kind string, h volumeid.Handle) (*record.Record, error)
 
-	// Adoptable returns the handles of the volumes in ceph-csi's journal. The handles use the cluster's first alias.
-	Adoptable(ctx context.Context, site clustermap.Site) ([]volumeid.Handle, error)
+	// Adoptable returns the handles of the volumes or snapshots in ceph-csi's journal. The handles use the cluster's first alias.
+	Adoptable(ctx context.Context, site clustermap.Site, kind string) ([]volumeid.Handle, error)
 
 	// Expand grows the volume to at least size bytes. onNode reports whether the node must expand it too.
 	Expand(ctx context.Context, site clustermap.Site, r *record.Record, size storage.Bytes) (onNode bool, err error)
@@ -75,6 +75,9 @@ type Backend interface {
 	// Present checks cheaply whether the volumes or snapshots of many records exist. It returns one error per record: nil if it exists,
 	// record.ErrMissing if it does not, and any other error if that is unknown.
 	Present(ctx context.Context, site clustermap.Site, records []*record.Record) []error
+
+	// PresentIn is like Present, but reuses the listings in places, and adds new ones to it.
+	PresentIn(ctx context.Context, site clustermap.Site, records []*record.Record, places record.Places[record.Location]) []error
 
 	// Condition inspects one volume in Ceph.
 	Condition(ctx context.Context, site clustermap.Site, r *record.Record) (storage.Condition, error)

@@ -32,23 +32,14 @@ func newCursor(ctx context.Context, store *record.Store, from string, now time.T
 	return &cursor{keys: keys[start:], places: record.Places[record.Location]{}, started: now}, err
 }
 
-// listingBackend is a Backend that can reuse its listings of images or subvolumes.
-type listingBackend interface {
-	PresentIn(ctx context.Context, site clustermap.Site, records []*record.Record, places record.Places[record.Location]) []error
-}
-
 // present is like Backend.Present, but uses the cursor's listings. The listings may be older than a volume, so a volume that they lack
 // is checked again.
 func (c *cursor) present(ctx context.Context, backend Backend, site clustermap.Site, records []*record.Record) []error {
-	lister, ok := backend.(listingBackend)
-	if !ok {
-		return backend.Present(ctx, site, records)
-	}
 	reused := len(c.places) > 0
-	existing := lister.PresentIn(ctx, site, records, c.places)
+	existing := backend.PresentIn(ctx, site, records, c.places)
 	if reused && slices.ContainsFunc(existing, func(err error) bool { return err != nil }) {
 		clear(c.places)
-		existing = lister.PresentIn(ctx, site, records, c.places)
+		existing = backend.PresentIn(ctx, site, records, c.places)
 	}
 	return existing
 }

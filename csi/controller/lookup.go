@@ -37,7 +37,7 @@ func (s *Server) lookUp(ctx context.Context, site clustermap.Site, q volumeapi.Q
 		return list, err
 	}
 	// The key of an adopted record cannot be computed from its name. Such records can only exist if ceph-csi has used the cluster.
-	handles, err := s.adoptableOfKind(ctx, site, q.Kind)
+	handles, err := s.Backend.Adoptable(ctx, site, q.Kind)
 	if isTransient(err) {
 		return nil, err
 	}
@@ -48,18 +48,6 @@ func (s *Server) lookUp(ctx context.Context, site clustermap.Site, q volumeapi.Q
 		return nil, err
 	}
 	return s.matching(ctx, site, q, keys)
-}
-
-// journalBackend is a Backend that can also list ceph-csi's snapshots, which may outlive all of its volumes.
-type journalBackend interface {
-	AdoptableOfKind(ctx context.Context, site clustermap.Site, kind string) ([]volumeid.Handle, error)
-}
-
-func (s *Server) adoptableOfKind(ctx context.Context, site clustermap.Site, kind string) ([]volumeid.Handle, error) {
-	if b, ok := s.Backend.(journalBackend); ok {
-		return b.AdoptableOfKind(ctx, site, kind)
-	}
-	return s.Backend.Adoptable(ctx, site)
 }
 
 // matching describes the records under keys that match the query.

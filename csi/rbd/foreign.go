@@ -178,13 +178,8 @@ func checkNotMirrored(ctx context.Context, objects ceph.Omaps, image, id string)
 	return err
 }
 
-// Adoptable lists the volumes in ceph-csi's journal.
-func (b *Backend) Adoptable(ctx context.Context, site clustermap.Site) ([]volumeid.Handle, error) {
-	return b.AdoptableOfKind(ctx, site, record.KindVolume)
-}
-
-// AdoptableOfKind is like Adoptable, for volumes or snapshots.
-func (b *Backend) AdoptableOfKind(ctx context.Context, site clustermap.Site, kind string) ([]volumeid.Handle, error) {
+// Adoptable lists the volumes or snapshots in ceph-csi's journal.
+func (b *Backend) Adoptable(ctx context.Context, site clustermap.Site, kind string) ([]volumeid.Handle, error) {
 	j, err := journalOf(ctx, site)
 	if err != nil {
 		return nil, err

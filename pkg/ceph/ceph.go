@@ -56,6 +56,7 @@ type Cluster interface {
 	Notes(pool, namespace string) Notes
 	Omaps(pool, namespace string) Omaps
 	Fencer
+	ClientAdmin
 
 	// Renew makes the next Dial open a new connection, which gets the user's current caps. This is needed because OSDs keep applying the
 	// old caps to an existing connection for up to an hour. Running calls can still use the old connection. Renew returns true only if the

@@ -2,8 +2,8 @@ package ceph
 
 import "context"
 
-// ClientAdmin has the operations for managing clients that no monitor or manager command offers. The Cluster of package native
-// implements it. All methods need an administrator's caps.
+// ClientAdmin has the operations for managing clients that no monitor or manager command offers. All methods need an
+// administrator's caps.
 type ClientAdmin interface {
 	// EnsureImageNamespace initialises a pool for RBD, and creates a namespace unless it exists. It returns fault.Unsupported after it has
 	// initialised an erasure-coded pool, which stores only the data of images and needs no namespace.

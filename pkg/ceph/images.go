@@ -78,6 +78,8 @@ type OpenImage interface {
 	// WriteAt returns once p is on the OSDs. It returns fault.Range beyond the end, and fault.Unsupported for a snapshot. After an error
 	// the call may still be reading p, and any part of p may have been written.
 	WriteAt(ctx context.Context, p []byte, offset uint64) error
+	// Discard frees an extent of less than 2 GiB. librbd may skip its unaligned ends, which then keep their content.
+	Discard(ctx context.Context, offset uint64, length int) error
 	Close() error
 }
 
@@ -155,10 +157,4 @@ type Images interface {
 	// Restore moves an image out of the trash under a name. It returns fault.Exists if the name is taken, and fault.NotFound if the image
 	// is not in the trash.
 	Restore(ctx context.Context, id, name string) error
-}
-
-// Discarder is an OpenImage that can free space.
-type Discarder interface {
-	// Discard frees an extent of less than 2 GiB. librbd may skip its unaligned ends, which then keep their content.
-	Discard(ctx context.Context, offset uint64, length int) error
 }

@@ -2,6 +2,7 @@ package ceph
 
 import (
 	"context"
+	"sync/atomic"
 
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -68,6 +69,9 @@ type Subvolumes interface {
 	// Resize sets the quota. It first reads the current quota, and returns fault.Range if size is smaller. It overwrites a concurrent
 	// change.
 	Resize(ctx context.Context, name string, size storage.Bytes) error
+	// SetQuota raises or lowers the quota with one manager command, for callers that know the current one. It returns fault.Invalid if the
+	// files already take more than size.
+	SetQuota(ctx context.Context, name string, size storage.Bytes) error
 	// Remove deletes a subvolume, even if clients have it mounted. It returns fault.Busy while the subvolume has snapshots or is the target
 	// of a copy.
 	Remove(ctx context.Context, name string) error
@@ -78,6 +82,8 @@ type Subvolumes interface {
 	Retire(ctx context.Context, name string) error
 	// CreateSnapshot fails with fault.Exists if there is a snapshot of that name.
 	CreateSnapshot(ctx context.Context, name, snapshot string) error
+	// EnsureSnapshot takes a snapshot with one manager command. It succeeds and changes nothing if there is a snapshot of that name.
+	EnsureSnapshot(ctx context.Context, name, snapshot string) error
 	// RemoveSnapshot removes a snapshot, or returns fault.Busy while the snapshot is being copied into clones. Removing the last snapshot
 	// of a retired subvolume also removes the subvolume, either at once or after its data has been purged. If that step was interrupted,
 	// call Remove to finish it, or call RemoveSnapshot with any snapshot name.
@@ -95,14 +101,17 @@ type Subvolumes interface {
 	CloneStatus(ctx context.Context, name string) (CloneStatus, error)
 	// CancelClone stops a running copy, or returns fault.Precondition if there is none. Remove deletes the partial copy.
 	CancelClone(ctx context.Context, name string) error
-	Quiescer
-}
 
-// SubvolumeShortcuts change a subvolume with one manager command, without the queries that Subvolumes sends first. They are for callers
-// that already know the subvolume's state. An implementation of Subvolumes may also implement this interface.
-type SubvolumeShortcuts interface {
-	// SetQuota raises or lowers the quota. It returns fault.Invalid if the files already take more than size.
-	SetQuota(ctx context.Context, name string, size storage.Bytes) error
-	// EnsureSnapshot takes a snapshot. It succeeds and changes nothing if there is a snapshot of that name.
-	EnsureSnapshot(ctx context.Context, name, snapshot string) error
+	// CopyAttributes returns the work of completing a clone that no client uses. Ceph's clone lacks extended attributes, ACLs, special files
+	// and fractions of seconds, and has separate files for hard links. Both paths are relative to the file system's root. The work needs a
+	// user that may change the group's files, as a node's user may.
+	CopyAttributes(snapshot, clone string) AttributeCopy
+	// ChangedFiles finds the files that were written between two snapshots, without reading them or trusting their times. It takes the
+	// paths of the volume's root in both snapshots, relative to the file system's root. The later path may be the volume's root itself, if
+	// no client has the volume mounted. It needs a user that may read the group's files, as a node's user may.
+	//
+	// ChangedFiles returns fault.NotFound if a snapshot is deleted before it has finished. It adds to progress for each object that it has
+	// compared, also after ctx is done.
+	ChangedFiles(ctx context.Context, since, snapshot string, progress *atomic.Int64) (FileChanges, error)
+	Quiescer
 }

@@ -305,7 +305,7 @@ func coordinatorTransferCommand() *cobra.Command {
 			to := strings.Join(args, "")
 			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
 				_, err := coordinatorapi.Call(ctx, c,
-					func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
+					func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
 						return api.Transfer(ctx, &coordinatorv1.TransferRequest{To: to}, o...)
 					})
 				return err
@@ -322,7 +322,7 @@ func coordinatorAddCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
 				_, err := coordinatorapi.Call(ctx, c,
-					func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
+					func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
 						return api.AddMember(ctx, &coordinatorv1.AddMemberRequest{Member: &coordinatorv1.Member{Name: args[0], Address: args[1]}}, o...)
 					})
 				return err
@@ -361,7 +361,7 @@ func writeNew(path string, data []byte) error {
 	return nil
 }
 
-func downloadState(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) ([]byte, error) {
+func downloadState(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) ([]byte, error) {
 	stream, err := api.Backup(ctx, &coordinatorv1.BackupRequest{}, o...)
 	if err != nil {
 		return nil, err
@@ -406,7 +406,7 @@ func coordinatorRestoreCommand() *cobra.Command {
 			}
 			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
 				_, err := coordinatorapi.Once(ctx, c,
-					func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
+					func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
 						return restore(ctx, api, data, o...)
 					})
 				return err

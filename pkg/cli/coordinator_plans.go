@@ -120,7 +120,7 @@ func listPlans(ctx context.Context, c *coordinatorapi.Client, all bool) ([]planV
 	list := []planView{}
 	for token := ""; ; {
 		page, err := coordinatorapi.Call(ctx, c,
-			func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListPlansResponse, error) {
+			func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.ListPlansResponse, error) {
 				return api.ListPlans(ctx, &v1.ListPlansRequest{Over: all, PageToken: token}, o...)
 			})
 		if err != nil {
@@ -150,7 +150,7 @@ func showByCoordinators(cmd *cobra.Command, args []string) error {
 }
 
 func getPlan(ctx context.Context, c *coordinatorapi.Client, id string) (*v1.Plan, error) {
-	return coordinatorapi.Call(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
+	return coordinatorapi.Call(ctx, c, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
 		return api.GetPlan(ctx, &v1.GetPlanRequest{Id: id}, o...)
 	})
 }
@@ -250,7 +250,7 @@ var apiVerbs = map[agentapi.Verb]v1.ChangePlanRequest_Verb{
 
 func changePlan(ctx context.Context, c *coordinatorapi.Client, id string, verb agentapi.Verb, token string) (planView, error) {
 	m, err := coordinatorapi.Call(ctx, c,
-		func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
+		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
 			return api.ChangePlan(ctx, &v1.ChangePlanRequest{Id: id, Verb: apiVerbs[verb], Token: token}, o...)
 		})
 	if err != nil {

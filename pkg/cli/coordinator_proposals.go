@@ -40,7 +40,7 @@ func printProposals(ctx context.Context, w io.Writer, status *localapi.Status) {
 	ctx, cancel := context.WithTimeout(ctx, proposalsTimeout)
 	defer cancel()
 	list, _ := coordinatorapi.Once(ctx, client,
-		func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListPlansResponse, error) {
+		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.ListPlansResponse, error) {
 			return api.ListPlans(ctx, &v1.ListPlansRequest{}, o...)
 		})
 	for _, p := range list.GetPlans() {

@@ -71,7 +71,7 @@ func (f *rebalanceFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
-		m, err := requestPlan(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
+		m, err := requestPlan(ctx, c, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
 			return api.PlanRebalance(ctx, r, o...)
 		})
 		if err != nil {
@@ -85,7 +85,7 @@ func (f *rebalanceFlags) run(cmd *cobra.Command) error {
 // same state gives the same plan.
 func requestPlan(
 	ctx context.Context, c *coordinatorapi.Client,
-	call func(context.Context, v1.CoordinatorClient, ...coordinatorapi.CallOption) (*v1.Plan, error),
+	call func(context.Context, coordinatorapi.Member, ...coordinatorapi.CallOption) (*v1.Plan, error),
 ) (*v1.Plan, error) {
 	for {
 		m, err := coordinatorapi.Once(ctx, c, call)

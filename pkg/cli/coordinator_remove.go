@@ -28,7 +28,7 @@ func coordinatorRemoveCommand() *cobra.Command {
 			}
 			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
 				_, err := coordinatorapi.Call(ctx, c,
-					func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
+					func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
 						return api.RemoveMember(ctx, &coordinatorv1.RemoveMemberRequest{Name: args[0]}, o...)
 					})
 				return err

@@ -43,7 +43,7 @@ func coordinatorThrottleCommand() *cobra.Command {
 func runThrottle(cmd *cobra.Command, _ []string) error {
 	return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
 		m, err := coordinatorapi.Call(ctx, c,
-			func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Throttle, error) {
+			func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Throttle, error) {
 				return api.GetThrottle(ctx, &v1.GetThrottleRequest{}, o...)
 			})
 		if err != nil {
@@ -55,7 +55,7 @@ func runThrottle(cmd *cobra.Command, _ []string) error {
 		}
 		if changed {
 			m, err = coordinatorapi.Call(ctx, c,
-				func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Throttle, error) {
+				func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Throttle, error) {
 					return api.SetThrottle(ctx, m, o...)
 				})
 			if err != nil {

@@ -49,7 +49,7 @@ func coordinatorTokenCreate() *cobra.Command {
 			}
 			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
 				t, err := coordinatorapi.Call(ctx, c,
-					func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Token, error) {
+					func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Token, error) {
 						return api.CreateToken(ctx, &v1.CreateTokenRequest{Role: string(who), Name: name, Ttl: durationpb.New(ttl)}, o...)
 					})
 				if err != nil {

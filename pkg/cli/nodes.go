@@ -95,7 +95,7 @@ func listNodes(ctx context.Context, c *coordinatorapi.Client) ([]nodeView, error
 	list := []nodeView{}
 	for token := ""; ; {
 		page, err := coordinatorapi.Call(ctx, c,
-			func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListNodesResponse, error) {
+			func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.ListNodesResponse, error) {
 				return api.ListNodes(ctx, &v1.ListNodesRequest{Inventory: true, PageSize: nodePageSize, PageToken: token}, o...)
 			})
 		if err != nil {

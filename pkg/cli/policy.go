@@ -183,7 +183,7 @@ func runPolicyApply(cmd *cobra.Command, args []string) error {
 			}
 			if change.Does != "keep" && !dry {
 				if _, err := coordinatorapi.Call(ctx, c,
-					func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Policy, error) {
+					func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Policy, error) {
 						return api.SetPolicy(ctx, &v1.SetPolicyRequest{Policy: m}, o...)
 					}); err != nil {
 					return err
@@ -210,7 +210,7 @@ func listPolicies(ctx context.Context, c *coordinatorapi.Client) (map[string]*v1
 	all := map[string]*v1.Policy{}
 	for token := ""; ; {
 		page, err := coordinatorapi.Call(ctx, c,
-			func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListPoliciesResponse, error) {
+			func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.ListPoliciesResponse, error) {
 				return api.ListPolicies(ctx, &v1.ListPoliciesRequest{PageToken: token}, o...)
 			})
 		if err != nil {

@@ -67,7 +67,7 @@ func listPools(ctx context.Context, c *coordinatorapi.Client) ([]poolView, error
 	list := []poolView{}
 	for token := ""; ; {
 		page, err := coordinatorapi.Call(ctx, c,
-			func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListPoolsResponse, error) {
+			func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.ListPoolsResponse, error) {
 				return api.ListPools(ctx, &v1.ListPoolsRequest{PageToken: token}, o...)
 			})
 		if err != nil {
@@ -141,7 +141,7 @@ func poolExplain() *cobra.Command {
 		Args:    cobra.ExactArgs(1), RunE: func(cmd *cobra.Command, args []string) error {
 			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
 				m, err := coordinatorapi.Call(ctx, c,
-					func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ExplainPoolResponse, error) {
+					func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.ExplainPoolResponse, error) {
 						return api.ExplainPool(ctx, &v1.ExplainPoolRequest{Name: args[0]}, o...)
 					})
 				if err != nil {
@@ -264,7 +264,7 @@ func (f *poolFlags) run(cmd *cobra.Command, name string, set bool) error {
 // planPool asks the coordinators for a pool plan.
 func planPool(cmd *cobra.Command, r *v1.PlanPoolRequest) (m *v1.Plan, err error) {
 	err = withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) (err error) {
-		m, err = requestPlan(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
+		m, err = requestPlan(ctx, c, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
 			return api.PlanPool(ctx, r, o...)
 		})
 		return err

@@ -118,8 +118,8 @@ func TestOnlyAgentsReportAndTheWebPageMayCallNothing(t *testing.T) {
 	for _, role := range roles {
 		client := coordinatorapi.New(certstest.Store(t, ca, certs.Identity{Role: role, Name: "n1"}), nil)
 		api, _ := client.At(port.Addr().String())
-		_, put := coordinatorapi.Reports(api).PutReport(t.Context(), &v1.PutReportRequest{Report: []byte("{}")})
-		_, list := coordinatorapi.Reports(api).ListReports(t.Context(), &v1.ListReportsRequest{})
+		_, put := api.Reports.PutReport(t.Context(), &v1.PutReportRequest{Report: []byte("{}")})
+		_, list := api.Reports.ListReports(t.Context(), &v1.ListReportsRequest{})
 		client.Close()
 		if (put == nil) != (role == certs.Agent) || (list == nil) != (role == certs.Admin) {
 			t.Errorf("%s: put: %v; list: %v", role, put, list)

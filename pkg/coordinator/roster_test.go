@@ -82,7 +82,7 @@ func clientOf(t *testing.T, store *certs.Store, m liveMember) *coordinatorapi.Cl
 
 func addThrough(ctx context.Context, client *coordinatorapi.Client, m liveMember) error {
 	_, err := coordinatorapi.Call(ctx, client,
-		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
+		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
 			return api.AddMember(ctx, &coordinatorv1.AddMemberRequest{Member: &coordinatorv1.Member{Name: m.Name, Address: m.Address}}, o...)
 		})
 	return err
@@ -229,7 +229,7 @@ func TestARevokedCoordinatorStillVotesForItsOwnRemoval(t *testing.T) {
 	client, both := revokeOneOfTwo(ctx, t, 1)
 	c2 := both[1]
 	_, err := coordinatorapi.Call(ctx, client,
-		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
+		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
 			return api.RemoveMember(ctx, &coordinatorv1.RemoveMemberRequest{Name: c2.Name}, o...)
 		})
 	requireError(t, err, nil, "")

@@ -69,7 +69,7 @@ func (s *Server) queryVersion(ctx context.Context, address string) (int, error) 
 	if err != nil {
 		return 0, err
 	}
-	v, err := coordinatorapi.Rosters(api).GetLogVersion(ctx, &coordinatorv1.GetLogVersionRequest{})
+	v, err := api.Rosters.GetLogVersion(ctx, &coordinatorv1.GetLogVersionRequest{})
 	if err = fault.FromStatus(err); errors.Is(err, fault.Unsupported) {
 		return fsm.BaseVersion, nil
 	}

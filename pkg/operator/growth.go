@@ -159,7 +159,7 @@ func startPlacement(
 
 func planRebalance(ctx context.Context, api *coordinatorapi.Client, r *coordinatorv1.PlanRebalanceRequest) (*coordinatorv1.Plan, error) {
 	return coordinatorapi.Once(ctx, api,
-		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Plan, error) {
+		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*coordinatorv1.Plan, error) {
 			return api.PlanRebalance(ctx, r, o...)
 		})
 }
@@ -170,7 +170,7 @@ func approvePlan(ctx context.Context, api *coordinatorapi.Client, p *coordinator
 		return nil // already approved by a policy
 	}
 	_, err := coordinatorapi.Once(ctx, api,
-		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Plan, error) {
+		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*coordinatorv1.Plan, error) {
 			return api.ChangePlan(ctx, &coordinatorv1.ChangePlanRequest{
 				Id: p.GetId(), Verb: coordinatorv1.ChangePlanRequest_VERB_APPROVE, Token: p.GetToken(),
 			}, o...)
@@ -225,7 +225,7 @@ func fetchPlans(ctx context.Context, api *coordinatorapi.Client, alsoFinished bo
 	request := &coordinatorv1.ListPlansRequest{Over: alsoFinished}
 	for {
 		page, err := coordinatorapi.Once(ctx, api,
-			func(ctx context.Context, api coordinatorv1.CoordinatorClient,
+			func(ctx context.Context, api coordinatorapi.Member,
 				o ...coordinatorapi.CallOption) (*coordinatorv1.ListPlansResponse, error) {
 				return api.ListPlans(ctx, request, o...)
 			})

@@ -101,7 +101,7 @@ func isPreapproved(ctx context.Context, s *resources.Connection, p plan.Plan) (b
 // fetchPlanBody fetches a plan's steps, which lists of plans omit.
 func fetchPlanBody(ctx context.Context, api *coordinatorapi.Client, p *coordinatorv1.Plan) (plan.Plan, error) {
 	whole, err := coordinatorapi.Once(ctx, api,
-		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Plan, error) {
+		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*coordinatorv1.Plan, error) {
 			return api.GetPlan(ctx, &coordinatorv1.GetPlanRequest{Id: p.GetId()}, o...)
 		})
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/clientfile"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
@@ -19,14 +19,14 @@ import (
 const clientRequestTimeout = 2 * time.Minute
 
 // clientRequest returns the response to a request about one client, or about all clients if the name is empty.
-type clientRequest func(ctx context.Context, c cluster.ClientCluster, name daemon.Client) (any, error)
+type clientRequest func(ctx context.Context, c ceph.Cluster, name daemon.Client) (any, error)
 
 func (s *Supervisor) registerClients(mux *http.ServeMux) {
-	mux.Handle("GET "+localapi.PathClients, s.handleClients(func(ctx context.Context, c cluster.ClientCluster, _ daemon.Client) (any, error) {
+	mux.Handle("GET "+localapi.PathClients, s.handleClients(func(ctx context.Context, c ceph.Cluster, _ daemon.Client) (any, error) {
 		return cluster.Clients(ctx, c)
 	}))
 	mux.HandleFunc("POST "+localapi.PathClients+"/{name}", func(w http.ResponseWriter, r *http.Request) {
-		s.handleClients(func(ctx context.Context, c cluster.ClientCluster, name daemon.Client) (any, error) {
+		s.handleClients(func(ctx context.Context, c ceph.Cluster, name daemon.Client) (any, error) {
 			return s.exportClient(ctx, c, name, r.URL.Query().Get("key_type"))
 		})(w, r)
 	})
@@ -45,7 +45,7 @@ func (s *Supervisor) handleClients(request clientRequest) http.HandlerFunc {
 		ctx, cancel := context.WithTimeout(ctx, clientRequestTimeout)
 		defer cancel()
 		var response any
-		c, err := s.access.clientCluster(ctx)
+		c, err := s.access.connect(ctx)
 		if err == nil {
 			response, err = request(ctx, c, daemon.Client(r.PathValue("name")))
 		}
@@ -59,19 +59,7 @@ func (s *Supervisor) handleClients(request clientRequest) http.HandlerFunc {
 	}
 }
 
-func (a *cephAccess) clientCluster(ctx context.Context) (cluster.ClientCluster, error) {
-	c, err := a.connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	admin, ok := c.(cluster.ClientCluster)
-	if !ok {
-		return nil, fault.New(fault.Unsupported, "this build of holdfastd cannot manage clients")
-	}
-	return admin, nil
-}
-
-func (s *Supervisor) exportClient(ctx context.Context, c cluster.ClientCluster, name daemon.Client, keyType string) (any, error) {
+func (s *Supervisor) exportClient(ctx context.Context, c ceph.Cluster, name daemon.Client, keyType string) (any, error) {
 	wanted, err := daemon.ParseKeyType(keyType)
 	if err != nil && keyType != "" {
 		return nil, err
@@ -87,7 +75,7 @@ func (s *Supervisor) exportClient(ctx context.Context, c cluster.ClientCluster, 
 	return json.RawMessage(file.Encode()), nil
 }
 
-func (s *Supervisor) revokeClient(ctx context.Context, c cluster.ClientCluster, name daemon.Client) (any, error) {
+func (s *Supervisor) revokeClient(ctx context.Context, c ceph.Cluster, name daemon.Client) (any, error) {
 	info, err := cluster.RevokeClient(ctx, c, name)
 	if err == nil {
 		s.tools.Log.Info("revoked a client", obs.KeyName, name, "machines", info.Machines)

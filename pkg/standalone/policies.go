@@ -40,7 +40,7 @@ func (ob *observer) policies(ctx context.Context) (map[string][]byte, error) {
 	specs := map[string][]byte{}
 	for token := ""; ; {
 		page, err := coordinatorapi.Once(ctx, client,
-			func(ctx context.Context, api coordinatorv1.CoordinatorClient,
+			func(ctx context.Context, api coordinatorapi.Member,
 				o ...coordinatorapi.CallOption) (*coordinatorv1.ListPoliciesResponse, error) {
 				return api.ListPolicies(ctx, &coordinatorv1.ListPoliciesRequest{PageToken: token}, o...)
 			})

@@ -11,7 +11,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
@@ -146,8 +145,8 @@ func (h *rotationHost) Pause(ctx context.Context, remount bool) error {
 	return objectstore.Forget(h.dir) // the key is about to change
 }
 
-func (h *rotationHost) Connect(ctx context.Context) (cluster.ClientCluster, error) {
-	return h.access.clientCluster(ctx)
+func (h *rotationHost) Connect(ctx context.Context) (ceph.Cluster, error) {
+	return h.access.connect(ctx)
 }
 
 func (h *rotationHost) AcceptsAdminKey(ctx context.Context, key storage.Secret) bool {

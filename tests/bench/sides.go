@@ -100,7 +100,6 @@ func nothing(context.Context) error { return nil }
 // subvolumes returns the side that calls the manager directly.
 func (b *bench) subvolumes() side {
 	list := b.cluster.Subvolumes("cephfs", clustermap.DefaultSubvolumeGroup)
-	single, _ := list.(ceph.SubvolumeShortcuts) // one manager command each
 	return side{settle: nothing, calls: []call{
 		{"create", func(ctx context.Context, v string) error {
 			if err := list.Create(ctx, v, ceph.SubvolumeSpec{Size: storage.GiB, Mode: 0o777}); err != nil {
@@ -109,8 +108,8 @@ func (b *bench) subvolumes() side {
 			_, err := list.Info(ctx, v) // a volume is usable only once its path is known
 			return err
 		}},
-		{"expand", func(ctx context.Context, v string) error { return single.SetQuota(ctx, v, 2*storage.GiB) }},
-		{"snapshot", func(ctx context.Context, v string) error { return single.EnsureSnapshot(ctx, v, "s") }},
+		{"expand", func(ctx context.Context, v string) error { return list.SetQuota(ctx, v, 2*storage.GiB) }},
+		{"snapshot", func(ctx context.Context, v string) error { return list.EnsureSnapshot(ctx, v, "s") }},
 		{"restore", func(ctx context.Context, v string) error {
 			if err := list.Clone(ctx, v+"-restored", ceph.SubvolumeSnapshot{Subvolume: v, Snapshot: "s"}, ceph.SubvolumeSpec{}); err != nil {
 				return err

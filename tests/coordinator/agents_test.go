@@ -141,7 +141,7 @@ func (n *node) plan(r agentapi.OSDRequest) plan.Plan {
 }
 
 func (n *node) get(id plan.ID) (*v1.Plan, error) {
-	return ask(n.admin, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
+	return ask(n.admin, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
 		return api.GetPlan(ctx, &v1.GetPlanRequest{Id: string(id)}, o...)
 	})
 }
@@ -188,7 +188,7 @@ func TestAgentsTakeTheirOrdersFromCoordinators(t *testing.T) {
 	n.runAgent()
 	n.await("the node's disks are known", func() bool {
 		list, err := ask(n.admin,
-			func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListNodesResponse, error) {
+			func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.ListNodesResponse, error) {
 				return api.ListNodes(ctx, &v1.ListNodesRequest{Inventory: true}, o...)
 			})
 		return err == nil && len(list.GetNodes()) == 1 && list.GetNodes()[0].GetName() == "n1" &&

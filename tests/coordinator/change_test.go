@@ -286,7 +286,7 @@ func (c *cluster) planOf(client *coordinatorapi.Client, id plan.ID) *coordinator
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
 	m, err := coordinatorapi.Call(ctx, client,
-		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Plan, error) {
+		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*coordinatorv1.Plan, error) {
 			return api.GetPlan(ctx, &coordinatorv1.GetPlanRequest{Id: string(id)}, o...)
 		})
 	if err != nil {

@@ -87,7 +87,7 @@ func (c *cluster) plans(client *coordinatorapi.Client) []*coordinatorv1.Plan {
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
 	list, err := coordinatorapi.Call(ctx, client,
-		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.ListPlansResponse, error) {
+		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*coordinatorv1.ListPlansResponse, error) {
 			return api.ListPlans(ctx, &coordinatorv1.ListPlansRequest{Over: true}, o...)
 		})
 	if err != nil {

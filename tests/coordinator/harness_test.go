@@ -202,7 +202,7 @@ func (c *cluster) logs() string {
 func set(ctx context.Context, client *coordinatorapi.Client, name string, value int) error {
 	key := fmt.Sprintf("%s=%d", name, value)
 	_, err := coordinatorapi.Call(ctx, client,
-		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Policy, error) {
+		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*coordinatorv1.Policy, error) {
 			return api.SetPolicy(ctx, &coordinatorv1.SetPolicyRequest{
 				Key: key, Policy: &coordinatorv1.Policy{Name: name, Spec: fmt.Append(nil, value)},
 			}, o...)
@@ -213,7 +213,7 @@ func set(ctx context.Context, client *coordinatorapi.Client, name string, value 
 // get reads the numbers of all policies.
 func get(ctx context.Context, client *coordinatorapi.Client) (map[string]int, error) {
 	list, err := coordinatorapi.Call(ctx, client,
-		func(ctx context.Context, api coordinatorv1.CoordinatorClient,
+		func(ctx context.Context, api coordinatorapi.Member,
 			o ...coordinatorapi.CallOption) (*coordinatorv1.ListPoliciesResponse, error) {
 			return api.ListPolicies(ctx, &coordinatorv1.ListPoliciesRequest{}, o...)
 		})

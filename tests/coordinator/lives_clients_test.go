@@ -58,7 +58,7 @@ func newCourse(t *testing.T, node string, size int, agent who) *course {
 		}
 		c.plans, c.data = append(c.plans, p.ID), append(c.data, data)
 		if _, err := ask(agent,
-			func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.SetSubjectResponse, error) {
+			func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.SetSubjectResponse, error) {
 				return api.SetSubject(ctx, &v1.SetSubjectRequest{Subject: subject + " on " + node, State: state}, o...)
 			}); err != nil {
 			t.Fatal(err)

@@ -21,7 +21,7 @@ func (s *someone) ask(ctx context.Context, v verb, n int) {
 	s.calls++
 	a, key, call := act{who: s.name, verb: v, plan: s.plans[n]}, fmt.Sprint("call ", s.calls), s.now()
 	m, err := coordinatorapi.Call(ctx, s.client,
-		func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
+		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
 			if v == proposes {
 				return api.ProposePlan(ctx, &v1.ProposePlanRequest{Plan: s.data[n], Node: s.node, Key: key}, o...)
 			}

@@ -24,40 +24,40 @@ type who struct {
 	client *coordinatorapi.Client
 }
 
-func ask[T any](w who, f func(context.Context, v1.CoordinatorClient, ...coordinatorapi.CallOption) (T, error)) (T, error) {
+func ask[T any](w who, f func(context.Context, coordinatorapi.Member, ...coordinatorapi.CallOption) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
 	defer cancel()
 	return coordinatorapi.Call(ctx, w.client, f)
 }
 
 func (w who) propose(data []byte) (*v1.Plan, error) {
-	return ask(w, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
+	return ask(w, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
 		return api.ProposePlan(ctx, &v1.ProposePlanRequest{Plan: data, Node: "n1"}, o...)
 	})
 }
 
 func (w who) change(verb v1.ChangePlanRequest_Verb, id plan.ID, token string) (*v1.Plan, error) {
-	return ask(w, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
+	return ask(w, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
 		return api.ChangePlan(ctx, &v1.ChangePlanRequest{Id: string(id), Verb: verb, Token: token}, o...)
 	})
 }
 
 func (w who) setSubject(state string) error {
-	_, err := ask(w, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.SetSubjectResponse, error) {
+	_, err := ask(w, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.SetSubjectResponse, error) {
 		return api.SetSubject(ctx, &v1.SetSubjectRequest{Subject: "stack media on n1", State: []byte(state)}, o...)
 	})
 	return err
 }
 
 func (w who) report() error {
-	_, err := ask(w, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ReportNodeResponse, error) {
+	_, err := ask(w, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.ReportNodeResponse, error) {
 		return api.ReportNode(ctx, &v1.ReportNodeRequest{Boot: "b", Generation: 1, Inventory: []byte(`{}`)}, o...)
 	})
 	return err
 }
 
 func (w who) takeWork(id plan.ID) (*v1.Work, error) {
-	return ask(w, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Work, error) {
+	return ask(w, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Work, error) {
 		return api.TakeWork(ctx, &v1.TakeWorkRequest{Plan: string(id), For: durationpb.New(time.Minute)}, o...)
 	})
 }
@@ -67,7 +67,7 @@ func (w who) step(id plan.ID, term uint64, step int, event executor.Event) (*v1.
 	if err != nil {
 		return nil, fmt.Errorf("encode record: %w", err)
 	}
-	return ask(w, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Orders, error) {
+	return ask(w, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Orders, error) {
 		return api.ReportStep(ctx, &v1.ReportStepRequest{Plan: string(id), Term: term, Record: record, For: durationpb.New(time.Minute)}, o...)
 	})
 }
@@ -143,7 +143,7 @@ func TestAPlanGoesOnWhenTheLeaderIsKilled(t *testing.T) {
 		fatal(err)
 		c.run(leader)
 	}
-	end, err := ask(admin, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
+	end, err := ask(admin, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
 		return api.GetPlan(ctx, &v1.GetPlanRequest{Id: string(p.ID)}, o...)
 	})
 	fatal(err)

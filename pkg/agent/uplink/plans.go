@@ -122,7 +122,7 @@ func (u *Uplink) propose(ctx context.Context, p plan.Plan) error {
 	if err != nil {
 		return fmt.Errorf("encode plan %s: %w", p.ID, err)
 	}
-	_, err = call(ctx, u, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
+	_, err = call(ctx, u, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
 		return api.ProposePlan(ctx, &v1.ProposePlanRequest{Plan: data, Node: u.Node}, o...)
 	})
 	if err != nil { // the coordinators may have lost the subject's state
@@ -148,9 +148,10 @@ func (u *Uplink) reportState(ctx context.Context, p plan.Plan) error {
 	if u.reportedHashes[name] == hash {
 		return nil
 	}
-	_, err = call(ctx, u, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.SetSubjectResponse, error) {
-		return api.SetSubject(ctx, &v1.SetSubjectRequest{Subject: name, State: state}, o...)
-	})
+	_, err = call(ctx, u,
+		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.SetSubjectResponse, error) {
+			return api.SetSubject(ctx, &v1.SetSubjectRequest{Subject: name, State: state}, o...)
+		})
 	if err == nil {
 		u.reportedHashes[name] = hash
 	}
@@ -198,7 +199,7 @@ func (u *Uplink) withdraw(ctx context.Context) error {
 		if m := u.plans[id]; m.GetPhase() != proposed || m.GetProposedBy() != "agent/"+u.Node {
 			continue
 		}
-		_, err := call(ctx, u, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
+		_, err := call(ctx, u, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
 			return api.ChangePlan(ctx, &v1.ChangePlanRequest{Id: string(id), Verb: v1.ChangePlanRequest_VERB_CANCEL}, o...)
 		})
 		u.listedAt = time.Time{} // list the plans again: this one is cancelled now, or was already approved
@@ -227,7 +228,7 @@ func (u *Uplink) body(ctx context.Context, id plan.ID) (plan.Plan, error) {
 }
 
 func (u *Uplink) get(ctx context.Context, id plan.ID) (*v1.Plan, error) {
-	return call(ctx, u, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
+	return call(ctx, u, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
 		return api.GetPlan(ctx, &v1.GetPlanRequest{Id: string(id)}, o...)
 	})
 }
@@ -240,7 +241,7 @@ func (u *Uplink) listPlans(ctx context.Context) error {
 	plans := map[plan.ID]*v1.Plan{}
 	for token := ""; ; {
 		page, err := call(ctx, u,
-			func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListPlansResponse, error) {
+			func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.ListPlansResponse, error) {
 				return api.ListPlans(ctx, &v1.ListPlansRequest{PageToken: token}, o...)
 			})
 		if err != nil {

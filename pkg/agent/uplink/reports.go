@@ -33,8 +33,8 @@ func (u *Uplink) reportLoop(ctx context.Context) error {
 	}
 	r := &reporter{report: u.Report, locate: u.Locate}
 	r.put = func(ctx context.Context, in *v1.PutReportRequest) (*v1.PutReportResponse, error) {
-		return call(ctx, u, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.PutReportResponse, error) {
-			return coordinatorapi.Reports(api).PutReport(ctx, in, o...)
+		return call(ctx, u, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.PutReportResponse, error) {
+			return api.Reports.PutReport(ctx, in, o...)
 		})
 	}
 	for last := ""; ; {

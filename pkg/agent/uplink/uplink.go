@@ -167,7 +167,7 @@ func (u *Uplink) reconcile(ctx context.Context) error {
 
 // call calls the leader.
 func call[T any](
-	ctx context.Context, u *Uplink, do func(context.Context, v1.CoordinatorClient, ...coordinatorapi.CallOption) (T, error),
+	ctx context.Context, u *Uplink, do func(context.Context, coordinatorapi.Member, ...coordinatorapi.CallOption) (T, error),
 ) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -206,9 +206,10 @@ func (u *Uplink) reportInventory(ctx context.Context, i disk.Inventory, health *
 	if err != nil {
 		return err //nolint:wrapcheck // the program's own values
 	}
-	_, err = call(ctx, u, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ReportNodeResponse, error) {
-		return api.ReportNode(ctx, &v1.ReportNodeRequest{Boot: u.boot, Generation: i.Generation, Inventory: data}, o...)
-	})
+	_, err = call(ctx, u,
+		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.ReportNodeResponse, error) {
+			return api.ReportNode(ctx, &v1.ReportNodeRequest{Boot: u.boot, Generation: i.Generation, Inventory: data}, o...)
+		})
 	return err
 }
 

@@ -52,7 +52,7 @@ func (u *Uplink) leaseNext(ctx context.Context, local []agentapi.Plan) error {
 
 // lease takes a plan's lease and orders the agent to run the plan under that lease's term.
 func (u *Uplink) lease(ctx context.Context, id plan.ID, local []agentapi.Plan) error {
-	w, err := call(ctx, u, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Work, error) {
+	w, err := call(ctx, u, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Work, error) {
 		return api.TakeWork(ctx, &v1.TakeWorkRequest{Plan: string(id), For: durationpb.New(leaseDuration)}, o...)
 	})
 	u.listedAt = time.Time{} // the list of plans has changed or was outdated
@@ -181,7 +181,7 @@ func (u *Uplink) send(ctx context.Context, r executor.Record) error {
 	if err != nil {
 		return fmt.Errorf("encode record: %w", err)
 	}
-	o, err := call(ctx, u, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Orders, error) {
+	o, err := call(ctx, u, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Orders, error) {
 		return api.ReportStep(ctx, &v1.ReportStepRequest{
 			Plan: string(w.id), Term: w.term, Record: data, For: durationpb.New(leaseDuration),
 		}, o...)

@@ -90,6 +90,24 @@ func (o *openImage) WriteAt(ctx context.Context, p []byte, offset uint64) error 
 	return nil
 }
 
+// Discard frees only whole blocks.
+func (o *openImage) Discard(ctx context.Context, offset uint64, length int) error {
+	if offset > o.size || uint64(length) > o.size-offset {
+		return fault.New(fault.Range, "%d bytes at offset %d are not within the image's %d", length, offset, o.size)
+	}
+	if o.blocks != nil {
+		return fault.New(fault.Unsupported, "a snapshot is read-only")
+	}
+	if err := o.images.enter(ctx, "OpenImage.Discard "+o.name); err != nil {
+		return err
+	}
+	defer o.images.mu.Unlock()
+	for n := (offset + fakeBlock - 1) / fakeBlock; (n+1)*fakeBlock <= offset+uint64(length); n++ {
+		delete(o.of.blocks, n)
+	}
+	return nil
+}
+
 // eachBlock calls fn for each block that p touches. It passes the block's number, the offset within the block, and the corresponding part
 // of p.
 func (*openImage) eachBlock(p []byte, offset uint64, fn func(n uint64, inside int, part []byte)) {

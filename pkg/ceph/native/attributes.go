@@ -17,8 +17,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 )
 
-var _ ceph.AttributeCopier = (*subvolumes)(nil)
-
 // attributeCopy walks a snapshot depth first. Each step may be repeated.
 type attributeCopy struct {
 	group    *subvolumes

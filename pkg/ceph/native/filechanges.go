@@ -26,8 +26,6 @@ import (
 // make_writeable). An object is therefore unchanged if a stat in both snapshots returns the same version. The MDS delays the stat of a file
 // in a snapshot until the clients have flushed the data that belongs to that snapshot.
 
-var _ ceph.FileComparer = (*subvolumes)(nil)
-
 const (
 	// comparingWorkers is the number of objects that are compared at a time.
 	comparingWorkers = 16

@@ -40,7 +40,7 @@ func TestChangedFilesAreExactlyThoseThatWereWrittenBetweenTheSnapshots(t *testin
 	}
 	node := cluster.Secrets(t)["NodeStageVolumeSecret"]
 	group, name := dial(cluster.Credentials), "hf-changes-"+rand.Text()
-	comparer := dial(ceph.Credentials{User: node["userID"], Key: storage.NewSecret(node["userKey"])}).(ceph.FileComparer)
+	comparer := dial(ceph.Credentials{User: node["userID"], Key: storage.NewSecret(node["userKey"])})
 	fatal(t, group.Create(t.Context(), name, ceph.SubvolumeSpec{Size: 100 * storage.GiB, Mode: 0o777}))
 	info, err := group.Info(t.Context(), name)
 	fatal(t, err)

@@ -94,7 +94,6 @@ func (o *openImage) WriteAt(ctx context.Context, p []byte, offset uint64) error 
 	return o.transfer(ctx, "write", len(p), offset, func() (int, error) { return o.image.WriteAt(p, int64(offset)) })
 }
 
-// Discard implements ceph.Discarder.
 func (o *openImage) Discard(ctx context.Context, offset uint64, length int) error {
 	return o.transfer(ctx, "discard in", length, offset, func() (int, error) {
 		_, err := o.image.Discard(offset, uint64(length))

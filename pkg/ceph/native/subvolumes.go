@@ -18,10 +18,7 @@ type subvolumes struct {
 	filesystem, group string
 }
 
-var (
-	_ ceph.Subvolumes         = (*subvolumes)(nil)
-	_ ceph.SubvolumeShortcuts = (*subvolumes)(nil)
-)
+var _ ceph.Subvolumes = (*subvolumes)(nil)
 
 func (s *subvolumes) mgr(ctx context.Context, prefix, name string, more map[string]any) ([]byte, error) {
 	cmd := map[string]any{"prefix": prefix, "vol_name": s.filesystem, "group_name": s.group}

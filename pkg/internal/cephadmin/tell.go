@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Teller sends a command to one monitor. ceph.ClientAdmin implements it.
+// Teller sends a command to one monitor. ceph.Cluster implements it.
 type Teller interface {
 	TellMonitor(ctx context.Context, id string, cmd map[string]any) ([]byte, error)
 }

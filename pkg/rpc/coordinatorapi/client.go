@@ -111,7 +111,7 @@ func (c *Client) Close() {
 }
 
 // At returns the API of the member at one address, whether or not it is the leader.
-func (c *Client) At(address string) (coordinatorv1.CoordinatorClient, error) {
+func (c *Client) At(address string) (Member, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	conn, ok := c.conns[address]
@@ -122,11 +122,11 @@ func (c *Client) At(address string) (coordinatorv1.CoordinatorClient, error) {
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: Ping, Timeout: pingTimeout}),
 			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(16<<20), grpc.MaxCallSendMsgSize(16<<20)))
 		if err != nil {
-			return nil, fault.New(fault.Invalid, "coordinator at %q: %w", address, err)
+			return Member{}, fault.New(fault.Invalid, "coordinator at %q: %w", address, err)
 		}
 		c.conns[address] = conn
 	}
-	return member{
+	return Member{
 		coordinatorv1.NewCoordinatorClient(conn), coordinatorv1.NewNodeReportsClient(conn), coordinatorv1.NewRostersClient(conn),
 	}, nil
 }
@@ -192,7 +192,7 @@ const retryInterval = 200 * time.Millisecond
 // Call calls the leader. It tries the members in turn until one responds or ctx is done. The given function may therefore run more than
 // once, so a request that must not be repeated needs an idempotency key. It returns fault.Unsupported if a member lacks the call.
 func Call[T any](
-	ctx context.Context, c *Client, call func(context.Context, coordinatorv1.CoordinatorClient, ...CallOption) (T, error),
+	ctx context.Context, c *Client, call func(context.Context, Member, ...CallOption) (T, error),
 ) (T, error) {
 	var none T
 	var last error
@@ -220,10 +220,10 @@ func Call[T any](
 
 // Once calls the leader exactly once, with the caller's full deadline. Use it for calls that take long or must not be repeated.
 func Once[T any](
-	ctx context.Context, c *Client, call func(context.Context, coordinatorv1.CoordinatorClient, ...CallOption) (T, error),
+	ctx context.Context, c *Client, call func(context.Context, Member, ...CallOption) (T, error),
 ) (T, error) {
 	var none T
-	s, err := Call(ctx, c, func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...CallOption) (*coordinatorv1.Status, error) {
+	s, err := Call(ctx, c, func(ctx context.Context, api Member, o ...CallOption) (*coordinatorv1.Status, error) {
 		s, err := api.GetStatus(ctx, &coordinatorv1.GetStatusRequest{}, o...)
 		if err == nil && s.GetLeader().GetAddress() == "" {
 			err = status.Error(codes.Unavailable, "no leader")
@@ -245,7 +245,7 @@ func Once[T any](
 const attemptTimeout = 3 * time.Second
 
 func try[T any](
-	ctx context.Context, c *Client, address string, call func(context.Context, coordinatorv1.CoordinatorClient, ...CallOption) (T, error),
+	ctx context.Context, c *Client, address string, call func(context.Context, Member, ...CallOption) (T, error),
 ) (response T, hint string, err error) {
 	api, err := c.At(address)
 	if err != nil {

@@ -20,18 +20,12 @@ type Roster struct {
 	Gone []string
 }
 
-// Rosters returns the Rosters service of a coordinator. The argument must come from At, Call or Once.
-func Rosters(api coordinatorv1.CoordinatorClient) coordinatorv1.RostersClient {
-	m, _ := api.(member)
-	return m.rosters
-}
-
 // Roster reads the roster from the leader. The result reflects every change that finished before the call. Without a leader, Roster
 // retries until ctx is done and returns fault.Unavailable.
 func (c *Client) Roster(ctx context.Context) (Roster, error) {
 	m, err := Call(ctx, c,
-		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...CallOption) (*coordinatorv1.GetRosterResponse, error) {
-			return Rosters(api).GetRoster(ctx, &coordinatorv1.GetRosterRequest{}, o...)
+		func(ctx context.Context, api Member, o ...CallOption) (*coordinatorv1.GetRosterResponse, error) {
+			return api.Rosters.GetRoster(ctx, &coordinatorv1.GetRosterRequest{}, o...)
 		})
 	return rosterOf(m.GetRoster()), err
 }
@@ -41,8 +35,8 @@ func (c *Client) Roster(ctx context.Context) (Roster, error) {
 // leader and has applied the commands of earlier leaders.
 func (c *Client) LocalRoster(ctx context.Context, address string) (r Roster, leads bool, err error) {
 	m, _, err := try(ctx, c, address,
-		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...CallOption) (*coordinatorv1.GetRosterResponse, error) {
-			return Rosters(api).GetRoster(ctx, &coordinatorv1.GetRosterRequest{Local: true}, o...)
+		func(ctx context.Context, api Member, o ...CallOption) (*coordinatorv1.GetRosterResponse, error) {
+			return api.Rosters.GetRoster(ctx, &coordinatorv1.GetRosterRequest{Local: true}, o...)
 		})
 	if isRetryable(err) {
 		return Roster{}, false, fault.New(fault.Unavailable, "read the roster of the coordinator at %s: %s", address, describe(err))
@@ -61,8 +55,8 @@ func (c *Client) SetRoster(ctx context.Context, expect uint64, r Roster, what st
 		Roster: &coordinatorv1.Roster{Revision: r.Revision, Data: r.Data, Revoked: r.Revoked},
 	}
 	_, err := Call(ctx, c,
-		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...CallOption) (*coordinatorv1.SetRosterResponse, error) {
-			return Rosters(api).SetRoster(ctx, request, o...)
+		func(ctx context.Context, api Member, o ...CallOption) (*coordinatorv1.SetRosterResponse, error) {
+			return api.Rosters.SetRoster(ctx, request, o...)
 		})
 	return err
 }

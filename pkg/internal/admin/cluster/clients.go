@@ -20,16 +20,10 @@ import (
 // Ceph is the only record of the clients. A client exists if the default pool has its RBD namespace, and it has access if its users
 // exist. So the list of clients survives a rescue, which loses the users.
 
-// ClientCluster is an administrator's connection that can manage clients.
-type ClientCluster interface {
-	ceph.Cluster
-	ceph.ClientAdmin
-}
-
 // EnsureClient creates a client's namespaces, subvolume group and users, and returns the provisioner and the node with their keys. A
 // repeated call adds the pools that were created meanwhile, and keeps the keys unless they lack the wanted type. If that type is 0, new
 // users get the type that all kernels and releases of Ceph support.
-func EnsureClient(ctx context.Context, c ClientCluster, name daemon.Client, wanted daemon.KeyType) ([]daemon.Entity, error) {
+func EnsureClient(ctx context.Context, c ceph.Cluster, name daemon.Client, wanted daemon.KeyType) ([]daemon.Entity, error) {
 	if err := name.Check(); err != nil {
 		return nil, err
 	}
@@ -92,7 +86,7 @@ func clientKeyType(ctx context.Context, c cephadmin.Conn, name daemon.Client, wa
 const revocationCheckTimeout = 3 * time.Second
 
 // Clients lists the clients by name, including the revoked ones.
-func Clients(ctx context.Context, c ClientCluster) ([]localapi.ClientInfo, error) {
+func Clients(ctx context.Context, c ceph.Cluster) ([]localapi.ClientInfo, error) {
 	names, err := clientNames(ctx, c)
 	if err != nil || len(names) == 0 {
 		return []localapi.ClientInfo{}, err
@@ -164,7 +158,7 @@ func attachmentsOf(ctx context.Context, c ceph.Cluster, name daemon.Client) (att
 	return attached, unknown, err
 }
 
-func clientNames(ctx context.Context, c ClientCluster) (names []daemon.Client, err error) {
+func clientNames(ctx context.Context, c ceph.Cluster) (names []daemon.Client, err error) {
 	namespaces, err := c.ImageNamespaces(ctx, daemon.PoolRBD)
 	for _, namespace := range sortedSet(namespaces) {
 		if name, ok := daemon.ClientOfNamespace(namespace); ok {
@@ -179,7 +173,7 @@ func clientNames(ctx context.Context, c ClientCluster) (names []daemon.Client, e
 //
 // Removing a user only prevents new connections. The open ones are therefore blocklisted: those that the monitors list, and those in the
 // notes of attached volumes, which include machines that are suspended or disconnected.
-func RevokeClient(ctx context.Context, c ClientCluster, name daemon.Client) (info localapi.ClientInfo, err error) {
+func RevokeClient(ctx context.Context, c ceph.Cluster, name daemon.Client) (info localapi.ClientInfo, err error) {
 	if err := name.Check(); err != nil {
 		return info, err
 	}
@@ -237,7 +231,7 @@ func awaitBlocklist(ctx context.Context, c ceph.Cluster) error {
 }
 
 // monitorSessions returns the sessions of the monitors in the quorum. A monitor outside of the quorum closes its sessions.
-func monitorSessions(ctx context.Context, c ClientCluster) (all []cephadmin.Session, err error) {
+func monitorSessions(ctx context.Context, c ceph.Cluster) (all []cephadmin.Session, err error) {
 	quorum, err := cephadmin.QuorumStatus(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("list the monitors: %w", err)

@@ -35,7 +35,7 @@ func ReplaceKey(ctx context.Context, c cephadmin.Conn, entity string, t daemon.K
 }
 
 // ReplaceKeysOfStoppedDaemons renews the keys of the daemons that have no connection to a monitor, except for the given entities.
-func ReplaceKeysOfStoppedDaemons(ctx context.Context, c ClientCluster, t daemon.KeyType, except []string) error {
+func ReplaceKeysOfStoppedDaemons(ctx context.Context, c ceph.Cluster, t daemon.KeyType, except []string) error {
 	users, err := cephadmin.AuthList(ctx, c)
 	if err != nil {
 		return fmt.Errorf("read the keys: %w", err)
@@ -60,7 +60,7 @@ func ReplaceKeysOfStoppedDaemons(ctx context.Context, c ClientCluster, t daemon.
 }
 
 // ConnectedHosts returns the addresses of the hosts from which each entity is connected to a monitor.
-func ConnectedHosts(ctx context.Context, c ClientCluster) (map[string][]string, error) {
+func ConnectedHosts(ctx context.Context, c ceph.Cluster) (map[string][]string, error) {
 	sessions, err := monitorSessions(ctx, c)
 	hosts := map[string][]string{}
 	for _, s := range sessions {

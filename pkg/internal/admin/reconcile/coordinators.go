@@ -27,7 +27,7 @@ func Coordinators(
 	}
 	log.Info("changing the set of coordinators", "joins", joins, "leaves", leaves)
 	_, err = coordinatorapi.Once(ctx, api,
-		func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Status, error) {
+		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Status, error) {
 			if leaves != "" {
 				return api.RemoveMember(ctx, &v1.RemoveMemberRequest{Name: leaves}, o...)
 			}
@@ -42,7 +42,7 @@ func Coordinators(
 // Voters returns the names of the raft cluster's voting members.
 func Voters(ctx context.Context, api *coordinatorapi.Client) (names []string, err error) {
 	status, err := coordinatorapi.Once(ctx, api,
-		func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Status, error) {
+		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Status, error) {
 			return api.GetStatus(ctx, &v1.GetStatusRequest{}, o...)
 		})
 	if err != nil {
@@ -62,7 +62,7 @@ func RemoveVoter(ctx context.Context, api *coordinatorapi.Client, name string) e
 		return err
 	}
 	_, err = coordinatorapi.Once(ctx, api,
-		func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Status, error) {
+		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Status, error) {
 			return api.RemoveMember(ctx, &v1.RemoveMemberRequest{Name: name}, o...)
 		})
 	if err != nil {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
@@ -95,11 +94,7 @@ func (u *Upkeep) restartStuckMonitor(ctx context.Context, round Round) error {
 		u.stuckReason = ""
 		return nil
 	}
-	monitors, ok := round.Ceph.(cephadmin.Teller)
-	if !ok {
-		return fault.New(fault.Unsupported, "this connection to Ceph cannot query a single monitor")
-	}
-	id, op, err := u.stuck.Find(ctx, monitors, round.Seen.Status, time.Now())
+	id, op, err := u.stuck.Find(ctx, round.Ceph, round.Seen.Status, time.Now())
 	if id == "" {
 		if isNews(fmt.Sprint(err)) && err != nil {
 			u.Log.Warn("cannot check whether a monitor has a stuck operation", obs.KeyError, err)

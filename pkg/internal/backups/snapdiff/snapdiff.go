@@ -97,11 +97,11 @@ func (c Cluster) compareBlocks(ctx context.Context, since, snapshot *record.Reco
 func (c Cluster) compareFiles(
 	ctx context.Context, since, snapshot *record.Record, progress *atomic.Int64,
 ) (root uint64, r changes.Ranges, err error) {
-	comparer, ok := c.Data.Subvolumes(snapshot.Context["fsName"], snapshot.Group).(ceph.FileComparer)
-	if !ok || since.Origin.Path == "" || snapshot.Origin.Path == "" {
+	if since.Origin.Path == "" || snapshot.Origin.Path == "" {
 		return 0, nil, fault.New(fault.Unsupported, "the files of the snapshots cannot be listed")
 	}
-	found, err := comparer.ChangedFiles(ctx, since.Origin.Path, snapshot.Origin.Path, progress)
+	group := c.Data.Subvolumes(snapshot.Context["fsName"], snapshot.Group)
+	found, err := group.ChangedFiles(ctx, since.Origin.Path, snapshot.Origin.Path, progress)
 	for _, inode := range found.Inodes {
 		r = r.Add(inode, inode+1)
 	}

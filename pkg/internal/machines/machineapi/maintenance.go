@@ -71,7 +71,7 @@ func (m Maintenance) stopDaemons() error {
 // RecordMaintenance makes the call for Maintenance.Record.
 func RecordMaintenance(ctx context.Context, c *coordinatorapi.Client, node, why string) error {
 	_, err := coordinatorapi.Call(ctx, c,
-		func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.SetMaintenanceResponse, error) {
+		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.SetMaintenanceResponse, error) {
 			return api.SetMaintenance(ctx, &v1.SetMaintenanceRequest{Node: node, Why: why}, o...)
 		})
 	return err

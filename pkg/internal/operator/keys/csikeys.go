@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
@@ -43,7 +44,7 @@ func (c *Controller) swapUnused(next unusedGenerations) (last unusedGenerations)
 }
 
 // renewCSIKeys creates the CSI users of the wanted generation, and removes those that are no longer needed.
-func (k Renewal) renewCSIKeys(ctx context.Context, c cephcluster.ClientCluster, spec v1alpha1.CSIKeysSpec) (err error) {
+func (k Renewal) renewCSIKeys(ctx context.Context, c ceph.Cluster, spec v1alpha1.CSIKeysSpec) (err error) {
 	before := k.swapUnused(unusedGenerations{}) // a failure restarts the wait
 	var warnings []string
 	defer func() { k.warnings.Set("spec.security.cephx.csi: ", warnings) }()
@@ -84,7 +85,7 @@ func (k Renewal) addCSIUsers(ctx context.Context, c cephadmin.Conn, current int6
 // removeCSIUsers removes the generations that have been unused for long enough, and returns why each of the others stays. A mount whose
 // user is removed hangs when it next connects to a monitor, and loses its unwritten data.
 func (k Renewal) removeCSIUsers(
-	ctx context.Context, c cephcluster.ClientCluster, generations []int64, before unusedGenerations,
+	ctx context.Context, c ceph.Cluster, generations []int64, before unusedGenerations,
 ) (kept []string, err error) {
 	connected, err := cephcluster.ConnectedHosts(ctx, c)
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
@@ -121,7 +122,7 @@ func (k Renewal) admit(p daemonKeyProgress, seen observe.Observation) (task stri
 // advanceDaemonKeys checks whether the monitors are ready for a renewal. Once all daemons run with new keys, it renews the keys of those
 // that no longer exist, such as a second manager or the metadata servers of a deleted file system, and records the end.
 func (k Renewal) advanceDaemonKeys(
-	ctx context.Context, c cephcluster.ClientCluster, p daemonKeyProgress, seen observe.Observation,
+	ctx context.Context, c ceph.Cluster, p daemonKeyProgress, seen observe.Observation,
 ) error {
 	if p.generation == 0 {
 		return nil
@@ -236,7 +237,7 @@ func (c *Controller) RenewBeforeRestart(ctx context.Context, api client.Client, 
 func (k Renewal) replaceKey(ctx context.Context, d *appsv1.Deployment, keyType daemon.KeyType) error {
 	ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)
 	defer cancel()
-	c, err := k.dial(ctx)
+	c, err := k.Observer.Dial(ctx, k.cluster)
 	if err != nil {
 		return err
 	}

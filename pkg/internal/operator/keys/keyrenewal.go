@@ -14,7 +14,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/csiuser"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
@@ -107,7 +106,7 @@ func (k Renewal) Reconcile(
 	err = k.Jobs.Do("keys of "+k.cluster.Name, version, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)
 		defer cancel()
-		reached, err := k.dial(ctx)
+		reached, err := k.Observer.Dial(ctx, k.cluster)
 		if err != nil {
 			return err
 		}
@@ -124,18 +123,6 @@ func (k Renewal) Reconcile(
 		warnings = append(warnings, "spec.security.cephx: "+err.Error())
 	}
 	return task, warnings, nil
-}
-
-func (k Renewal) dial(ctx context.Context) (cephcluster.ClientCluster, error) {
-	reached, err := k.Observer.Dial(ctx, k.cluster)
-	if err != nil {
-		return nil, err
-	}
-	c, ok := reached.(cephcluster.ClientCluster)
-	if !ok {
-		return nil, errors.New("the connection to Ceph cannot list the monitors' sessions")
-	}
-	return c, nil
 }
 
 // copyKeys stores the monitors' keys in the Secret, and records a finished renewal of the daemons' keys unless finished is 0.

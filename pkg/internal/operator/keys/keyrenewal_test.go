@@ -37,7 +37,6 @@ import (
 // keyStore simulates the monitors' keys and sessions.
 type keyStore struct {
 	optest.Stoppable
-	ceph.ClientAdmin
 
 	mu        sync.Mutex
 	keys      map[string]string

@@ -150,8 +150,8 @@ func (s *uiSources) readNodes(ctx context.Context) ([]overview.Node, error) {
 	}
 	defer api.Close()
 	response, err := coordinatorapi.Call(ctx, api,
-		func(ctx context.Context, leader v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListReportsResponse, error) {
-			return coordinatorapi.Reports(leader).ListReports(ctx, &v1.ListReportsRequest{}, o...)
+		func(ctx context.Context, leader coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.ListReportsResponse, error) {
+			return leader.Reports.ListReports(ctx, &v1.ListReportsRequest{}, o...)
 		})
 	if errors.Is(err, fault.Unsupported) {
 		err = fault.New(fault.Unsupported, "the coordinators are too old to collect the nodes' reports: "+
@@ -227,8 +227,8 @@ func (s *uiSources) locate(ctx context.Context, a overview.Action) (overview.Res
 	}
 	defer api.Close()
 	response, err := coordinatorapi.Once(ctx, api,
-		func(ctx context.Context, leader v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.LocateDiskResponse, error) {
-			return coordinatorapi.Reports(leader).LocateDisk(ctx, &v1.LocateDiskRequest{Node: a.Node, Disk: string(a.Disks[0])}, o...)
+		func(ctx context.Context, leader coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.LocateDiskResponse, error) {
+			return leader.Reports.LocateDisk(ctx, &v1.LocateDiskRequest{Node: a.Node, Disk: string(a.Disks[0])}, o...)
 		})
 	return overview.Result{Located: response.GetMethod()}, err
 }

@@ -260,13 +260,9 @@ func (e *Encryption) applyRequest(
 
 // clientsOf lists the clients that are not revoked.
 func clientsOf(ctx context.Context, r reconcile.Rollout) (clients []string, err error) {
-	c, ok := r.Ceph.(cluster.ClientCluster)
-	if !ok {
-		return nil, fault.New(fault.Unsupported, "this build of holdfastd cannot list the clients")
-	}
 	ctx, cancel := context.WithTimeout(ctx, 3*cephTimeout)
 	defer cancel()
-	known, err := cluster.Clients(ctx, c)
+	known, err := cluster.Clients(ctx, r.Ceph)
 	for _, client := range known {
 		if !client.Revoked {
 			clients = append(clients, client.Name)

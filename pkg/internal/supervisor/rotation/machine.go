@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
@@ -50,7 +50,7 @@ type Machine interface {
 // Ceph is this machine's access to the cluster.
 type Ceph interface {
 	// Connect returns the administrator's connection, which is shared.
-	Connect(ctx context.Context) (cluster.ClientCluster, error)
+	Connect(ctx context.Context) (ceph.Cluster, error)
 	// AcceptsAdminKey reports whether the monitors accept a key for client.admin now.
 	AcceptsAdminKey(ctx context.Context, key storage.Secret) bool
 	// ReplaceServiceKeys replaces the key with which Holdfast manages the S3 users, and prepares the next key for the copy of the settings.
@@ -359,7 +359,7 @@ func (r *Rotator) verify(ctx context.Context, j Journal) error {
 	return err
 }
 
-func (r *Rotator) users(ctx context.Context) (cluster.ClientCluster, []cephadmin.User, error) {
+func (r *Rotator) users(ctx context.Context) (ceph.Cluster, []cephadmin.User, error) {
 	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
 	defer cancel()
 	c, err := r.Ceph.Connect(ctx)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
@@ -30,7 +31,7 @@ func staysOnMembers(entity string) bool {
 }
 
 func (r *Rotator) describe(
-	ctx context.Context, c cluster.ClientCluster, users []cephadmin.User, all responses,
+	ctx context.Context, c ceph.Cluster, users []cephadmin.User, all responses,
 ) (plan machineapi.RotationPlan, err error) {
 	own := []string{r.Address}
 	for _, m := range all {

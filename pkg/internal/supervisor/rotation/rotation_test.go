@@ -19,10 +19,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
@@ -49,7 +49,7 @@ type world struct {
 
 // host is one machine, and its connection to Ceph.
 type host struct {
-	cluster.ClientCluster
+	ceph.Cluster
 
 	w        *world
 	name     string
@@ -172,7 +172,7 @@ func (h *host) Pause(context.Context, bool) error {
 	return h.event(func() { h.isMounted = false })
 }
 
-func (h *host) Connect(context.Context) (cluster.ClientCluster, error) { return h, nil }
+func (h *host) Connect(context.Context) (ceph.Cluster, error) { return h, nil }
 
 func (h *host) AcceptsAdminKey(_ context.Context, key storage.Secret) (accepts bool) {
 	return h.event(func() { accepts = h.w.keys[daemon.Admin] == key.Reveal() }) == nil && accepts

@@ -39,7 +39,7 @@ const (
 	pageSize           = 1000
 )
 
-type api = v1.CoordinatorClient
+type api = coordinatorapi.Member
 
 // call calls a method of the leader. The request must be safe to repeat.
 func call[In, Out any](

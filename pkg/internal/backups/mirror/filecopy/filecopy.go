@@ -28,7 +28,8 @@ import (
 // Group is the subvolume group of a volume.
 type Group interface {
 	filetree.Opener
-	ceph.FileComparer
+	// ChangedFiles is that of ceph.Subvolumes.
+	ChangedFiles(ctx context.Context, since, snapshot string, progress *atomic.Int64) (ceph.FileChanges, error)
 }
 
 // Volume implements content.Volume.

@@ -64,12 +64,10 @@ func (w *writer) put(ctx context.Context, f frames.Frame) error {
 }
 
 func (w *writer) apply(ctx context.Context, f frames.Frame, buffer []byte) error {
-	if discarder, ok := w.image.(ceph.Discarder); ok && f.Kind == frames.Zero {
-		if err := discarder.Discard(ctx, f.Offset, len(buffer)); err != nil {
+	if f.Kind == frames.Zero {
+		if err := w.image.Discard(ctx, f.Offset, len(buffer)); err != nil {
 			return err
 		}
-	}
-	if f.Kind == frames.Zero {
 		if err := w.image.ReadAt(ctx, buffer, f.Offset); err != nil || isZero(buffer) {
 			return err
 		}
