@@ -118,7 +118,7 @@ func (o cephOptions) runOSD(ctx context.Context, log *slog.Logger, r daemon.Ref,
 	if err != nil {
 		return fmt.Errorf("cluster network: %w", err)
 	}
-	program := cephd.OSDOnNetworks(daemon.Paths{Dir: o.dir}, r, o.address, replication)
+	program := cephd.OSD(daemon.Paths{Dir: o.dir}, r, o.address, replication)
 	program.Args = append(program.Args, cephd.MemoryArguments(r.Kind, os.Getenv(cephd.MemoryLimitVariable))...)
 	program.Args = append(program.Args, cephd.StoreArguments(daemon.Paths{Dir: o.dir}, r)...)
 	debug.SetGCPercent(osdParentGCPercent)

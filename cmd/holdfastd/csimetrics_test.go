@@ -50,7 +50,7 @@ func TestTheCSIServicesTellOtherMachinesOnceThereIsACertificate(t *testing.T) {
 	if text, err := read(certs.Viewer); err == nil {
 		t.Errorf("without a certificate it tells %s", text)
 	}
-	pair, err := ca.Issue(certs.Identity{Role: certs.CSI, Name: "metrics"}, time.Now())
+	pair, err := ca.Issue(certs.Identity{Role: certs.CSI, Name: "metrics"}, time.Now(), certs.Life)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ func TestWhoHasACertificateNeedsNoToken(t *testing.T) {
 	n1, log := certs.Identity{Role: certs.Agent, Name: "n1"}, slog.New(slog.DiscardHandler)
 	gone := filepath.Join(t.TempDir(), "token")
 	for name, issued := range map[string]time.Time{"good": time.Now(), "expired": time.Now().Add(-2 * certs.Life)} {
-		pair, err := ca.Issue(n1, issued)
+		pair, err := ca.Issue(n1, issued, certs.Life)
 		if err != nil {
 			t.Fatal(err)
 		}

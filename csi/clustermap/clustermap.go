@@ -47,12 +47,12 @@ type Cluster struct {
 
 // Notes returns the nodes' notes for this entry.
 func (c Cluster) Notes(conn ceph.Cluster) fence.Store[fence.Note] {
-	return fence.NotesOf(conn, c.isolatedIn())
+	return fence.Notes(conn, c.isolatedIn())
 }
 
 // Fences returns the fences for this entry.
 func (c Cluster) Fences(conn ceph.Cluster) fence.Store[fence.Fence] {
-	return fence.FencesOf(conn, c.isolatedIn())
+	return fence.Fences(conn, c.isolatedIn())
 }
 
 func (c Cluster) isolatedIn() string {

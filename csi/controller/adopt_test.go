@@ -427,7 +427,7 @@ func TestTheOtherDriverLeavesTheFenceOfAForeignVolumeAlone(t *testing.T) {
 			other = storage.CephFS
 		}
 		b.must(t, newBench(t, other, b.fake).SweepFences(t.Context()))
-		note, err := fence.Notes(b.fake.Connect()).Read(t.Context(), fence.Name("hf1:a", v.id))
+		note, err := fence.Notes(b.fake.Connect(), "").Read(t.Context(), fence.Name("hf1:a", v.id))
 		b.must(t, err)
 		if note == nil || note.Value.Fenced == nil {
 			t.Errorf("a late staging would not see that the volume was taken: %+v", note)

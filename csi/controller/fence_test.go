@@ -40,7 +40,7 @@ func (b *bench) unpublishFrom(t *testing.T, id, node string) error {
 // note writes a node's fence note. A note without clients means that the node is still attaching the volume.
 func (b *bench) note(t *testing.T, id, node string, clients ...ceph.ClientAddress) {
 	t.Helper()
-	notes, name := fence.Notes(b.fake.Connect()), fence.Name(storage.NodeID(node), id)
+	notes, name := fence.Notes(b.fake.Connect(), ""), fence.Name(storage.NodeID(node), id)
 	old, err := notes.Read(t.Context(), name)
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +57,7 @@ func (b *bench) note(t *testing.T, id, node string, clients ...ceph.ClientAddres
 // letGo simulates a node that has lost the volume and confirms that its clients are gone.
 func (b *bench) letGo(t *testing.T, id, node string) {
 	t.Helper()
-	notes, name := fence.Notes(b.fake.Connect()), fence.Name(storage.NodeID(node), id)
+	notes, name := fence.Notes(b.fake.Connect(), ""), fence.Name(storage.NodeID(node), id)
 	old, err := notes.Read(t.Context(), name)
 	must(t, err)
 	n := old.Value
@@ -69,7 +69,7 @@ func (b *bench) letGo(t *testing.T, id, node string) {
 // forget simulates a node that has unstaged the volume.
 func (b *bench) forget(t *testing.T, id, node string) {
 	t.Helper()
-	notes := fence.Notes(b.fake.Connect())
+	notes := fence.Notes(b.fake.Connect(), "")
 	old, err := notes.Read(t.Context(), fence.Name(storage.NodeID(node), id))
 	if err != nil {
 		t.Fatal(err)
@@ -149,7 +149,7 @@ func TestANodeThatWasAttachingCannotComeToAnEnd(t *testing.T) {
 	id := b.make(t, "v").GetVolumeId()
 	must(t, b.publishTo(t, id, "hf1:a"))
 	b.note(t, id, "hf1:a")
-	notes, name := fence.Notes(b.fake.Connect()), fence.Name("hf1:a", id)
+	notes, name := fence.Notes(b.fake.Connect(), ""), fence.Name("hf1:a", id)
 	attaching, err := notes.Read(t.Context(), name)
 	must(t, err)
 	must(t, b.unpublishFrom(t, id, "hf1:a"))

@@ -107,19 +107,13 @@ type Stored[T any] struct {
 // Store stores notes or fences.
 type Store[T any] struct{ objects ceph.Notes }
 
-// Notes returns the notes of a cluster.
-func Notes(c ceph.Cluster) Store[Note] { return NotesOf(c, "") }
-
-// Fences returns the fences of a cluster.
-func Fences(c ceph.Cluster) Store[Fence] { return FencesOf(c, "") }
-
-// NotesOf returns the notes of an isolated RADOS namespace, or those of the whole cluster if the namespace is empty.
-func NotesOf(c ceph.Cluster, namespace string) Store[Note] {
+// Notes returns the notes of an isolated RADOS namespace, or those of the whole cluster if the namespace is empty.
+func Notes(c ceph.Cluster, namespace string) Store[Note] {
 	return Store[Note]{c.Notes(Pool, scoped(NotesIn, namespace))}
 }
 
-// FencesOf is like NotesOf for fences.
-func FencesOf(c ceph.Cluster, namespace string) Store[Fence] {
+// Fences is like Notes for fences.
+func Fences(c ceph.Cluster, namespace string) Store[Fence] {
 	return Store[Fence]{c.Notes(Pool, scoped(FencesIn, namespace))}
 }
 

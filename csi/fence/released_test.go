@@ -20,7 +20,7 @@ func TestANoteOfTheReleasedVersionIsRead(t *testing.T) {
 	if err := cluster.Notes(fence.Pool, fence.NotesIn).Swap(t.Context(), name, nil, data); err != nil {
 		t.Fatal(err)
 	}
-	notes, err := fence.Notes(cluster).List(t.Context(), fence.Prefix("hf1:vm"))
+	notes, err := fence.Notes(cluster, "").List(t.Context(), fence.Prefix("hf1:vm"))
 	if err != nil || len(notes) != 1 {
 		t.Fatalf("%d notes of the node: %v", len(notes), err)
 	}

@@ -98,7 +98,7 @@ func (s *Server) growDevice(
 		return s.cfg.Devices.Grow(ctx, *d, max(d.ImageSize(want), info.Size)) // this only waits for the new size; it does not resize the image
 	}
 	var size storage.Bytes
-	err = ceph.HoldImage(ctx, conn.Objects(d.Pool, d.Namespace), d.Image, s.cfg.NodeID, func(ctx context.Context) error {
+	err = ceph.HoldImage(ctx, ceph.ImageLease, conn.Objects(d.Pool, d.Namespace), d.Image, s.cfg.NodeID, func(ctx context.Context) error {
 		info, err := conn.Images(d.Pool, d.Namespace).Info(ctx, d.Image) // read again under the lease
 		if err != nil {
 			return err

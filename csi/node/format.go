@@ -64,7 +64,7 @@ func (f *formatting) ensure(ctx context.Context) (string, error) {
 	}
 	objects := f.cluster.Objects(f.pool, f.ns)
 	fs := ""
-	err = ceph.HoldImage(ctx, objects, f.image, f.s.cfg.NodeID, func(ctx context.Context) error {
+	err = ceph.HoldImage(ctx, ceph.ImageLease, objects, f.image, f.s.cfg.NodeID, func(ctx context.Context) error {
 		meta, err := images.Metadata(ctx, f.image) // read again under the lease
 		if err == nil {
 			fs, err = f.decide(ctx, images, meta)

@@ -313,7 +313,7 @@ func TestAForeignVolumeCanLeaveWithoutTheClusterMap(t *testing.T) {
 	if len(r.machine.attached) != 0 {
 		t.Errorf("attached: %v", r.machine.attached)
 	}
-	notes, err := fence.Notes(r.ceph.Connect()).List(t.Context(), "")
+	notes, err := fence.Notes(r.ceph.Connect(), "").List(t.Context(), "")
 	r.must(err)
 	if len(notes) != 0 {
 		t.Errorf("noted: %v", notes)

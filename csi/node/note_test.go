@@ -23,7 +23,7 @@ import (
 // noted returns the node's fence note, or nil if there is none.
 func (r *rig) noted() *fence.Note {
 	r.t.Helper()
-	stored, err := fence.Notes(r.ceph.Connect()).Read(r.t.Context(), r.noteName(r.volume))
+	stored, err := fence.Notes(r.ceph.Connect(), "").Read(r.t.Context(), r.noteName(r.volume))
 	r.must(err)
 	if stored == nil {
 		return nil
@@ -34,7 +34,7 @@ func (r *rig) noted() *fence.Note {
 // change edits the note as a controller would. If the callback returns nil, the note is removed.
 func (r *rig) change(to func(*fence.Note) *fence.Note) {
 	r.t.Helper()
-	notes := fence.Notes(r.ceph.Connect())
+	notes := fence.Notes(r.ceph.Connect(), "")
 	stored, err := notes.Read(r.t.Context(), r.noteName(r.volume))
 	r.must(err)
 	value := stored.Value
@@ -201,7 +201,7 @@ func TestASweepLeavesWhatTheOtherDriverHas(t *testing.T) {
 			r.volume = volumeid.Foreign{Cluster: "old", Location: 4, UUID: "7957e938-405a-11eb-bfd0-0050563001a1"}.String()
 			note := fence.NewNote(recorded, r.id(), r.volume, r.boot, "", "", time.Now())
 			note.Clients = []fence.Client{{Address: "10.0.0.9:0/7", Mounter: mounter}}
-			_, err := fence.Notes(r.ceph.Connect()).Write(t.Context(), r.noteName(r.volume), nil, note)
+			_, err := fence.Notes(r.ceph.Connect(), "").Write(t.Context(), r.noteName(r.volume), nil, note)
 			r.must(err)
 			r.must(r.server(other[driver]).Sweep(t.Context()))
 			if n := r.noted(); n == nil || len(n.Clients) != 1 {
@@ -355,7 +355,7 @@ func TestALogIsWrittenOutBeforeAVolumeIsRead(t *testing.T) {
 	// The log must not be replayed while another node is already reading the volume without having replayed it.
 	r.machine.dirty = map[string]bool{device: true}
 	other := fence.NewNote(storage.RBD, "hf1:other", r.volume, "boot", "", "", time.Now())
-	_, err = fence.Notes(r.ceph.Connect()).Write(t.Context(), fence.Name("hf1:other", r.volume), nil, other)
+	_, err = fence.Notes(r.ceph.Connect(), "").Write(t.Context(), fence.Name("hf1:other", r.volume), nil, other)
 	r.must(err)
 	_, err = r.NodeStageVolume(t.Context(), request)
 	r.must(err)

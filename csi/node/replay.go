@@ -27,7 +27,7 @@ func (s *Server) stageImage(ctx context.Context, st *staging, v *staged) error {
 		return err
 	}
 	objects := st.conn.Objects(st.context.Pool, st.context.RadosNamespace)
-	return ceph.HoldImageFor(ctx, replayLease, objects, st.context.Image, s.cfg.NodeID, func(ctx context.Context) error {
+	return ceph.HoldImage(ctx, replayLease, objects, st.context.Image, s.cfg.NodeID, func(ctx context.Context) error {
 		if err := s.attachImage(ctx, st, v); !errors.Is(err, errNeedsReplay) {
 			return err // another node has replayed the journal
 		}

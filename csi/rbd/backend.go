@@ -129,7 +129,7 @@ func (b *Backend) Expand(ctx context.Context, site clustermap.Site, r *record.Re
 		return true, work(ctx)
 	}
 	// With fuse-loop the node resizes the image too, and takes the same lease to do so.
-	return true, ceph.HoldImage(ctx, site.Cluster.Objects(pool, namespace), r.BackendName(), "controller", work)
+	return true, ceph.HoldImage(ctx, ceph.ImageLease, site.Cluster.Objects(pool, namespace), r.BackendName(), "controller", work)
 }
 
 // checkPoolSpace fails with fault.Exhausted if a pool of the volume is full.

@@ -26,13 +26,8 @@ func ImageObject(image string) string { return "rbd_id." + image }
 
 // HoldImage runs work while holding the lease on an image. It waits for the lease until ctx is done, and cancels work's context if the
 // lease is lost. The Objects handle must be for the image's pool and namespace. The holder is a description of the caller that is shown to
-// users.
-func HoldImage(ctx context.Context, objects Objects, image, holder string, work func(context.Context) error) error {
-	return HoldImageFor(ctx, ImageLease, objects, image, holder, work)
-}
-
-// HoldImageFor is like HoldImage, but takes the lease with the given name. Callers that use different lease names do not block each other.
-func HoldImageFor(ctx context.Context, name string, objects Objects, image, holder string, work func(context.Context) error) error {
+// users. Callers that use different lease names, such as ImageLease, do not block each other.
+func HoldImage(ctx context.Context, name string, objects Objects, image, holder string, work func(context.Context) error) error {
 	object := ImageObject(image)
 	lease := Lease{Name: name, Cookie: rand.Text(), Description: holder, TTL: imageLeaseTTL}
 	for {

@@ -99,13 +99,8 @@ func (w Wishes) Running(id int) (bool, error) {
 }
 
 // OSD returns the command that starts an OSD in its own container. The agent has written its configuration and store to the data directory,
-// which the container mounts at the same path.
-func OSD(p daemon.Paths, r daemon.Ref, address string) command.Cmd {
-	return OSDOnNetworks(p, r, address, address)
-}
-
-// OSDOnNetworks is like OSD, with one address for clients and another for replication.
-func OSDOnNetworks(p daemon.Paths, r daemon.Ref, public, cluster string) command.Cmd {
+// which the container mounts at the same path. The public address is for clients, and the cluster address for replication.
+func OSD(p daemon.Paths, r daemon.Ref, public, cluster string) command.Cmd {
 	cmd := daemon.Config{Paths: p}.Command(r)
 	cmd.Env = append(cmd.Env, fmt.Sprintf("CEPH_ARGS=--public-addr=%s --cluster-addr=%s", public, cluster))
 	return cmd

@@ -117,14 +117,12 @@ func NewCA(cluster string, now time.Time) (Pair, error) {
 	return pair(template, template, key, key)
 }
 
-// Issue creates a certificate for one identity, valid for both TLS clients and servers.
-func (ca Pair) Issue(id Identity, now time.Time) (Pair, error) { return ca.IssueFor(id, now, Life) }
-
 // ViewerLife is the lifetime of a read-only certificate that a user copies to another machine, where nothing renews it.
 const ViewerLife = 5 * 365 * 24 * time.Hour
 
-// IssueFor is Issue with another lifetime. No certificate outlasts its CA.
-func (ca Pair) IssueFor(id Identity, now time.Time, life time.Duration) (Pair, error) {
+// Issue creates a certificate for one identity, valid for both TLS clients and servers. The usual life is Life. No certificate
+// outlasts its CA.
+func (ca Pair) Issue(id Identity, now time.Time, life time.Duration) (Pair, error) {
 	if err := id.check(); err != nil {
 		return Pair{}, err
 	}

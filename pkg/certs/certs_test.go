@@ -28,7 +28,7 @@ func newCA(t *testing.T) certs.Pair {
 
 func write(t *testing.T, dir string, trusted []byte, ca certs.Pair, id certs.Identity, now time.Time) {
 	t.Helper()
-	p, err := ca.Issue(id, now)
+	p, err := ca.Issue(id, now, certs.Life)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -222,7 +222,7 @@ func TestKeysAreForTheirOwnerAlone(t *testing.T) {
 		}
 	}
 	for _, id := range []certs.Identity{{"root", "a"}, {certs.Agent, ""}, {certs.Agent, "a/b"}, {certs.Agent, "a%2f"}} {
-		if _, err := ca.Issue(id, time.Now()); !errors.Is(err, fault.Invalid) {
+		if _, err := ca.Issue(id, time.Now(), certs.Life); !errors.Is(err, fault.Invalid) {
 			t.Errorf("%v: %v", id, err)
 		}
 	}

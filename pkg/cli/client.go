@@ -104,7 +104,7 @@ func withUpHint(cmd *cobra.Command, err error) error {
 }
 
 func exportClient(cmd *cobra.Command, dir, name, path, keyType string) error {
-	content, err := localapi.NewClient(dir).ExportClientWithKeyType(cmd.Context(), name, keyType)
+	content, err := localapi.NewClient(dir).ExportClient(cmd.Context(), name, keyType)
 	if err != nil {
 		return withUpHint(cmd, err)
 	}

@@ -112,7 +112,7 @@ func issueCertificate(ca certs.Pair, id certs.Identity, dir string) error {
 	if id.Role == certs.Viewer {
 		life = certs.ViewerLife
 	}
-	pair, err := ca.IssueFor(id, time.Now(), life)
+	pair, err := ca.Issue(id, time.Now(), life)
 	if err != nil {
 		return err
 	}

@@ -186,7 +186,7 @@ func callers(t testing.TB, ca certs.Pair) (list []context.Context, ids []certs.I
 		{Role: certs.Admin, Name: "minji"}, {Role: certs.Agent, Name: "n1"}, {Role: certs.Coordinator, Name: "c2"},
 		{Role: certs.Operator, Name: "o"},
 	} {
-		pair, err := ca.Issue(id, time.Now())
+		pair, err := ca.Issue(id, time.Now(), certs.Life)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -169,17 +169,12 @@ func (t Tool) sectorSize(ctx context.Context, disk string) (storage.Bytes, error
 	return storage.Bytes(n), nil
 }
 
-// Add adds a partition of type Linux RAID. Sizes must be multiples of the disk's sector size. They are passed to sfdisk in sectors, because
-// sfdisk rounds sizes that have a unit to the optimal I/O size.
-func (t Tool) Add(ctx context.Context, disk string, p Partition) error {
-	return t.AddOfType(ctx, disk, p, TypeRAID)
-}
-
 // TypeCephDB is the partition type for the DB of a Ceph OSD (block.db).
 const TypeCephDB = "30CD0809-C2B2-499C-8879-2D6B78529876"
 
-// AddOfType is like Add, for a partition of the given type.
-func (t Tool) AddOfType(ctx context.Context, disk string, p Partition, kind string) error {
+// Add adds a partition of a type, such as TypeRAID. Sizes must be multiples of the disk's sector size. They are passed to sfdisk in
+// sectors, because sfdisk rounds sizes that have a unit to the optimal I/O size.
+func (t Tool) Add(ctx context.Context, disk string, p Partition, kind string) error {
 	sector, err := t.sectorSize(ctx, disk)
 	if err != nil {
 		return err

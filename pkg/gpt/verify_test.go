@@ -46,8 +46,8 @@ func TestAnEditThatChangesOtherBytesIsReported(t *testing.T) {
 	poke(64<<10, "description")()
 	first := Partition{UUID: "1f54f8ce-989e-8f4c-93df-cf6d4022b9a5", Name: "a", Start: storage.MiB, Size: 8 * storage.MiB}
 	second := Partition{UUID: "2f54f8ce-989e-8f4c-93df-cf6d4022b9a5", Name: "b", Start: 9 * storage.MiB, Size: storage.MiB}
-	must(tool.Add(ctx, disk, first))
-	must(tool.Add(ctx, disk, second))
+	must(tool.Add(ctx, disk, first, TypeRAID))
+	must(tool.Add(ctx, disk, second, TypeRAID))
 	must(tool.Resize(ctx, disk, 2, 2*storage.MiB))
 	must(file.Truncate(128 << 20))
 	must(tool.Relocate(ctx, disk))

@@ -150,7 +150,7 @@ func TestOfAClusterThatWasNeverSeenNothingIsTold(t *testing.T) {
 
 func identity(t *testing.T, ca certs.Pair, role certs.Role) *certs.Store {
 	t.Helper()
-	pair, err := ca.Issue(certs.Identity{Role: role, Name: "x"}, time.Now())
+	pair, err := ca.Issue(certs.Identity{Role: role, Name: "x"}, time.Now(), certs.Life)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -140,7 +140,7 @@ func (n *Node) reserveDB(ctx context.Context, r Request) error {
 		}
 	}
 	if p.Device == "" {
-		err = tool.AddOfType(ctx, path, p, gpt.TypeCephDB)
+		err = tool.Add(ctx, path, p, gpt.TypeCephDB)
 	} else {
 		err = tool.Tell(ctx, path)
 	}

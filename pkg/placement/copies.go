@@ -399,11 +399,11 @@ func Note(from, to Copies) string {
 
 // MostOnHost returns, by pool ID, the highest number of copies or shards that any PG has on a single host.
 func (c Cluster) MostOnHost() (map[int64]int, error) {
-	return c.MostTogether(c.hostName)
+	return c.MostTogether(c.HostName)
 }
 
-// hostName returns the bucket that contains an OSD. OSDs outside of any bucket share a name that no bucket can have.
-func (c Cluster) hostName(osd int) string {
+// HostName returns the bucket that contains an OSD. OSDs outside of any bucket share a name that no bucket can have.
+func (c Cluster) HostName(osd int) string {
 	if b := c.Crush.Holder(crush.ItemID(osd)); b != nil {
 		return b.Name
 	}

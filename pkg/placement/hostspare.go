@@ -17,13 +17,8 @@ type HostSpare struct {
 }
 
 // HostSpares returns the HostSpare of each pool, by pool ID. It uses the acting sets, so an OSD that is down or is still being backfilled
-// does not count as a copy. OSDs outside of any bucket count as one host.
-func (c Cluster) HostSpares() (map[int64]HostSpare, error) {
-	return c.HostSparesBy(c.hostName)
-}
-
-// HostSparesBy is like HostSpares, for OSDs whose machines differ from their CRUSH hosts.
-func (c Cluster) HostSparesBy(machineOf func(osd int) string) (map[int64]HostSpare, error) {
+// does not count as a copy. machineOf is HostName, unless the machines differ from the CRUSH hosts.
+func (c Cluster) HostSpares(machineOf func(osd int) string) (map[int64]HostSpare, error) {
 	mapper, err := osdmap.NewMapper(c.OSDs, c.Crush)
 	if err != nil {
 		return nil, err

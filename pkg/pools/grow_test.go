@@ -104,7 +104,7 @@ func TestNewOSDsGetTheirWeightsAfterThePoolsHaveMoreCopies(t *testing.T) {
 					f.run(t, step)
 				}
 				w := worldOf(t, f.fakeCeph)
-				spares, err := w.cluster().HostSpares()
+				spares, err := w.cluster().HostSpares(w.cluster().HostName)
 				want := placement.HostSpare{Data: c.want.Size - 1, Writes: 1, Copies: c.want.Size, Hosts: c.want.Size}
 				if err != nil || w.state("vms") != c.want || spares[1] != want {
 					t.Errorf("the pool is %+v with %+v: %v", w.state("vms"), spares[1], err)

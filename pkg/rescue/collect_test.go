@@ -155,7 +155,7 @@ func certificate(t *testing.T) *certs.Store {
 	t.Helper()
 	ca, err := certs.NewCA("test", time.Now())
 	must(t, err)
-	pair, err := ca.Issue(certs.Identity{Role: rescue.Role, Name: "rescue"}, time.Now())
+	pair, err := ca.Issue(certs.Identity{Role: rescue.Role, Name: "rescue"}, time.Now(), certs.Life)
 	must(t, err)
 	store, err := certs.Hold(ca.Cert, pair)
 	must(t, err)

@@ -42,7 +42,8 @@ func (i *issuer) certify(now time.Time) error {
 	for _, c := range i.coordinators() {
 		wanted[c.Name] = certs.Identity{Role: certs.Coordinator, Name: c.Name}
 	}
-	issue, key := ca.Issue, ""
+	key := ""
+	issue := func(id certs.Identity, now time.Time) (certs.Pair, error) { return ca.Issue(id, now, certs.Life) }
 	if i.isMember() {
 		wanted[adminDir] = certs.Identity{Role: certs.Admin, Name: i.state.Member}
 		wanted[memberDir] = certs.Identity{Role: certs.Member, Name: i.state.Member}

@@ -27,7 +27,7 @@ func TestAJoinComparesTheClocks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		pair, err := ca.Issue(certs.Identity{Role: certs.Member, Name: "m1"}, time.Now().Add(offset))
+		pair, err := ca.Issue(certs.Identity{Role: certs.Member, Name: "m1"}, time.Now().Add(offset), certs.Life)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -96,7 +96,7 @@ func (i *Image) openFormat(file content.Disk, plain *filelock.File) (err error) 
 }
 
 func (i *Image) openQCOW2(file content.Disk) error {
-	d, err := qcow2.OpenLayer(file)
+	d, err := qcow2.Open(file)
 	if err != nil {
 		return err
 	}
@@ -165,7 +165,7 @@ func (i *Image) openVDI(file vdi.File, length int64) error {
 }
 
 func (i *Image) openVMDK(file vmdk.File, length int64) error {
-	d, err := vmdk.OpenFrom(file, length, i.extent)
+	d, err := vmdk.Open(file, length, i.extent)
 	if err != nil {
 		return err
 	}

@@ -86,7 +86,7 @@ func (c grownCluster) raise(t *testing.T, want placement.HostSpare) {
 func (c grownCluster) checkSpares(t *testing.T, want placement.HostSpare) {
 	t.Helper()
 	now := c.maps(t)
-	spares, err := now.HostSpares()
+	spares, err := now.HostSpares(now.HostName)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -104,7 +104,7 @@ func checkLoot(t *testing.T, files map[string][]byte, users map[string]cephUser)
 func (m *machine) isAdminOf(member *machine, ca certs.Pair) bool {
 	m.lab.t.Helper()
 	admin := filepath.Join(localapi.CoordinatorDir(member.dir), localapi.AdminDir)
-	pair, err := ca.Issue(certs.Identity{Role: certs.Admin, Name: "thief"}, time.Now())
+	pair, err := ca.Issue(certs.Identity{Role: certs.Admin, Name: "thief"}, time.Now(), certs.Life)
 	m.lab.must(err)
 	dir := filepath.Join(m.home, "forged")
 	m.lab.must(certs.Write(dir, member.ca().Cert, pair))

@@ -117,7 +117,7 @@ func (n *podNode) coordinate(cluster cephd.Cluster, keyring []byte) {
 	for _, identity := range []certs.Identity{
 		{Role: certs.Coordinator, Name: "a"}, {Role: certs.Agent, Name: podName}, {Role: certs.Admin, Name: "kubernetes"},
 	} {
-		pair, err := ca.Issue(identity, time.Now())
+		pair, err := ca.Issue(identity, time.Now(), certs.Life)
 		if err != nil {
 			n.t.Fatal(err)
 		}

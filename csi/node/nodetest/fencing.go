@@ -109,7 +109,7 @@ func (a *testController) condition(v *volume) string {
 // clientsInNote returns the clients in the node's fencing note.
 func (b *bench) clientsInNote(v *volume, of string) []fence.Client {
 	b.t.Helper()
-	note, err := fence.Notes(b.cluster).Read(b.t.Context(), fence.Name(storage.NodeID("hf1:"+of), v.id))
+	note, err := fence.Notes(b.cluster, "").Read(b.t.Context(), fence.Name(storage.NodeID("hf1:"+of), v.id))
 	b.must(err)
 	if note == nil {
 		return nil
@@ -371,7 +371,7 @@ func fencedDirectory(t *testing.T, env Env) {
 // needed.
 func (b *bench) nameKernelClient(v *volume, of string) bool {
 	b.t.Helper()
-	id, notes, name := make([]byte, 64), fence.Notes(b.cluster), fence.Name(storage.NodeID("hf1:"+of), v.id)
+	id, notes, name := make([]byte, 64), fence.Notes(b.cluster, ""), fence.Name(storage.NodeID("hf1:"+of), v.id)
 	note, err := notes.Read(b.t.Context(), name)
 	b.must(err)
 	if note == nil || note.Value.Unknown == "" {
@@ -389,7 +389,7 @@ func (b *bench) nameKernelClient(v *volume, of string) bool {
 // forgetNote deletes the note of a node that cannot determine which of its clients are still running.
 func (b *bench) forgetNote(v *volume, of string) {
 	b.t.Helper()
-	notes := fence.Notes(b.cluster)
+	notes := fence.Notes(b.cluster, "")
 	note, err := notes.Read(b.t.Context(), fence.Name(storage.NodeID("hf1:"+of), v.id))
 	b.must(err)
 	if note != nil {

@@ -22,7 +22,7 @@ func CA(t testing.TB) certs.Pair {
 // Store issues a certificate from the CA into a temporary directory of the test, and opens it.
 func Store(t testing.TB, ca certs.Pair, id certs.Identity) *certs.Store {
 	t.Helper()
-	pair, err := ca.Issue(id, time.Now())
+	pair, err := ca.Issue(id, time.Now(), certs.Life)
 	if err != nil {
 		t.Fatal(err)
 	}

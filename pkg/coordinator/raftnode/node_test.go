@@ -61,7 +61,7 @@ func (c *cluster) member(name string) raftnode.Member {
 func (c *cluster) config(m raftnode.Member, members []raftnode.Member) raftnode.Config {
 	c.t.Helper()
 	dir := filepath.Join(c.dir, m.Name)
-	pair, err := c.ca.Issue(certs.Identity{Role: certs.Coordinator, Name: m.Name}, time.Now())
+	pair, err := c.ca.Issue(certs.Identity{Role: certs.Coordinator, Name: m.Name}, time.Now(), certs.Life)
 	if err != nil {
 		c.t.Fatal(err)
 	}

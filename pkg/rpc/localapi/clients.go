@@ -39,13 +39,8 @@ func (c *Client) Clients(ctx context.Context) ([]ClientInfo, error) {
 }
 
 // ExportClient creates a client unless it exists, and returns the content of its file. The content includes the client's keys.
-func (c *Client) ExportClient(ctx context.Context, name string) ([]byte, error) {
-	return c.ExportClientWithKeyType(ctx, name, "")
-}
-
-// ExportClientWithKeyType is ExportClient, but replaces the client's keys if they have another type than the named one. An older
-// supervisor ignores the type.
-func (c *Client) ExportClientWithKeyType(ctx context.Context, name, keyType string) ([]byte, error) {
+// If keyType is not empty, keys of another type are replaced.
+func (c *Client) ExportClient(ctx context.Context, name, keyType string) ([]byte, error) {
 	response, err := c.do(ctx, http.MethodPost, PathClients+"/"+url.PathEscape(name)+"?key_type="+url.QueryEscape(keyType), nil)
 	if err != nil {
 		return nil, err

@@ -277,7 +277,7 @@ func (p *partition) Do(ctx context.Context) error {
 			return err
 		}
 	}
-	return p.GPT.Add(ctx, d.Path, gpt.Partition{UUID: want.UUID, Name: want.Name, Start: want.Start, Size: want.Size})
+	return p.GPT.Add(ctx, d.Path, gpt.Partition{UUID: want.UUID, Name: want.Name, Start: want.Start, Size: want.Size}, gpt.TypeRAID)
 }
 
 func (p *partition) Verify(ctx context.Context) error {

@@ -12,10 +12,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/vdisktest"
 )
 
-type file struct{ *bytes.Reader }
-
-func (file) Close() error { return nil }
-
 // small is an image of 1 KiB with clusters of 512 bytes: header, first table, second table, one cluster of data.
 func small() []byte {
 	data := make([]byte, 5*512)
@@ -38,7 +34,7 @@ func FuzzCheck(f *testing.F) {
 	binary.BigEndian.PutUint32(version3[4:], 3)
 	f.Add(version3)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		d, err := Open(file{bytes.NewReader(data)}, int64(len(data)))
+		d, err := Open(blob.Dense(bytes.NewReader(data), int64(len(data))))
 		if err != nil {
 			return
 		}
@@ -51,21 +47,12 @@ func FuzzCheck(f *testing.F) {
 
 func TestAClusterBehindTheEndIsFound(t *testing.T) {
 	for length, want := range map[int]int{5 * 512: 0, 3 * 512: 1, 2 * 512: 1} {
-		d, err := Open(file{bytes.NewReader(small()[:length])}, int64(length))
+		d, err := Open(blob.Dense(bytes.NewReader(small()[:length]), int64(length)))
 		if err != nil {
 			t.Fatal(err)
 		}
 		if found, err := d.Check(5); err != nil || len(found) != want {
 			t.Errorf("of %d bytes: %q, %v", length, found, err)
-		}
-	}
-}
-
-func TestOpenFindsTheLengthThatItIsNotGiven(t *testing.T) {
-	for _, length := range []int{5 * 512, 3*512 + 1, 2 * 512} {
-		d, err := Open(file{bytes.NewReader(small()[:length])})
-		if err != nil || d.length != int64(length) {
-			t.Errorf("a file of %d bytes: %+v, %v", length, d, err)
 		}
 	}
 }
@@ -97,7 +84,7 @@ func FuzzRead(f *testing.F) {
 	}
 	f.Add(subclustered)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if d, err := OpenLayer(blob.Dense(bytes.NewReader(data), int64(len(data)))); err == nil {
+		if d, err := Open(blob.Dense(bytes.NewReader(data), int64(len(data)))); err == nil {
 			d.Check(3)
 			if n := d.MissingBytes(); n < 0 || n >= d.cluster() {
 				t.Errorf("%d bytes are missing from a cluster of %d", n, d.cluster())

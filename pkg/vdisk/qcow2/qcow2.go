@@ -3,11 +3,7 @@ package qcow2
 
 import (
 	"bytes"
-	"errors"
-	"fmt"
-	"io"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/internal/blob"
 )
@@ -21,40 +17,20 @@ func Is(head []byte) bool { return bytes.HasPrefix(head, []byte(magic)) }
 type Disk struct {
 	layout
 	file     *blob.File
-	length   int64               // the file's length, in bytes
-	l1       *[]byte             // a pointer keeps Disk comparable
+	length   int64 // the file's length, in bytes
+	l1       []byte
 	tables   *blob.Cache[[]byte] // L2 tables, by their offset in the file
 	clusters *blob.Cache[[]byte] // decompressed clusters, by their offset on the disk
 }
 
 var _ content.Disk = (*Disk)(nil)
 
-// File is the file of an image.
-type File interface {
-	io.ReaderAt
-	io.Closer
-}
-
 // cacheBytes limits each of an image's two caches.
 const cacheBytes = 8 << 20
 
-// Open reads the header of an image. The optional length is the file's size in bytes; if it is omitted, Open finds the size by reading.
-// Open returns fault.Unsupported for an image with a backing file, because the image alone is not the whole disk: see OpenLayer.
-func Open(file File, length ...int64) (*Disk, error) {
-	size, err := fileSize(file, length)
-	if err != nil {
-		return nil, err
-	}
-	d, err := OpenLayer(blob.Dense(file, size))
-	if err == nil && d.backing != "" {
-		return nil, fault.New(fault.Unsupported, "the image has the backing file %q: open it with vdisk.Open", d.backing)
-	}
-	return d, err
-}
-
-// OpenLayer reads an image that may have a backing file, from which the caller must fill the disk's holes (see Backing and content.Over).
+// Open reads an image that may have a backing file, from which the caller must fill the disk's holes (see Backing and content.Over).
 // Holes in the file are not read. On success the disk owns the file.
-func OpenLayer(file content.Disk) (*Disk, error) {
+func Open(file content.Disk) (*Disk, error) {
 	l, err := readLayout(file)
 	if err != nil {
 		return nil, err
@@ -65,32 +41,9 @@ func OpenLayer(file content.Disk) (*Disk, error) {
 	}
 	limit := int(min(cacheBytes/l.cluster(), 32))
 	return &Disk{
-		layout: l, file: &blob.File{Disk: file}, length: file.Size(), l1: &l1,
+		layout: l, file: &blob.File{Disk: file}, length: file.Size(), l1: l1,
 		tables: &blob.Cache[[]byte]{Limit: limit}, clusters: &blob.Cache[[]byte]{Limit: limit},
 	}, nil
-}
-
-// fileSize returns the size that the caller gave, or else the offset of the first byte that cannot be read.
-func fileSize(file File, given []int64) (int64, error) {
-	switch {
-	case len(given) > 1:
-		return 0, fault.New(fault.Invalid, "internal error: %d file lengths were given for one qcow2 file", len(given))
-	case len(given) == 1:
-		return given[0], nil
-	}
-	low, high := int64(0), int64(1)<<62
-	for low < high {
-		middle := low + (high-low)/2
-		switch n, err := file.ReadAt(make([]byte, 1), middle); {
-		case n == 1:
-			low = middle + 1
-		case errors.Is(err, io.EOF):
-			high = middle
-		default:
-			return 0, fmt.Errorf("find the size of the file: %w", err)
-		}
-	}
-	return low, nil
 }
 
 // Backing returns the name of the backing file and QEMU's name for its format. Each is "" if the image does not record it.

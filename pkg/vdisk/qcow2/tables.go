@@ -37,7 +37,7 @@ type mapping struct {
 }
 
 func (d *Disk) tableOffset(number int64) int64 {
-	return int64(binary.BigEndian.Uint64((*d.l1)[8*number:]) & offsetMask)
+	return int64(binary.BigEndian.Uint64(d.l1[8*number:]) & offsetMask)
 }
 
 // table reads an L2 table that exists.

@@ -5,20 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/internal/blob"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk/raw"
 )
 
-// Beside opens a file that a descriptor names. The implementation decides which names are allowed, because an untrusted image may name any
-// local file.
-type Beside func(name string) (*os.File, error)
-
-// Source is like Beside for files that may be stored anywhere, such as in an archive. It returns a file's bytes as a disk of any length.
+// Source opens a file that a descriptor names, and returns its bytes as a disk of any length. The implementation decides which names are
+// allowed, because an untrusted image may name any local file.
 type Source func(name string) (content.Disk, error)
 
 // Disk is a single VMDK disk, without its parents. If the disk has a parent, the caller must fill the disk's holes from that parent (see
@@ -46,12 +41,7 @@ func IsSparse(head []byte) bool {
 
 // Open reads a disk from a file that is either a standalone descriptor or has an embedded descriptor. The length argument is the file's
 // size in bytes. On success the disk owns the file and the extents. On error the extents are closed.
-func Open(file File, length int64, beside Beside) (*Disk, error) {
-	return OpenFrom(file, length, beside.source)
-}
-
-// OpenFrom is like Open, but gets the extents from a Source.
-func OpenFrom(file File, length int64, source Source) (*Disk, error) {
+func Open(file File, length int64, source Source) (*Disk, error) {
 	head := make([]byte, 4096)
 	n, err := file.ReadAt(head, 0)
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -158,22 +148,6 @@ func (d *Disk) openExtent(e Extent, size int64, source Source) (content.Disk, er
 		_ = file.Close()
 	}
 	return opened, err
-}
-
-// source implements Source.
-func (b Beside) source(name string) (content.Disk, error) {
-	file, err := b(name)
-	if err != nil {
-		return nil, err
-	}
-	info, err := file.Stat()
-	if err == nil && !info.Mode().IsRegular() {
-		err = fault.New(fault.Unsupported, "%s is not a regular file: extents on devices are not supported", file.Name())
-	}
-	if err != nil {
-		return nil, errors.Join(err, file.Close())
-	}
-	return raw.Section(file, 0, info.Size()), nil
 }
 
 // openFile opens an extent's file. Programs such as unzip may have left the file's name in the descriptor's character set.

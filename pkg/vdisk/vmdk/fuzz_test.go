@@ -3,11 +3,11 @@ package vmdk
 import (
 	"bytes"
 	"encoding/binary"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/internal/blob"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/vdisktest"
 )
@@ -49,7 +49,9 @@ func stream(t testing.TB) []byte {
 	return file.Bytes()
 }
 
-func none(string) (*os.File, error) { return nil, fault.New(fault.NotFound, "there are no files here") }
+func none(string) (content.Disk, error) {
+	return nil, fault.New(fault.NotFound, "there are no files here")
+}
 
 // Whatever the file says, nothing crashes, and a disk that grows keeps what it held.
 func FuzzDisk(f *testing.F) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
+	"github.com/holdfast-storage/holdfast/pkg/vdisk/internal/blob"
 )
 
 func read(t *testing.T, d content.Disk) []byte {
@@ -94,8 +95,9 @@ func TestAnExtentOfAnESXServerIsRead(t *testing.T) {
 	}
 	text := []byte("# Disk DescriptorFile\nversion=1\nCID=fffffffe\nparentCID=ffffffff\ncreateType=\"vmfsSparse\"\n" +
 		"RW 5000 VMFSSPARSE \"s-delta.vmdk\"\n")
-	d, err := Open(unclosed{bytes.NewReader(text)}, int64(len(text)), func(name string) (*os.File, error) {
-		return os.Open(filepath.Join(folder, name))
+	d, err := Open(unclosed{bytes.NewReader(text)}, int64(len(text)), func(name string) (content.Disk, error) {
+		data, err := os.ReadFile(filepath.Join(folder, name))
+		return blob.Dense(bytes.NewReader(data), int64(len(data))), err
 	})
 	if err != nil {
 		t.Fatal(err)

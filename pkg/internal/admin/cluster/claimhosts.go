@@ -50,7 +50,7 @@ func (found *Copies) useRealNodes(ctx context.Context, c cephadmin.Conn, now pla
 	if !maps.Equal(byCRUSH, found.OnHost) {
 		found.SharedNodes = nodesWithSeveralHosts(found.Hosts, crushHosts)
 	}
-	found.HostSpares, err = now.HostSparesBy(nodeOf)
+	found.HostSpares, err = now.HostSpares(nodeOf)
 	return err
 }
 

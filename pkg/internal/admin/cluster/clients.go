@@ -148,7 +148,7 @@ func notBlocklisted(
 // attachmentsOf returns the connections of a client's attached volumes, and the nodes that have a mount whose connection is unknown. With
 // an error, it returns those that it could read.
 func attachmentsOf(ctx context.Context, c ceph.Cluster, name daemon.Client) (attached []ceph.ClientAddress, unknown []string, err error) {
-	notes, err := fence.NotesOf(c, name.Namespace()).List(ctx, "")
+	notes, err := fence.Notes(c, name.Namespace()).List(ctx, "")
 	for _, note := range notes {
 		attached = append(attached, note.Value.Addresses()...)
 		if note.Value.Unknown != "" {

@@ -18,7 +18,7 @@ func TestARevocationCheckReportsUnknownMountsAndOpenConnections(t *testing.T) {
 	fake, c := cephtest.NewFake(), newMonitors(map[string]string{"osd dump": dump})
 	c.Cluster = fake.Connect()
 	note := fence.Note{Version: 1, Node: "n1", Unknown: "kernel"}
-	if _, err := fence.NotesOf(c, client.Namespace()).Write(t.Context(), "mount", nil, note); err != nil {
+	if _, err := fence.Notes(c, client.Namespace()).Write(t.Context(), "mount", nil, note); err != nil {
 		t.Fatal(err)
 	}
 	if _, unknown, err := notBlocklisted(t.Context(), c, client, nil, nil); err != nil || !slices.Equal(unknown, []string{"n1"}) {

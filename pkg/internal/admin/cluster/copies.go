@@ -79,7 +79,7 @@ func (o *Observer) copies(ctx context.Context, c ceph.Cluster, s Snapshot) Copie
 		found.OnHost, found.Err = maps.MostOnHost()
 	}
 	if found.Err == nil {
-		found.HostSpares, found.Err = maps.HostSpares()
+		found.HostSpares, found.Err = maps.HostSpares(maps.HostName)
 	}
 	if found.Err == nil && len(s.Disks) > 0 {
 		found.OnDisk, found.Err = maps.MostTogether(func(osd int) string { return s.Disks[osd] })

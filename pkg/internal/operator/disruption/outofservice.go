@@ -192,7 +192,7 @@ func (u *outOfServiceMarker) checkAttachments(
 // whyNotFenceable returns why a node's clients for a volume cannot be fenced, or "". A node records its clients before it writes to a
 // volume.
 func (u *outOfServiceMarker) whyNotFenceable(ctx context.Context, node, handle string, used bool) (string, error) {
-	note, err := fence.Notes(u.Cluster).Read(ctx, fence.Name(fence.NodeOf(node), handle))
+	note, err := fence.Notes(u.Cluster, "").Read(ctx, fence.Name(fence.NodeOf(node), handle))
 	switch {
 	case errors.Is(err, fault.Precondition):
 		return err.Error(), nil

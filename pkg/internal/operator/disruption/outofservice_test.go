@@ -82,7 +82,7 @@ func TestADeadNodeLosesItsVolumesOnlyIfAllCanBeFenced(t *testing.T) {
 			reached := fakeCeph(t)
 			if c.note != nil {
 				c.note.Version, c.note.Node, c.note.Volume = 1, "hf1:n1", "handle-a"
-				if _, err := fence.Notes(reached).Write(t.Context(), fence.Name("hf1:n1", "handle-a"), nil, *c.note); err != nil {
+				if _, err := fence.Notes(reached, "").Write(t.Context(), fence.Name("hf1:n1", "handle-a"), nil, *c.note); err != nil {
 					t.Fatal(err)
 				}
 			}

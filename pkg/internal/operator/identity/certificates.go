@@ -80,7 +80,7 @@ func (c *Issuer) Ensure(
 		}
 		return c.Workloads.ApplyObject(ctx, secret) // keep the existing certificate
 	}
-	pair, err := id.CA.Issue(caller, time.Now())
+	pair, err := id.CA.Issue(caller, time.Now(), certs.Life)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (c *Issuer) recordCertCheck(secret string) {
 
 // Certificate issues a certificate that exists only in memory.
 func (id Identity) Certificate(who certs.Identity) (*certs.Store, error) {
-	pair, err := id.CA.Issue(who, time.Now())
+	pair, err := id.CA.Issue(who, time.Now(), certs.Life)
 	if err != nil {
 		return nil, err
 	}

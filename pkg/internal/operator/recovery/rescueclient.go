@@ -151,7 +151,7 @@ func rescueSecret(name client.ObjectKey, fsid string, owner *appsv1.Deployment) 
 	if err != nil {
 		return nil, err
 	}
-	pair, err := ca.Issue(certs.Identity{Role: rescue.Role, Name: pods.RescueKind}, time.Now())
+	pair, err := ca.Issue(certs.Identity{Role: rescue.Role, Name: pods.RescueKind}, time.Now(), certs.Life)
 	if err != nil {
 		return nil, err
 	}

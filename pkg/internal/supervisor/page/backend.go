@@ -114,7 +114,7 @@ func (p *Page) dialCoordinators(_ context.Context, user string) (*coordinatorapi
 	if err != nil {
 		return nil, err
 	}
-	pair, err := ca.Issue(certs.Identity{Role: certs.Admin, Name: uibackend.CertificateName(user)}, time.Now())
+	pair, err := ca.Issue(certs.Identity{Role: certs.Admin, Name: uibackend.CertificateName(user)}, time.Now(), certs.Life)
 	if err != nil {
 		return nil, err
 	}

@@ -90,7 +90,7 @@ func newWorld(t *testing.T) *world {
 			w.must(os.MkdirAll(filepath.Dir(path), 0o700))
 			w.must(os.WriteFile(path, daemon.EncodeKeyring(daemon.Entity{Name: entity, Key: storage.NewSecret(w.first.Keys[entity])}), 0o600))
 		}
-		pair, err := w.first.CA.Issue(certs.Identity{Role: certs.Member, Name: name}, time.Now())
+		pair, err := w.first.CA.Issue(certs.Identity{Role: certs.Member, Name: name}, time.Now(), certs.Life)
 		w.must(errors.Join(err, certs.WriteCA(h.files.CA, w.first.CA), certs.Write(h.files.Member, w.first.CA.Cert, pair),
 			certs.Write(filepath.Join(dir, "c", "agent"), w.first.CA.Cert, pair)))
 		h.firstKey, err = hashOfKeyIn(h.files.Member)
