@@ -7,9 +7,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephjson"
 )
 
-// Forms is the help text that lists the map formats that Parse accepts.
-const Forms = "a CRUSH map: binary (`ceph osd getcrushmap`), text (`crushtool -d`) or JSON (`ceph osd crush dump`, `crushtool --dump`)"
-
 // newerReleaseHint is the advice for an unknown keyword. The binary form uses numbers instead of keywords, and the decoder preserves
 // unknown numbers.
 const newerReleaseHint = "if the name is spelled correctly, the map is from a newer Ceph release: " +

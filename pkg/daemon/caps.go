@@ -3,7 +3,6 @@ package daemon
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -168,30 +167,6 @@ func (c Caps) RBDPools() (pools []string) {
 		pools = append(pools, found[1])
 	}
 	return pools
-}
-
-// KeepPools returns the updated capabilities for a CSI user, given its current capabilities. It keeps the RBD pools that an administrator
-// has added, and adds any further pools that the caller passes.
-func (e Entity) KeepPools(has Caps, more ...string) Caps {
-	pools := unique(slices.Concat([]string{PoolRBD}, has.RBDPools(), more))
-	switch e.Name {
-	case Provisioner:
-		return ProvisionerCaps(Volumes{[]string{Filesystem}, pools})
-	case Node:
-		return NodeCaps(Volumes{[]string{Filesystem}, pools})
-	}
-	return e.Caps
-}
-
-// unique removes duplicates and keeps the order.
-func unique(list []string) []string {
-	var once []string
-	for _, name := range list {
-		if !slices.Contains(once, name) {
-			once = append(once, name)
-		}
-	}
-	return once
 }
 
 // Entities returns every entity of a cluster with these daemons, without keys.

@@ -3,7 +3,6 @@ package daemon
 import (
 	"bytes"
 	"errors"
-	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -119,25 +118,5 @@ func TestCSIUsersAreNarrow(t *testing.T) {
 	notes := "allow rw pool=" + PoolRecords + " namespace=" + NamespaceNotes
 	if osd := NodeCaps(FirstVolumes())["osd"]; strings.Count(osd, PoolRecords) != 1 || !strings.HasSuffix(osd, notes) {
 		t.Error("the node may touch the records: " + osd)
-	}
-}
-
-func TestUsersKeepThePoolsThatTheyWereLetInto(t *testing.T) {
-	for name, want := range map[string]func(Volumes) Caps{Provisioner: ProvisionerCaps, Node: NodeCaps} {
-		user := Entity{Name: name, Caps: want(FirstVolumes())}
-		if got := user.KeepPools(want(Volumes{[]string{Filesystem}, []string{PoolRBD, "vms", "fast"}})); !maps.Equal(got,
-			want(Volumes{[]string{Filesystem}, []string{PoolRBD, "vms", "fast"}})) {
-			t.Errorf("%s lost what it had: %v", name, got)
-		}
-		if got := user.KeepPools(want(Volumes{[]string{Filesystem}, []string{PoolRBD, "vms"}}), "vms", "new"); !maps.Equal(got,
-			want(Volumes{[]string{Filesystem}, []string{PoolRBD, "vms", "new"}})) {
-			t.Errorf("%s lacks the right to a new pool: %v", name, got)
-		}
-		if got := user.KeepPools(Caps{"osd": "allow *"}); !maps.Equal(got, user.Caps) {
-			t.Errorf("%s has more than it needs: %v", name, got)
-		}
-	}
-	if other := (Entity{Name: "osd.0", Caps: osdCaps()}); !maps.Equal(other.KeepPools(Caps{"osd": "profile rbd pool=vms"}), osdCaps()) {
-		t.Error("an OSD has the capabilities of a CSI user")
 	}
 }

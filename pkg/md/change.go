@@ -82,11 +82,6 @@ func (t Tool) Add(ctx context.Context, a Array, devices ...string) error {
 	return t.manage(ctx, a, "add to", append([]string{a.Path(), "--add"}, devices...)...)
 }
 
-// ReAdd adds a former member again, and resyncs only the regions that the bitmap marks.
-func (t Tool) ReAdd(ctx context.Context, a Array, device string) error {
-	return t.manage(ctx, a, "re-add to", a.Path(), "--re-add", device)
-}
-
 // Fail marks a member as faulty.
 func (t Tool) Fail(ctx context.Context, a Array, device string) error {
 	return t.manage(ctx, a, "fail a member of", a.Path(), "--fail", device)

@@ -15,7 +15,6 @@ const (
 	KeyError   = "err"
 	KeyRequest = "request"
 	KeyMethod  = "method"
-	KeyCluster = "cluster"
 	KeyDriver  = "driver"
 	KeyDaemon  = "daemon"
 	KeyPath    = "path"

@@ -15,37 +15,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// ActivateAll starts every OSD of this cluster on this node's disks, as after a reboot. One failure does not block the others; all errors
-// are returned joined.
-func (n *Node) ActivateAll(ctx context.Context) (started []int, err error) {
-	inventory, err := n.Disks.Scan(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var errs []error
-	for _, d := range inventory.Disks {
-		osd := disk.OSDLabel(d)
-		if osd == nil || osd.FSID != n.FSID || osd.OnClaim {
-			continue
-		}
-		a, err := n.PlanAdoption(ctx, d.ID)
-		if err == nil {
-			err = Run(ctx, n.Adopt(a), nil)
-		}
-		if err != nil {
-			errs = append(errs, fmt.Errorf("activate the OSD on disk %s: %w", d.ID, err))
-			continue
-		}
-		e, err := n.byUUID(ctx, osd.UUID)
-		if err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		started = append(started, e.ID)
-	}
-	return started, errors.Join(errs...)
-}
-
 // Adoption identifies an existing OSD and its disk.
 type Adoption struct {
 	ID   int            `json:"id"`

@@ -27,15 +27,6 @@ type Growth struct {
 	Interrupt bool `json:"interrupt,omitempty"`
 }
 
-// PlanGrowth finds the disk of an OSD that should grow.
-func (n *Node) PlanGrowth(ctx context.Context, id int) (Growth, error) {
-	d, err := n.diskOf(ctx, id)
-	if err != nil {
-		return Growth{}, err
-	}
-	return Growth{ID: id, UUID: disk.OSDLabel(d).UUID, Disk: d.ID}, nil
-}
-
 // Grow returns the steps that extend an OSD to a grown device: stop it, expand BlueStore, start it, and update its CRUSH weight, which Ceph
 // does not do automatically.
 func (n *Node) Grow(g Growth) []Step {

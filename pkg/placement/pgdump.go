@@ -9,9 +9,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
-// PGForms describes the input of ParsePGDump, for help texts.
-const PGForms = "what the PGs hold, in JSON: `ceph pg dump -f json`"
-
 // pgMap has the fields of PGMap::dump that matter here.
 type pgMap struct {
 	PGs []struct {

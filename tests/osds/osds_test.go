@@ -278,9 +278,10 @@ func (b *bench) reboot(t *testing.T, id storage.DiskID) {
 		t.Fatal(err)
 	}
 	b.rename(t, "first", "between")
-	started, err := b.node().ActivateAll(t.Context())
-	if err != nil || len(started) != 1 || started[0] != 3 {
-		t.Fatalf("started %v, %v", started, err)
+	found, err := b.node().PlanAdoption(t.Context(), id)
+	b.do(t, b.node().Adopt(found), err)
+	if found.ID != 3 {
+		t.Fatalf("started osd.%d", found.ID)
 	}
 	if link, err := os.Readlink(filepath.Join(store, "block")); err != nil || link != b.loops[file] {
 		t.Errorf("its device is %s, %v", link, err)
@@ -310,21 +311,14 @@ func (r noExpansion) Run(ctx context.Context, cmd command.Cmd) (command.Result, 
 
 var errNoExpansion = errors.New("it does not expand")
 
-func (b *bench) growth(t *testing.T) ([]osd.Step, error) {
-	g, err := b.node().PlanGrowth(t.Context(), 3)
-	return b.node().Grow(g), err
-}
-
 func (b *bench) grow(t *testing.T, id storage.DiskID) {
-	steps, err := b.growth(t)
+	found, err := b.node().PlanAdoption(t.Context(), id)
+	g := osd.Growth{ID: found.ID, UUID: found.UUID, Disk: id}
+	steps := b.node().Grow(g)
 	if notes := b.do(t, steps, err); strings.Contains(strings.Join(notes, ";"), "new space") {
 		t.Errorf("nothing grew, and it did %v", notes)
 	}
 	b.loopGrows(t, "first", 6*gib)
-	g, err := b.node().PlanGrowth(t.Context(), 3)
-	if err != nil {
-		t.Fatal(err)
-	}
 	n := b.node()
 	n.Run = noExpansion{n.Run}
 	if err := osd.Run(t.Context(), n.Grow(g), nil); !errors.Is(err, errNoExpansion) {
@@ -389,9 +383,6 @@ func (b *bench) foreign(t *testing.T) {
 	}
 	if _, err := n.PlanAdoption(t.Context(), id); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), fsid) {
 		t.Errorf("adopt: %v", err)
-	}
-	if started, err := n.ActivateAll(t.Context()); err != nil || len(started) != 1 || started[0] != 3 {
-		t.Errorf("activated %v, %v", started, err)
 	}
 	serial := strings.TrimPrefix(string(id), "serial.")
 	if err := n.Zap(t.Context(), id, "wipe "+serial); !errors.Is(err, fault.Denied) {

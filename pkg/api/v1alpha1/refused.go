@@ -147,7 +147,7 @@ type StorageConfig struct {
 	// +kubebuilder:validation:MaxLength=100
 	EncryptedDevice string `json:"encryptedDevice,omitempty"`
 
-	// IgnoredKeys lists the other keys of the decoded object, separated by commas. It is a string so that the type stays comparable.
+	// IgnoredKeys lists the other keys of the decoded object, separated by commas.
 	IgnoredKeys string `json:"-"`
 }
 

@@ -2,8 +2,7 @@ package v1alpha1
 
 import "encoding/json"
 
-// The types in this file have the fields of Rook's CephCluster that Holdfast ignores, or refuses with a reason. Lists are pointers so that
-// the types that embed them stay comparable.
+// The types in this file have the fields of Rook's CephCluster that Holdfast ignores, or refuses with a reason.
 
 // RookClusterFields has Rook's unsupported fields of spec.
 type RookClusterFields struct {

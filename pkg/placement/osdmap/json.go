@@ -13,9 +13,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephjson"
 )
 
-// Forms describes the input of Parse, for help texts.
-const Forms = "the OSD map in JSON: `ceph osd dump -f json` or `osdmaptool FILE --dump json`"
-
 // Input limits: far beyond any real cluster, and small enough for allocations.
 const (
 	maxOSDs = 1 << 20

@@ -18,7 +18,6 @@ const (
 
 // States of a cluster.
 const (
-	StateAbsent       = "absent"       // the directory contains no cluster
 	StateDown         = "down"         // nothing runs
 	StateStarting     = "starting"     // `up` is in progress
 	StateUp           = "up"           // everything was started

@@ -10,23 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/partition/edit"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
-
-// GrowPartition extends a partition as far as possible, in an overlay. Number 0 selects the last partition. The caller also passes the
-// disk's previous size in bytes, because the only good copy of a GPT may be at the old end of the disk.
-func GrowPartition(disk *content.Overlay, was int64, number int) (*Layout, error) {
-	if _, err := edit.Read(disk, disk.Size()); err != nil {
-		if err := edit.MendPrimary(disk, was); err != nil {
-			return nil, err
-		}
-	}
-	if _, err := edit.Grow(disk, disk.Size(), number); err != nil {
-		return nil, err
-	}
-	return Look(disk)
-}
 
 // Way is the method by which a file system is grown.
 type Way string

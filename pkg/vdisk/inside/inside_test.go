@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/partition/edit"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/inside"
@@ -86,7 +87,7 @@ func TestAnExt4GrowsWithItsPartition(t *testing.T) {
 			want := file(t, folder)
 			path := disk(t, size, c.script, c.start, c.length, c.kind, folder)
 			overlay := content.NewOverlay(content.Resized(open(t, path), larger))
-			layout, err := inside.GrowPartition(overlay, size, c.number)
+			layout, err := growPartition(overlay, size, c.number)
 			must(t, err)
 			part, err := layout.Find(c.number)
 			must(t, err)
@@ -175,7 +176,7 @@ func TestADamagedGPTIsMendedBeforeTheDiskGrows(t *testing.T) {
 	must(t, err)
 	must(t, file.Close())
 	overlay := content.NewOverlay(content.Resized(open(t, path), 700*mib))
-	layout, err := inside.GrowPartition(overlay, 200*mib, 0)
+	layout, err := growPartition(overlay, 200*mib, 0)
 	must(t, err)
 	if part, err := layout.Find(2); err != nil || part.Content != "ext4" || part.End() < 698*mib || len(layout.Table.Trouble) > 0 {
 		t.Errorf("%+v, %v, %v", part, layout.Table.Trouble, err)
@@ -185,4 +186,17 @@ func TestADamagedGPTIsMendedBeforeTheDiskGrows(t *testing.T) {
 	if out := run(t, "", "sgdisk", "--verify", grown); !strings.Contains(out, "No problems found") {
 		t.Error(out)
 	}
+}
+
+// growPartition extends a partition as far as possible. Number 0 selects the last one.
+func growPartition(disk *content.Overlay, was int64, number int) (*inside.Layout, error) {
+	if _, err := edit.Read(disk, disk.Size()); err != nil {
+		if err := edit.MendPrimary(disk, was); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := edit.Grow(disk, disk.Size(), number); err != nil {
+		return nil, err
+	}
+	return inside.Look(disk)
 }

@@ -103,7 +103,7 @@ func TestAVolumeOfLVMGrowsWithItsPartition(t *testing.T) {
 
 	const larger = 700 * mib
 	overlay := content.NewOverlay(content.Resized(open(t, path), larger))
-	layout, err := inside.GrowPartition(overlay, 252*mib, 0)
+	layout, err := growPartition(overlay, 252*mib, 0)
 	must(t, err)
 	part, err := layout.Find(0)
 	must(t, err)

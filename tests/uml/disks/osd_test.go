@@ -104,16 +104,13 @@ func TestAnEncryptedOSD(t *testing.T) {
 	checkRescueUnlocks(t, n, request.UUID)
 	l.run("cryptsetup", "close", "hf-osd-"+request.UUID)
 	l.run("rm", "-r", "/run/hf/osd.3")
-	started, err := n.ActivateAll(t.Context())
-	if err != nil || len(started) != 1 || started[0] != 3 {
-		t.Fatalf("started %v, %v", started, err)
-	}
+	found, err := n.PlanAdoption(t.Context(), id)
+	do(n.Adopt(found), err)
 	if err := os.Truncate(file, 3<<30); err != nil {
 		t.Fatal(err)
 	}
 	l.run("losetup", "--set-capacity", loop)
-	growth, err := n.PlanGrowth(t.Context(), 3)
-	do(n.Grow(growth), err)
+	do(n.Grow(osd.Growth{ID: 3, UUID: request.UUID, Disk: id}), nil)
 	plan, token, err := n.PlanRemoval(t.Context(), 3, false)
 	if err != nil {
 		t.Fatal(err)

@@ -49,9 +49,6 @@ func TestAnEncryptedOSDOnAClaim(t *testing.T) {
 	if strings.Contains(head, "bluestore block device") || l.run("head", "-c", "20M", first) != head {
 		t.Error("the store is not encrypted, or was created twice")
 	}
-	if started, err := n.ActivateAll(ctx); err != nil || len(started) > 0 {
-		t.Errorf("an agent has started %v: %v", started, err)
-	}
 
 	must(a.Open(ctx)) // this pod is killed, and the next one has another /dev and a larger volume under another name
 	must(errors.Join(os.Remove(osd.DecryptedDevice(a.UUID)), os.Truncate(file, 3<<30)))
