@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/ledger"
 	"github.com/holdfast-storage/holdfast/pkg/machine"
 	"github.com/holdfast-storage/holdfast/pkg/manual"
@@ -89,7 +90,9 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 	if f.osdRequestDir == "" {
 		f.disks.Asked = append(f.disks.Asked, loopsOfOSDs(f.dataDir)...)
 	}
-	p.osds = &machine.OSDs{Paths: p.paths, Disks: f.disks, Dial: machine.Administrator(dialer, p.paths)}
+	p.osds = &machine.OSDs{
+		Paths: p.paths, Supervisor: localapi.NewClient(p.paths.Dir), Disks: f.disks, Dial: machine.Administrator(dialer, p.paths),
+	}
 	if err := p.assemble(ctx, limits); err != nil {
 		return err
 	}
@@ -153,7 +156,7 @@ func (p *agentProcess) assemble(ctx context.Context, limits machine.Limits) (err
 	p.agent = agent.New(agent.Config{
 		Version: manual.Version(version), Node: p.node, DataDir: p.dataDir, MetricsURL: metricsURL(p.metrics, p.dataDir),
 		Coordinated: p.certificate != nil, Expires: expires, Ledger: p.records, OSDs: p.osds, Inventory: p.watcher.Inventory, Log: p.log,
-		Problems: func() []agentapi.Check { return p.health.Sight().Checks() }, Examined: p.health.Examined,
+		Problems: func() []health.Check { return p.health.Sight().Checks() }, Examined: p.health.Examined,
 		PlansDone: p.watcher.RequestScan, Observed: p.health.Sight, Fits: worker.Fits, Root: p.disks.Root, FSID: p.disks.FSID,
 		Worker: worker, AllUp: readyNotifier(), Encrypt: p.encrypt, Failing: func(id storage.DiskID) string {
 			return p.health.Sight().Against(id)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/server"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -32,7 +33,7 @@ func metricsURL(listener net.Listener, dataDir string) string {
 	if listener.Addr().Network() != "unix" {
 		return localapi.MetricsURL(listener.Addr().String())
 	}
-	id, err := localapi.ReadIdentity(dataDir)
+	id, err := daemon.ReadIdentity(dataDir)
 	if err != nil || id.Listen == "" {
 		return ""
 	}

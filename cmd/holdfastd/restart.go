@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/replaced"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -80,7 +81,7 @@ func (r restarter) cluster(ctx context.Context, supervisor replaced.Process, old
 	if err != nil {
 		return err
 	}
-	if status.State == localapi.StateStopping {
+	if status.State == statusapi.StateStopping {
 		return nil // the supervisor's services are stopping anyway
 	}
 	for _, d := range status.Daemons {
@@ -98,18 +99,18 @@ func (r restarter) cluster(ctx context.Context, supervisor replaced.Process, old
 			return false, err
 		}
 		status, err := client.Status(ctx)
-		return err == nil && status.State == localapi.StateUp, nil //nolint:nilerr // the supervisor is still restarting, so keep polling
+		return err == nil && status.State == statusapi.StateUp, nil //nolint:nilerr // the supervisor is still restarting, so keep polling
 	})
 }
 
 // hasRestarted reports whether the supervisor has restarted a daemon.
-func hasRestarted(ctx context.Context, client *localapi.Client, before localapi.Daemon) (bool, error) {
+func hasRestarted(ctx context.Context, client *localapi.Client, before statusapi.Daemon) (bool, error) {
 	status, err := client.Status(ctx)
 	if err != nil {
 		return false, err
 	}
-	return slices.ContainsFunc(status.Daemons, func(d localapi.Daemon) bool {
-		return d.Name == before.Name && d.State == localapi.DaemonRunning && d.PID != before.PID
+	return slices.ContainsFunc(status.Daemons, func(d statusapi.Daemon) bool {
+		return d.Name == before.Name && d.State == statusapi.DaemonRunning && d.PID != before.PID
 	}), nil
 }
 

@@ -120,7 +120,7 @@ func handle[A any](s *Server, fn func(*http.Request) (A, error)) http.HandlerFun
 		if err != nil {
 			s.log.Warn("admin call failed", "method", r.URL.Path, obs.KeyError, err)
 			w.WriteHeader(statusOf(err))
-			body = volumeapi.FailureOf(err)
+			body = unixhttp.FailureOf(err)
 		}
 		if err := json.NewEncoder(w).Encode(body); err != nil {
 			s.log.Debug("admin call was cancelled", "method", r.URL.Path, obs.KeyError, err)

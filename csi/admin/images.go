@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
@@ -37,11 +38,11 @@ func (s *Server) routeImages(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+volumeapi.PathImport, s.session(func(ctx context.Context, r *http.Request) (any, string, error) {
 		response, err := jsonHandler(s.images.Import)(r.WithContext(ctx))
 		return response, response.Session, err
-	}, func(f *volumeapi.Failure) any { return volumeapi.ImportSession{Failure: f} }))
+	}, func(f *unixhttp.Failure) any { return volumeapi.ImportSession{Failure: f} }))
 	mux.HandleFunc("POST "+volumeapi.PathExport, s.session(func(ctx context.Context, r *http.Request) (any, string, error) {
 		response, err := jsonHandler(s.images.Export)(r.WithContext(ctx))
 		return response, response.Session, err
-	}, func(f *volumeapi.Failure) any { return volumeapi.ExportSession{Failure: f} }))
+	}, func(f *unixhttp.Failure) any { return volumeapi.ExportSession{Failure: f} }))
 	mux.HandleFunc("PUT "+volumeapi.PathImageData, handle(s, s.writeImage))
 	mux.HandleFunc("GET "+volumeapi.PathImageData, s.readImage)
 	mux.HandleFunc("GET "+volumeapi.PathExtents, handle(s, s.extents))
@@ -73,7 +74,7 @@ func jsonHandler[Q, A any](fn func(context.Context, Q) (A, error)) func(*http.Re
 
 // session handles a request that opens a session. It responds with one line of JSON, and closes the session when the caller disconnects.
 func (s *Server) session(
-	begin func(context.Context, *http.Request) (response any, id string, err error), failed func(*volumeapi.Failure) any,
+	begin func(context.Context, *http.Request) (response any, id string, err error), failed func(*unixhttp.Failure) any,
 ) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx := r.Context()
@@ -82,7 +83,7 @@ func (s *Server) session(
 		_, _ = io.Copy(io.Discard, r.Body) // the server notices a disconnect only after the body has been read
 		if err != nil {
 			s.log.Warn("admin call failed", "method", r.URL.Path, obs.KeyError, err)
-			failure := volumeapi.FailureOf(err)
+			failure := unixhttp.FailureOf(err)
 			response = failed(&failure)
 		} else {
 			defer func() {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/layout"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
@@ -26,32 +25,32 @@ import (
 const actionTimeout = time.Minute
 
 // act performs the web page's actions that concern one node. Such an action only proposes a plan, or flashes a disk's light to locate it.
-func (a *Agent) act(ctx context.Context, action overview.Action) (overview.Result, error) {
+func (a *Agent) act(ctx context.Context, action agentapi.Action) (agentapi.ActionResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, actionTimeout)
 	defer cancel()
 	if len(action.Disks) == 0 {
-		return overview.Result{}, fault.New(fault.Invalid, "select at least one disk")
+		return agentapi.ActionResult{}, fault.New(fault.Invalid, "select at least one disk")
 	}
 	var p plan.Plan
 	var err error
 	switch action.Verb {
-	case overview.Locate:
+	case agentapi.Locate:
 		return a.locate(action.Disks[0])
-	case overview.PlanOSD:
+	case agentapi.PlanOSD:
 		if a.OSDs == nil {
-			return overview.Result{}, agentapi.ErrNoCluster
+			return agentapi.ActionResult{}, agentapi.ErrNoCluster
 		}
 		p, err = a.OSDs.Plan(ctx, agentapi.OSDRequest{Do: "prepare", Disk: string(action.Disks[0]), Encrypt: a.Encrypt})
-	case overview.PlanNewDisk:
+	case agentapi.PlanNewDisk:
 		p, err = a.planNewDisk(ctx, action.OSD, action.Disks[0])
-	case overview.PlanFormat:
+	case agentapi.PlanFormat:
 		if a.PlanFormat == nil {
-			return overview.Result{}, fault.New(fault.Unsupported, "this agent formats no disks")
+			return agentapi.ActionResult{}, fault.New(fault.Unsupported, "this agent formats no disks")
 		}
 		p, err = a.PlanFormat(ctx, action.Disks[0])
-	case overview.PlanStack:
+	case agentapi.PlanStack:
 		p, err = a.planNewStack(action)
-	case overview.PlanAdd, overview.PlanReplace:
+	case agentapi.PlanAdd, agentapi.PlanReplace:
 		p, err = a.planStackChange(ctx, action)
 	default:
 		err = fault.New(fault.Unsupported, "the agent does not support the action %q", action.Verb)
@@ -59,7 +58,7 @@ func (a *Agent) act(ctx context.Context, action overview.Action) (overview.Resul
 	if err == nil {
 		_, err = a.Take(ctx, Order{Do: agentapi.Propose, Plan: &p})
 	}
-	return overview.Result{Plan: p.ID}, err
+	return agentapi.ActionResult{Plan: p.ID}, err
 }
 
 // freeDisks looks up the disks that a plan is going to use.
@@ -79,7 +78,7 @@ func (a *Agent) freeDisks(ids []storage.DiskID) (list []layout.Disk, err error) 
 
 // planNewStack plans a stack with ext4. The user cannot choose the mount point, so the web page cannot be used to mount over a system
 // directory.
-func (a *Agent) planNewStack(action overview.Action) (plan.Plan, error) {
+func (a *Agent) planNewStack(action agentapi.Action) (plan.Plan, error) {
 	disks, err := a.freeDisks(action.Disks)
 	if err != nil {
 		return plan.Plan{}, err
@@ -107,7 +106,7 @@ func checkHidesNothing(mount string) error {
 		"choose another name for the stack", mount)
 }
 
-func (a *Agent) planStackChange(ctx context.Context, action overview.Action) (plan.Plan, error) {
+func (a *Agent) planStackChange(ctx context.Context, action agentapi.Action) (plan.Plan, error) {
 	s, exists, err := a.Ledger.Stack(action.Name)
 	if err != nil || !exists {
 		return plan.Plan{}, cmp.Or(err, fault.New(fault.NotFound, "there is no storage stack %q on %s", action.Name, a.Node))
@@ -117,7 +116,7 @@ func (a *Agent) planStackChange(ctx context.Context, action overview.Action) (pl
 		return plan.Plan{}, err
 	}
 	change := layout.Change{Add: disks, Connected: true}
-	if action.Verb == overview.PlanReplace {
+	if action.Verb == agentapi.PlanReplace {
 		if len(disks) != 1 || !slices.ContainsFunc(s.Layout.Disks, func(d layout.Disk) bool { return d.ID == action.Old }) {
 			return plan.Plan{}, fault.New(fault.Invalid,
 				"to replace a disk in storage stack %s, select exactly one of its disks and one free disk", s.Name)

@@ -18,11 +18,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/ledger"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -60,7 +60,7 @@ type Config struct {
 	TellLeft func(context.Context, []osd.Left) error
 	FSID     string
 	// Problems is an optional callback that returns the health checks of other components.
-	Problems func() []agentapi.Check
+	Problems func() []health.Check
 	// Examined is an optional callback that reports whether the result of Problems is complete.
 	Examined   func() bool
 	MetricsURL string

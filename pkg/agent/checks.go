@@ -6,31 +6,31 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/ledger"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // checks returns all problems of this node.
-func (a *Agent) checks(list []ledger.Entry) []agentapi.Check {
-	all := []agentapi.Check{}
+func (a *Agent) checks(list []ledger.Entry) []health.Check {
+	all := []health.Check{}
 	for _, e := range list {
 		all = append(all, planChecks(a.view(e))...)
 	}
 	a.mu.Lock()
 	for name, err := range a.down {
 		if err != nil {
-			all = append(all, agentapi.Check{
-				Code: string(codes.StackDown), Severity: localapi.HealthErr, Message: fmt.Sprintf("stack %s failed to start: %v", name, err),
-				Action: "holdfast plan activate " + shell.Quote(name), Subject: "stack " + name,
+			all = append(all, health.Check{
+				Code: string(codes.StackDown), Severity: health.Err, Message: fmt.Sprintf("stack %s failed to start: %v", name, err),
+				Action: "holdfast plan activate " + shell.Quote(name), Subjects: []string{"stack " + name},
 			})
 		}
 	}
 	if a.stuck != "" {
-		all = append(all, agentapi.Check{
-			Code: string(codes.OSDDown), Severity: localapi.HealthWarn, Message: a.stuck,
+		all = append(all, health.Check{
+			Code: string(codes.OSDDown), Severity: health.Warn, Message: a.stuck,
 			Action: "check the OSD's log in the data directory, then run holdfast osd activate",
 		})
 	}
@@ -45,12 +45,12 @@ func (a *Agent) checks(list []ledger.Entry) []agentapi.Check {
 }
 
 // expiryChecks warns about a certificate that expires soon.
-func expiryChecks(ends, now time.Time) []agentapi.Check {
+func expiryChecks(ends, now time.Time) []health.Check {
 	if ends.Sub(now) >= certs.Soon {
 		return nil
 	}
-	return []agentapi.Check{{
-		Code: string(codes.CertificateExpires), Severity: localapi.HealthWarn,
+	return []health.Check{{
+		Code: string(codes.CertificateExpires), Severity: health.Warn,
 		Message: "this node's certificate expires at " + ends.Local().Format(time.DateTime),
 		Action: "renew the certificate with `holdfast coordinator certificate DIR --ca ... --role agent`, and copy the files to the agent's " +
 			"--certs directory. If it has already expired, you can instead start the agent with --join and a new token",
@@ -58,8 +58,8 @@ func expiryChecks(ends, now time.Time) []agentapi.Check {
 }
 
 // planChecks returns the problems of one plan.
-func planChecks(p agentapi.Plan) []agentapi.Check {
-	check := agentapi.Check{Code: string(codes.PlanStopped), Severity: localapi.HealthWarn, Subject: "plan " + string(p.Plan.ID)}
+func planChecks(p agentapi.Plan) []health.Check {
+	check := health.Check{Code: string(codes.PlanStopped), Severity: health.Warn, Subjects: []string{"plan " + string(p.Plan.ID)}}
 	switch {
 	case p.Error != "":
 		check.Message = fmt.Sprintf("plan %s cannot be read: %s", p.Plan.ID, p.Error)
@@ -70,5 +70,5 @@ func planChecks(p agentapi.Plan) []agentapi.Check {
 	default:
 		return nil
 	}
-	return []agentapi.Check{check}
+	return []health.Check{check}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/smart"
@@ -29,13 +28,13 @@ func (k osdDisk) isDead(d storage.Disk) bool {
 }
 
 // addDeadDisks marks the disks of OSDs that cannot be read, and adds those that are gone.
-func addDeadDisks(node *overview.Node, known []osdDisk, inventory []storage.Disk) {
+func addDeadDisks(node *agentapi.Node, known []osdDisk, inventory []storage.Disk) {
 	for _, k := range known {
-		i := slices.IndexFunc(node.Disks, func(d overview.Disk) bool { return d.ID == k.Disk })
+		i := slices.IndexFunc(node.Disks, func(d agentapi.Disk) bool { return d.ID == k.Disk })
 		found := slices.IndexFunc(inventory, func(d storage.Disk) bool { return d.ID == k.Disk })
 		switch {
 		case found < 0:
-			node.Disks = append(node.Disks, overview.Disk{
+			node.Disks = append(node.Disks, agentapi.Disk{
 				ID: k.Disk, Serial: k.Serial, Bay: k.Bay, Size: k.Size, Missing: true, Health: smart.Unknown, OSDs: []int{*k.ID},
 			})
 		case i >= 0 && k.isDead(inventory[found]):

@@ -6,62 +6,61 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/layout"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/smart"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // Checks derives the problems from an observation. It is a pure function.
-func (s Sight) Checks() []agentapi.Check {
-	var all []agentapi.Check
-	var subject string
-	add := func(code codes.Code, severity, action, format string, args ...any) {
-		all = append(all, agentapi.Check{
-			Code: string(code), Severity: severity, Message: fmt.Sprintf(format, args...), Action: action, Subject: subject,
+func (s Sight) Checks() []health.Check {
+	var all []health.Check
+	var subjects []string
+	add := func(code codes.Code, severity health.Level, action, format string, args ...any) {
+		all = append(all, health.Check{
+			Code: string(code), Severity: severity, Message: fmt.Sprintf(format, args...), Action: action, Subjects: subjects,
 		})
 	}
 	for _, d := range s.Inventory.Disks {
-		subject = "disk " + string(d.ID)
+		subjects = []string{"disk " + string(d.ID)}
 		switch h := s.Health[d.ID]; h.Known() {
 		case smart.Failing:
-			add(codes.DiskFailing, localapi.HealthErr, "replace the disk while it still works", "disk %s (%s) is failing: %s",
+			add(codes.DiskFailing, health.Err, "replace the disk while it still works", "disk %s (%s) is failing: %s",
 				d.ID, d.Name, strings.Join(h.Concerns, ", "))
 		case smart.Worn:
-			add(codes.DiskWorn, localapi.HealthWarn, "have a replacement disk ready", "disk %s (%s): %s",
+			add(codes.DiskWorn, health.Warn, "have a replacement disk ready", "disk %s (%s): %s",
 				d.ID, d.Name, strings.Join(h.Concerns, ", "))
 		}
 	}
 	for _, m := range s.Missing {
-		subject = "disk " + string(m.Disk)
-		add(codes.DiskGone, localapi.HealthErr, "reconnect the disk; if it is lost: "+replaceBy(m.Stack, m.Disk),
+		subjects = []string{"disk " + string(m.Disk)}
+		add(codes.DiskGone, health.Err, "reconnect the disk; if it is lost: "+replaceBy(m.Stack, m.Disk),
 			"disk %s of stack %s is missing from this machine", m.Disk, m.Stack)
 	}
 	for _, a := range s.Arrays {
 		for _, d := range a.Failed {
-			subject = "disk " + string(d)
-			add(codes.DiskFailing, localapi.HealthErr, replaceBy(a.Stack, d), "disk %s has failed in array %s of stack %s", d, a.Name, a.Stack)
+			subjects = []string{"disk " + string(d)}
+			add(codes.DiskFailing, health.Err, replaceBy(a.Stack, d), "disk %s has failed in array %s of stack %s", d, a.Name, a.Stack)
 		}
-		subject = fmt.Sprintf("array %s of stack %s", a.Name, a.Stack)
+		subjects = []string{fmt.Sprintf("array %s of stack %s", a.Name, a.Stack)}
 		switch {
 		case !a.Runs:
-			add(codes.ArrayDown, localapi.HealthErr, "holdfast plan activate "+shell.Quote(a.Stack), "array %s of stack %s is not running",
+			add(codes.ArrayDown, health.Err, "holdfast plan activate "+shell.Quote(a.Stack), "array %s of stack %s is not running",
 				a.Name, a.Stack)
 		case a.Array.Degraded > 0:
-			add(codes.ArrayDegraded, localapi.HealthWarn, "", "array %s of stack %s is missing %d of %d members: %s",
+			add(codes.ArrayDegraded, health.Warn, "", "array %s of stack %s is missing %d of %d members: %s",
 				a.Name, a.Stack, a.Array.Degraded, a.Array.Disks, describeRedundancy(a))
 		}
 		if a.Runs && a.Array.Mismatches > 0 && !a.Array.Busy() && a.Want.Level != layout.RAID1 { // md also counts a mirror's in-flight writes
-			add(codes.ArrayMismatch, localapi.HealthWarn, "holdfast explain "+string(codes.ArrayMismatch),
+			add(codes.ArrayMismatch, health.Warn, "holdfast explain "+string(codes.ArrayMismatch),
 				"array %s of stack %s: its last scrub found %d sectors whose parity does not match", a.Name, a.Stack, a.Array.Mismatches)
 		}
 	}
 	if s.Err != "" {
-		subject = ""
-		add(codes.ArrayDown, localapi.HealthUnknown, "", "cannot read the state of the arrays: %s", s.Err)
+		subjects = nil
+		add(codes.ArrayDown, health.Unknown, "", "cannot read the state of the arrays: %s", s.Err)
 	}
 	return all
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/disks/bay"
-	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -39,7 +39,7 @@ func (a *Agent) bays() bay.Machine { return bay.Machine{Root: cmp.Or(a.Root, "/"
 // locate flashes a disk's light for bay.Duration. If the disk has no locate LED, locate reads from it so that its activity light flashes.
 // If the disk is missing or failing, locate reads from all other disks instead, so that only its light stays dark. Reads could make a
 // failing disk fail completely.
-func (a *Agent) locate(id storage.DiskID) (overview.Result, error) {
+func (a *Agent) locate(id storage.DiskID) (agentapi.ActionResult, error) {
 	sight, disks := a.Observed(), slices.DeleteFunc(slices.Clone(a.Inventory().Disks), func(d storage.Disk) bool { return !supportsHealth(d) })
 	dark := append(sight.failing(), a.deadOSDDisks()...)
 	for _, m := range sight.Missing {
@@ -50,19 +50,19 @@ func (a *Agent) locate(id storage.DiskID) (overview.Result, error) {
 	method := bay.Activity
 	switch {
 	case i < 0 && !slices.Contains(dark, id):
-		return overview.Result{}, fault.New(fault.NotFound, "there is no disk %s on %s", id, a.Node)
+		return agentapi.ActionResult{}, fault.New(fault.NotFound, "there is no disk %s on %s", id, a.Node)
 	case i >= 0 && a.bays().HasLED(disks[i].Name):
-		return overview.Result{Located: bay.LED}, a.locator.replace(func() (func(), error) { return a.light(disks[i]) })
+		return agentapi.ActionResult{Located: bay.LED}, a.locator.replace(func() (func(), error) { return a.light(disks[i]) })
 	case !slices.Contains(dark, id):
 		disks = disks[i : i+1]
 	case other >= 0:
-		return overview.Result{}, fault.New(fault.Precondition,
+		return agentapi.ActionResult{}, fault.New(fault.Precondition,
 			"cannot locate the disk by its activity light, because disk %s is failing or missing too, and both lights would stay dark: "+
 				"find the disk by the serial number on its label", dark[other])
 	default:
 		method, disks = bay.Dark, slices.DeleteFunc(disks, func(d storage.Disk) bool { return d.ID == id })
 	}
-	return overview.Result{Located: method}, a.locator.replace(func() (func(), error) { return a.flash(disks) })
+	return agentapi.ActionResult{Located: method}, a.locator.replace(func() (func(), error) { return a.flash(disks) })
 }
 
 func (a *Agent) light(d storage.Disk) (stop func(), err error) {

@@ -60,7 +60,7 @@ func (a *Agent) collectMetrics(v metrics.Values, s Sight) {
 	type key struct{ code, severity string }
 	count := map[key]float64{}
 	for _, check := range a.checks(list) {
-		count[key{check.Code, check.Severity}]++
+		count[key{check.Code, string(check.Severity)}]++
 	}
 	for k, n := range count {
 		v.Set(descCheck, n, k.code, k.severity)

@@ -12,35 +12,29 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/disk"
-	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/layout"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/smart"
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // report describes the node for the web page. It reads no disk and does not call Ceph, so it also works while those hang.
-func (a *Agent) report(context.Context, struct{}) (overview.Node, error) {
+func (a *Agent) report(context.Context, struct{}) (agentapi.Node, error) {
 	list, err := a.Ledger.List()
 	if err != nil {
-		return overview.Node{}, err
+		return agentapi.Node{}, err
 	}
 	inventory, err := a.inventory(nil)
 	if err != nil {
-		return overview.Node{}, err
+		return agentapi.Node{}, err
 	}
-	node := overview.Node{Name: a.Node, Partial: a.Examined != nil && !a.Examined()}
-	for _, c := range a.checks(list) {
-		node.Checks = append(node.Checks, localapi.Check{
-			Code: c.Code, Severity: c.Severity, Message: c.Message, Action: c.Action, Subjects: c.Subjects(),
-		})
-	}
+	node := agentapi.Node{Name: a.Node, Checks: a.checks(list), Partial: a.Examined != nil && !a.Examined()}
 	for _, e := range list {
 		if p := a.view(e); !a.Coordinated && e.Err == nil {
-			node.Plans = append(node.Plans, overview.Plan{
-				ID: p.Plan.ID, Node: a.Node, Subject: p.Plan.Subject, What: p.Plan.What, Phase: p.Status.Phase, Body: overview.Brief(p.Plan),
+			node.Plans = append(node.Plans, agentapi.PlanReport{
+				ID: p.Plan.ID, Node: a.Node, Subject: p.Plan.Subject, What: p.Plan.What, Phase: p.Status.Phase, Body: agentapi.Brief(p.Plan),
 				Status: p.Status, Changed: p.Status.Moved, Over: p.Status.Phase.Final(), Local: true,
 			})
 		}
@@ -58,9 +52,9 @@ func (a *Agent) report(context.Context, struct{}) (overview.Node, error) {
 	return node, errors.Join(err, a.addStacks(&node, sight))
 }
 
-func (a *Agent) describeDisk(d storage.Disk, all []storage.Disk, sight Sight) overview.Disk {
+func (a *Agent) describeDisk(d storage.Disk, all []storage.Disk, sight Sight) agentapi.Disk {
 	health, _ := sight.HealthOf(d.ID)
-	shown := overview.Disk{
+	shown := agentapi.Disk{
 		ID: d.ID, Device: d.Name, Serial: d.Serial, WWN: d.WWN, Model: d.Model, Bay: a.bays().Slot(d.Name), Size: d.Size, SSD: !d.Rotational,
 		Health: cmp.Or(health.Known(), smart.Unknown), Concerns: health.Concerns,
 		Temperature: max(0, health.Temperature), Hours: max(0, health.PowerOnHours), // -1 means not reported
@@ -97,7 +91,7 @@ func osdsOn(d storage.Disk, fsid string) (ids []int) {
 }
 
 // addStacks adds the stacks to a report, and marks their disks.
-func (a *Agent) addStacks(node *overview.Node, sight Sight) error {
+func (a *Agent) addStacks(node *agentapi.Node, sight Sight) error {
 	last, err := a.Ledger.LastOfAll()
 	if err != nil {
 		return err
@@ -111,19 +105,19 @@ func (a *Agent) addStacks(node *overview.Node, sight Sight) error {
 		for _, member := range s.Disks {
 			d, present := node.Disk(string(member.ID))
 			if !present {
-				node.Disks = append(node.Disks, overview.Disk{
+				node.Disks = append(node.Disks, agentapi.Disk{
 					ID: storage.DiskID(member.ID), Size: member.Size, Missing: true, Health: smart.Unknown, Stack: s.Name,
 				})
 				continue
 			}
-			node.Disks[slices.IndexFunc(node.Disks, func(x overview.Disk) bool { return x.ID == d.ID })].Stack = s.Name
+			node.Disks[slices.IndexFunc(node.Disks, func(x agentapi.Disk) bool { return x.ID == d.ID })].Stack = s.Name
 		}
 	}
 	return nil
 }
 
-func (a *Agent) describeStack(s stack.Stack, last plan.Plan, sight Sight) overview.Stack {
-	shown := overview.Stack{
+func (a *Agent) describeStack(s stack.Stack, last plan.Plan, sight Sight) agentapi.Stack {
+	shown := agentapi.Stack{
 		Name: s.Name, Layout: s.Layout, Plan: last.ID, Survives: -1, Mount: s.Volume.MountPoint, OSD: s.Volume.OSD != nil,
 	}
 	if earlier, _, err := a.Ledger.Parent(last); err == nil { // an adopted stack has no earlier state

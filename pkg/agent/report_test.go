@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/smart"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -34,13 +34,13 @@ func TestTheDiskOfAnOSDIsShownWhenItIsDeadOrGone(t *testing.T) {
 	inventory := []storage.Disk{
 		{ID: "empty"}, {ID: "unreadable", Size: 4, Reasons: unreadable}, {ID: "well", Size: 4}, {ID: "shrunk", Size: 1},
 	}
-	node := overview.Node{Disks: []overview.Disk{{ID: "empty"}, {ID: "unreadable"}, {ID: "well"}, {ID: "shrunk"}}}
+	node := agentapi.Node{Disks: []agentapi.Disk{{ID: "empty"}, {ID: "unreadable"}, {ID: "well"}, {ID: "shrunk"}}}
 	var known []osdDisk
 	for id, disk := range []storage.DiskID{"empty", "unreadable", "well", "gone", "shrunk"} {
 		known = append(known, osdDisk{Disk: disk, ID: &id, Size: 4, Bay: "Slot 7"})
 	}
 	addDeadDisks(&node, known, inventory)
-	want := []overview.Disk{
+	want := []agentapi.Disk{
 		{ID: "empty", Dead: true, Size: 4, OSDs: []int{0}}, {ID: "unreadable", Dead: true, Size: 4, OSDs: []int{1}}, {ID: "well"},
 		{ID: "shrunk", Dead: true, Size: 4, OSDs: []int{4}},
 		{ID: "gone", Missing: true, Size: 4, OSDs: []int{3}, Bay: "Slot 7", Health: smart.Unknown},

@@ -9,13 +9,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/ledger"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -36,8 +34,8 @@ func (a *Agent) Handler() http.Handler {
 	mux.HandleFunc("POST "+agentapi.PathPlans, handle(a, a.propose))
 	mux.HandleFunc("GET "+agentapi.PathPlans+"/{id}/"+agentapi.PathWatch, a.watch)
 	mux.HandleFunc("POST "+agentapi.PathPlans+"/{id}/{verb}", handle(a, a.verb))
-	mux.Handle("POST "+overview.PathNode, overview.Handle(a.report))
-	mux.Handle("POST "+overview.PathAct, overview.Handle(a.act))
+	mux.Handle("POST "+agentapi.PathNode, unixhttp.Handle(a.report))
+	mux.Handle("POST "+agentapi.PathAct, unixhttp.Handle(a.act))
 	if a.OSDs != nil {
 		a.osdRoutes(mux)
 	}
@@ -65,7 +63,7 @@ func (a *Agent) fail(w http.ResponseWriter, r *http.Request, err error) {
 	a.Log.Warn("call failed", obs.KeyMethod, r.URL.Path, obs.KeyError, err)
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusConflict)
-	_ = json.NewEncoder(w).Encode(volumeapi.FailureOf(err)) // fails only if the client disconnected
+	_ = json.NewEncoder(w).Encode(unixhttp.FailureOf(err)) // fails only if the client disconnected
 }
 
 func (a *Agent) inventory(*http.Request) (agentapi.Inventory, error) {

@@ -7,29 +7,29 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
-	"github.com/holdfast-storage/holdfast/pkg/ledger"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 )
 
 // inherit takes over the plans and stacks of an agent that ran on the node before the Ceph cluster existed. It returns fault.Precondition
 // if that agent is still running.
 func inherit(ctx context.Context, from, to string) error {
-	plans := ledger.Of(from).Dir
+	previous, target := daemon.Paths{Dir: from}, daemon.Paths{Dir: to}.Plans()
+	plans := previous.Plans()
 	_, err := os.Stat(plans)
 	if errors.Is(err, fs.ErrNotExist) || from == to {
 		return nil
 	}
-	if _, existing := os.Stat(ledger.Of(to).Dir); err == nil && existing == nil {
+	if _, existing := os.Stat(target); err == nil && existing == nil {
 		return nil
 	}
-	if datadir.IsListening(ctx, agentapi.Socket(from)) {
+	if listen.IsListening(ctx, previous.AgentSocket()) {
 		return fault.New(fault.Precondition, "another agent is managing this node's disks, in %s: this agent will start after that one stops",
 			from)
 	}
 	if err == nil {
-		err = os.Rename(plans, ledger.Of(to).Dir)
+		err = os.Rename(plans, target)
 	}
 	if err != nil {
 		return fmt.Errorf("import the plans of the previous agent: %w", err)

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/preflight"
+	"github.com/holdfast-storage/holdfast/pkg/filesystem"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -129,7 +129,7 @@ func shortage(exit *command.ExitError, data, scratch string) error {
 		of, dir string
 		need    storage.Bytes
 	}{{"the store", data, minFreeToOpen}, {"temporary files", scratch, storage.MiB}} {
-		free, err := preflight.FreeSpace(room.dir)
+		free, err := filesystem.FreeSpace(room.dir)
 		if err != nil {
 			return err
 		}

@@ -14,10 +14,10 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 type restoreOptions struct {
@@ -153,7 +153,7 @@ func printRestored(cmd *cobra.Command, w io.Writer, results []backupapi.Restored
 	}
 }
 
-func describeSchedule(p localapi.Protected) string {
+func describeSchedule(p statusapi.Protected) string {
 	text := "snapshots " + p.Snapshots + "; backups " + p.Backups
 	if p.Target != "" {
 		text += " to " + p.Target

@@ -11,12 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -39,7 +39,7 @@ func backupStatus() *cobra.Command {
 	return cmd
 }
 
-func emitProtected(cmd *cobra.Command, list []localapi.Protected) error {
+func emitProtected(cmd *cobra.Command, list []statusapi.Protected) error {
 	t := &Table{Header: []string{"VOLUME", "TYPE", "SNAPSHOTS", "LAST SNAPSHOT", "BACKUPS", "TARGET", "LAST BACKUP", "LAST TEST", "STATE"}}
 	var problems []string
 	for _, p := range list {
@@ -85,7 +85,7 @@ func emitProtected(cmd *cobra.Command, list []localapi.Protected) error {
 	return err
 }
 
-func describeOptions(o localapi.BackupOptions) string {
+func describeOptions(o statusapi.BackupOptions) string {
 	var parts []string
 	add := func(applies bool, format string, value any) {
 		if applies {
@@ -112,7 +112,7 @@ func agoOrNever(t time.Time) string {
 	}
 }
 
-func protectedState(p localapi.Protected) string {
+func protectedState(p statusapi.Protected) string {
 	var states []string
 	add := func(applies bool, text string) {
 		if applies {
@@ -135,9 +135,9 @@ func protectedState(p localapi.Protected) string {
 // maxProtectedLines limits the backups in `holdfast status`.
 const maxProtectedLines = 10
 
-func printBackups(w io.Writer, s *localapi.Status) {
-	list := slices.DeleteFunc(slices.Clone(s.Protected), func(p localapi.Protected) bool { return p.Target == "" })
-	slices.SortStableFunc(list, func(a, b localapi.Protected) int { return a.LastBackup.Compare(b.LastBackup) })
+func printBackups(w io.Writer, s *statusapi.Status) {
+	list := slices.DeleteFunc(slices.Clone(s.Protected), func(p statusapi.Protected) bool { return p.Target == "" })
+	slices.SortStableFunc(list, func(a, b statusapi.Protected) int { return a.LastBackup.Compare(b.LastBackup) })
 	label := "backups:"
 	for _, p := range list[:min(len(list), maxProtectedLines)] {
 		fmt.Fprintf(w, "%-9s %s to %s: %s; last backup %s, last test %s\n",

@@ -10,7 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/bench"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -70,8 +73,8 @@ func runBench(cmd *cobra.Command, _ []string) error {
 }
 
 // runningStatus returns the status of a running cluster that can mount volumes on this machine.
-func runningStatus(cmd *cobra.Command, dir string) (*localapi.Status, error) {
-	if id, err := localapi.ReadIdentity(dir); err != nil {
+func runningStatus(cmd *cobra.Command, dir string) (*statusapi.Status, error) {
+	if id, err := daemon.ReadIdentity(dir); err != nil {
 		return nil, err
 	} else if !id.CSI {
 		return nil, fault.New(fault.Precondition, "the benchmark needs a volume, but this machine was set up with --no-csi")
@@ -90,7 +93,7 @@ func printBench(w io.Writer, r bench.Result, program string) {
 	}
 	_ = t.print(w, "") // like the lines below, it has no other place to report a failure
 	fmt.Fprintf(w, "\nThe tests used %s of data. Reads of more data than the OSDs can cache may be slower.\n", r.Written)
-	if r.Health != localapi.HealthOK {
+	if r.Health != health.OK {
 		fmt.Fprintf(w, "The cluster had %s, which may lower the figures: see `%s status`.\n", r.Health, program)
 	}
 	verdict := "No OSD is much slower than the others of its device class.\n"

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
@@ -56,8 +57,8 @@ func adminPaths(cmd *cobra.Command) (paths daemon.Paths, _ error) {
 	if err != nil {
 		return paths, fmt.Errorf("read the administrator's key: %w", err)
 	}
-	_ = keyring.Close()                     // the file was opened only to check access
-	if status.State == localapi.StateDown { // without this check, the program would wait for five minutes
+	_ = keyring.Close()                      // the file was opened only to check access
+	if status.State == statusapi.StateDown { // without this check, the program would wait for five minutes
 		return paths, fault.New(fault.Unavailable, "the cluster in %s is not running on this machine: start it with `%s up`", dir, self(cmd))
 	}
 	return paths, nil

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/clientfile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -90,7 +91,7 @@ func clientsDir(cmd *cobra.Command, names ...string) (string, error) {
 	}
 	dir, err := dataDir(cmd)
 	if err == nil {
-		_, err = localapi.ReadIdentity(dir)
+		_, err = daemon.ReadIdentity(dir)
 	}
 	return dir, err
 }
@@ -199,7 +200,7 @@ func clientRevokeCommand() *cobra.Command {
 
 const listClientsTimeout = 10 * time.Second
 
-func listClients(ctx context.Context, dir string) ([]localapi.ClientInfo, error) {
+func listClients(ctx context.Context, dir string) ([]statusapi.ClientInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, listClientsTimeout)
 	defer cancel()
 	list, err := localapi.NewClient(dir).Clients(ctx)
@@ -211,8 +212,8 @@ func listClients(ctx context.Context, dir string) ([]localapi.ClientInfo, error)
 
 func revokeClient(cmd *cobra.Command, dir, name string, apply bool) error {
 	list, err := listClients(cmd.Context(), dir)
-	i := slices.IndexFunc(list, func(c localapi.ClientInfo) bool { return c.Name == name })
-	machines := func(c localapi.ClientInfo) string { return cmp.Or(strings.Join(c.Machines, ", "), "none") }
+	i := slices.IndexFunc(list, func(c statusapi.ClientInfo) bool { return c.Name == name })
+	machines := func(c statusapi.ClientInfo) string { return cmp.Or(strings.Join(c.Machines, ", "), "none") }
 	switch {
 	case apply && errors.Is(err, context.DeadlineExceeded): // the list needs OSDs, but removing the keys does not
 	case err != nil:
@@ -238,7 +239,7 @@ func revokeClient(cmd *cobra.Command, dir, name string, apply bool) error {
 	})
 }
 
-func warnOfUnknownMounts(cmd *cobra.Command, revoked localapi.ClientInfo) {
+func warnOfUnknownMounts(cmd *cobra.Command, revoked statusapi.ClientInfo) {
 	for _, node := range revoked.Unconfirmed {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s has a mount whose connection Holdfast cannot identify. If that machine is suspended or "+
 			"disconnected, the mount may write again when it returns: power the machine off\n", node)
@@ -257,7 +258,7 @@ func clusterOnly(cmd *cobra.Command) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		_, kubernetes := namespaceOf(cmd)
 		dir, _ := dataDir(cmd) // the command itself reports a bad directory
-		if id, _ := localapi.ReadIdentity(dir); id.Client != "" && !kubernetes && !cmd.Flags().Changed("endpoints") {
+		if id, _ := daemon.ReadIdentity(dir); id.Client != "" && !kubernetes && !cmd.Flags().Changed("endpoints") {
 			return fault.New(fault.Precondition, "the data directory %s belongs to client %s, which can only use volumes: "+
 				"run `%s` on the cluster's machine",
 				dir, id.Client, cmd.CommandPath())

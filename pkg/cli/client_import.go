@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/csi/kms"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/passphrase"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/clientfile"
@@ -96,7 +97,7 @@ func (c clientImport) start(cmd *cobra.Command, file clientfile.File) error {
 	if err != nil {
 		return err
 	}
-	if id, err := localapi.ReadIdentity(dir); err == nil && id.Client == "" {
+	if id, err := daemon.ReadIdentity(dir); err == nil && id.Client == "" {
 		return fault.New(fault.Precondition, "%s contains a cluster, so it cannot also be a client: "+
 			"import the file on another machine, or with another --data-dir", dir)
 	}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/pkg/cli"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func runWithClientFile(t *testing.T, dir string, args ...string) (string, error) {
@@ -55,8 +55,8 @@ func TestImportForKubernetesPrintsObjectsAndStoresNothing(t *testing.T) {
 
 func TestCommandsForTheClusterRefuseAClient(t *testing.T) {
 	dir := t.TempDir()
-	state, _ := json.Marshal(localapi.Identity{Kind: localapi.IdentityKind, Version: 2, Client: "laptop"})
-	if err := os.WriteFile(localapi.StateFile(dir), state, 0o600); err != nil {
+	state, _ := json.Marshal(daemon.Identity{Kind: daemon.IdentityKind, Version: 2, Client: "laptop"})
+	if err := os.WriteFile(daemon.StateFile(dir), state, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, line := range []string{"client export x", "client revoke x", "pool list", "osd list", "bucket list", "ui", "ceph -- -s"} {

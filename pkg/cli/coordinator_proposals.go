@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
@@ -22,8 +23,8 @@ const proposalsTimeout = time.Second
 
 // printProposals lists the plans that the local coordinator has proposed on its own. It prints nothing if the coordinator is unreachable,
 // which the status already reports.
-func printProposals(ctx context.Context, w io.Writer, status *localapi.Status) {
-	if status.State != localapi.StateUp {
+func printProposals(ctx context.Context, w io.Writer, status *statusapi.Status) {
+	if status.State != statusapi.StateUp {
 		return
 	}
 	dir := filepath.Join(localapi.CoordinatorDir(status.DataDir), localapi.AdminDir)

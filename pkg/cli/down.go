@@ -19,6 +19,8 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
@@ -61,7 +63,7 @@ func runDown(cmd *cobra.Command, consent destroyConsent) error {
 	request.Force, _ = cmd.Flags().GetBool("force")
 	request.Wipe, _ = cmd.Flags().GetBool("wipe")
 	request.All, _ = cmd.Flags().GetBool("all")
-	id, err := localapi.ReadIdentity(dir)
+	id, err := daemon.ReadIdentity(dir)
 	if err != nil {
 		return err
 	}
@@ -131,7 +133,7 @@ func previewDown(cmd *cobra.Command, subject string, wipe bool, all destroyTarge
 }
 
 // stopCluster passes the request to the running supervisor, or starts one only for the stop.
-func stopCluster(cmd *cobra.Command, dir string, id localapi.Identity, request localapi.DownRequest, progress func(localapi.Event)) error {
+func stopCluster(cmd *cobra.Command, dir string, id daemon.Identity, request localapi.DownRequest, progress func(localapi.Event)) error {
 	err := localapi.NewClient(dir).Down(cmd.Context(), request, progress)
 	switch {
 	case err == nil && request.Wipe && !localapi.IsWiped(dir): // the supervisor was already stopping, and has only finished that stop
@@ -154,7 +156,7 @@ func warnOfClients(cmd *cobra.Command, dir, member string, all bool) {
 	var shares shareapi.Overview
 	var calls sync.WaitGroup
 	calls.Go(func() { shares, _ = shareapi.List.Call(ctx, unixhttp.NewClient(localapi.Socket(dir)), peer.None{}) })
-	var clients []localapi.ClientInfo
+	var clients []statusapi.ClientInfo
 	if stopsCluster {
 		clients, _ = listClients(ctx, dir)
 	}
@@ -174,9 +176,9 @@ func warnOfClients(cmd *cobra.Command, dir, member string, all bool) {
 
 // confirmWipe asks for the confirmation, but refuses to remove the only passphrase of volumes that would outlive a client.
 func confirmWipe(cmd *cobra.Command, dir string, consent destroyConsent, all destroyTarget) error {
-	if id, _ := localapi.ReadIdentity(dir); id.Client != "" {
+	if id, _ := daemon.ReadIdentity(dir); id.Client != "" {
 		status, err := currentStatus(cmd.Context(), dir)
-		if err == nil && slices.ContainsFunc(status.Checks, func(c localapi.Check) bool { return c.Code == string(codes.KeysNotExported) }) {
+		if err == nil && slices.ContainsFunc(status.Checks, func(c health.Check) bool { return c.Code == string(codes.KeysNotExported) }) {
 			return fault.New(fault.Precondition, "nothing was removed, because encrypted volumes may need this machine's passphrase: "+
 				"run `%s keys export FILE` first, or delete those volumes", self(cmd))
 		}
@@ -184,7 +186,7 @@ func confirmWipe(cmd *cobra.Command, dir string, consent destroyConsent, all des
 	return consent.confirm(cmd, all)
 }
 
-func reportDown(cmd *cobra.Command, dir string, id localapi.Identity, request localapi.DownRequest) {
+func reportDown(cmd *cobra.Command, dir string, id daemon.Identity, request localapi.DownRequest) {
 	switch w, wiped := cmd.ErrOrStderr(), request.Wipe; {
 	case id.Member != "" && wiped && !request.All:
 		fmt.Fprintf(w, "down: the files of machine %s in %s were removed\n", id.Member, dir)
@@ -224,7 +226,7 @@ func clusterContents(cmd *cobra.Command, dir string) string {
 	}
 	what := fmt.Sprintf("the cluster in %s with its %s RBD and %s CephFS volumes",
 		dir, count(status.Volumes.RBD), count(status.Volumes.CephFS))
-	hadGateway := slices.ContainsFunc(status.Pools, func(p localapi.Pool) bool { return slices.Contains(p.Applications, "rgw") })
+	hadGateway := slices.ContainsFunc(status.Pools, func(p statusapi.Pool) bool { return slices.Contains(p.Applications, "rgw") })
 	if status.S3 == nil && !hadGateway {
 		return what
 	}

@@ -10,15 +10,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func localMinute(t time.Time) string {
 	return t.Local().Format("2006-01-02 15:04") //nolint:gosmopolitan // for the user's own clock
 }
 
-func invitationUser(i localapi.OpenInvitation) string {
+func invitationUser(i statusapi.OpenInvitation) string {
 	if i.Used && i.UsedBy == "" {
 		return "an unlisted machine"
 	}

@@ -16,7 +16,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
@@ -206,7 +208,7 @@ func checkPassphraseUnneeded(cmd *cobra.Command, dir, path string, previous, key
 		return nil
 	}
 	next := fmt.Sprintf("`%[1]s down` and `%[1]s rescue --keys %s`", self(cmd), shell.Quote(path))
-	if id, _ := localapi.ReadIdentity(dir); id.Client != "" {
+	if id, _ := daemon.ReadIdentity(dir); id.Client != "" {
 		next = fmt.Sprintf("`%s client import --keys %s`", self(cmd), shell.Quote(path))
 	}
 	return fault.New(fault.Precondition, "%s was not replaced: it has a passphrase that this machine lacks, and that %s %q needs. "+
@@ -236,7 +238,7 @@ func warnOfLockedVolumes(cmd *cobra.Command, client *localapi.Client) {
 	for _, c := range status.Checks {
 		if c.Code == string(codes.KeysMissing) {
 			is := "is"
-			if c.Severity == localapi.SeverityInfo {
+			if c.Severity == health.Info {
 				is = "may be"
 			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the export %s incomplete, because %s: %s\n", is, c.Message, c.Action)

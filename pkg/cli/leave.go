@@ -8,7 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -36,12 +38,12 @@ func leaveCommand() *cobra.Command {
 			if change, err := startChange(cmd, machineapi.Leave, ""); err != nil || !change.Started {
 				return err
 			}
-			err := followMachines(cmd, func(all *localapi.Machines) bool { // otherwise until the supervisor stops
+			err := followMachines(cmd, func(all *statusapi.Machines) bool { // otherwise until the supervisor stops
 				me := all.Find(all.This)
-				return me != nil && me.State == localapi.MachineUp
+				return me != nil && me.State == statusapi.MachineUp
 			})
 			dir, _ := dataDir(cmd) // the call has checked it
-			if id, _ := localapi.ReadIdentity(dir); !id.Removed && !localapi.IsWiped(dir) {
+			if id, _ := daemon.ReadIdentity(dir); !id.Removed && !localapi.IsWiped(dir) {
 				return cmp.Or(err, fault.New(fault.Aborted, "the departure was cancelled, so this machine stays"))
 			}
 			if err := localapi.AwaitEnd(cmd.Context(), dir); err != nil {
@@ -72,7 +74,7 @@ func nodesRemove() *cobra.Command {
 			if change, err := startChange(cmd, machineapi.Remove, args[0]); err != nil || !change.Started {
 				return err
 			}
-			if err := followMachines(cmd, func(all *localapi.Machines) bool { return all.Find(args[0]) == nil }); err != nil {
+			if err := followMachines(cmd, func(all *statusapi.Machines) bool { return all.Find(args[0]) == nil }); err != nil {
 				return err
 			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "%s was removed\nnext: %s status\n", args[0], self(cmd))
@@ -95,8 +97,8 @@ func rescueQuorum(cmd *cobra.Command) error {
 	if err != nil || !change.Started {
 		return err
 	}
-	err = followMachines(cmd, func(all *localapi.Machines) bool {
-		return all.Find(change.Machine).State == localapi.MachineUp && all.Quorum
+	err = followMachines(cmd, func(all *statusapi.Machines) bool {
+		return all.Find(change.Machine).State == statusapi.MachineUp && all.Quorum
 	})
 	if err == nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "the cluster has a quorum, and will accept writes with a single copy\nnext: %s status\n", self(cmd))

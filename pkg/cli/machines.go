@@ -15,7 +15,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
@@ -38,7 +40,7 @@ func viaSupervisor[Response any](cmd *cobra.Command, call func(*http.Client) (Re
 	if err != nil {
 		return none, err
 	}
-	if _, err := localapi.ReadIdentity(dir); err != nil {
+	if _, err := daemon.ReadIdentity(dir); err != nil {
 		return none, err
 	}
 	response, err := call(unixhttp.NewClient(localapi.Socket(dir)))
@@ -54,7 +56,7 @@ func viaSupervisor[Response any](cmd *cobra.Command, call func(*http.Client) (Re
 // memberName returns this machine's name if its cluster may span several machines, and otherwise "".
 func memberName(cmd *cobra.Command) string {
 	dir, _ := dataDir(cmd) // the command itself reports a bad directory
-	id, _ := localapi.ReadIdentity(dir)
+	id, _ := daemon.ReadIdentity(dir)
 	return id.Member
 }
 
@@ -108,7 +110,7 @@ func startChange(
 const followMachinesInterval = 500 * time.Millisecond
 
 // followMachines prints the leader's work until the condition holds. The work continues if the command is interrupted.
-func followMachines(cmd *cobra.Command, done func(*localapi.Machines) bool) error {
+func followMachines(cmd *cobra.Command, done func(*statusapi.Machines) bool) error {
 	var shown []string
 	err := poll.Until(cmd.Context(), followMachinesInterval, func() (bool, error) {
 		all, err := callSupervisor(cmd, machineapi.List, peer.None{})
@@ -129,7 +131,7 @@ func followMachines(cmd *cobra.Command, done func(*localapi.Machines) bool) erro
 	return err
 }
 
-func printMachines(w io.Writer, dir string, all *localapi.Machines) {
+func printMachines(w io.Writer, dir string, all *statusapi.Machines) {
 	fmt.Fprintf(w, "\nmachines: %s\n", all.Summary)
 	for _, line := range all.Work {
 		fmt.Fprintf(w, "changing: %s\n", line)

@@ -13,12 +13,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
@@ -59,7 +59,7 @@ func mirrorStatus() *cobra.Command {
 	return cmd
 }
 
-func mirrorState(m localapi.Mirror) string {
+func mirrorState(m statusapi.Mirror) string {
 	switch {
 	case m.Diverged:
 		return "diverged"
@@ -79,7 +79,7 @@ func mirrorState(m localapi.Mirror) string {
 	return "ok"
 }
 
-func mirrorTable(list []localapi.Mirror) *Table {
+func mirrorTable(list []statusapi.Mirror) *Table {
 	t := &Table{Header: []string{"VOLUME", "ROLE", "PEER", "SCHEDULE", "COMPLETE COPY", "STATE", "SNAPSHOT"}}
 	for _, m := range list {
 		t.Rows = append(t.Rows, []string{m.Volume, m.Role, m.Peer, m.Period, agoOrNever(m.Complete), mirrorState(m), orDash(m.Snapshot)})
@@ -87,7 +87,7 @@ func mirrorTable(list []localapi.Mirror) *Table {
 	return t
 }
 
-func printMirrorNotes(cmd *cobra.Command, list []localapi.Mirror) {
+func printMirrorNotes(cmd *cobra.Command, list []statusapi.Mirror) {
 	for _, m := range list {
 		note := func(applies bool, text string) {
 			if applies {
@@ -102,17 +102,17 @@ func printMirrorNotes(cmd *cobra.Command, list []localapi.Mirror) {
 	}
 }
 
-func emitMirror(cmd *cobra.Command, m localapi.Mirror) error {
-	defer printMirrorNotes(cmd, []localapi.Mirror{m})
-	return emit(cmd, m, mirrorTable([]localapi.Mirror{m}), nil)
+func emitMirror(cmd *cobra.Command, m statusapi.Mirror) error {
+	defer printMirrorNotes(cmd, []statusapi.Mirror{m})
+	return emit(cmd, m, mirrorTable([]statusapi.Mirror{m}), nil)
 }
 
 // printMirrors adds the mirrors with the oldest copies to `holdfast status`.
-func printMirrors(w io.Writer, s *localapi.Status) {
-	list := slices.SortedStableFunc(slices.Values(s.Mirrors), func(a, b localapi.Mirror) int { return a.Complete.Compare(b.Complete) })
+func printMirrors(w io.Writer, s *statusapi.Status) {
+	list := slices.SortedStableFunc(slices.Values(s.Mirrors), func(a, b statusapi.Mirror) int { return a.Complete.Compare(b.Complete) })
 	label := "mirrors:"
 	for _, m := range list[:min(len(list), maxProtectedLines)] {
-		direction := map[bool]string{true: "to", false: "from"}[m.Role == localapi.MirrorPrimary]
+		direction := map[bool]string{true: "to", false: "from"}[m.Role == statusapi.MirrorPrimary]
 		fmt.Fprintf(w, "%-9s %s %s %s: %s; complete copy %s\n", label, m.Volume, direction, m.Peer, mirrorState(m), agoOrNever(m.Complete))
 		label = ""
 	}
@@ -203,15 +203,15 @@ func mirrorPromote() *cobra.Command {
 		Example: "  holdfast mirror promote data\n  holdfast mirror promote data --force", ValidArgsFunction: completeFirst(completeVolumes),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := mirrorapi.VolumeRequest{Volume: args[0], Force: force}
-			return changeRole(cmd, mirrorapi.Promote, request, func(m localapi.Mirror) string {
-				if m.Role == localapi.MirrorPrimary && m.Diverged {
+			return changeRole(cmd, mirrorapi.Promote, request, func(m statusapi.Mirror) string {
+				if m.Role == statusapi.MirrorPrimary && m.Diverged {
 					return fmt.Sprintf("keep %s in this cluster, and make the volume at %s its copy once that is unmounted", m.Volume, m.Peer)
 				}
 				if force && m.Complete.IsZero() {
 					return fmt.Sprintf("use %s with its own last content, because it has no complete copy from %s", m.Volume, m.Peer)
 				}
 				if force {
-					printMirrorNotes(cmd, []localapi.Mirror{{Volume: m.Volume, Note: m.Note}})
+					printMirrorNotes(cmd, []statusapi.Mirror{{Volume: m.Volume, Note: m.Note}})
 					return fmt.Sprintf("use the copy of %s from %s (%s ago), without anything that %s has written since", m.Volume,
 						localTime(m.Complete), time.Since(m.Complete).Round(time.Second), m.Peer)
 				}
@@ -230,7 +230,7 @@ func mirrorDemote() *cobra.Command {
 		Long:    "The volume becomes the standby copy of the other cluster's, and keeps its present content in a snapshot.",
 		Example: "  holdfast mirror demote data", ValidArgsFunction: completeFirst(completeVolumes),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return changeRole(cmd, mirrorapi.Demote, mirrorapi.VolumeRequest{Volume: args[0]}, func(m localapi.Mirror) string {
+			return changeRole(cmd, mirrorapi.Demote, mirrorapi.VolumeRequest{Volume: args[0]}, func(m statusapi.Mirror) string {
 				return fmt.Sprintf("take a snapshot of %s, and replace its content by that of the volume at %s", m.Volume, m.Peer)
 			})
 		},
@@ -259,8 +259,8 @@ func confirmPreview(cmd *cobra.Command) (bool, error) {
 }
 
 func changeRole(
-	cmd *cobra.Command, call peer.Stream[mirrorapi.VolumeRequest, localapi.Mirror], request mirrorapi.VolumeRequest,
-	describe func(localapi.Mirror) string,
+	cmd *cobra.Command, call peer.Stream[mirrorapi.VolumeRequest, statusapi.Mirror], request mirrorapi.VolumeRequest,
+	describe func(statusapi.Mirror) string,
 ) error {
 	preview := request
 	preview.DryRun = true
@@ -277,7 +277,7 @@ func changeRole(
 		return err
 	}
 	err = emitMirror(cmd, m)
-	if agreed && m.Role == localapi.MirrorPrimary {
+	if agreed && m.Role == statusapi.MirrorPrimary {
 		fmt.Fprintf(cmd.ErrOrStderr(), "next: %s volume mount %s PATH\n      %[1]s volume protect %[2]s # this cluster's own schedules\n",
 			self(cmd), shell.Quote(m.Volume))
 		if m.Type == backup.TypeCephFS {

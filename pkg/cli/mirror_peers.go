@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -169,7 +169,7 @@ func mirrorRemove() *cobra.Command {
 			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "~ revoke the key of peer %s\n", args[0])
 			for _, m := range all.Mirrors {
-				effect := map[bool]string{true: "is no longer mirrored", false: "gets no more updates"}[m.Role == localapi.MirrorPrimary]
+				effect := map[bool]string{true: "is no longer mirrored", false: "gets no more updates"}[m.Role == statusapi.MirrorPrimary]
 				fmt.Fprintf(cmd.ErrOrStderr(), "~ volume %s %s\n", m.Volume, effect)
 			}
 			agreed, err := confirmPreview(cmd)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
@@ -76,9 +77,9 @@ func requireResponding(cmd *cobra.Command, node string) error {
 		return err
 	case m == nil:
 		return fault.New(fault.NotFound, "the cluster has no machine named %q: `%s nodes list` shows the names", node, self(cmd))
-	case m.State == localapi.MachineDown:
+	case m.State == statusapi.MachineDown:
 		return silentMachine(node)
-	case m.State == localapi.MachineRefusing:
+	case m.State == statusapi.MachineRefusing:
 		return fault.New(fault.Unavailable, "machine %s %s: see `%s status`", node, m.Refusal, self(cmd))
 	}
 	return nil

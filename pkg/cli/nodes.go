@@ -13,13 +13,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -201,7 +201,7 @@ func runMaintenance(cmd *cobra.Command, m machineapi.Maintenance) error {
 		_, err := callSupervisor(cmd, machineapi.Maintain, request)
 		return err
 	}
-	m.Follow = func(done func(*localapi.Machines) bool) error {
+	m.Follow = func(done func(*statusapi.Machines) bool) error {
 		err := followMachines(cmd, done)
 		if err != nil && cmd.Context().Err() != nil {
 			return fmt.Errorf("%w; `%s nodes maintenance %s --end` withdraws the request", err, self(cmd), shell.Quote(m.Machine))

@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // inventoryTimeout is how long `nodes list` on a member waits for the coordinators. The list of machines does not depend on them.
@@ -56,7 +56,7 @@ func listMachines(cmd *cobra.Command) error {
 	}
 	for _, n := range nodes {
 		if all.Find(n.Name) == nil { // an agent that has joined only the coordinators
-			all.List = append(all.List, localapi.Machine{Name: n.Name, State: n.state(time.Now()), Roles: []string{}})
+			all.List = append(all.List, statusapi.Machine{Name: n.Name, State: n.state(time.Now()), Roles: []string{}})
 		}
 	}
 	list, t := []machineView{}, &Table{Header: []string{"NAME", "STATE", "DISKS", "FREE", "CAPACITY", "ADDRESS", "PORTS", "CEPH", "RUNS"}}

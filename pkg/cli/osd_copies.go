@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
@@ -37,7 +39,7 @@ type diskOutlook struct {
 }
 
 // outlookOf returns false if the status has no pool with automatic replication, or does not know the size of an OSD.
-func outlookOf(s *localapi.Status, added storage.Bytes, keepsCopies bool) (o diskOutlook, ok bool) {
+func outlookOf(s *statusapi.Status, added storage.Bytes, keepsCopies bool) (o diskOutlook, ok bool) {
 	var sizes []storage.Bytes
 	disks := 1
 	for _, osd := range s.OSDs.List {
@@ -86,7 +88,7 @@ func (o diskOutlook) String() (text string) {
 }
 
 // readStatus returns the status of the supervisor in --data-dir.
-func readStatus(cmd *cobra.Command) (*localapi.Status, error) {
+func readStatus(cmd *cobra.Command) (*statusapi.Status, error) {
 	dir, err := dataDir(cmd)
 	if err != nil {
 		return nil, err
@@ -113,13 +115,13 @@ func previewNewDisk(cmd *cobra.Command, size storage.Bytes) (raises bool) {
 }
 
 // policiesNameCopies reports whether policies fix the copies of all pools with automatic replication.
-func policiesNameCopies(cmd *cobra.Command, list []localapi.Pool) bool {
+func policiesNameCopies(cmd *cobra.Command, list []statusapi.Pool) bool {
 	var policies map[string]*v1.Policy
 	_ = withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) (err error) { // the plan reports silent coordinators
 		policies, err = listPolicies(ctx, c)
 		return err
 	})
-	return !slices.ContainsFunc(list, func(p localapi.Pool) bool {
+	return !slices.ContainsFunc(list, func(p statusapi.Pool) bool {
 		isNamed, _ := pools.Named(p.Name, "", func(name string) []byte { return policies[name].GetSpec() })
 		return p.Automatic && !isNamed
 	})
@@ -131,7 +133,7 @@ func raiseForNewDisk(cmd *cobra.Command) error {
 	defer cancel()
 	_ = poll.Until(ctx, time.Second, func() (bool, error) { // the plan explains why no pool can get more copies
 		status, err := readStatus(cmd)
-		return err == nil && slices.ContainsFunc(status.Checks, func(c localapi.Check) bool { return c.Code == string(codes.CopiesFew) }), nil
+		return err == nil && slices.ContainsFunc(status.Checks, func(c health.Check) bool { return c.Code == string(codes.CopiesFew) }), nil
 	})
 	m, err := planPool(cmd, &v1.PlanPoolRequest{Raise: true})
 	if err == nil {

@@ -5,7 +5,7 @@ package cli
 import (
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -25,16 +25,16 @@ func TestOutlookOfANewDisk(t *testing.T) {
 		"the data would not fit": {1, 1, 2 * tb, tb, false, true, 1, 4.75 * tb},
 		"the user has set sizes": {1, 1, tb, 4 * tb, false, false, 0, 0},
 	} {
-		s := &localapi.Status{Pools: []localapi.Pool{{Size: c.copies, Stored: int64(c.stored), Automatic: c.isAutomatic}}}
+		s := &statusapi.Status{Pools: []statusapi.Pool{{Size: c.copies, Stored: int64(c.stored), Automatic: c.isAutomatic}}}
 		for range c.osds {
-			s.OSDs.List = append(s.OSDs.List, localapi.OSD{Up: true, In: true, Size: 4 * tb})
+			s.OSDs.List = append(s.OSDs.List, statusapi.OSD{Up: true, In: true, Size: 4 * tb})
 		}
 		if o, ok := outlookOf(s, c.added, c.keeps); ok != c.isAutomatic || o.newCopies != c.wantCopies || o.newUsable != c.wantUsable {
 			t.Errorf("%s: %#v", name, o)
 		}
 	}
-	trial := &localapi.Status{DataDir: "/data", Pools: []localapi.Pool{{Size: 1, Automatic: true}}}
-	trial.OSDs.List = []localapi.OSD{{Up: true, In: true, Size: 4 << 30, Store: "/data/osd.0/block"}}
+	trial := &statusapi.Status{DataDir: "/data", Pools: []statusapi.Pool{{Size: 1, Automatic: true}}}
+	trial.OSDs.List = []statusapi.OSD{{Up: true, In: true, Size: 4 << 30, Store: "/data/osd.0/block"}}
 	if o, _ := outlookOf(trial, 4*tb, false); o.newCopies != 1 {
 		t.Errorf("the first disk of a trial cluster: %#v", o)
 	}

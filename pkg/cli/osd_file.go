@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/disks/osdfile"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
@@ -107,7 +108,7 @@ func daemonPID(ctx context.Context, dir, name string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if i := slices.IndexFunc(status.Daemons, func(d localapi.Daemon) bool { return d.Name == name }); i >= 0 {
+	if i := slices.IndexFunc(status.Daemons, func(d statusapi.Daemon) bool { return d.Name == name }); i >= 0 {
 		return status.Daemons[i].PID, nil
 	}
 	return 0, nil

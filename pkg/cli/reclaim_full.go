@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/headroom"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
@@ -66,7 +66,7 @@ func adminCephTool(cmd *cobra.Command) (cephTool, error) {
 	if err != nil {
 		return t, err
 	}
-	if id, _ := localapi.ReadIdentity(dir); id.Client != "" { // Ceph's default configuration may be that of another cluster
+	if id, _ := daemon.ReadIdentity(dir); id.Client != "" { // Ceph's default configuration may be that of another cluster
 		return t, fault.New(fault.Precondition, "--full needs the key of the cluster's administrator, which a client does not have: "+
 			"free space on the cluster's machine first, or delete a volume")
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
@@ -52,7 +54,7 @@ func runStatus(cmd *cobra.Command, _ []string) error {
 		return err
 	}
 	format, _ := cmd.Flags().GetString("output")
-	return repeatStatus(cmd, func() (string, error) {
+	return repeatStatus(cmd, func() (health.Level, error) {
 		status, err := currentStatus(cmd.Context(), dir)
 		if err != nil {
 			return "", err
@@ -66,7 +68,7 @@ func runStatus(cmd *cobra.Command, _ []string) error {
 }
 
 // repeatStatus implements --watch and --exit-code. The show function prints the status once and returns the health.
-func repeatStatus(cmd *cobra.Command, show func() (string, error)) error {
+func repeatStatus(cmd *cobra.Command, show func() (health.Level, error)) error {
 	watch, _ := cmd.Flags().GetBool("watch")
 	format, _ := cmd.Flags().GetString("output")
 	ticker := time.NewTicker(statusWatchInterval)
@@ -92,11 +94,11 @@ func repeatStatus(cmd *cobra.Command, show func() (string, error)) error {
 	}
 }
 
-func exitByHealth(cmd *cobra.Command, level string) error {
-	if wanted, _ := cmd.Flags().GetBool("exit-code"); !wanted || level == localapi.HealthOK {
+func exitByHealth(cmd *cobra.Command, level health.Level) error {
+	if wanted, _ := cmd.Flags().GetBool("exit-code"); !wanted || level == health.OK {
 		return nil
 	}
-	code := map[string]int{localapi.HealthWarn: 2, localapi.HealthErr: 3}[level]
+	code := map[health.Level]int{health.Warn: 2, health.Err: 3}[level]
 	if code == 0 {
 		code = 4
 	}
@@ -104,7 +106,7 @@ func exitByHealth(cmd *cobra.Command, level string) error {
 }
 
 // currentStatus queries the supervisor. If none is running, it derives the status from the directory.
-func currentStatus(ctx context.Context, dir string) (*localapi.Status, error) {
+func currentStatus(ctx context.Context, dir string) (*statusapi.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, supervisorTimeout)
 	defer cancel()
 	status, err := localapi.NewClient(dir).Status(ctx)
@@ -119,8 +121,8 @@ func currentStatus(ctx context.Context, dir string) (*localapi.Status, error) {
 }
 
 // addAgentChecks adds the health checks for disks, stacks and plans of the agents that are running.
-func addAgentChecks(ctx context.Context, dir string, status *localapi.Status) {
-	reported := slices.ContainsFunc(status.Checks, func(c localapi.Check) bool {
+func addAgentChecks(ctx context.Context, dir string, status *statusapi.Status) {
+	reported := slices.ContainsFunc(status.Checks, func(c health.Check) bool {
 		return c.Code == string(codes.DaemonDown) && c.Machine == ""
 	})
 	for _, c := range members.AgentChecks(ctx, dir) {
@@ -138,10 +140,10 @@ func addAgentChecks(ctx context.Context, dir string, status *localapi.Status) {
 }
 
 // printStatus prints the verdict first, then the problems, then the details.
-func printStatus(w io.Writer, s *localapi.Status, wide bool) {
+func printStatus(w io.Writer, s *statusapi.Status, wide bool) {
 	fmt.Fprintf(w, "%s  (%s)  %s\n", s.Health, s.State, s.DataDir)
 	printVerdict(w, s.Verdict, s.Checks)
-	if s.State == localapi.StateDown || s.State == localapi.StateUnsupervised {
+	if s.State == statusapi.StateDown || s.State == statusapi.StateUnsupervised {
 		return
 	}
 	if s.Machines != nil {
@@ -155,13 +157,13 @@ func printStatus(w io.Writer, s *localapi.Status, wide bool) {
 	printDaemons(w, s, wide)
 }
 
-func printVerdict(w io.Writer, v localapi.Verdict, checks []localapi.Check) {
+func printVerdict(w io.Writer, v health.Summary, checks []health.Check) {
 	fmt.Fprintf(w, "  data:    %s\n  writes:  %s\n  spare:   %s\n", v.Data, v.Writes, v.Spare)
 	if v.Next != "" {
 		fmt.Fprintf(w, "  do now:  %s\n", v.Next)
 	}
 	for _, c := range checks {
-		if c.Severity == localapi.SeverityInfo {
+		if c.Severity == health.Info {
 			fmt.Fprintf(w, "\nnote: %s (%s)\n", c.Message, c.Code)
 			continue
 		}

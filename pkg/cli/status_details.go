@@ -10,12 +10,12 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-func printResources(w io.Writer, s *localapi.Status, wide bool) {
+func printResources(w io.Writer, s *statusapi.Status, wide bool) {
 	c := s.Capacity
 	fmt.Fprintf(w, "\ncapacity: %s of %s used (raw), %s free on the host; fullest OSD: %s\n",
 		storage.Bytes(c.Used), storage.Bytes(c.Total), storage.Bytes(c.HostFree), fullestOSD(s.OSDs.List))
@@ -46,12 +46,12 @@ func printResources(w io.Writer, s *localapi.Status, wide bool) {
 	_ = t.Flush() // there is nowhere to report a terminal write error
 }
 
-func printClient(w io.Writer, s *localapi.Status) {
+func printClient(w io.Writer, s *statusapi.Status) {
 	fmt.Fprintf(w, "\nclient:   %s of cluster %s\n", s.Client, s.FSID)
 	fmt.Fprintf(w, "volumes:  %s rbd, %s cephfs\n", count(s.Volumes.RBD), count(s.Volumes.CephFS))
 }
 
-func printS3(w io.Writer, s *localapi.S3) {
+func printS3(w io.Writer, s *statusapi.S3) {
 	if s == nil {
 		return
 	}
@@ -74,7 +74,7 @@ func printS3(w io.Writer, s *localapi.S3) {
 	fmt.Fprintln(w)
 }
 
-func printDaemons(w io.Writer, s *localapi.Status, wide bool) {
+func printDaemons(w io.Writer, s *statusapi.Status, wide bool) {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "\nDAEMON\tSTATE\tPID\tRESTARTS\tUPTIME\tLAST EXIT")
 	for _, d := range s.Daemons {
@@ -100,7 +100,7 @@ func printDaemons(w io.Writer, s *localapi.Status, wide bool) {
 }
 
 // fullestOSD describes the fullest OSD, rather than the average usage.
-func fullestOSD(list []localapi.OSD) string {
+func fullestOSD(list []statusapi.OSD) string {
 	worst, name := -1.0, "unknown"
 	for _, o := range list {
 		if o.Size > 0 && float64(o.Used)/float64(o.Size) > worst {
@@ -111,7 +111,7 @@ func fullestOSD(list []localapi.OSD) string {
 	return name
 }
 
-func osdState(o localapi.OSD) string {
+func osdState(o statusapi.OSD) string {
 	words := map[bool]string{true: "up", false: "down"}[o.Up]
 	return words + "," + map[bool]string{true: "in", false: "out"}[o.In]
 }

@@ -16,14 +16,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // healthReport holds the fields that a CephCluster's status shares with `holdfast status -o json`.
 type healthReport struct {
-	Health  string           `json:"health"`
-	Verdict localapi.Verdict `json:"verdict"`
-	Checks  []localapi.Check `json:"checks"`
+	Health  health.Level   `json:"health"`
+	Verdict health.Summary `json:"verdict"`
+	Checks  []health.Check `json:"checks"`
 }
 
 // cephClusterStatus is the part of v1alpha1.CephClusterStatus that the command shows.
@@ -59,7 +58,7 @@ type kubernetesStatus struct {
 }
 
 func runKubernetesStatus(cmd *cobra.Command, client kubectl.Client, _ []string) error {
-	return repeatStatus(cmd, func() (string, error) {
+	return repeatStatus(cmd, func() (health.Level, error) {
 		status, err := readKubernetesStatus(cmd.Context(), client)
 		if err != nil {
 			return "", err
@@ -106,11 +105,11 @@ func readKubernetesStatus(ctx context.Context, client kubectl.Client) (*kubernet
 		return nil, err
 	}
 	s := &kubernetesStatus{Namespace: client.Namespace, Name: cluster.Metadata.Name, cephClusterStatus: cluster.Status}
-	s.Health = cmp.Or(s.Health, localapi.HealthUnknown)
+	s.Health = cmp.Or(s.Health, health.Unknown)
 	if s.Verdict.Data == "" { // the cluster is new, or the operator is older
 		s.Verdict = unknownVerdict("the operator has not reported the cluster's health", "`"+pluginCommand(client, "ceph")+" -- health detail`")
 	}
-	s.Checks = append([]localapi.Check{}, s.Checks...) // encode as an empty JSON list, never as null
+	s.Checks = append([]health.Check{}, s.Checks...) // encode as an empty JSON list, never as null
 
 	next := "check the operator's pods: `kubectl -n " + shell.Quote(client.Namespace) +
 		" get pods -l app.kubernetes.io/name=holdfast-operator`"
@@ -125,14 +124,14 @@ func readKubernetesStatus(ctx context.Context, client kubectl.Client) (*kubernet
 		s.Outdated = "the operator is not running; it last ran at " + last.UTC().Format(time.RFC3339)
 	}
 	s.LastReport = new(s.healthReport)
-	s.healthReport = healthReport{localapi.HealthUnknown, unknownVerdict("the status is outdated", next), []localapi.Check{}}
+	s.healthReport = healthReport{health.Unknown, unknownVerdict("the status is outdated", next), []health.Check{}}
 	return s, nil
 }
 
-func unknownVerdict(reason, next string) localapi.Verdict {
+func unknownVerdict(reason, next string) health.Summary {
 	v := health.Unwatched()
 	v.Data.Text, v.Writes.Text, v.Spare.Text = "unknown: "+reason, "unknown", "unknown"
-	return localapi.VerdictOf(v, next)
+	return health.Summarize(v, next)
 }
 
 func (s *kubernetesStatus) print(w io.Writer, client kubectl.Client) {

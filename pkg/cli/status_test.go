@@ -10,8 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func TestAHungOrFailingAgentMakesTheStatusAWarning(t *testing.T) {
@@ -20,9 +21,9 @@ func TestAHungOrFailingAgentMakesTheStatusAWarning(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	status := &localapi.Status{Health: localapi.HealthOK}
+	status := &statusapi.Status{Health: health.OK}
 	addAgentChecks(t.Context(), dir, status)
-	if status.Health != localapi.HealthOK {
+	if status.Health != health.OK {
 		t.Errorf("without an agent the status is %+v", status)
 	}
 	os.Mkdir(filepath.Dir(agentapi.Socket(dir)), 0o700)
@@ -34,7 +35,7 @@ func TestAHungOrFailingAgentMakesTheStatusAWarning(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	addAgentChecks(ctx, dir, status)
-	if status.Health != localapi.HealthWarn || status.Verdict.Next == "" {
+	if status.Health != health.Warn || status.Verdict.Next == "" {
 		t.Errorf("with a hung agent the status is %+v", status)
 	}
 	failing := httptest.NewUnstartedServer(http.NotFoundHandler())
@@ -42,9 +43,9 @@ func TestAHungOrFailingAgentMakesTheStatusAWarning(t *testing.T) {
 	failing.Listener = listener
 	failing.Start()
 	defer failing.Close()
-	status = &localapi.Status{Health: localapi.HealthOK}
+	status = &statusapi.Status{Health: health.OK}
 	addAgentChecks(t.Context(), dir, status)
-	if status.Health != localapi.HealthWarn || status.Verdict.Next == "" {
+	if status.Health != health.Warn || status.Verdict.Next == "" {
 		t.Errorf("with a failing agent the status is %+v", status)
 	}
 }

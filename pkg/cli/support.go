@@ -13,9 +13,12 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/support"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
+	"github.com/holdfast-storage/holdfast/pkg/kube/kubesupport"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func supportCommand() *cobra.Command {
@@ -45,7 +48,9 @@ func runSupportHere(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return fmt.Errorf("find the path of this executable: %w", err)
 	}
-	source, err := support.Machine{Dir: dir, Holdfast: program, Runner: command.System{}}.Source()
+	offline, err := localapi.Offline(dir) // a damaged directory is still worth collecting
+	isDown := err == nil && offline.State == statusapi.StateDown
+	source, err := support.Machine{Dir: dir, Holdfast: program, Runner: command.System{}, IsDown: isDown}.Source()
 	if err != nil {
 		return err
 	}
@@ -53,7 +58,7 @@ func runSupportHere(cmd *cobra.Command, args []string) error {
 }
 
 func runSupportOnKubernetes(cmd *cobra.Command, client kubectl.Client, args []string) error {
-	source, err := support.Kubernetes(cmd.Context(), client)
+	source, err := kubesupport.Collect(cmd.Context(), client)
 	if err != nil {
 		return err
 	}

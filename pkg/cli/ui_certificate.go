@@ -14,7 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/certstore"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
@@ -70,7 +72,7 @@ func (o *certificateOptions) run(cmd *cobra.Command, args []string) error {
 	if o.store.DataDir, err = dataDir(cmd); err != nil {
 		return err
 	}
-	if _, err := localapi.ReadIdentity(o.store.DataDir); err != nil {
+	if _, err := daemon.ReadIdentity(o.store.DataDir); err != nil {
 		return err
 	}
 	if _, err := o.store.PEM(certstore.UI); err != nil { // without read permission, fail instead of showing "default"
@@ -133,7 +135,7 @@ func (o *certificateOptions) checkGateway(cmd *cobra.Command) error {
 		return err
 	}
 	status, err := localapi.NewClient(o.store.DataDir).Status(cmd.Context())
-	if g.Off || err != nil || status.State != localapi.StateUp {
+	if g.Off || err != nil || status.State != statusapi.StateUp {
 		return fault.New(fault.Precondition, "the S3 gateway is not running: start it with `%s up --s3`, then repeat this command", self(cmd))
 	}
 	return nil

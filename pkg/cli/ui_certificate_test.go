@@ -10,16 +10,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/acmedns"
 	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/acmedns/pebbletest"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // certificateRunner runs `ui certificate` on a cluster that is down, and returns its standard output or its error.
 func certificateRunner(t *testing.T) func(line string) string {
 	t.Helper()
 	dir := t.TempDir()
-	if err := os.WriteFile(localapi.StateFile(dir), fmt.Appendf(nil, `{"kind": %q}`, localapi.IdentityKind), 0o600); err != nil {
+	if err := os.WriteFile(daemon.StateFile(dir), fmt.Appendf(nil, `{"kind": %q}`, daemon.IdentityKind), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return func(line string) string {

@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/web"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
@@ -26,7 +26,7 @@ type noCluster struct {
 }
 
 func (n noCluster) Overview(context.Context) (overview.Overview, error) {
-	return overview.Overview{Command: n.command, Absent: true, Health: localapi.HealthUnknown}, nil
+	return overview.Overview{Command: n.command, Absent: true, Health: health.Unknown}, nil
 }
 
 func (n noCluster) Act(context.Context, overview.Action) (overview.Result, error) {

@@ -18,6 +18,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
@@ -93,9 +95,9 @@ func runUp(cmd *cobra.Command, _ []string) error {
 	status, err := localapi.NewClient(dir).Status(cmd.Context())
 	address, _ := cmd.Flags().GetString("ceph-addr")
 	switch {
-	case err == nil && status.State != localapi.StateStopping && address != "" && address != localapi.CephAddress(dir):
+	case err == nil && status.State != statusapi.StateStopping && address != "" && address != localapi.CephAddress(dir):
 		err = fault.New(fault.Busy, "the address of a running cluster cannot change: run `%s down`, then repeat this command", self(cmd))
-	case err == nil && status.State == localapi.StateUp:
+	case err == nil && status.State == statusapi.StateUp:
 		fmt.Fprintf(cmd.ErrOrStderr(), "already up: %s in %s\n", status.Health, dir)
 		s3 := s3Flags(cmd)
 		if s3 != (localapi.Gateway{}) {
@@ -112,7 +114,7 @@ func runUp(cmd *cobra.Command, _ []string) error {
 		if len(upArgs(cmd, dir)) > applied {
 			fmt.Fprintln(cmd.ErrOrStderr(), "note:", whyFlagsAreIgnored(cmd))
 		}
-	case err == nil && status.State == localapi.StateStopping:
+	case err == nil && status.State == statusapi.StateStopping:
 		if err = localapi.AwaitEnd(cmd.Context(), dir); err == nil {
 			err = startCluster(cmd, dir, unit, show.event)
 		}
@@ -148,7 +150,7 @@ func limitMemory(cmd *cobra.Command, dir string) error {
 	if !cmd.Flags().Changed("memory") {
 		return nil
 	}
-	if id, _ := localapi.ReadIdentity(dir); id.Client != "" {
+	if id, _ := daemon.ReadIdentity(dir); id.Client != "" {
 		return fault.New(fault.Invalid, "--memory limits Ceph's daemons, and a client runs none")
 	}
 	w, limit := cmd.ErrOrStderr(), cmd.Flags().Lookup("memory").Value.String()
@@ -201,7 +203,7 @@ func finishUp(cmd *cobra.Command, dir string) error {
 }
 
 // printStarted prints the summary of `up`. program is the start of the commands that it suggests.
-func printStarted(w io.Writer, status *localapi.Status, dir, program string) {
+func printStarted(w io.Writer, status *statusapi.Status, dir, program string) {
 	if status.Client != "" {
 		fmt.Fprintf(w, "%s  client %s of cluster %s, %s\n", status.Health, status.Client, status.FSID, dir)
 	} else {
@@ -209,7 +211,7 @@ func printStarted(w io.Writer, status *localapi.Status, dir, program string) {
 		fmt.Fprintf(w, "ceph:    export CEPH_CONF=%s\n", shell.Quote(status.CephConf))
 	}
 	for _, c := range status.Checks {
-		if c.Severity != localapi.SeverityInfo {
+		if c.Severity != health.Info {
 			fmt.Fprintf(w, "problem: %s (%s)\n", c.Message, c.Code)
 		}
 	}

@@ -11,7 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -36,7 +38,7 @@ func startOrFollow(ctx context.Context, dir string, progress func(localapi.Event
 			return err
 		}
 		status, statusErr := localapi.NewClient(dir).Status(ctx)
-		if statusErr == nil && status.State != localapi.StateStopping {
+		if statusErr == nil && status.State != statusapi.StateStopping {
 			return localapi.NewClient(dir).Follow(ctx, progress)
 		}
 		if attempt == lockedAttempts || statusErr != nil && !errors.Is(statusErr, fault.Unavailable) {
@@ -58,7 +60,7 @@ func startCluster(cmd *cobra.Command, dir string, unit bool, progress func(local
 	}
 	repeatable = repeatable && (runsInUnit() || datadir.IsAddressMissing(address))
 	err := startOrFollow(ctx, dir, progress, func(report func(localapi.Event)) error { return startSupervisor(ctx, args, unit, report) })
-	if err == nil || !repeatable || ctx.Err() != nil || datadir.IsListening(ctx, localapi.Socket(dir)) {
+	if err == nil || !repeatable || ctx.Err() != nil || listen.IsListening(ctx, localapi.Socket(dir)) {
 		return err
 	}
 	return errors.Join(err, datadir.RecordPendingStart(dir))

@@ -6,14 +6,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
 func TestUpNamesTheChecksThatAffectTheHealth(t *testing.T) {
 	var out strings.Builder
-	printStarted(&out, &localapi.Status{Health: "HEALTH_WARN", Checks: []localapi.Check{
+	printStarted(&out, &statusapi.Status{Health: "HEALTH_WARN", Checks: []health.Check{
 		{Code: "HF-OSD-DOWN", Severity: "HEALTH_WARN", Message: "osd.1 is down"},
-		{Code: "HF-NOTE", Severity: localapi.SeverityInfo, Message: "only a note"},
+		{Code: "HF-NOTE", Severity: health.Info, Message: "only a note"},
 	}}, "/data", "holdfast")
 	if text := out.String(); !strings.Contains(text, "\nproblem: osd.1 is down (HF-OSD-DOWN)\n") || strings.Contains(text, "HF-NOTE") {
 		t.Errorf("got\n%s", text)

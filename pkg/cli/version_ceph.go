@@ -16,7 +16,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const versionTimeout = 15 * time.Second
@@ -83,7 +82,7 @@ func versionsQuery(cmd *cobra.Command) (command.Cmd, error) {
 	namespace, kubernetes := namespaceOf(cmd)
 	if !kubernetes {
 		dir, _ := dataDir(cmd) // adminPaths reports a bad directory
-		switch id, err := localapi.ReadIdentity(dir); {
+		switch id, err := daemon.ReadIdentity(dir); {
 		case errors.Is(err, fault.NotFound):
 			return command.Cmd{}, fmt.Errorf("there is no cluster in %s", dir)
 		case id.Client != "":

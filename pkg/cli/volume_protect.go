@@ -11,12 +11,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -117,7 +117,7 @@ func protectVolume(cmd *cobra.Command, request backupapi.ProtectRequest) error {
 }
 
 // confirmEarlyExpiry returns an error if the rules may keep less than the present ones, and the user has not agreed.
-func confirmEarlyExpiry(cmd *cobra.Command, preview localapi.Protected) error {
+func confirmEarlyExpiry(cmd *cobra.Command, preview statusapi.Protected) error {
 	if preview.Surplus == nil || preview.Surplus.Early == nil {
 		return fault.New(fault.Unsupported, "the supervisor is older than this program: run `holdfastd restart`")
 	}
@@ -129,7 +129,7 @@ func confirmEarlyExpiry(cmd *cobra.Command, preview localapi.Protected) error {
 }
 
 // warnOfEarlyExpiry reports whether the rules may keep less than the present ones.
-func warnOfEarlyExpiry(w io.Writer, s localapi.Surplus) bool {
+func warnOfEarlyExpiry(w io.Writer, s statusapi.Surplus) bool {
 	warnings := backupapi.EarlyWarnings(s, time.Now())
 	for _, line := range warnings {
 		fmt.Fprintln(w, "warning:", line)
@@ -138,7 +138,7 @@ func warnOfEarlyExpiry(w io.Writer, s localapi.Surplus) bool {
 }
 
 // warnOfSurplus describes the next run.
-func warnOfSurplus(w io.Writer, p localapi.Protected) {
+func warnOfSurplus(w io.Writer, p statusapi.Protected) {
 	if n := p.Surplus.Snapshots; n > 0 {
 		fmt.Fprintf(w, "warning: the rule would delete %s, at once or with its next snapshot\n", plural.Count(n, "snapshot"))
 	}

@@ -13,10 +13,10 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -122,7 +122,7 @@ func detachHolders(ctx context.Context, c *csiclient.Client, v csiclient.Volume,
 
 // announceTake prints who loses the volume, and returns the loss that the user must confirm.
 func announceTake(cmd *cobra.Command, v csiclient.Volume, holders []volumeapi.Node) destroyTarget {
-	var machines *localapi.Machines
+	var machines *statusapi.Machines
 	if memberName(cmd) != "" {
 		machines, _ = callSupervisor(cmd, machineapi.List, peer.None{}) // without the list, the warning says that the state is unknown
 	}
@@ -138,7 +138,7 @@ func announceTake(cmd *cobra.Command, v csiclient.Volume, holders []volumeapi.No
 }
 
 // takeWarning describes the risk for a holder. m is nil if the holder is not a member, or if its state is unknown.
-func takeWarning(name string, m *localapi.Machine) string {
+func takeWarning(name string, m *statusapi.Machine) string {
 	switch {
 	case m == nil:
 		return "it is unknown whether " + name + " is running. If it is, its programs that use the volume will get I/O errors"

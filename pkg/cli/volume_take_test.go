@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
@@ -24,10 +24,10 @@ func TestTheTokenOfATakeDoesNotApplyToAnotherAttachment(t *testing.T) {
 }
 
 func TestTakingFromARunningMachineHasTheStrongestWarning(t *testing.T) {
-	for want, m := range map[string]*localapi.Machine{
+	for want, m := range map[string]*statusapi.Machine{
 		"it is unknown whether m1":     nil,
-		"m1 does not respond":          {State: localapi.MachineMaintenance},
-		"WARNING: m1 is still running": {State: localapi.MachineMaintenance, Ceph: "16.2.15"},
+		"m1 does not respond":          {State: statusapi.MachineMaintenance},
+		"WARNING: m1 is still running": {State: statusapi.MachineMaintenance, Ceph: "16.2.15"},
 	} {
 		if got := takeWarning("m1", m); !strings.HasPrefix(got, want) {
 			t.Errorf("%+v: %q, want %q", m, got, want)

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -39,7 +40,7 @@ func runWatchdog(cmd *cobra.Command, _ []string) error {
 		}
 		// A start without the address would fail, and lengthen the pause.
 		needed := (datadir.NeedsSupervisor(dir) || datadir.IsStartPending(dir)) && !datadir.IsAddressMissing(localapi.CephAddress(dir))
-		if w.mustStart(time.Now(), needed, datadir.IsListening(ctx, localapi.Socket(dir))) {
+		if w.mustStart(time.Now(), needed, listen.IsListening(ctx, localapi.Socket(dir))) {
 			fmt.Fprintf(out, "the supervisor of %s is not running; starting it\n", dir)
 			err = startSupervisor(ctx, append(baseArgs(dir), "--resume"), needsUnit(ctx, dir), func(localapi.Event) {})
 			if err != nil && ctx.Err() == nil {

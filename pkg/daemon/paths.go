@@ -31,6 +31,15 @@ func (p Paths) MonMap() string { return filepath.Join(p.Keys(), "monmap") }
 // Run returns the directory for sockets, locks and process records.
 func (p Paths) Run() string { return filepath.Join(p.Dir, "run") }
 
+// SupervisorSocket returns the path of the supervisor's API.
+func (p Paths) SupervisorSocket() string { return filepath.Join(p.Run(), "api.sock") }
+
+// AgentSocket returns the path of the agent's API.
+func (p Paths) AgentSocket() string { return filepath.Join(p.Run(), "agent.sock") }
+
+// Plans returns the directory of the agent's plans and stacks.
+func (p Paths) Plans() string { return filepath.Join(p.Dir, "plans") }
+
 // Log returns the log directory.
 func (p Paths) Log() string { return filepath.Join(p.Dir, "log") }
 

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -33,7 +34,7 @@ type Ledger struct {
 }
 
 // Of returns the ledger that is stored in a data directory.
-func Of(dataDir string) Ledger { return Ledger{Dir: filepath.Join(dataDir, "plans")} }
+func Of(dataDir string) Ledger { return Ledger{Dir: daemon.Paths{Dir: dataDir}.Plans()} }
 
 // TermFile returns the path of the file that holds the newest coordinator term that this machine has seen.
 func (l Ledger) TermFile() string { return filepath.Join(l.Dir, "term") }

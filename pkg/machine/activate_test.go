@@ -25,9 +25,8 @@ func TestActivateBlamesNoRunningOSDForSilentMonitors(t *testing.T) {
 		t.Fatal(err)
 	}
 	for runs, want := range map[bool]error{true: nil, false: fault.Unavailable} {
-		o := &OSDs{Paths: paths, Runs: fixedDaemons{run: runs}, Dial: func(context.Context) (osd.Cluster, error) {
-			return nil, fault.Unavailable
-		}}
+		o := osdsIn(paths.Dir)
+		o.Runs, o.Dial = fixedDaemons{run: runs}, func(context.Context) (osd.Cluster, error) { return nil, fault.Unavailable }
 		if _, err := o.Activate(t.Context(), nil); !errors.Is(err, want) {
 			t.Errorf("the OSD runs: %t; %v", runs, err)
 		}

@@ -5,8 +5,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // fingerprint summarises the state that determines whether Activate has work to do: the inventory, the supervisor's OSDs, and which local
@@ -15,7 +13,7 @@ func (o *OSDs) fingerprint() string {
 	if o.Generation == nil {
 		return ""
 	}
-	own, err := localapi.OwnOSDs(o.Paths.Dir)
+	own, err := o.Supervisor.OwnOSDs()
 	if err != nil {
 		return ""
 	}

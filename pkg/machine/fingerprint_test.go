@@ -8,7 +8,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 )
 
@@ -22,10 +21,9 @@ func (d *oneDaemon) Running(int) (bool, error) { return d.running, nil }
 
 func TestActivateRestsUntilAnOSDExitsOrADiskChanges(t *testing.T) {
 	generation, daemons := uint64(1), &oneDaemon{running: true}
-	o := &OSDs{
-		Paths: daemon.Paths{Dir: t.TempDir()}, Runs: daemons, Generation: func() uint64 { return generation },
-		Dial: func(context.Context) (osd.Cluster, error) { return nil, errors.New("no cluster") },
-	}
+	o := osdsIn(t.TempDir())
+	o.Runs, o.Generation = daemons, func() uint64 { return generation }
+	o.Dial = func(context.Context) (osd.Cluster, error) { return nil, errors.New("no cluster") }
 	if err := os.Mkdir(filepath.Join(o.Paths.Dir, "osd.3"), 0o700); err != nil {
 		t.Fatal(err)
 	}

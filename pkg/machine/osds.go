@@ -24,7 +24,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -37,6 +36,8 @@ type OSDs struct {
 	Volumes func() ([]string, error)
 	// Dial connects to the cluster as its administrator; the connection is shared.
 	Dial func(ctx context.Context) (osd.Cluster, error)
+	// Supervisor is the supervisor of the data directory, whether or not it has one.
+	Supervisor Supervisor
 	// Runs starts and stops the OSD daemons. If it is nil, the daemons run as plain processes on the agent's host.
 	Runs Daemons
 	// Host is the node's name. It is needed for daemons in containers, whose addresses differ from the node's.
@@ -55,6 +56,16 @@ type OSDs struct {
 	idleFingerprint atomic.Pointer[string] // the fingerprint at which Activate last found nothing to do
 }
 
+// Supervisor runs the OSDs that `holdfast up` has created, until it hands them over.
+type Supervisor interface {
+	// OwnOSDs returns the IDs of those OSDs. Without a supervisor the list is empty.
+	OwnOSDs() ([]int, error)
+	// HandOver makes the supervisor stop an OSD and never restart it.
+	HandOver(ctx context.Context, id int) error
+	// HasStopped reports whether the directory has a supervisor that does not run, or is stopping the cluster.
+	HasStopped(ctx context.Context) bool
+}
+
 // Daemons runs OSD daemons, and reports which of them are running.
 type Daemons interface {
 	osd.Daemons
@@ -65,7 +76,7 @@ func (o *OSDs) daemonRunner() Daemons {
 	if o.Runs != nil {
 		return o.Runs
 	}
-	return daemons{osd.Processes{Paths: o.Paths}}
+	return daemons{osd.Processes{Paths: o.Paths}, o.Supervisor}
 }
 
 // Administrator returns a function that connects to the cluster configured in a data directory. It uses the agents' Ceph user if there is
@@ -135,12 +146,16 @@ func (o *OSDs) TellLeft(ctx context.Context, left []osd.Left) error {
 // daemons starts and stops OSDs. When a plan stops an OSD, daemons also removes the OSD from the supervisor's control. Otherwise the
 // supervisor would restart the OSD while the plan works on its disk, or even after the plan has removed it. From then on, the agent runs
 // the OSD.
-type daemons struct{ osd.Processes }
+type daemons struct {
+	osd.Processes
+
+	supervisor Supervisor
+}
 
 func (d daemons) Stop(ctx context.Context, id int) error {
-	own, err := localapi.OwnOSDs(d.Paths.Dir)
+	own, err := d.supervisor.OwnOSDs()
 	if err == nil && slices.Contains(own, id) {
-		err = localapi.NewClient(d.Paths.Dir).HandOver(ctx, id)
+		err = d.supervisor.HandOver(ctx, id)
 	}
 	if err != nil {
 		return err
@@ -271,7 +286,7 @@ func (o *OSDs) List(ctx context.Context) ([]agentapi.OSD, error) {
 	if err != nil {
 		return nil, err
 	}
-	own, err := localapi.OwnOSDs(o.Paths.Dir)
+	own, err := o.Supervisor.OwnOSDs()
 	if err != nil {
 		return nil, err
 	}
@@ -327,15 +342,6 @@ func managerOf(p osd.Placed, fsid string, supervised []int) string {
 	}
 }
 
-// shouldRun reports whether the cluster should run. A user may have stopped a cluster that has a supervisor.
-func (o *OSDs) shouldRun(ctx context.Context) bool {
-	if _, err := localapi.ReadIdentity(o.Paths.Dir); errors.Is(err, fault.NotFound) {
-		return true
-	}
-	status, err := localapi.NewClient(o.Paths.Dir).Status(ctx)
-	return err == nil && status.State != localapi.StateStopping
-}
-
 // Activate starts this cluster's stopped OSDs on this machine's disks. It skips the supervisor's OSDs, disks that a plan is using, and OSDs
 // that run or belong elsewhere. If one OSD fails to start, the others are still started.
 func (o *OSDs) Activate(ctx context.Context, busy func(storage.DiskID) bool) (started []int, err error) {
@@ -344,7 +350,7 @@ func (o *OSDs) Activate(ctx context.Context, busy func(storage.DiskID) bool) (st
 		o.idleFingerprint.Store(last)
 		return nil, nil
 	}
-	if !o.shouldRun(ctx) {
+	if o.Supervisor.HasStopped(ctx) {
 		return nil, nil
 	}
 	n, err := o.node(ctx)
@@ -355,7 +361,7 @@ func (o *OSDs) Activate(ctx context.Context, busy func(storage.DiskID) bool) (st
 	if err != nil {
 		return nil, o.unlessAllRun(err)
 	}
-	own, err := localapi.OwnOSDs(o.Paths.Dir)
+	own, err := o.Supervisor.OwnOSDs()
 	if err != nil {
 		return nil, err
 	}

@@ -34,19 +34,23 @@ func TestWhoStartsAnOSD(t *testing.T) {
 	}
 }
 
+func osdsIn(dir string) *OSDs {
+	return &OSDs{Paths: daemon.Paths{Dir: dir}, Supervisor: localapi.NewClient(dir)}
+}
+
 func TestOSDsAreNotStartedBesideASupervisorThatIsGone(t *testing.T) {
-	o := &OSDs{Paths: daemon.Paths{Dir: t.TempDir()}}
-	if !o.shouldRun(t.Context()) {
+	o := osdsIn(t.TempDir())
+	if o.Supervisor.HasStopped(t.Context()) {
 		t.Error("there is no supervisor")
 	}
-	if err := os.WriteFile(localapi.StateFile(o.Paths.Dir), []byte(`{"kind": "`+localapi.IdentityKind+`", "osds": [{"id": 0}, {"id": 4}]}`),
+	if err := os.WriteFile(daemon.StateFile(o.Paths.Dir), []byte(`{"kind": "`+daemon.IdentityKind+`", "osds": [{"id": 0}, {"id": 4}]}`),
 		0o600); err != nil {
 		t.Fatal(err)
 	}
-	if o.shouldRun(t.Context()) {
+	if !o.Supervisor.HasStopped(t.Context()) {
 		t.Error("the cluster is down because somebody wants it so")
 	}
-	if ids, err := localapi.OwnOSDs(o.Paths.Dir); err != nil || len(ids) != 2 || ids[1] != 4 {
+	if ids, err := o.Supervisor.OwnOSDs(); err != nil || len(ids) != 2 || ids[1] != 4 {
 		t.Error(ids, err)
 	}
 	if started, err := o.Activate(t.Context(), func(storage.DiskID) bool { return false }); err != nil || len(started) > 0 {
@@ -55,7 +59,7 @@ func TestOSDsAreNotStartedBesideASupervisorThatIsGone(t *testing.T) {
 }
 
 func TestWithoutAClusterThereAreNoOSDs(t *testing.T) {
-	o := &OSDs{Paths: daemon.Paths{Dir: t.TempDir()}}
+	o := osdsIn(t.TempDir())
 	if _, err := o.Plan(t.Context(), agentapi.OSDRequest{Do: "prepare", Disk: "D1"}); !errors.Is(err, fault.NotFound) {
 		t.Error(err)
 	}
@@ -65,7 +69,7 @@ func TestWithoutAClusterThereAreNoOSDs(t *testing.T) {
 }
 
 func TestADiskThatWasMovedHereIsAdoptedByAPersonAlone(t *testing.T) {
-	o := &OSDs{Paths: daemon.Paths{Dir: t.TempDir()}}
+	o := osdsIn(t.TempDir())
 	if err := o.start(t.Context(), nil, osd.Placed{ID: 5}); !errors.Is(err, fault.Precondition) ||
 		!strings.Contains(err.Error(), "holdfast osd adopt") {
 		t.Error(err)

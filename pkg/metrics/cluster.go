@@ -12,19 +12,13 @@ type Cluster struct {
 	FSID    string
 	DataDir string // only set for a single-machine cluster
 	Health  health.Level
-	Checks  []Check
+	Checks  []health.Check
 	Age     float64 // seconds since Ceph reported this state; -1 if it never did
 	Total   int64   // the raw capacity, in bytes
 	Used    int64
 	Avail   int64
 	OSDs    []OSD
 	Pools   []Pool
-}
-
-// Check is one failing health check.
-type Check struct {
-	Code, Severity string
-	Ceph           string // Ceph's own name for the check
 }
 
 // OSD is one OSD.
@@ -75,7 +69,7 @@ func (c Cluster) Tell(v Values) {
 	for _, check := range c.Checks {
 		if key := check.Code + " " + check.Ceph; !seen[key] {
 			seen[key] = true
-			v.Set(clusterCheck, 1, check.Code, check.Severity, check.Ceph)
+			v.Set(clusterCheck, 1, check.Code, string(check.Severity), check.Ceph)
 		}
 	}
 	v.Set(clusterAge, c.Age)

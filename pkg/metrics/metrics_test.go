@@ -26,8 +26,10 @@ import (
 
 var cluster = metrics.Cluster{
 	FSID: "f", Health: health.Warn, Total: 3, Used: 1, Avail: 2,
-	Checks: []metrics.Check{
-		{"HF-OSD-DOWN", "HEALTH_WARN", "OSD_DOWN"}, {"HF-OSD-DOWN", "HEALTH_WARN", "OSD_DOWN"}, {"HF-OSD-DOWN", "HEALTH_WARN", "OSD_HOST_DOWN"},
+	Checks: []health.Check{
+		{Code: "HF-OSD-DOWN", Severity: "HEALTH_WARN", Ceph: "OSD_DOWN"},
+		{Code: "HF-OSD-DOWN", Severity: "HEALTH_WARN", Ceph: "OSD_DOWN"},
+		{Code: "HF-OSD-DOWN", Severity: "HEALTH_WARN", Ceph: "OSD_HOST_DOWN"},
 	},
 	OSDs:  []metrics.OSD{{ID: 0, Up: true, In: true, Used: 1, Size: 3}, {ID: 1}},
 	Pools: []metrics.Pool{{Name: "hf-rbd", Stored: 5, Available: 7}},

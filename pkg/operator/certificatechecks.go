@@ -11,14 +11,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/tlscert"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // certificateChecks returns a check for each certificate in a user's Secret that is overdue for renewal.
-func (c *clusterReconciler) certificateChecks(ctx context.Context, cluster *v1alpha1.CephCluster) ([]localapi.Check, error) {
+func (c *clusterReconciler) certificateChecks(ctx context.Context, cluster *v1alpha1.CephCluster) ([]health.Check, error) {
 	var stores v1alpha1.CephObjectStoreList
 	if err := c.List(ctx, &stores, client.InNamespace(cluster.Namespace)); err != nil {
 		return nil, fmt.Errorf("list the object stores: %w", err)
@@ -30,7 +30,7 @@ func (c *clusterReconciler) certificateChecks(ctx context.Context, cluster *v1al
 	if d := cluster.Spec.Dashboard; d != nil && d.Enabled {
 		secrets["the web page"] = cluster.Spec.UI.CertificateSecretName
 	}
-	var checks []localapi.Check
+	var checks []health.Check
 	for _, user := range slices.Sorted(maps.Keys(secrets)) {
 		if secrets[user] == "" {
 			continue
@@ -46,13 +46,13 @@ func (c *clusterReconciler) certificateChecks(ctx context.Context, cluster *v1al
 
 // secretExpiryChecks returns a check if the certificate in a user's TLS Secret is overdue for renewal. A missing or invalid Secret is
 // reported by the condition of the resource that names it.
-func secretExpiryChecks(secret *corev1.Secret, user string, now time.Time) []localapi.Check {
+func secretExpiryChecks(secret *corev1.Secret, user string, now time.Time) []health.Check {
 	pair, err := tlscert.Parse(secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey])
 	if err != nil || now.Before(tlscert.WarnAt(pair.Leaf)) {
 		return nil
 	}
-	return []localapi.Check{{
-		Code: string(codes.CertificateExpires), Severity: localapi.HealthWarn, Subjects: []string{"Secret " + secret.Name},
+	return []health.Check{{
+		Code: string(codes.CertificateExpires), Severity: health.Warn, Subjects: []string{"Secret " + secret.Name},
 		Message: fmt.Sprintf("the certificate of %s (Secret %s) %s", user, secret.Name, tlscert.DescribeExpiry(pair.Leaf, now)),
 		Action: fmt.Sprintf("renew the certificate in the Secret %s; with cert-manager, `kubectl -n %s describe certificates` shows the cause",
 			secret.Name, shell.Quote(secret.Namespace)),

@@ -6,10 +6,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func lostVolumesJob(cluster string) string { return "lost volumes of " + cluster }
@@ -24,7 +24,7 @@ func (c *clusterReconciler) lostVolumeWarnings(cluster string) []string {
 
 // lostVolumeChecks reports the losses that the CSI controllers have found. It reads them in the background, because that waits for OSDs.
 // The last count stays while they cannot be read; until the first one, the check that the status already has stays.
-func (c *clusterReconciler) lostVolumeChecks(name types.NamespacedName, status *v1alpha1.CephClusterStatus) []localapi.Check {
+func (c *clusterReconciler) lostVolumeChecks(name types.NamespacedName, status *v1alpha1.CephClusterStatus) []health.Check {
 	if seen, _ := c.observer.Last(name); seen.UpOSDs() > 0 {
 		_ = c.jobs.Do(lostVolumesJob(name.Name), "", func(ctx context.Context) error { // see lostVolumeWarnings
 			ctx, cancel := context.WithTimeout(ctx, observe.CephTimeout)

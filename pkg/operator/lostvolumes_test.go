@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func TestALostVolumeReachesTheStatusAndSurvivesARestartOfTheOperator(t *testing.T) {
@@ -32,7 +32,7 @@ func TestALostVolumeReachesTheStatusAndSurvivesARestartOfTheOperator(t *testing.
 		isReported := slices.ContainsFunc(status.Checks, func(c v1alpha1.StatusCheck) bool {
 			return c.Code == string(codes.VolumeLost) && strings.HasSuffix(c.Message, "found 2")
 		})
-		if isReported != want || want && status.Health != localapi.HealthErr {
+		if isReported != want || want && status.Health != string(health.Err) {
 			t.Errorf("%s: the status has %s with %+v", when, status.Health, status.Checks)
 		}
 	}

@@ -21,7 +21,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
@@ -72,11 +71,11 @@ func (s *metricsServer) Start(ctx context.Context) error {
 }
 
 // shareChecksOrUnknown turns a failure to read the Shares into a check, so that the page still has the metrics of the backups.
-func shareChecksOrUnknown(ctx context.Context, log *slog.Logger, read func(context.Context) ([]localapi.Check, error)) []localapi.Check {
+func shareChecksOrUnknown(ctx context.Context, log *slog.Logger, read func(context.Context) ([]health.Check, error)) []health.Check {
 	checks, err := read(ctx)
 	if err != nil {
 		log.Warn("cannot read the Shares for the metrics", obs.KeyError, err)
-		return []localapi.Check{{Code: string(codes.ShareDown), Severity: string(health.Unknown)}}
+		return []health.Check{{Code: string(codes.ShareDown), Severity: health.Unknown}}
 	}
 	return checks
 }

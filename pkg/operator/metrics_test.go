@@ -7,13 +7,12 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func TestUnreadableSharesAreUnknownInTheMetrics(t *testing.T) {
-	fail := func(context.Context) ([]localapi.Check, error) { return nil, fault.Unavailable }
+	fail := func(context.Context) ([]health.Check, error) { return nil, fault.Unavailable }
 	checks := shareChecksOrUnknown(t.Context(), slog.New(slog.DiscardHandler), fail)
-	if len(checks) != 1 || checks[0].Severity != string(health.Unknown) {
+	if len(checks) != 1 || checks[0].Severity != health.Unknown {
 		t.Errorf("%+v", checks)
 	}
 }

@@ -7,40 +7,40 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/resources"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // objectChecks returns the health checks that follow from Kubernetes objects. If some objects cannot be read, their last checks stay, so
 // that no notification reports a problem as resolved, and the status gets a warning.
 func (c *clusterReconciler) objectChecks(
 	ctx context.Context, cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterStatus,
-) (all []localapi.Check) {
-	certificates := func(ctx context.Context) ([]localapi.Check, error) { return c.certificateChecks(ctx, cluster) }
-	pools := func(ctx context.Context) ([]localapi.Check, error) {
+) (all []health.Check) {
+	certificates := func(ctx context.Context) ([]health.Check, error) { return c.certificateChecks(ctx, cluster) }
+	pools := func(ctx context.Context) ([]health.Check, error) {
 		return resources.FewCopiesChecks(ctx, c.Client, cluster.Namespace)
 	}
-	osds := func(ctx context.Context) (_ []localapi.Check, err error) {
+	osds := func(ctx context.Context) (_ []health.Check, err error) {
 		seen, steady := c.observer.Last(client.ObjectKeyFromObject(cluster))
 		seen.Unready, err = findUnreadyOSDs(ctx, c.Client, cluster, seen)
 		agents, uncounted := c.countAgentNodes(ctx, cluster.Spec)
 		pending := resources.FindPendingOSDs(cluster.Spec.Storage.DeviceSets, seen, steady, 0, agents)
 		return append(unreadyOSDChecks(cluster, seen), pending.Checks(cluster, seen)...), cmp.Or(err, uncounted)
 	}
-	keys := func(ctx context.Context) ([]localapi.Check, error) {
+	keys := func(ctx context.Context) ([]health.Check, error) {
 		return c.recovery.KeyChecks(ctx, client.ObjectKeyFromObject(cluster))
 	}
-	mirrors := func(ctx context.Context) ([]localapi.Check, error) {
+	mirrors := func(ctx context.Context) ([]health.Check, error) {
 		return c.backups.MirrorChecks(ctx, observe.LastChecks(&cluster.Status, claimbackup.MirrorCodes()...))
 	}
 	for _, source := range []struct {
 		subject string
 		codes   []codes.Code
-		read    func(context.Context) ([]localapi.Check, error)
+		read    func(context.Context) ([]health.Check, error)
 	}{
 		{"the OSDs' pods", []codes.Code{codes.OSDPending}, osds},
 		{"the pools' copies", []codes.Code{codes.CopiesFew}, pools},

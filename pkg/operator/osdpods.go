@@ -10,11 +10,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // findUnreadyOSDs names the OSDs that Ceph lists as up although their pods are not ready. If all OSDs have stopped together, none has
@@ -41,13 +41,13 @@ func findUnreadyOSDs(
 }
 
 // unreadyOSDChecks keeps an old OSD map from showing as healthy.
-func unreadyOSDChecks(cluster *v1alpha1.CephCluster, seen observe.Observation) []localapi.Check {
+func unreadyOSDChecks(cluster *v1alpha1.CephCluster, seen observe.Observation) []health.Check {
 	if len(seen.Unready) == 0 {
 		return nil
 	}
 	const maxNamed = 5
-	return []localapi.Check{{
-		Code: string(codes.OSDDown), Severity: localapi.HealthWarn, Action: nextStep(cluster, seen, nil, codes.OSDDown),
+	return []health.Check{{
+		Code: string(codes.OSDDown), Severity: health.Warn, Action: nextStep(cluster, seen, nil, codes.OSDDown),
 		Message: "Ceph lists OSDs as up whose pods are not ready: " + plural.List(seen.Unready, maxNamed), Subjects: seen.Unready,
 	}}
 }

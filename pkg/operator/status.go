@@ -21,7 +21,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // setDaemonStatus writes an observation's counts, and the resulting readiness, to a cluster's status. The skipped parameter lists the nodes
@@ -114,9 +113,9 @@ func whyNoOSDs(cluster *v1alpha1.CephCluster, left []v1alpha1.DiskLeft, approval
 }
 
 // lastOwnChecks returns the checks of volumes, certificates, backups and notifications that the last reconcile found.
-func (c *clusterReconciler) lastOwnChecks(cluster string) []localapi.Check {
+func (c *clusterReconciler) lastOwnChecks(cluster string) []health.Check {
 	stored, _ := c.ownChecks.Load(cluster)
-	checks, _ := stored.([]localapi.Check)
+	checks, _ := stored.([]health.Check)
 	return checks
 }
 
@@ -127,7 +126,7 @@ func (c *clusterReconciler) healthReport(ctx context.Context, cluster *v1alpha1.
 }
 
 func evaluateHealth(
-	cluster *v1alpha1.CephCluster, seen observe.Observation, nodes []fleet.Member, own ...localapi.Check,
+	cluster *v1alpha1.CephCluster, seen observe.Observation, nodes []fleet.Member, own ...health.Check,
 ) cephcluster.Report {
 	return cephcluster.Evidence{
 		Snapshot: seen.Snapshot, Err: errors.Unwrap(seen.Err), Probe: seen.Probe, Effects: own,
@@ -146,7 +145,7 @@ func setHealthStatus(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephC
 	}
 	for _, c := range report.Checks {
 		status.Checks = append(status.Checks, v1alpha1.StatusCheck{
-			Code: c.Code, Severity: c.Severity, Message: c.Message, Action: c.Action, Ceph: c.Ceph,
+			Code: c.Code, Severity: string(c.Severity), Message: c.Message, Action: c.Action, Ceph: c.Ceph,
 		})
 	}
 	slices.SortStableFunc(status.Checks, func(a, b v1alpha1.StatusCheck) int { return moreSevereFirst(a.Severity, b.Severity) })
@@ -169,7 +168,7 @@ func setHealthStatus(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephC
 	meta.SetStatusCondition(&status.Conditions, healthy)
 }
 
-func moreSevereFirst(a, b string) int {
+func moreSevereFirst[L ~string](a, b L) int {
 	switch {
 	case a == b:
 		return 0
@@ -242,9 +241,9 @@ func healthChanges(before, after *v1alpha1.CephClusterStatus) (changes []workloa
 // statusChecks returns the checks that a cluster's status gets for an observation.
 func (c *clusterReconciler) statusChecks(
 	ctx context.Context, cluster *v1alpha1.CephCluster, seen observe.Observation,
-) []localapi.Check {
+) []health.Check {
 	checks := c.healthReport(ctx, cluster, seen).Checks
-	slices.SortStableFunc(checks, func(a, b localapi.Check) int { return moreSevereFirst(a.Severity, b.Severity) })
+	slices.SortStableFunc(checks, func(a, b health.Check) int { return moreSevereFirst(a.Severity, b.Severity) })
 	return checks
 }
 

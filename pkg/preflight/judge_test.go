@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -109,7 +110,7 @@ func TestKubeletsDirectoryIsReadOffItsCommandLine(t *testing.T) {
 }
 
 func TestPortsNameWhoHasThem(t *testing.T) {
-	for _, f := range judgePorts([]Listener{
+	for _, f := range judgePorts([]listen.Listener{
 		{3300, 7, "ceph-mon"}, {6789, 8, "nginx"}, {6800, 9, "ceph-osd"}, {6801, 9, "ceph-osd"}, {9809, 0, ""},
 	}) {
 		want := map[string]string{

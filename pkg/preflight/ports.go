@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 )
 
@@ -47,7 +48,7 @@ func neededPort(port int) bool {
 }
 
 // judgePorts evaluates the listeners on the needed ports.
-func judgePorts(taken []Listener) []Finding {
+func judgePorts(taken []listen.Listener) []Finding {
 	var findings []Finding
 	var others []string
 	inRange := 0
@@ -81,7 +82,7 @@ func judgePorts(taken []Listener) []Finding {
 	return append(findings, f)
 }
 
-func (s service) judge(l Listener) Finding {
+func (s service) judge(l listen.Listener) Finding {
 	f := Finding{fmt.Sprintf("port %d", s.port), Warning, fmt.Sprintf("needed for the %s, but in use by %s", s.name, l), s.advice}
 	switch {
 	case l.Name == s.program:

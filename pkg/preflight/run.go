@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
@@ -121,7 +122,7 @@ func (cfg Config) network(ctx context.Context) []Finding {
 	} else {
 		findings = append(findings, judgeClock(c))
 	}
-	if taken, err := Listeners(cfg.Root, neededPort); err != nil {
+	if taken, err := listen.Listeners(cfg.Root, neededPort); err != nil {
 		findings = append(findings, unreadableFinding("ports", "/proc/net/tcp", err))
 	} else {
 		findings = append(findings, judgePorts(taken)...)

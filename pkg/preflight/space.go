@@ -6,9 +6,8 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/filesystem"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -16,15 +15,6 @@ const (
 	minFreeSpace = storage.GiB // the minimum for a cluster whose OSDs are on disks
 	spacePerOSD  = 256 * storage.MiB
 )
-
-// FreeSpace returns the free space of dir's file system.
-func FreeSpace(dir string) (storage.Bytes, error) {
-	var stat unix.Statfs_t
-	if err := unix.Statfs(dir, &stat); err != nil {
-		return 0, fmt.Errorf("read free space of %s: %w", dir, err)
-	}
-	return storage.Bytes(stat.Bavail) * storage.Bytes(stat.Bsize), nil
-}
 
 // CheckSpace rejects a new cluster if there is not even room for an empty cluster. The OSDs' files are sparse, so they may later outgrow
 // the free space. In that case CheckSpace only returns a note, because the cluster's status keeps monitoring the free space.
@@ -45,7 +35,7 @@ func CheckSpace(dir string, free storage.Bytes, files int, size storage.Bytes) (
 // nearest existing parent.
 func spaceFor(root, dir string) (storage.Bytes, error) {
 	for {
-		free, err := FreeSpace(filepath.Join(root, dir))
+		free, err := filesystem.FreeSpace(filepath.Join(root, dir))
 		if !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
 			return free, err
 		}

@@ -8,11 +8,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/clientfile"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -33,7 +33,7 @@ func (a *cephAccess) ensureCoordinatorKey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return datadir.WriteIfChanged(a.coordinatorKey(), []byte(key.Reveal()+"\n"), 0o600)
+	return durable.WriteIfChanged(a.coordinatorKey(), []byte(key.Reveal()+"\n"), 0o600)
 }
 
 // currentKeys returns everything that an export contains.

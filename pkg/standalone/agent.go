@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -57,7 +57,7 @@ func (ps *processes) startAgent(ctx context.Context) error {
 		return err
 	}
 	_, err := ps.children.Find(child.Agent, ps.agentCommand())
-	other := errors.Is(err, fault.NotFound) && datadir.IsListening(ctx, agentapi.Socket(ps.dir))
+	other := errors.Is(err, fault.NotFound) && listen.IsListening(ctx, agentapi.Socket(ps.dir))
 	ps.mu.Lock()
 	ps.otherAgent = other && !ps.children.Has(child.Agent)
 	ps.mu.Unlock()

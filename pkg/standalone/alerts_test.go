@@ -26,6 +26,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/disks/osdhold"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
@@ -35,7 +37,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/md"
 	"github.com/holdfast-storage/holdfast/pkg/obs/alerts"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/smart"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -187,15 +188,15 @@ type troubledBackups struct {
 	code codes.Code
 }
 
-func (b troubledBackups) Status() ([]localapi.Protected, []localapi.Check) {
-	return []localapi.Protected{{Volume: "data", Type: "rbd", Target: "usb"}},
-		[]localapi.Check{{Code: string(b.code), Severity: localapi.HealthWarn}}
+func (b troubledBackups) Status() ([]statusapi.Protected, []health.Check) {
+	return []statusapi.Protected{{Volume: "data", Type: "rbd", Target: "usb"}},
+		[]health.Check{{Code: string(b.code), Severity: health.Warn}}
 }
 
 type stoppedShares struct{ fileShares }
 
-func (stoppedShares) Checks() []localapi.Check {
-	return []localapi.Check{{Code: string(codes.ShareDown), Severity: localapi.HealthWarn}}
+func (stoppedShares) Checks() []health.Check {
+	return []health.Check{{Code: string(codes.ShareDown), Severity: health.Warn}}
 }
 
 func backupsHave(code codes.Code) func(*scene) {
@@ -208,9 +209,9 @@ type troubledMirrors struct {
 	code codes.Code
 }
 
-func (m troubledMirrors) Status() ([]localapi.Mirror, []localapi.Check) {
-	return []localapi.Mirror{{Volume: "data", Peer: "office", Role: localapi.MirrorPrimary, Complete: time.Now()}},
-		[]localapi.Check{{Code: string(m.code), Severity: localapi.HealthWarn}}
+func (m troubledMirrors) Status() ([]statusapi.Mirror, []health.Check) {
+	return []statusapi.Mirror{{Volume: "data", Peer: "office", Role: statusapi.MirrorPrimary, Complete: time.Now()}},
+		[]health.Check{{Code: string(m.code), Severity: health.Warn}}
 }
 
 func mirrorsHave(code codes.Code) func(*scene) {

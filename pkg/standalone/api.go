@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
 // servers holds the HTTP servers: the API on the unix socket, metrics and health on the --listen address, and a member's port.
@@ -113,8 +114,8 @@ func (s *Supervisor) localHandler() http.Handler {
 	s.mirrors.Register(mux)
 	s.shares.Register(mux)
 	mux.HandleFunc("POST "+localapi.PathYieldAgent, s.processes.handleYieldAgent)
-	mux.Handle("POST "+overview.PathSettings, overview.Handle(s.ui.Change))
-	mux.Handle("POST "+overview.PathAccounts, overview.Handle(s.ui.ChangeAccount))
+	mux.Handle("POST "+overview.PathSettings, unixhttp.Handle(s.ui.Change))
+	mux.Handle("POST "+overview.PathAccounts, unixhttp.Handle(s.ui.ChangeAccount))
 	mux.Handle("POST "+localapi.PathGateway, s.s3)
 	mux.HandleFunc("POST "+localapi.HandOverPath("{id}"), s.processes.handleHandOver)
 	mux.HandleFunc("POST "+localapi.PathAdmitPools, func(w http.ResponseWriter, r *http.Request) {

@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/filesystem"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/page"
 	"github.com/holdfast-storage/holdfast/pkg/keylock"
-	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -22,7 +23,7 @@ func newSupervisor(dir string, tools Tools) *Supervisor {
 	in := &installation{tools: tools, dir: dir, paths: daemon.Paths{Dir: dir}}
 	s := &Supervisor{installation: in, children: child.NewTable(in.paths, tools.Log), own: &ownReport{}, probing: keylock.New()}
 	s.life = &lifecycle{
-		log: tools.Log, started: time.Now(), stopping: make(chan localapi.DownRequest, 1), phase: localapi.StateStarting, events: newHub(),
+		log: tools.Log, started: time.Now(), stopping: make(chan localapi.DownRequest, 1), phase: statusapi.StateStarting, events: newHub(),
 	}
 	s.access, s.issuer = &cephAccess{installation: in}, &issuer{installation: in}
 	s.processes = &processes{installation: in, children: s.children, life: s.life}
@@ -33,7 +34,7 @@ func newSupervisor(dir string, tools Tools) *Supervisor {
 	inspector := &osdInspector{installation: in, children: s.children, processes: s.processes}
 	s.observer = &observer{
 		installation: in, life: s.life, access: s.access, processes: s.processes, inspector: inspector, attachments: s.attachments,
-		tally: volumeTally{volumes: uncounted}, freeSpace: preflight.FreeSpace,
+		tally: volumeTally{volumes: uncounted}, freeSpace: filesystem.FreeSpace,
 	}
 	s.observer.ceph.OwnDisks, s.observer.ceph.Propose = inspector.disksOfOSDs, s.observer.withoutPolicy
 

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/protect"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
@@ -24,7 +26,7 @@ import (
 type protection interface {
 	Run(ctx context.Context)
 	Register(mux *http.ServeMux)
-	Status() ([]localapi.Protected, []localapi.Check)
+	Status() ([]statusapi.Protected, []health.Check)
 	Interrupt(ctx context.Context, pause time.Duration)
 	RemoveStaleMounts(ctx context.Context) error
 	Refresh(ctx context.Context) error
@@ -80,7 +82,7 @@ func (s *Supervisor) checkMountsForStop(ctx context.Context, request localapi.Do
 	return s.attachments.checkMounts(request)
 }
 
-func setBackupMetrics(v metrics.Values, st *localapi.Status) {
+func setBackupMetrics(v metrics.Values, st *statusapi.Status) {
 	for _, p := range st.Protected {
 		if p.Target != "" {
 			metrics.Backup{

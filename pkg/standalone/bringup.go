@@ -12,13 +12,14 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/disks/osdhold"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
@@ -140,7 +141,7 @@ func (in *installation) writeConf() error {
 	if in.enabledGateway() != nil {
 		now.Gateway = gateway.Ref()
 	}
-	return datadir.WriteIfChanged(in.paths.Conf(), []byte(now.CephConf()), 0o644)
+	return durable.WriteIfChanged(in.paths.Conf(), []byte(now.CephConf()), 0o644)
 }
 
 func (in *installation) isCreated(r daemon.Ref) bool { return cephd.Made(in.paths, r) }
@@ -208,7 +209,7 @@ func (s *startup) startDaemons(ctx context.Context) error {
 			return err
 		}
 	}
-	if others := s.agentOSDs(); len(others) > 0 && s.state.NoAgent && !datadir.IsListening(ctx, agentapi.Socket(s.dir)) {
+	if others := s.agentOSDs(); len(others) > 0 && s.state.NoAgent && !listen.IsListening(ctx, agentapi.Socket(s.dir)) {
 		s.life.notify(fmt.Sprintf(
 			"%d OSDs need the agent to start them, but no agent is running: run `holdfast down`, then `holdfast up --agent`",
 			len(others)))

@@ -6,11 +6,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/certstore"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // This file handles the certificates that the user chose. Those of the cluster's CA are renewed by Supervisor.renew.
@@ -45,14 +45,14 @@ func (s *Supervisor) repeatCertificateJob(ctx context.Context, service certstore
 }
 
 // certificateChecks returns a check for each certificate that needs the user's attention.
-func (s *Supervisor) certificateChecks(now time.Time) (list []localapi.Check) {
+func (s *Supervisor) certificateChecks(now time.Time) (list []health.Check) {
 	for _, service := range certstore.Services() {
 		if service == certstore.S3 && s.enabledGateway() == nil {
 			continue
 		}
 		if r := s.certificates().Report(service, now, facts{dir: s.dir}.command); r.Problem != "" {
-			list = append(list, localapi.Check{
-				Code: string(codes.CertificateExpires), Severity: localapi.HealthWarn, Message: r.Problem, Action: r.Action,
+			list = append(list, health.Check{
+				Code: string(codes.CertificateExpires), Severity: health.Warn, Message: r.Problem, Action: r.Action,
 				Subjects: []string{fmt.Sprint("the certificate for ", service)},
 			})
 		}

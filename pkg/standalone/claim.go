@@ -16,7 +16,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // errRunning means that the directory has a running supervisor.
@@ -68,12 +67,12 @@ func isLeftover(entry os.DirEntry) bool {
 	if entry.IsDir() {
 		return slices.Contains([]string{"run", "log", plansDir, lostFound}, entry.Name())
 	}
-	return durable.IsLeftover(localapi.StateFile(""), entry.Name()) && entry.Type().IsRegular()
+	return durable.IsLeftover(daemon.StateFile(""), entry.Name()) && entry.Type().IsRegular()
 }
 
 // removePartialFiles removes partly written state files. The lock is held, so no process is writing one.
 func removePartialFiles(dir string) error {
-	halves, err := durable.Leftovers(localapi.StateFile(dir), sizing.LimitFile(dir))
+	halves, err := durable.Leftovers(daemon.StateFile(dir), sizing.LimitFile(dir))
 	for _, path := range halves {
 		err = errors.Join(err, os.Remove(path))
 	}

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/passphrase"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/clientfile"
@@ -30,7 +31,7 @@ const clientStateVersion = 2
 
 // isClient reports whether the options are for a client's data directory.
 func (o *Options) isClient() bool {
-	stored, _ := localapi.ReadIdentity(o.DataDir)
+	stored, _ := daemon.ReadIdentity(o.DataDir)
 	return o.ClientFile != nil || stored.Client != ""
 }
 
@@ -108,7 +109,7 @@ func (l *loader) importClient(ctx context.Context, clientFile, keyExport io.Read
 			return err
 		}
 	}
-	return datadir.WriteIfChanged(localapi.ClientFile(l.dir), file.Encode(), 0o600)
+	return durable.WriteIfChanged(localapi.ClientFile(l.dir), file.Encode(), 0o600)
 }
 
 // checkSameClient refuses a file for a directory that belongs to a cluster or to another client.
@@ -182,8 +183,8 @@ func newClientState(dir string, file clientfile.File) (*State, error) {
 		return nil, err
 	}
 	return &State{
-		Identity: localapi.Identity{
-			Kind: localapi.IdentityKind, Version: clientStateVersion, FSID: file.FSID, CSI: true, Client: string(file.Name),
+		Identity: daemon.Identity{
+			Kind: daemon.IdentityKind, Version: clientStateVersion, FSID: file.FSID, CSI: true, Client: string(file.Name),
 			Listen: net.JoinHostPort(DefaultAddress, strconv.Itoa(port)),
 		},
 		Address: DefaultAddress, NoAgent: true,

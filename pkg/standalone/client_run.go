@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/clientfile"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
@@ -78,7 +78,7 @@ func (cc *csiConfig) updateMonitors(ctx context.Context) error {
 		return nil
 	}
 	file.Monitors = monitors
-	if err := datadir.WriteIfChanged(localapi.ClientFile(cc.dir), file.Encode(), 0o600); err != nil {
+	if err := durable.WriteIfChanged(localapi.ClientFile(cc.dir), file.Encode(), 0o600); err != nil {
 		return err
 	}
 	cc.client.Store(&file)

@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 )
 
@@ -59,7 +59,7 @@ func (cc *csiConfig) writeCSIFiles(context.Context) error {
 		return err
 	}
 	for _, f := range files {
-		if err := datadir.WriteIfChanged(filepath.Join(cc.csiDir(), f.name), f.data, f.mode); err != nil {
+		if err := durable.WriteIfChanged(filepath.Join(cc.csiDir(), f.name), f.data, f.mode); err != nil {
 			return err
 		}
 	}

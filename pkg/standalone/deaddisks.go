@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	inventory "github.com/holdfast-storage/holdfast/pkg/disk"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	osdplan "github.com/holdfast-storage/holdfast/pkg/osd"
@@ -114,7 +114,7 @@ func (oi *osdInspector) deadDisks(ctx context.Context, osds []osdEntry, works fu
 	}
 	if changed {
 		data, err := json.Marshal(w.labels)
-		if err = errors.Join(err, datadir.WriteIfChanged(file, data, 0o600)); err != nil {
+		if err = errors.Join(err, durable.WriteIfChanged(file, data, 0o600)); err != nil {
 			oi.tools.Log.Warn("could not record the serial numbers of disks", obs.KeyError, err)
 		}
 	}

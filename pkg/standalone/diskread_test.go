@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -43,7 +43,7 @@ func TestTheAdviceForAnOSDThatCannotStart(t *testing.T) {
 		"`holdfast plan approve p1`":      func(f *facts) { f.observed.dead = []deadDisk{{osd: 2, plan: "p1"}} },
 		"`holdfast osd restore-file 2`":   func(f *facts) { f.observed.dead = []deadDisk{{osd: 2, stray: true}} },
 		"`holdfast ceph config log`": func(f *facts) {
-			f.daemons, f.looping = []localapi.Daemon{{Name: "osd.2", PID: 7, Restarts: 5, Uptime: 1}}, []string{"osd.2"}
+			f.daemons, f.looping = []statusapi.Daemon{{Name: "osd.2", PID: 7, Restarts: 5, Uptime: 1}}, []string{"osd.2"}
 		},
 		"move it back": func(f *facts) { f.observed.dead = []deadDisk{{osd: 2, label: diskLabel{file: "/c/osd.2/block"}}} },
 	} {
@@ -80,7 +80,7 @@ func TestWritesFollowTheTestWriteOnAFullSystemDisk(t *testing.T) {
 func TestFullSystemDiskComesBeforeTheSilentMonitors(t *testing.T) {
 	full := func(string) (storage.Bytes, error) { return storage.MiB, nil }
 	measured := (&observer{installation: &installation{}, freeSpace: full}).withFreeSpace(observation{})
-	r := facts{observed: measured, dir: "/data", daemons: []localapi.Daemon{{Name: "mon.a"}}, looping: []string{"mon.a"}}.report()
+	r := facts{observed: measured, dir: "/data", daemons: []statusapi.Daemon{{Name: "mon.a"}}, looping: []string{"mon.a"}}.report()
 	if r.Checks[0].Code != string(codes.HostFull) || r.Checks[1].Code != string(codes.MonUnreachable) ||
 		r.Checks[1].Action != r.Checks[0].Action || r.Verdict.Next != r.Checks[0].Action {
 		t.Errorf("%+v", r)

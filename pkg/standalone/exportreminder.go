@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/kms"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
@@ -112,19 +112,19 @@ func (s *Supervisor) countUnexported(ctx context.Context) (count unexported, rea
 }
 
 // exportChecks warns of encrypted data without an export. Backup targets only get a reminder, because the user has seen their passwords.
-func (f facts) exportChecks() []localapi.Check {
+func (f facts) exportChecks() []health.Check {
 	var losses []string
-	severity := localapi.SeverityInfo
+	severity := health.Info
 	if u := f.unexported; u.hasEncryptedData() {
-		severity = localapi.HealthWarn
+		severity = health.Warn
 		losses = append(losses, fmt.Sprintf("encrypted data (volumes and snapshots: %d, OSDs: %d)", u.volumes, u.osds))
 	}
 	if f.unexported.targets > 0 {
 		losses = append(losses, "the backup targets with their passwords")
 	}
 	if why := f.unexported.whyNotCopied; why != "" && len(losses) == 0 {
-		return append([]localapi.Check{{
-			Code: string(codes.KeysNotExported), Severity: localapi.SeverityInfo,
+		return append([]health.Check{{
+			Code: string(codes.KeysNotExported), Severity: health.Info,
 			Message: "the settings cannot be copied to the OSDs, so a rescue would lose their latest changes: " + why,
 			Action:  "resolve the other problems; the copy is retried",
 		}}, f.savedChecks()...)
@@ -132,7 +132,7 @@ func (f facts) exportChecks() []localapi.Check {
 	if len(losses) == 0 {
 		return f.savedChecks()
 	}
-	return append([]localapi.Check{{
+	return append([]health.Check{{
 		Code: string(codes.KeysNotExported), Severity: severity,
 		Message: "the keys have not been exported, so the loss of the data directory would take " + strings.Join(losses, " and "),
 		Action:  fmt.Sprintf("run `%s`, and store the file on another machine", f.command("keys", "export", "FILE")),

@@ -9,13 +9,13 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareserver"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/shares"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // This file connects the SMB and NFS shares to the machine.
@@ -36,7 +36,7 @@ type fileShares interface {
 	Run(ctx context.Context)
 	Register(mux *http.ServeMux)
 	ServePeers(mux *http.ServeMux)
-	Checks() []localapi.Check
+	Checks() []health.Check
 	Connections(ctx context.Context) []string
 	Volumes() []csiclient.Volume
 	Pause(ctx context.Context) error
@@ -90,7 +90,7 @@ func (in *installation) addressForClients() string {
 }
 
 // shareChecks adds the shared volumes that are full to the checks of the shares, unless this machine reports them as its own mounts.
-func (s *Supervisor) shareChecks(f facts) []localapi.Check {
+func (s *Supervisor) shareChecks(f facts) []health.Check {
 	list := s.shares.Checks()
 	for _, v := range s.shares.Volumes() {
 		if !slices.ContainsFunc(f.mounts, func(m mounts.Status) bool { return m.Volume.ID == v.ID && m.Volume.Space != nil }) {

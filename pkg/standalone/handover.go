@@ -9,8 +9,8 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func (ps *processes) handleHandOver(w http.ResponseWriter, r *http.Request) {
@@ -41,7 +41,7 @@ func (ps *processes) disown(id int) (isOwn bool, err error) {
 	if i < 0 {
 		return false, nil
 	}
-	if phase, _ := ps.life.current(); !ps.state.Formed || phase == localapi.StateStopping {
+	if phase, _ := ps.life.current(); !ps.state.Formed || phase == statusapi.StateStopping {
 		return false, fault.New(fault.Unavailable, "the cluster is %s, so %s cannot be stopped individually right now", phase, name)
 	}
 	if !ps.state.OSDs[i].HandedOver {

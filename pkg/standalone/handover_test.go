@@ -30,7 +30,7 @@ func TestTheNextUpTakesBackWhatIsThereStill(t *testing.T) {
 	if own := s.ownOSDs(); len(own) != 2 || own[0].ID != 0 || own[1].ID != 3 {
 		t.Errorf("its own are %+v", own)
 	}
-	if ids, err := localapi.OwnOSDs(dir); err != nil || len(ids) != 2 {
+	if ids, err := localapi.NewClient(dir).OwnOSDs(); err != nil || len(ids) != 2 {
 		t.Errorf("written down are %v, %v", ids, err)
 	}
 }

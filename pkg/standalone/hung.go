@@ -9,13 +9,14 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const (
@@ -32,7 +33,7 @@ type hangWatch struct {
 
 type missedPings struct{ pid, count int }
 
-func (h *hangWatch) record(d localapi.Daemon, timedOut bool) {
+func (h *hangWatch) record(d statusapi.Daemon, timedOut bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	last := h.missed[d.Name]
@@ -48,7 +49,7 @@ func (h *hangWatch) record(d localapi.Daemon, timedOut bool) {
 	h.missed[d.Name] = last
 }
 
-func (h *hangWatch) checks(daemons []localapi.Daemon) (list []localapi.Check) {
+func (h *hangWatch) checks(daemons []statusapi.Daemon) (list []health.Check) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, d := range daemons {
@@ -59,8 +60,8 @@ func (h *hangWatch) checks(daemons []localapi.Daemon) (list []localapi.Check) {
 		if d.Name == child.Agent {
 			code, effect = codes.DaemonDown, "disks are not monitored"
 		}
-		list = append(list, localapi.Check{
-			Code: string(code), Severity: localapi.HealthWarn, Message: fmt.Sprintf("%s is running but does not respond, so %s", d.Name, effect),
+		list = append(list, health.Check{
+			Code: string(code), Severity: health.Warn, Message: fmt.Sprintf("%s is running but does not respond, so %s", d.Name, effect),
 			Action:   fmt.Sprintf("check `dmesg` for a hung disk, then run `kill -9 %d`; the supervisor restarts the process", d.PID),
 			Subjects: []string{d.Name},
 		})

@@ -15,9 +15,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/filesystem"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // newClusterState returns the state of a new cluster. It writes nothing.
@@ -29,7 +29,7 @@ func newClusterStateBeside(o Options, existing int) (*State, error) {
 		return nil, err
 	}
 	s := &State{Address: o.CephAddr, NodeName: nodeName(), OSDSize: o.OSDSize}
-	s.Kind, s.Version, s.FSID = localapi.IdentityKind, stateVersion, uuid.NewString()
+	s.Kind, s.Version, s.FSID = daemon.IdentityKind, stateVersion, uuid.NewString()
 	s.CSI, s.Listen, s.Encrypted = *o.CSI, o.Listen, o.EncryptNetwork == nil || *o.EncryptNetwork
 	s.chooseAgent(o.Agent)
 	count := o.OSDs
@@ -99,7 +99,7 @@ func (o *Options) runsCSI() bool {
 	if o.CSI != nil {
 		return *o.CSI
 	}
-	stored, err := localapi.ReadIdentity(o.DataDir)
+	stored, err := daemon.ReadIdentity(o.DataDir)
 	return err != nil || stored.CSI
 }
 
@@ -234,7 +234,7 @@ func (s *State) checkStores(ctx context.Context, o Options) (note string, err er
 	for i, identity := range identities { // every disk is an OSD, in this order
 		s.OSDs[i].DiskID = identity
 	}
-	free, err := preflight.FreeSpace(o.DataDir)
+	free, err := filesystem.FreeSpace(o.DataDir)
 	if err != nil {
 		return "", err
 	}

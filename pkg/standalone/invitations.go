@@ -9,10 +9,10 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const maxInvitation = 7 * 24 * time.Hour
@@ -46,7 +46,7 @@ func (iv *inviter) invite(ctx context.Context, request machineapi.InviteRequest)
 }
 
 // invitations reads the coordinators' log even if it cancels nothing, because this machine's roster may lack a new invitation.
-func (iv *inviter) invitations(ctx context.Context, request machineapi.InvitationsRequest) (list []localapi.OpenInvitation, err error) {
+func (iv *inviter) invitations(ctx context.Context, request machineapi.InvitationsRequest) (list []statusapi.OpenInvitation, err error) {
 	action := ""
 	if request.Cancel {
 		action = "cancelled an invitation"
@@ -70,17 +70,17 @@ func (iv *inviter) invitations(ctx context.Context, request machineapi.Invitatio
 }
 
 // invitationsOfOneMachine serves the call in a cluster that has never invited a machine.
-func invitationsOfOneMachine(_ context.Context, request machineapi.InvitationsRequest) ([]localapi.OpenInvitation, error) {
+func invitationsOfOneMachine(_ context.Context, request machineapi.InvitationsRequest) ([]statusapi.OpenInvitation, error) {
 	if request.ID != machineapi.AllInvitations {
 		return nil, fault.New(fault.NotFound, "no open invitation has this ID: this cluster has never invited a machine")
 	}
-	return []localapi.OpenInvitation{}, nil
+	return []statusapi.OpenInvitation{}, nil
 }
 
-func describeInvitations(r *roster.Roster, open []roster.Invitation) []localapi.OpenInvitation {
-	list := []localapi.OpenInvitation{}
+func describeInvitations(r *roster.Roster, open []roster.Invitation) []statusapi.OpenInvitation {
+	list := []statusapi.OpenInvitation{}
 	for _, i := range open {
-		list = append(list, localapi.OpenInvitation{
+		list = append(list, statusapi.OpenInvitation{
 			ID: i.ID(), By: i.By, Expires: i.Expires.Truncate(time.Second), Used: i.Key != "", UsedBy: r.JoiningWith(i),
 		})
 	}

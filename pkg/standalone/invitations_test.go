@@ -4,14 +4,14 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func TestAnInvitationShowsThatItWasUsedAlsoIfItsMachineWasReplaced(t *testing.T) {
 	r := &roster.Roster{Machines: []roster.Machine{{Name: "m2", Key: "second", Stage: roster.Joining}}}
 	got := describeInvitations(r, []roster.Invitation{{Hash: "a"}, {Hash: "b", Key: "first"}, {Hash: "c", Key: "second"}})
-	want := []localapi.OpenInvitation{{ID: "a"}, {ID: "b", Used: true}, {ID: "c", Used: true, UsedBy: "m2"}}
+	want := []statusapi.OpenInvitation{{ID: "a"}, {ID: "b", Used: true}, {ID: "c", Used: true, UsedBy: "m2"}}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 )
 
@@ -70,7 +70,7 @@ func (i *issuer) certify(now time.Time) error {
 			return err
 		}
 	}
-	return datadir.WriteIfChanged(filepath.Join(i.coordinatorDir(adminDir), coordinatorapi.EndpointsFile),
+	return durable.WriteIfChanged(filepath.Join(i.coordinatorDir(adminDir), coordinatorapi.EndpointsFile),
 		coordinatorapi.EncodeEndpoints(i.coordinatorAddresses()), 0o600)
 }
 

@@ -14,10 +14,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // TestAJoinComparesTheClocks uses a server whose clock is wrong, because machines in namespaces share theirs.
@@ -79,7 +79,7 @@ func TestHowManyMachinesMayFail(t *testing.T) {
 		for i, node := range c.monitors {
 			r.Ceph.Monitors = append(r.Ceph.Monitors, cephd.Monitor{ID: daemon.MonRef(i).ID, Node: node})
 		}
-		var all localapi.Machines
+		var all statusapi.Machines
 		summarize(&all, r, c.data, strings.Split(c.quorum, ""))
 		if !strings.Contains(all.Summary, c.want) {
 			t.Errorf("%+v: %s", c, all.Summary)

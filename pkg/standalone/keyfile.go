@@ -20,7 +20,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/passphrase"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/settings"
 )
 
@@ -138,7 +137,7 @@ func writeSecrets(files []secretFile) error {
 		if len(file.data) == 0 {
 			continue
 		}
-		if err := datadir.WriteIfChanged(file.path, file.data, 0o600); err != nil {
+		if err := durable.WriteIfChanged(file.path, file.data, 0o600); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -29,8 +30,8 @@ type lifecycle struct {
 // requestStop makes Run stop everything.
 func (l *lifecycle) requestStop(request localapi.DownRequest) {
 	l.mu.Lock()
-	if l.phase != localapi.StateStopping {
-		l.phase, l.events = localapi.StateStopping, newHub()
+	if l.phase != statusapi.StateStopping {
+		l.phase, l.events = statusapi.StateStopping, newHub()
 	}
 	l.mu.Unlock()
 	select {
@@ -44,13 +45,13 @@ func (l *lifecycle) isInTransition() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	stuck := l.startupErr != nil || time.Since(l.started) > quietStart
-	return l.phase == localapi.StateStopping || l.phase == localapi.StateStarting && !stuck
+	return l.phase == statusapi.StateStopping || l.phase == statusapi.StateStarting && !stuck
 }
 
 func (l *lifecycle) isUp() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.phase == localapi.StateUp
+	return l.phase == statusapi.StateUp
 }
 
 func (l *lifecycle) admitShares() {
@@ -62,7 +63,7 @@ func (l *lifecycle) admitShares() {
 func (l *lifecycle) mayServeShares() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.phase == localapi.StateUp || l.phase == localapi.StateStarting && l.admitsShares
+	return l.phase == statusapi.StateUp || l.phase == statusapi.StateStarting && l.admitsShares
 }
 
 func (l *lifecycle) hub() *hub {
@@ -86,7 +87,7 @@ func (l *lifecycle) notify(text string) {
 func (l *lifecycle) isStopping() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.phase == localapi.StateStopping
+	return l.phase == statusapi.StateStopping
 }
 
 // current returns the phase, and why the startup does not complete.
@@ -102,7 +103,7 @@ func (l *lifecycle) endStartup(err error) *hub {
 	defer l.mu.Unlock()
 	l.startupErr = err
 	if err == nil {
-		l.phase = localapi.StateUp
+		l.phase = statusapi.StateUp
 	}
 	return l.events
 }
@@ -118,7 +119,7 @@ func (l *lifecycle) restartEvents() {
 func (l *lifecycle) restartSupervisor(signal unix.Signal) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.phase, l.admitsShares = localapi.StateStarting, false
+	l.phase, l.admitsShares = statusapi.StateStarting, false
 	time.AfterFunc(wait.Interval, func() {
 		_ = unix.Kill(os.Getpid(), signal) // a process may always signal itself
 	})

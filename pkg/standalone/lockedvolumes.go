@@ -15,11 +15,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
@@ -143,27 +143,27 @@ func (s *Supervisor) areKeysUntested() bool {
 }
 
 // lockedChecks reports the volumes that do not open. A user who keeps a volume's passphrase elsewhere on purpose can dismiss the warning.
-func (f facts) lockedChecks() []localapi.Check {
+func (f facts) lockedChecks() []health.Check {
 	switch {
 	case len(f.locked) > 0:
 	case f.lockedErr == nil:
 		return nil
 	case errors.Is(f.lockedErr, errKeysUntested):
-		return []localapi.Check{{
-			Code: string(codes.KeysMissing), Severity: localapi.SeverityInfo,
+		return []health.Check{{
+			Code: string(codes.KeysMissing), Severity: health.Info,
 			Message: "it is not known yet whether the cluster's keys open all encrypted volumes",
 			Action:  "wait for the test to finish; keep all earlier key exports",
 		}}
 	default:
-		return []localapi.Check{{
-			Code: string(codes.KeysMissing), Severity: localapi.SeverityInfo,
+		return []health.Check{{
+			Code: string(codes.KeysMissing), Severity: health.Info,
 			Message: fmt.Sprintf("it is unknown whether the cluster's keys open all encrypted volumes (%v)", f.lockedErr),
 			Action: "fix that error and wait for the next automatic check; keep all earlier key exports; to skip the check, delete " +
 				unverifiedPath(f.dir),
 		}}
 	}
-	return []localapi.Check{{
-		Code: string(codes.KeysMissing), Severity: localapi.HealthWarn, Count: len(f.locked),
+	return []health.Check{{
+		Code: string(codes.KeysMissing), Severity: health.Warn, Count: len(f.locked),
 		Message: fmt.Sprintf("the cluster's keys do not open encrypted data (volumes and snapshots: %d, such as %q)",
 			len(f.locked), f.locked[0].Name),
 		Action: fmt.Sprintf("find the key export from before the keys were lost, run `%s`, then `%s`; to dismiss this warning, delete %s",

@@ -13,10 +13,10 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/disks/osdhold"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
@@ -116,7 +116,7 @@ func (in *installation) monitorsFile() string { return in.coordinatorDir("monito
 // writeMemberFiles writes the files for the coordinators and the CSI services.
 func (f *rosterFollower) writeMemberFiles(ctx context.Context) error {
 	all := f.clusterConfig().MonitorAddresses() // with those that are joining, so that a coordinator always knows its own
-	return errors.Join(f.issuer.certify(time.Now()), datadir.WriteIfChanged(f.monitorsFile(), []byte(strings.Join(all, "\n")+"\n"), 0o600),
+	return errors.Join(f.issuer.certify(time.Now()), durable.WriteIfChanged(f.monitorsFile(), []byte(strings.Join(all, "\n")+"\n"), 0o600),
 		f.csi.writeCSIFiles(ctx))
 }
 
@@ -273,7 +273,7 @@ func (f *rosterFollower) createJoiningMonitor(ctx context.Context, ref daemon.Re
 		return err
 	}
 	keyring := daemon.EncodeKeyring(daemon.Entity{Name: daemon.Monitors, Key: key})
-	if err := datadir.WriteIfChanged(f.paths.Keyring(ref.Name()), keyring, 0o600); err != nil {
+	if err := durable.WriteIfChanged(f.paths.Keyring(ref.Name()), keyring, 0o600); err != nil {
 		return err
 	}
 	others := f.clusterConfig()

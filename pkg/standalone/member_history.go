@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/disks/osdhold"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
@@ -17,7 +18,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const (
@@ -122,10 +122,10 @@ func (f *rosterFollower) stopHeld(ctx context.Context) error {
 }
 
 // holdChecks reports the OSDs that are kept stopped. A comparison that is still in progress is not a problem.
-func (f facts) holdChecks() (list []localapi.Check) {
+func (f facts) holdChecks() (list []health.Check) {
 	for _, id := range slices.Sorted(maps.Keys(f.holds)) {
 		hold := f.holds[id]
-		check := localapi.Check{Code: string(codes.OSDDiverged), Severity: localapi.HealthWarn, Message: fmt.Sprintf("osd.%d %s", id, hold)}
+		check := health.Check{Code: string(codes.OSDDiverged), Severity: health.Warn, Message: fmt.Sprintf("osd.%d %s", id, hold)}
 		check.Subjects = []string{fmt.Sprint("osd.", id)}
 		switch pgs := f.observed.Status.PGMap; {
 		case hold.State != osdhold.Unverified && !pgs.All(pgstate.State.Serving):

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
@@ -23,7 +24,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
@@ -96,7 +96,7 @@ func (s *Supervisor) registerMachines(mux *http.ServeMux) {
 	}
 	machineapi.Invite.Handle(mux, s.inviter.invite)
 	machineapi.Invitations.Handle(mux, s.inviter.invitations)
-	machineapi.List.Handle(mux, func(ctx context.Context, _ peer.None) (*localapi.Machines, error) {
+	machineapi.List.Handle(mux, func(ctx context.Context, _ peer.None) (*statusapi.Machines, error) {
 		s.observer.refreshObservation(ctx)
 		seen, _, err := s.observer.snapshot()
 		return s.machines(ctx, seen, err), nil

@@ -12,20 +12,21 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // machines describes all machines. Without a quorum, it still has what their supervisors report.
-func (s *Supervisor) machines(ctx context.Context, seen observation, failed error) *localapi.Machines {
+func (s *Supervisor) machines(ctx context.Context, seen observation, failed error) *statusapi.Machines {
 	r := s.roster()
-	all := &localapi.Machines{This: s.state.Member, Quorum: failed == nil && !seen.Stale(), Encrypted: r.Ceph.Encrypted}
+	all := &statusapi.Machines{This: s.state.Member, Quorum: failed == nil && !seen.Stale(), Encrypted: r.Ceph.Encrypted}
 	all.Invitations = describeInvitations(r, r.OpenInvitations(time.Now()))
 	outdated := false // Ceph still counts on a machine that is absent
 	for _, m := range r.Machines {
@@ -34,7 +35,7 @@ func (s *Supervisor) machines(ctx context.Context, seen observation, failed erro
 		}
 		state := s.member.StateOf(ctx, m)
 		runs := all.Quorum && runsDaemons(seen, r, m)
-		one := localapi.Machine{Name: m.Name, Address: m.Address, State: machineState(m, state, runs), Ports: m.Ports.Range(), Roles: []string{}}
+		one := statusapi.Machine{Name: m.Name, Address: m.Address, State: machineState(m, state, runs), Ports: m.Ports.Range(), Roles: []string{}}
 		for _, ref := range append(members.DaemonsOf(r, m), members.OSDsOn(seen.Snapshot, m.Name)...) {
 			one.Roles = append(one.Roles, ref.Name())
 		}
@@ -48,7 +49,7 @@ func (s *Supervisor) machines(ctx context.Context, seen observation, failed erro
 		}
 		all.List, outdated = append(all.List, one), outdated || runs && isAbsent(one)
 	}
-	slices.SortFunc(all.List, func(a, b localapi.Machine) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(all.List, func(a, b statusapi.Machine) int { return strings.Compare(a.Name, b.Name) })
 	var data cluster.HostTolerance
 	if all.Quorum && !outdated {
 		data = seen.HostTolerance()
@@ -66,27 +67,27 @@ func runsDaemons(seen observation, r *roster.Roster, m roster.Machine) bool {
 func machineState(m roster.Machine, state members.PeerState, runsDaemons bool) string {
 	switch {
 	case m.Stage == roster.Joining:
-		return localapi.MachineJoining
+		return statusapi.MachineJoining
 	case m.Stage == roster.Removed:
-		return localapi.MachineRemoved
+		return statusapi.MachineRemoved
 	case state.Refusal() != "":
-		return localapi.MachineRefusing
+		return statusapi.MachineRefusing
 	case m.Paused() && (!state.IsUp() && !runsDaemons || state.IsUp() && state.Report.Paused):
-		return localapi.MachineMaintenance
+		return statusapi.MachineMaintenance
 	case !state.IsUp() && state.Err != nil:
-		return localapi.MachineDown
+		return statusapi.MachineDown
 	case m.Stage == roster.Leaving:
-		return localapi.MachineLeaving
+		return statusapi.MachineLeaving
 	case m.InMaintenance():
-		return localapi.MachineWaiting
-	case state.Report.Phase != localapi.StateUp || state.Report.Paused:
-		return localapi.MachineStarting
+		return statusapi.MachineWaiting
+	case state.Report.Phase != statusapi.StateUp || state.Report.Paused:
+		return statusapi.MachineStarting
 	}
-	return localapi.MachineUp
+	return statusapi.MachineUp
 }
 
 // summarize reports how many machines may fail, considering the copies of the data and the monitors.
-func summarize(all *localapi.Machines, r *roster.Roster, data cluster.HostTolerance, quorum []string) {
+func summarize(all *statusapi.Machines, r *roster.Roster, data cluster.HostTolerance, quorum []string) {
 	count := len(r.Members())
 	if !data.Known || len(quorum) == 0 { // a monitor that responds during an election lists no quorum
 		all.MayFail, all.DataSurvives = -1, -1
@@ -118,8 +119,8 @@ func summarize(all *localapi.Machines, r *roster.Roster, data cluster.HostTolera
 	}
 }
 
-func isAbsent(m localapi.Machine) bool {
-	return m.State == localapi.MachineDown || m.State == localapi.MachineRefusing || m.State == localapi.MachineMaintenance
+func isAbsent(m statusapi.Machine) bool {
+	return m.State == statusapi.MachineDown || m.State == statusapi.MachineRefusing || m.State == statusapi.MachineMaintenance
 }
 
 // absentMachines returns the machines that are down or in maintenance.
@@ -137,13 +138,13 @@ func (f facts) absentMachines() (names []string) {
 
 // waitingVolumeChecks reports the CephFS volumes whose files may wait for the client of another machine, although the test write works.
 // After that machine has returned, its client may need another half minute, which only the MDS notices.
-func (f facts) waitingVolumeChecks() (list []localapi.Check) {
+func (f facts) waitingVolumeChecks() (list []health.Check) {
 	if f.machines == nil {
 		return nil
 	}
 	var silent []string
 	for _, m := range f.machines.List {
-		if m.State == localapi.MachineDown {
+		if m.State == statusapi.MachineDown {
 			silent = append(silent, m.Name)
 		}
 	}
@@ -154,8 +155,8 @@ func (f facts) waitingVolumeChecks() (list []localapi.Check) {
 	}
 	for _, m := range f.mounts {
 		if m.Volume.Driver == storage.CephFS && len(m.Volume.Mounts) > 0 {
-			list = append(list, localapi.Check{
-				Code: string(codes.VolumeWaits), Severity: localapi.SeverityInfo, Action: "holdfast explain " + string(codes.VolumeWaits),
+			list = append(list, health.Check{
+				Code: string(codes.VolumeWaits), Severity: health.Info, Action: "holdfast explain " + string(codes.VolumeWaits),
 				Message: fmt.Sprintf("volume %q: if %s was using some of its files, access to those may wait for up to five minutes",
 					m.Volume.Name, cmp.Or(strings.Join(silent, " or "), "a machine that does not respond")),
 			})
@@ -165,7 +166,7 @@ func (f facts) waitingVolumeChecks() (list []localapi.Check) {
 }
 
 // memberChecks reports the machines that are down, in maintenance or partly upgraded.
-func (f facts) memberChecks() (list []localapi.Check) {
+func (f facts) memberChecks() (list []health.Check) {
 	if f.machines == nil {
 		return nil
 	}
@@ -173,19 +174,19 @@ func (f facts) memberChecks() (list []localapi.Check) {
 	for _, m := range f.machines.List {
 		subjects := []string{"machine " + m.Name}
 		switch m.State {
-		case localapi.MachineDown:
-			list = append(list, localapi.Check{
-				Code: string(codes.MachineDown), Severity: localapi.HealthWarn, Action: f.machineDownAction(m.Name), Subjects: subjects,
+		case statusapi.MachineDown:
+			list = append(list, health.Check{
+				Code: string(codes.MachineDown), Severity: health.Warn, Action: f.machineDownAction(m.Name), Subjects: subjects,
 				Message: fmt.Sprintf("machine %s (%s) does not respond", m.Name, m.Address),
 			})
-		case localapi.MachineRefusing:
-			list = append(list, localapi.Check{
-				Code: string(codes.MachineRefused), Severity: localapi.HealthWarn, Action: f.refusalAction(), Subjects: subjects,
+		case statusapi.MachineRefusing:
+			list = append(list, health.Check{
+				Code: string(codes.MachineRefused), Severity: health.Warn, Action: f.refusalAction(), Subjects: subjects,
 				Message: fmt.Sprintf("machine %s (%s) %s", m.Name, m.Address, m.Refusal),
 			})
-		case localapi.MachineMaintenance:
-			list = append(list, localapi.Check{
-				Code: string(codes.MachineDown), Severity: localapi.HealthWarn, Message: "machine " + m.Name + " is in maintenance",
+		case statusapi.MachineMaintenance:
+			list = append(list, health.Check{
+				Code: string(codes.MachineDown), Severity: health.Warn, Message: "machine " + m.Name + " is in maintenance",
 				Action: fmt.Sprintf("when the work is done, run `%s`", f.command("nodes", "maintenance", m.Name, "--end")), Subjects: subjects,
 			})
 		}
@@ -196,7 +197,7 @@ func (f facts) memberChecks() (list []localapi.Check) {
 			outdated = append(outdated, m.Name)
 		}
 	}
-	check := localapi.Check{Code: string(codes.UpgradePending), Severity: localapi.HealthWarn}
+	check := health.Check{Code: string(codes.UpgradePending), Severity: health.Warn}
 	switch versions = slices.Compact(slices.Sorted(slices.Values(versions))); {
 	case len(versions) > 1:
 		check.Message = "the machines have different versions of Ceph installed: " + strings.Join(versions, ", ")
@@ -211,7 +212,7 @@ func (f facts) memberChecks() (list []localapi.Check) {
 
 // refusalAction returns "" unless a machine refuses this one.
 func (f facts) refusalAction() string {
-	if i := slices.IndexFunc(f.machines.List, func(m localapi.Machine) bool { return m.State == localapi.MachineRefusing }); i >= 0 {
+	if i := slices.IndexFunc(f.machines.List, func(m statusapi.Machine) bool { return m.State == statusapi.MachineRefusing }); i >= 0 {
 		return f.machines.List[i].Name + " refuses this machine: " + members.RefusalAdvice
 	}
 	return ""
@@ -220,7 +221,7 @@ func (f facts) refusalAction() string {
 // machineDownAction returns the least dangerous step that helps while a machine does not respond.
 func (f facts) machineDownAction(name string) string {
 	start := fmt.Sprintf("start %s and run `holdfast up` there, or check its network", name)
-	resting := slices.IndexFunc(f.machines.List, func(m localapi.Machine) bool { return m.State == localapi.MachineMaintenance })
+	resting := slices.IndexFunc(f.machines.List, func(m statusapi.Machine) bool { return m.State == statusapi.MachineMaintenance })
 	switch {
 	case f.err != nil && f.refusalAction() != "": // the cluster may be running without this machine
 		return f.refusalAction()
@@ -239,9 +240,9 @@ func (f facts) machineDownAction(name string) string {
 }
 
 // plannedOutage describes the maintenance that explains Ceph's warnings. After members.MaintenanceLimit, it explains none.
-func plannedOutage(all *localapi.Machines, r *roster.Roster, seen observation) (planned cluster.Maintenance) {
+func plannedOutage(all *statusapi.Machines, r *roster.Roster, seen observation) (planned cluster.Maintenance) {
 	for _, m := range all.List {
-		if listed := r.Machine(m.Name); m.State == localapi.MachineMaintenance && listed != nil &&
+		if listed := r.Machine(m.Name); m.State == statusapi.MachineMaintenance && listed != nil &&
 			time.Since(listed.Maintenance.Stopped) < members.MaintenanceLimit {
 			planned.Hosts = append(planned.Hosts, m.Name)
 		}
@@ -270,7 +271,7 @@ func (f facts) memberAction(code codes.Code) string {
 	if action := f.refusalAction(); action != "" && code == codes.MonUnreachable {
 		return action
 	}
-	isDown := func(m localapi.Machine) bool { return m.State == localapi.MachineDown }
+	isDown := func(m statusapi.Machine) bool { return m.State == statusapi.MachineDown }
 	if i := slices.IndexFunc(f.machines.List, isDown); i >= 0 && f.lostAddress == "" {
 		return f.machineDownAction(f.machines.List[i].Name)
 	}

@@ -14,10 +14,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
@@ -127,7 +127,7 @@ func (rw *removalWatch) checkMonitorConnections(
 			continue
 		}
 		if err == nil {
-			connected[r], err = preflight.HasConnection(p.PID, ports)
+			connected[r], err = listen.HasConnection(p.PID, ports)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read the connections of %s: %w", r.Name(), err)

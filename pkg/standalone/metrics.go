@@ -11,11 +11,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -33,15 +33,15 @@ var (
 )
 
 // figures combines the last observation with the supervisor's own data.
-func (s *Supervisor) figures(st *localapi.Status) metrics.Cluster {
+func (s *Supervisor) figures(st *statusapi.Status) metrics.Cluster {
 	seen, _, _ := s.observer.snapshot()
-	c := seen.Figures(cluster.Report{Health: health.Level(st.Health), Checks: st.Checks})
+	c := seen.Figures(cluster.Report{Health: st.Health, Checks: st.Checks})
 	c.FSID, c.DataDir, c.Age = st.FSID, st.DataDir, st.AgeSeconds
 	return c
 }
 
 // setHostMetrics sets the metrics of this machine.
-func setHostMetrics(v metrics.Values, st *localapi.Status) {
+func setHostMetrics(v metrics.Values, st *statusapi.Status) {
 	if st.AgeSeconds >= 0 {
 		v.Set(hostFree, float64(st.Capacity.HostFree))
 	}
@@ -52,7 +52,7 @@ func setHostMetrics(v metrics.Values, st *localapi.Status) {
 	}
 	for _, d := range st.Daemons {
 		v.Count(daemonRestarts, float64(d.Restarts), d.Name)
-		v.OneHot(daemonState, d.State, []string{localapi.DaemonRunning, localapi.DaemonBackoff, localapi.DaemonStopped}, d.Name)
+		v.OneHot(daemonState, d.State, []string{statusapi.DaemonRunning, statusapi.DaemonBackoff, statusapi.DaemonStopped}, d.Name)
 		v.Set(daemonUptime, d.Uptime, d.Name)
 	}
 }
@@ -138,7 +138,7 @@ func (s *Supervisor) handleMetrics(w http.ResponseWriter, r *http.Request) {
 // handleHealthz responds with 200 if the cluster is usable, otherwise with 503 and the reason.
 func (s *Supervisor) handleHealthz(w http.ResponseWriter, r *http.Request) {
 	st := s.polledStatus(r.Context())
-	if st.State != localapi.StateUp || st.Health == localapi.HealthErr || st.Health == localapi.HealthUnknown {
+	if st.State != statusapi.StateUp || st.Health == health.Err || st.Health == health.Unknown {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
 	fmt.Fprintf(w, "%s %s, %s old\n", st.State, st.Health, time.Duration(st.AgeSeconds*float64(time.Second)).Round(time.Second))

@@ -5,13 +5,14 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/protect"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -19,7 +20,7 @@ import (
 type mirroring interface {
 	Run(ctx context.Context)
 	Register(mux *http.ServeMux)
-	Status() ([]localapi.Mirror, []localapi.Check)
+	Status() ([]statusapi.Mirror, []health.Check)
 }
 
 func (s *Supervisor) newMirroring() *mirror.Service {
@@ -41,7 +42,7 @@ func (s *Supervisor) newMirroring() *mirror.Service {
 	}))
 }
 
-func setMirrorMetrics(v metrics.Values, st *localapi.Status) {
+func setMirrorMetrics(v metrics.Values, st *statusapi.Status) {
 	for _, m := range st.Mirrors {
 		metrics.Mirror{Volume: m.Volume, Peer: m.Peer, Role: m.Role, Complete: m.Complete, Late: m.Late, Failed: m.Error != ""}.Tell(v)
 	}

@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // quietStart is the maximum time for which notifications are suppressed while the cluster is starting without errors.
@@ -27,9 +28,9 @@ func (s *Supervisor) notifySources(ctx context.Context) []notify.Source {
 	status := s.polledStatus(ctx)
 	seen, _, _ := s.observer.snapshot()
 	own := []notify.Source{{
-		Name: notify.ClusterSource, Partial: status.State != localapi.StateUp, FailedOSDs: seen.FailedOSDs(),
+		Name: notify.ClusterSource, Partial: status.State != statusapi.StateUp, FailedOSDs: seen.FailedOSDs(),
 		// This code is already reported by the source that reads the coordinators.
-		Checks: slices.DeleteFunc(status.Checks, func(c localapi.Check) bool { return c.Code == string(codes.CoordinatorDown) }),
+		Checks: slices.DeleteFunc(status.Checks, func(c health.Check) bool { return c.Code == string(codes.CoordinatorDown) }),
 	}}
 	var coordinated []notify.Source
 	if store, err := certs.Open(s.coordinatorDir(adminDir)); err == nil {
@@ -42,7 +43,7 @@ func (s *Supervisor) notifySources(ctx context.Context) []notify.Source {
 }
 
 // notifyChecks returns the checks of failing targets.
-func (s *Supervisor) notifyChecks() []localapi.Check {
+func (s *Supervisor) notifyChecks() []health.Check {
 	list, _ := s.notifier.Statuses()
 	return notify.Checks(list, s.notifier.Site)
 }

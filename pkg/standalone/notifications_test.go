@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/server"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify/notifytest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 	"github.com/holdfast-storage/holdfast/pkg/smart"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -33,7 +33,7 @@ func newQuietScene(t *testing.T) *scene {
 func TestOnlyAStuckStartIsObserved(t *testing.T) {
 	c := newQuietScene(t)
 	c.s.life.started = time.Now()
-	for _, phase := range []string{localapi.StateStopping, localapi.StateStarting} {
+	for _, phase := range []string{statusapi.StateStopping, statusapi.StateStarting} {
 		c.s.life.phase = phase
 		if c.s.notifySources(t.Context()) != nil {
 			t.Errorf("a cluster that is %s is observed", phase)

@@ -10,11 +10,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -224,11 +224,11 @@ func (ob *observer) count(ctx context.Context) {
 	ob.lastMu.Lock()
 	defer ob.lastMu.Unlock()
 	ob.orphans.update(summary, err, timedOut)
-	ob.tally.record(localapi.Volumes{RBD: rbd, CephFS: cephfs}, ob.orphans.all, timedOut, started, time.Now())
+	ob.tally.record(statusapi.Volumes{RBD: rbd, CephFS: cephfs}, ob.orphans.all, timedOut, started, time.Now())
 }
 
 // snapshot returns the last observation, the volume counts, and the error of the last poll.
-func (ob *observer) snapshot() (observation, localapi.Volumes, error) {
+func (ob *observer) snapshot() (observation, statusapi.Volumes, error) {
 	ob.lastMu.Lock()
 	defer ob.lastMu.Unlock()
 	return ob.last, ob.tally.volumes, ob.err

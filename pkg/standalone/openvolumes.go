@@ -5,20 +5,20 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // openVolumeChecks reports the mounted volumes that have the unsafe defaults of older versions.
-func (f facts) openVolumeChecks() (list []localapi.Check) {
+func (f facts) openVolumeChecks() (list []health.Check) {
 	for _, m := range f.mounts {
 		if m.State != csiclient.MountWorks || len(m.Targets) == 0 {
 			continue
 		}
 		add := func(problem, action string) {
-			list = append(list, localapi.Check{
-				Code: string(codes.VolumeOpen), Severity: localapi.SeverityInfo, Action: action,
+			list = append(list, health.Check{
+				Code: string(codes.VolumeOpen), Severity: health.Info, Action: action,
 				Message: fmt.Sprintf("volume %q at %s: %s; %s", m.Volume.Name, m.Targets[0], problem, action),
 			})
 		}

@@ -13,11 +13,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const optionInterval = 10 * time.Second
@@ -132,8 +132,8 @@ func (w *optionWatch) apply(ctx context.Context, o daemonOption, value string) e
 }
 
 // memoryChecks reports a machine whose OSDs are slower than their disks allow.
-func (f facts) memoryChecks() []localapi.Check {
-	c := localapi.Check{Code: string(codes.MemoryLow), Severity: localapi.SeverityInfo}
+func (f facts) memoryChecks() []health.Check {
+	c := health.Check{Code: string(codes.MemoryLow), Severity: health.Info}
 	switch {
 	case f.whySmallCaches != "":
 		c.Message = "the OSDs start with small caches: " + f.whySmallCaches
@@ -144,5 +144,5 @@ func (f facts) memoryChecks() []localapi.Check {
 	default:
 		return nil
 	}
-	return []localapi.Check{c}
+	return []health.Check{c}
 }

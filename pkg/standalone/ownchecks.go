@@ -8,10 +8,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // The checks in this file report faults that Ceph cannot see or cannot explain.
@@ -20,14 +21,14 @@ func (f facts) hasDeadDisk(name string) bool {
 	return slices.ContainsFunc(f.observed.dead, func(d deadDisk) bool { return daemon.OSDRef(d.osd).Name() == name })
 }
 
-func (f facts) deadDiskChecks() (list []localapi.Check) {
+func (f facts) deadDiskChecks() (list []health.Check) {
 	for _, d := range f.observed.dead {
 		state := "is down"
 		if d.running {
 			state = "loses its copies when it stops"
 		}
-		list = append(list, localapi.Check{
-			Code: string(codes.OSDDiskDead), Severity: localapi.HealthWarn, Action: f.deadDiskAction(d),
+		list = append(list, health.Check{
+			Code: string(codes.OSDDiskDead), Severity: health.Warn, Action: f.deadDiskAction(d),
 			Subjects: []string{daemon.OSDRef(d.osd).Name()},
 			Message:  fmt.Sprintf("osd.%d %s: %s %s", d.osd, state, d.label, d.why),
 		})
@@ -52,24 +53,24 @@ func (f facts) deadDiskAction(d deadDisk) string {
 
 func subjectOf(v csiclient.Volume) []string { return []string{"volume " + v.Name} }
 
-func (f facts) mountChecks() (list []localapi.Check) {
+func (f facts) mountChecks() (list []health.Check) {
 	for _, m := range f.mounts {
-		check := localapi.Check{Code: string(codes.VolumeDown), Severity: localapi.HealthErr, Message: m.Message(), Subjects: subjectOf(m.Volume)}
+		check := health.Check{Code: string(codes.VolumeDown), Severity: health.Err, Message: m.Message(), Subjects: subjectOf(m.Volume)}
 		switch {
 		case m.State == csiclient.MountWorks:
 			continue
-		case f.state == localapi.StateStarting:
-			check.Severity, check.Action = localapi.HealthWarn, "wait until the startup has finished"
+		case f.state == statusapi.StateStarting:
+			check.Severity, check.Action = health.Warn, "wait until the startup has finished"
 		case errors.Is(m.Failure, csiclient.ErrDeleted):
-			check.Severity = localapi.HealthWarn
+			check.Severity = health.Warn
 			check.Action = fmt.Sprintf("run `%s` to remove the mount from this machine", f.command("volume", "umount", m.Volume.Name))
 		case mounts.ChangedElsewhere(m.Failure) && len(m.Targets) > 0:
 			mount := slices.Concat([]string{"volume", "mount", m.Volume.Name, m.Targets[0]}, m.Flags, []string{"--take"})
-			check.Severity = localapi.HealthWarn
+			check.Severity = health.Warn
 			check.Action = fmt.Sprintf("run `%s` to remove the mount from this machine; to use the volume here again, then run `%s`",
 				f.command("volume", "umount", m.Volume.Name), f.command(mount...))
 		case m.State == csiclient.MountUnknown || m.State == csiclient.MountFaulty || len(m.Targets) == 0:
-			check.Severity, check.Action = localapi.HealthWarn, f.command("volume", "list")
+			check.Severity, check.Action = health.Warn, f.command("volume", "list")
 		default:
 			target := slices.Concat(m.Volume.Missing, m.Targets)[0]
 			mount := slices.Concat([]string{"volume", "mount", m.Volume.Name, target}, m.Flags)
@@ -82,13 +83,13 @@ func (f facts) mountChecks() (list []localapi.Check) {
 }
 
 // evictionChecks reports the CephFS volumes that may have lost their last changes.
-func (f facts) evictionChecks() (list []localapi.Check) {
+func (f facts) evictionChecks() (list []health.Check) {
 	for _, m := range f.mounts {
 		if m.Eviction == "" || len(m.Targets) == 0 {
 			continue
 		}
-		list = append(list, localapi.Check{
-			Code: string(codes.VolumeEvicted), Severity: localapi.HealthWarn, Subjects: subjectOf(m.Volume),
+		list = append(list, health.Check{
+			Code: string(codes.VolumeEvicted), Severity: health.Warn, Subjects: subjectOf(m.Volume),
 			Message: fmt.Sprintf("volume %q at %s: %s", m.Volume.Name, strings.Join(m.Targets, ", "), m.Eviction),
 			Action: fmt.Sprintf("check the files that programs changed just before that time, then run `%s` to clear this warning",
 				f.command("volume", "mount", m.Volume.Name, m.Targets[0])),
@@ -98,32 +99,32 @@ func (f facts) evictionChecks() (list []localapi.Check) {
 }
 
 // volumeChecks returns all checks of the volumes that this machine mounts.
-func (f facts) volumeChecks() []localapi.Check {
+func (f facts) volumeChecks() []health.Check {
 	return slices.Concat(f.mountChecks(), f.evictionChecks(), f.fullVolumeChecks(), f.cached, f.waitingVolumeChecks(), f.openVolumeChecks())
 }
 
 // upgradeChecks reports the daemons of a single machine that were started before the installed Ceph.
-func (f facts) upgradeChecks() []localapi.Check {
+func (f facts) upgradeChecks() []health.Check {
 	if len(f.outdated) == 0 {
 		return nil
 	}
-	return []localapi.Check{{
-		Code: string(codes.UpgradePending), Severity: localapi.HealthWarn,
+	return []health.Check{{
+		Code: string(codes.UpgradePending), Severity: health.Warn,
 		Message: "these daemons do not run the installed Ceph yet: " + strings.Join(f.outdated, ", "),
 		Action:  fmt.Sprintf("unmount the volumes, then run `%s` and `%s`", f.command("down"), f.command("up")),
 	}}
 }
 
 // filesystemChecks reports a CephFS that was removed or taken down. Ceph has no health check for either.
-func (f facts) filesystemChecks() []localapi.Check {
+func (f facts) filesystemChecks() []health.Check {
 	pool, _ := f.observed.OSDMap.Pool(daemon.PoolMeta)
 	_, isReported := f.observed.Status.Health.Checks["MDS_ALL_DOWN"]
-	if f.client != nil || f.state != localapi.StateUp || f.observed.Stale() || pool.Applications["cephfs"]["metadata"] != daemon.Filesystem ||
+	if f.client != nil || f.state != statusapi.StateUp || f.observed.Stale() || pool.Applications["cephfs"]["metadata"] != daemon.Filesystem ||
 		len(f.observed.Status.FSMap.ByRank) > 0 || isReported {
 		return nil
 	}
-	return []localapi.Check{{
-		Code: string(codes.MDSDown), Severity: localapi.HealthErr, Message: "the CephFS file system was removed or taken down",
+	return []health.Check{{
+		Code: string(codes.MDSDown), Severity: health.Err, Message: "the CephFS file system was removed or taken down",
 		Action: fmt.Sprintf("after `ceph fs rm`, wait: Holdfast recreates it from its pools within four minutes (docs/volumes.md). "+
 			"Otherwise run `%s`", f.command("ceph", "fs", "set", daemon.Filesystem, "down", "false")),
 	}}
@@ -152,9 +153,9 @@ func changedOptionHint(dir string) string {
 }
 
 // crashLoopCheck reports a daemon that has exited several times.
-func (f facts) crashLoopCheck(d localapi.Daemon) localapi.Check {
-	c := localapi.Check{
-		Code: string(codes.DaemonCrashloop), Severity: localapi.HealthWarn, Action: f.logHint(d.Name + ".out"), Subjects: []string{d.Name},
+func (f facts) crashLoopCheck(d statusapi.Daemon) health.Check {
+	c := health.Check{
+		Code: string(codes.DaemonCrashloop), Severity: health.Warn, Action: f.logHint(d.Name + ".out"), Subjects: []string{d.Name},
 		Message: fmt.Sprintf("%s exited %d times (%s)", d.Name, d.Restarts, d.LastExit), SelfClearing: d.Uptime >= stableSeconds,
 	}
 	if c.SelfClearing {
@@ -201,10 +202,10 @@ func (f facts) osdDownAction() string {
 			f.command("osd", "remove", strings.TrimPrefix(name, "osd."), "--yes"))
 	}
 	if slices.Contains(f.looping, name) &&
-		slices.ContainsFunc(f.daemons, func(d localapi.Daemon) bool { return d.Name == name && d.Uptime < stableSeconds }) {
+		slices.ContainsFunc(f.daemons, func(d statusapi.Daemon) bool { return d.Name == name && d.Uptime < stableSeconds }) {
 		return fmt.Sprintf("%s has exited several times: %s", name, f.logHint(name+".log"))
 	}
-	if i := slices.IndexFunc(f.daemons, func(d localapi.Daemon) bool { return d.Name == name && d.PID > 0 }); i >= 0 {
+	if i := slices.IndexFunc(f.daemons, func(d statusapi.Daemon) bool { return d.Name == name && d.PID > 0 }); i >= 0 {
 		return fmt.Sprintf("%s is running, but is still starting or is hung: %s. If it is hung, run `kill -9 %d`, and it will be restarted",
 			name, f.logHint(name+".log"), f.daemons[i].PID)
 	}
@@ -215,7 +216,7 @@ func (f facts) osdDownAction() string {
 func (f facts) command(words ...string) string { return datadir.Command(f.dir, words...) }
 
 // fullVolumeChecks reports the mounted volumes whose file systems are running out of space or inodes.
-func (f facts) fullVolumeChecks() (list []localapi.Check) {
+func (f facts) fullVolumeChecks() (list []health.Check) {
 	for _, m := range f.mounts {
 		if m.State == csiclient.MountWorks {
 			list = append(list, f.spaceChecks(m.Volume, "at "+strings.Join(m.Targets, ", "))...)
@@ -224,7 +225,7 @@ func (f facts) fullVolumeChecks() (list []localapi.Check) {
 	return list
 }
 
-func (f facts) spaceChecks(v csiclient.Volume, where string) []localapi.Check {
+func (f facts) spaceChecks(v csiclient.Volume, where string) []health.Check {
 	if v.Space == nil || !v.Space.IsNearFull() {
 		return nil
 	}
@@ -232,8 +233,8 @@ func (f facts) spaceChecks(v csiclient.Volume, where string) []localapi.Check {
 	if v.Space.IsFull() {
 		code, state = codes.VolumeFull, "full"
 	}
-	return []localapi.Check{{
-		Code: string(code), Severity: localapi.HealthWarn, Message: fmt.Sprintf("volume %q %s is %s: %s", v.Name, where, state, v.Space),
+	return []health.Check{{
+		Code: string(code), Severity: health.Warn, Message: fmt.Sprintf("volume %q %s is %s: %s", v.Name, where, state, v.Space),
 		Action: fmt.Sprintf("delete files, or run `%s`", f.command("volume", "expand", v.Name, "NEWSIZE")), Subjects: subjectOf(v),
 	}}
 }

@@ -3,6 +3,7 @@ package standalone
 import (
 	"context"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/gateway"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/page"
@@ -10,7 +11,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uibackend"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uitasks"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // pageConfig describes this machine for package page.
@@ -33,7 +33,7 @@ func (s *Supervisor) describeForPage(ctx context.Context) (uibackend.Cluster, er
 	seen, _, _ := s.observer.snapshot()
 	c.Snapshot = seen.Snapshot
 	for _, d := range c.Status.Daemons {
-		c.Daemons = append(c.Daemons, overview.Daemon{Name: d.Name, Running: d.State == localapi.DaemonRunning, Restarts: d.Restarts})
+		c.Daemons = append(c.Daemons, overview.Daemon{Name: d.Name, Running: d.State == statusapi.DaemonRunning, Restarts: d.Restarts})
 	}
 	return c, nil
 }

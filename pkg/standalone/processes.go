@@ -6,9 +6,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // processes knows the commands of the machine's children, who may run them, and the order in which they stop.
@@ -35,7 +35,7 @@ func (ps *processes) awaitChildren(ctx context.Context) error {
 	return wait.Within(ctx, csiTimeout, "the supervisor has not yet started or reconnected to all of its processes", ps.paths.Log(),
 		func(context.Context) (bool, error) {
 			daemons, _ := ps.children.List()
-			return !slices.ContainsFunc(daemons, func(d localapi.Daemon) bool { return d.State == localapi.DaemonStopped }), nil
+			return !slices.ContainsFunc(daemons, func(d statusapi.Daemon) bool { return d.State == statusapi.DaemonStopped }), nil
 		})
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/answertest"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -128,7 +128,7 @@ func TestTroubleOfEachRelease(t *testing.T) {
 	})
 	answertest.Each(t, "full", func(t *testing.T, c answertest.Cluster) {
 		f := facts{observed: seenIn(t, c)}
-		if v := f.report().Verdict; string(f.report().Health) != localapi.HealthErr || v.Writes != "refused: no space" {
+		if v := f.report().Verdict; f.report().Health != health.Err || v.Writes != "refused: no space" {
 			t.Errorf("the health is %s and the verdict %+v", f.report().Health, v)
 		}
 	})

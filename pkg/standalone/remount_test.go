@@ -10,14 +10,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func TestAStartupReportsTheVolumesThatAreNotMountedYet(t *testing.T) {
 	c := newScene(t)
-	c.s.life.phase = localapi.StateStarting
-	checks := func() []localapi.Check {
+	c.s.life.phase = statusapi.StateStarting
+	checks := func() []health.Check {
 		var f facts
 		c.s.readMachine(t.Context(), &f)
 		return f.volumeChecks()
@@ -32,13 +33,13 @@ func TestAStartupReportsTheVolumesThatAreNotMountedYet(t *testing.T) {
 		c.must(errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "mounts.json"), []byte(record), 0o600)))
 	}
 	c.must(os.Symlink("/", filepath.Join(c.s.dir, "mounts", "mounted", "stage")))
-	pending := func(name, message string) localapi.Check {
-		return localapi.Check{
-			Code: string(codes.VolumeDown), Severity: localapi.HealthWarn, Action: "wait until the startup has finished", Message: message,
+	pending := func(name, message string) health.Check {
+		return health.Check{
+			Code: string(codes.VolumeDown), Severity: health.Warn, Action: "wait until the startup has finished", Message: message,
 			Subjects: []string{"volume " + name},
 		}
 	}
-	want := []localapi.Check{
+	want := []health.Check{
 		pending("covered", `volume "covered": not mounted at / yet`), pending("data", `volume "data": not mounted at `+c.s.dir+"/data yet"),
 	}
 	if got := checks(); !reflect.DeepEqual(got, want) {

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -72,7 +73,7 @@ func Rescue(ctx context.Context, o RescueOptions, tools Tools, notify func(local
 			undo()
 		}
 	}()
-	if id, _ := localapi.ReadIdentity(o.DataDir); id.Client != "" {
+	if id, _ := daemon.ReadIdentity(o.DataDir); id.Client != "" {
 		return localapi.Rescue{}, fault.New(fault.Precondition, "%s belongs to client %s: run the rescue on the cluster's machine",
 			o.DataDir, id.Client)
 	} else if id.Member != "" {
@@ -83,7 +84,7 @@ func Rescue(ctx context.Context, o RescueOptions, tools Tools, notify func(local
 	if err := r.checkMachine(ctx); err != nil {
 		return localapi.Rescue{}, err
 	}
-	if datadir.IsListening(ctx, localapi.Socket(o.DataDir)) {
+	if listen.IsListening(ctx, localapi.Socket(o.DataDir)) {
 		r.old, _ = loadState(o.DataDir)
 		if r.restored() {
 			return r.restoredReport(), nil

@@ -10,13 +10,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // A rescue keeps the earlier keys and monitors in a directory. Those copies are secrets that no rotation replaces, but they may also be the
@@ -44,14 +44,14 @@ func checkNoRescueCopies(dir string) error {
 	return nil
 }
 
-func rescueCopyChecks(dir string) []localapi.Check {
+func rescueCopyChecks(dir string) []health.Check {
 	list := rescueCopies(dir)
 	if len(list) == 0 {
 		return nil
 	}
 	action := fmt.Sprintf("when you have checked your data, run `%s`", datadir.Command(dir, "keys", "clean"))
-	return []localapi.Check{{
-		Code: string(codes.KeysExposed), Severity: localapi.SeverityInfo, Action: action,
+	return []health.Check{{
+		Code: string(codes.KeysExposed), Severity: health.Info, Action: action,
 		Message: "a rescue has left copies of the keys in " + strings.Join(list, ", ") + "; " + action,
 	}}
 }

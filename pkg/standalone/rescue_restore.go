@@ -19,7 +19,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -89,7 +88,7 @@ func (r *rescuer) setAside(context.Context) error {
 
 func (r *rescuer) copySettings(aside string) error {
 	keys := daemon.Paths{Dir: r.DataDir}.Keys()
-	files := []string{localapi.StateFile(r.DataDir)}
+	files := []string{daemon.StateFile(r.DataDir)}
 	entries, _ := os.ReadDir(keys) // the key directory may be missing
 	for _, entry := range entries {
 		if entry.Type().IsRegular() {
@@ -179,7 +178,7 @@ func (r *rescuer) rebuildMonitors(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	if err := datadir.WriteIfChanged(paths.Conf(), []byte(config.CephConf()), 0o644); err != nil {
+	if err := durable.WriteIfChanged(paths.Conf(), []byte(config.CephConf()), 0o644); err != nil {
 		return err
 	}
 	for _, cmd := range []command.Cmd{

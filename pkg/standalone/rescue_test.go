@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -123,7 +124,7 @@ func TestARescueChoosesOneCluster(t *testing.T) {
 		t.Fatal("cannot create a file")
 	}
 	all := []foundOSD{on("one", "/dev/sdx"), on("two", disk)}
-	old := &State{Identity: localapi.Identity{FSID: "one"}}
+	old := &State{Identity: daemon.Identity{FSID: "one"}}
 	for _, c := range []struct {
 		old   *State
 		all   []foundOSD

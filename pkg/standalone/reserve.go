@@ -5,11 +5,11 @@ import (
 	"fmt"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -35,15 +35,15 @@ func (s *startup) startReserve(ctx context.Context) error {
 }
 
 // reserveChecks reports a small cluster that still has Ceph's full ratio.
-func (f facts) reserveChecks() []localapi.Check {
+func (f facts) reserveChecks() []health.Check {
 	wanted, _, ok := f.observed.WantedRatios()
 	if has := f.observed.OSDMap.FullRatio; !ok || wanted.Full == placement.DefaultFullRatio || has < placement.DefaultFullRatio-0.001 {
 		return nil
 	}
 	action := fmt.Sprintf("run `%s`, which takes effect once all OSDs are less than %.0f %% full",
 		f.command("ceph", "--", "config-key", "set", cluster.ReserveKey, cluster.ReserveOn), 100*wanted.NearFull)
-	return []localapi.Check{{
-		Code: string(codes.ReserveLow), Severity: localapi.SeverityInfo,
+	return []health.Check{{
+		Code: string(codes.ReserveLow), Severity: health.Info,
 		Action: action,
 		Message: fmt.Sprintf("writes stop only at %.0f %%, so one fast copy can overrun OSDs this small; to stop them at %.0f %%, %s",
 			100*f.observed.OSDMap.FullRatio, 100*wanted.Full, action),

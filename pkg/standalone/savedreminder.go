@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -120,12 +120,12 @@ func (s *Supervisor) confirmSaved(ctx context.Context, request machineapi.Confir
 	return unconfirmed, s.access.setSaved(ctx, confirmedKey, strings.Join(fingerprints, "\n"))
 }
 
-func (f facts) savedChecks() []localapi.Check {
+func (f facts) savedChecks() []health.Check {
 	if f.unexported.unconfirmed == "" {
 		return nil
 	}
-	return []localapi.Check{{
-		Code: string(codes.SecretsNotSaved), Severity: localapi.SeverityInfo,
+	return []health.Check{{
+		Code: string(codes.SecretsNotSaved), Severity: health.Info,
 		Message: "a fire or a theft takes these too, unless they are stored elsewhere: " + f.unexported.unconfirmed,
 		Action:  fmt.Sprintf("store them outside of this building, then run `%s`", f.command("keys", "confirm")),
 	}}

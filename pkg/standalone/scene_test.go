@@ -28,12 +28,12 @@ import (
 	inventory "github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/layout"
 	"github.com/holdfast-storage/holdfast/pkg/ledger"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -93,12 +93,12 @@ func newScene(t *testing.T) *scene {
 		s:      supervisorOf(dir, &State{Agent: true, Coordinators: []CoordinatorState{{Name: "c1"}}}),
 	}
 	t.Cleanup(func() { c.work.Wait(); os.RemoveAll(dir) })
-	c.s.state.CSI, c.s.life.phase = true, localapi.StateUp
+	c.s.state.CSI, c.s.life.phase = true, statusapi.StateUp
 	c.fill(10)
 	c.agent = agent.New(agent.Config{
 		Ledger: ledger.Of(dir), Log: log, Inventory: func() inventory.Inventory {
 			return c.sight.Inventory
-		}, Problems: func() []agentapi.Check { return c.sight.Checks() },
+		}, Problems: func() []health.Check { return c.sight.Checks() },
 	})
 	c.must(errors.Join(os.MkdirAll(c.s.paths.Run(), 0o700), os.MkdirAll(c.s.csiDir(), 0o700)))
 	for _, socket := range []string{c.s.rbdSocket(), c.s.cephfsSocket()} {

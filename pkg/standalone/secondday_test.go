@@ -10,20 +10,20 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func TestTheHealthIsNotOKWithoutProof(t *testing.T) {
 	for _, probe := range []health.Probe{health.ProbeMissing, health.ProbeFailed, health.ProbeRead} {
-		for _, state := range []string{localapi.StateStarting, localapi.StateUp} {
+		for _, state := range []string{statusapi.StateStarting, statusapi.StateUp} {
 			f := facts{observed: look(t, 3, `{}`, map[string]int{"active+clean": 8}), probe: probe, state: state}
-			if got := string(f.report().Health); got == localapi.HealthOK {
+			if got := f.report().Health; got == health.OK {
 				t.Errorf("%s with the probe %s while the cluster is %s", got, probe, state)
 			}
 		}
 	}
-	first := facts{observed: look(t, 0, `{}`, nil), state: localapi.StateStarting}
+	first := facts{observed: look(t, 0, `{}`, nil), state: statusapi.StateStarting}
 	first.observed.OSDMap.Pools = nil
 	if first.report().Health == health.OK {
 		t.Error("HEALTH_OK during the first start, before the cluster has pools")
@@ -39,11 +39,11 @@ func TestRecoveryIsPromisedOnlyWithADiskToRecoverTo(t *testing.T) {
 		{2, "active+undersized+degraded", "Ceph cannot restore"}, {3, "active+undersized+degraded", "Ceph finds no OSD"},
 		{3, "active+undersized+degraded+remapped+backfilling", "Ceph restores"},
 	} {
-		f := facts{observed: look(t, c.up, degraded, map[string]int{c.state: 8}), state: localapi.StateUp}
+		f := facts{observed: look(t, c.up, degraded, map[string]int{c.state: 8}), state: statusapi.StateUp}
 		if next := f.report().Verdict.Next; !strings.HasPrefix(next, c.want) {
 			t.Errorf("%d OSDs are up, and the PGs are %s: %s", c.up, c.state, next)
 		}
-		f.state = localapi.StateStarting
+		f.state = statusapi.StateStarting
 		if next := f.report().Verdict.Next; strings.Contains(next, "Ceph cannot restore") || strings.Contains(next, "Ceph finds no OSD") {
 			t.Errorf("during a start, %d OSDs are up, and the PGs are %s: %s", c.up, c.state, next)
 		}

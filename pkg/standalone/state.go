@@ -10,13 +10,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // State is cluster.json: the settings that the first `up` chose. It contains no secrets.
 type State struct {
-	localapi.Identity
+	daemon.Identity
 	Address  string        `json:"ceph_address"`
 	NodeName string        `json:"node_name"`
 	Mons     []MonState    `json:"mons"`
@@ -84,11 +83,11 @@ const stateVersion = 1
 // loadState reads cluster.json. It returns fault.NotFound if the file does not exist, and fault.Invalid if the file was not written by
 // Holdfast or was written by a later version.
 func loadState(dir string) (*State, error) {
-	id, err := localapi.ReadIdentity(dir)
+	id, err := daemon.ReadIdentity(dir)
 	if err != nil {
 		return nil, err
 	}
-	path := localapi.StateFile(dir)
+	path := daemon.StateFile(dir)
 	supported := stateVersion
 	if id.Client != "" {
 		supported = clientStateVersion
@@ -119,7 +118,7 @@ func (s *State) save(dir string) error {
 	if err != nil {
 		return fmt.Errorf("encode cluster state: %w", err)
 	}
-	return durable.WriteFile(localapi.StateFile(dir), append(data, '\n'), 0o644)
+	return durable.WriteFile(daemon.StateFile(dir), append(data, '\n'), 0o644)
 }
 
 // encryptsNetwork reports whether the daemons of a single machine use Ceph's secure mode now. On loopback, that would only cost speed.

@@ -8,21 +8,22 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // Status returns the cluster's current status.
-func (s *Supervisor) Status(ctx context.Context) *localapi.Status {
+func (s *Supervisor) Status(ctx context.Context) *statusapi.Status {
 	s.observer.refresh(ctx)
 	return s.observedStatus(ctx, 0)
 }
 
 // polledStatus is Status for notifications, metrics and probes. They never stop polling, so they do not make a large cluster count its
 // volumes more often than an idle one.
-func (s *Supervisor) polledStatus(ctx context.Context) *localapi.Status {
+func (s *Supervisor) polledStatus(ctx context.Context) *statusapi.Status {
 	_, volumes, _ := s.observer.snapshot()
 	if idlePause(volumes) <= countInterval {
 		return s.Status(ctx)
@@ -32,18 +33,18 @@ func (s *Supervisor) polledStatus(ctx context.Context) *localapi.Status {
 }
 
 // observedStatus builds the status from the last observation. The number of unexported keys may be older than usual by extraAge.
-func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration) *localapi.Status {
+func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration) *statusapi.Status {
 	if s.life.isUp() && s.probeResult() == health.ProbeMissing { // no recent probe: the cluster was full or the machine suspended
 		s.awaitProbe(ctx, statusPollTimeout)
 	}
 	seen, volumes, err := s.observer.snapshot()
 	seen = s.observer.withFreeSpace(seen)
-	st := &localapi.Status{
+	st := &statusapi.Status{
 		FSID: s.state.FSID, DataDir: s.dir, CephConf: s.paths.Conf(),
-		CSI:        localapi.CSI{RBDSocket: s.rbdSocket(), CephFSSocket: s.cephfsSocket(), Dir: s.csiDir()},
+		CSI:        statusapi.CSI{RBDSocket: s.rbdSocket(), CephFSSocket: s.cephfsSocket(), Dir: s.csiDir()},
 		MetricsURL: localapi.MetricsURL(s.metricsAddress()),
 		ObservedAt: seen.At, AgeSeconds: time.Since(seen.At).Seconds(), Volumes: volumes,
-		Checks: []localapi.Check{}, Pools: []localapi.Pool{}, OSDs: localapi.OSDs{List: []localapi.OSD{}},
+		Checks: []health.Check{}, Pools: []statusapi.Pool{}, OSDs: statusapi.OSDs{List: []statusapi.OSD{}},
 	}
 	if seen.At.IsZero() {
 		st.AgeSeconds = -1
@@ -56,18 +57,18 @@ func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration)
 		st.Machines = s.machines(ctx, seen, err)
 		f.machines, f.others, f.maintenance = st.Machines, s.member.ProblemsOfOthers(), plannedOutage(st.Machines, s.roster(), seen)
 	}
-	f.noAgent = len(s.agentOSDs()) > 0 && !s.own.paused.Load() && !datadir.IsListening(ctx, agentapi.Socket(s.dir))
+	f.noAgent = len(s.agentOSDs()) > 0 && !s.own.paused.Load() && !listen.IsListening(ctx, agentapi.Socket(s.dir))
 	for _, id := range seen.DownOSDs() {
 		if !s.hasOSD(id) {
 			f.absentOSDs = append(f.absentOSDs, daemon.OSDRef(id).Name())
 		}
 	}
 	s.readMachine(ctx, &f)
-	if st.State, st.Daemons = f.state, f.daemons; s.state.CSI && st.State == localapi.StateUp {
+	if st.State, st.Daemons = f.state, f.daemons; s.state.CSI && st.State == statusapi.StateUp {
 		f.orphans = s.observer.orphanCount()
 	}
 	untested := s.areKeysUntested()
-	f.unexported = s.unexportedKeys(ctx, err == nil && st.State == localapi.StateUp, extraAge)
+	f.unexported = s.unexportedKeys(ctx, err == nil && st.State == statusapi.StateUp, extraAge)
 	f.unexported.whyNotCopied = s.settings.whyNotCopied()
 	f.locked, f.lockedErr = s.locked.snapshot(), s.locked.lastError()
 	if untested && f.unexported.volumes > 0 { // these volumes may need an import instead of an export
@@ -79,7 +80,7 @@ func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration)
 	s.fill(st, seen)
 	st.S3 = s.s3.Status()
 	report := f.report()
-	st.Health, st.Checks, st.Verdict = string(report.Health), report.Checks, report.Verdict
+	st.Health, st.Checks, st.Verdict = report.Health, report.Checks, report.Verdict
 	return st
 }
 
@@ -101,29 +102,29 @@ func (s *Supervisor) readMachine(ctx context.Context, f *facts) {
 	f.whySmallCaches, f.smallCaches = sizing.Read(s.paths).WhySmallCaches(), s.options.smallCaches()
 	f.state, f.startupErr = s.life.current()
 	f.daemons, f.looping = s.children.List()
-	if s.state.CSI && f.state == localapi.StateUp {
+	if s.state.CSI && f.state == statusapi.StateUp {
 		for _, socket := range []string{s.rbdSocket(), s.cephfsSocket()} {
-			if !datadir.IsListening(ctx, socket) {
+			if !listen.IsListening(ctx, socket) {
 				f.unresponsiveSockets = append(f.unresponsiveSockets, socket)
 			}
 		}
 		s.mounts.Refresh(ctx)
 	}
-	if s.state.CSI && (f.state == localapi.StateUp || f.state == localapi.StateStarting) {
-		f.mounts = s.mounts.Current(f.state == localapi.StateUp)
+	if s.state.CSI && (f.state == statusapi.StateUp || f.state == statusapi.StateStarting) {
+		f.mounts = s.mounts.Current(f.state == statusapi.StateUp)
 	}
 	f.certificates, f.undelivered, f.hung = s.certificateChecks(time.Now()), s.notifyChecks(), s.hangs.checks(f.daemons)
 }
 
 // fill copies Ceph's data into the status.
-func (s *Supervisor) fill(st *localapi.Status, seen observation) {
+func (s *Supervisor) fill(st *statusapi.Status, seen observation) {
 	stores := map[int]string{}
 	for _, osd := range s.ownOSDs() {
 		stores[osd.ID] = s.state.store(s.dir, osd)
 	}
 	for _, osd := range seen.OSDMap.OSDs {
 		usage := seen.Usage[osd.ID]
-		st.OSDs.List = append(st.OSDs.List, localapi.OSD{
+		st.OSDs.List = append(st.OSDs.List, statusapi.OSD{
 			ID: osd.ID, Up: osd.Up == 1, In: osd.In == 1, Store: stores[osd.ID],
 			Used: usage.Used * 1024, Size: usage.KB * 1024,
 		})
@@ -132,11 +133,11 @@ func (s *Supervisor) fill(st *localapi.Status, seen observation) {
 		st.OSDs.In += osd.In
 	}
 	for _, p := range seen.Pools {
-		st.Pools = append(st.Pools, localapi.Pool{
+		st.Pools = append(st.Pools, statusapi.Pool{
 			Name: p.Name, Size: p.Size, MinSize: p.MinSize, PGs: p.PGs, Stored: int64(p.Stored),
 			MaxAvail: int64(p.MaxAvail), Full: p.Full, Applications: p.Applications, Automatic: slices.Contains(seen.Copies.Automatic, p.Name),
 		})
 	}
 	pg := seen.Status.PGMap
-	st.Capacity = localapi.Capacity{Total: pg.Total, Used: pg.Used, Avail: pg.Avail, HostFree: int64(seen.hostFree)}
+	st.Capacity = statusapi.Capacity{Total: pg.Total, Used: pg.Used, Avail: pg.Avail, HostFree: int64(seen.hostFree)}
 }

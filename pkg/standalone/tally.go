@@ -3,8 +3,8 @@ package standalone
 import (
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
@@ -15,16 +15,16 @@ const (
 	maxCountAge = 15 * time.Minute
 )
 
-var uncounted = localapi.Volumes{RBD: -1, CephFS: -1}
+var uncounted = statusapi.Volumes{RBD: -1, CephFS: -1}
 
 // idlePause returns how long a count is reused while no user requests the status.
-func idlePause(v localapi.Volumes) time.Duration {
+func idlePause(v statusapi.Volumes) time.Duration {
 	return time.Duration(v.RBD+v.CephFS) * idlePausePerVolume
 }
 
 // volumeTally holds the numbers of volumes for the status, and decides when they are counted again.
 type volumeTally struct {
-	volumes            localapi.Volumes
+	volumes            statusapi.Volumes
 	attempted, counted time.Time // the last attempt, and the last successful one
 	pause              time.Duration
 }
@@ -39,12 +39,12 @@ func (t *volumeTally) due(now time.Time, requested bool) bool {
 }
 
 // record stores the result of a count. After a timeout the last numbers stay, unless they are old or would call the cluster empty.
-func (t *volumeTally) record(found localapi.Volumes, orphans int, timedOut bool, started, now time.Time) {
+func (t *volumeTally) record(found statusapi.Volumes, orphans int, timedOut bool, started, now time.Time) {
 	total := -1
 	switch {
 	case found != uncounted:
 		t.volumes, t.counted, total = found, now, found.RBD+found.CephFS+orphans
-	case !timedOut || now.Sub(t.counted) > maxCountAge || t.volumes == localapi.Volumes{}:
+	case !timedOut || now.Sub(t.counted) > maxCountAge || t.volumes == statusapi.Volumes{}:
 		t.volumes = uncounted
 	}
 	t.attempted, t.pause = now, wait.RecountPause(total, now.Sub(started))

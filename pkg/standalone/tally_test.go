@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
@@ -16,7 +16,7 @@ func TestAnIdleClusterCountsManyVolumesLessOften(t *testing.T) {
 		if !tally.due(now, false) {
 			t.Error("the first count is not due")
 		}
-		tally.record(localapi.Volumes{RBD: volumes}, 0, false, now.Add(-10*time.Millisecond), now)
+		tally.record(statusapi.Volumes{RBD: volumes}, 0, false, now.Add(-10*time.Millisecond), now)
 		if tally.due(now.Add(pause), false) || !tally.due(now.Add(pause+time.Second), false) || !tally.due(now.Add(2*time.Second), true) {
 			t.Errorf("%d volumes: want a pause of %v, but none for a status request", volumes, pause)
 		}
@@ -24,16 +24,16 @@ func TestAnIdleClusterCountsManyVolumesLessOften(t *testing.T) {
 }
 
 func TestTheNumberOfVolumesSurvivesACountThatTimesOut(t *testing.T) {
-	start, some := time.Now(), localapi.Volumes{RBD: 10000}
+	start, some := time.Now(), statusapi.Volumes{RBD: 10000}
 	for name, c := range map[string]struct {
-		last, want localapi.Volumes
+		last, want statusapi.Volumes
 		timedOut   bool
 		after      time.Duration
 	}{
 		"under load":           {some, some, true, 6 * time.Minute},
 		"for too long":         {some, uncounted, true, time.Hour},
 		"a service is down":    {some, uncounted, false, time.Minute},
-		"the cluster had none": {localapi.Volumes{}, uncounted, true, time.Minute},
+		"the cluster had none": {statusapi.Volumes{}, uncounted, true, time.Minute},
 	} {
 		var tally volumeTally
 		tally.record(c.last, 0, false, start, start)

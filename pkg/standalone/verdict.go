@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/disks/osdhold"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/clientfile"
@@ -12,7 +13,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -24,40 +24,40 @@ type facts struct {
 	startupErr          error // the error of the last bring-up
 	state               string
 	dir                 string
-	daemons             []localapi.Daemon
+	daemons             []statusapi.Daemon
 	looping             []string
 	unresponsiveSockets []string // CSI sockets that do not respond
 	orphans             orphanCounts
 	probe               health.Probe
 	mounts              []mounts.Status
-	cached              []localapi.Check // see mounts.PageCache
-	repairs             []localapi.Check // see reconcile.Upkeep
-	noAgent             bool             // OSDs need the agent, and none responds
-	absentOSDs          []string         // the names of the OSDs that are down and have no directory here
-	outdated            []string         // the daemons of a single machine that run a replaced program
-	whySmallCaches      string           // see sizing.Machine
-	smallCaches         []string         // see optionWatch
-	lostAddress         string           // the cluster's address, if the machine no longer has it
+	cached              []health.Check // see mounts.PageCache
+	repairs             []health.Check // see reconcile.Upkeep
+	noAgent             bool           // OSDs need the agent, and none responds
+	absentOSDs          []string       // the names of the OSDs that are down and have no directory here
+	outdated            []string       // the daemons of a single machine that run a replaced program
+	whySmallCaches      string         // see sizing.Machine
+	smallCaches         []string       // see optionWatch
+	lostAddress         string         // the cluster's address, if the machine no longer has it
 
-	client   *clientfile.File   // nil unless this machine is a client
-	machines *localapi.Machines // nil unless this machine is a member
+	client   *clientfile.File    // nil unless this machine is a client
+	machines *statusapi.Machines // nil unless this machine is a member
 
 	holds       map[int]osdhold.Hold // by the OSD's ID
 	others      members.Problems
 	maintenance cluster.Maintenance
 
-	certificates []localapi.Check
-	hung         []localapi.Check
-	rotation     []localapi.Check
-	network      []localapi.Check
-	unfinalized  []localapi.Check
-	backups      []localapi.Check
-	mirrors      []localapi.Check
-	shares       []localapi.Check
+	certificates []health.Check
+	hung         []health.Check
+	rotation     []health.Check
+	network      []health.Check
+	unfinalized  []health.Check
+	backups      []health.Check
+	mirrors      []health.Check
+	shares       []health.Check
 	unexported   unexported
 	locked       []volumeapi.Record // encrypted volumes and snapshots that the stored keys do not open
 	lockedErr    error              // why the list of locked volumes may be incomplete
-	undelivered  []localapi.Check   // the checks for failing notification targets
+	undelivered  []health.Check     // the checks for failing notification targets
 }
 
 // Below these thresholds, the host's file system is considered short of space.
@@ -69,7 +69,7 @@ const (
 // report evaluates the cluster's health from Ceph's checks and the supervisor's own.
 func (f facts) report() cluster.Report {
 	return cluster.Evidence{
-		Snapshot: f.observed.Snapshot, Err: f.err, Probe: f.probe, Starting: f.state != localapi.StateUp, Client: f.client != nil,
+		Snapshot: f.observed.Snapshot, Err: f.err, Probe: f.probe, Starting: f.state != statusapi.StateUp, Client: f.client != nil,
 		Causes:  slices.Concat(f.machineChecks(), f.others.Causes),
 		Effects: slices.Concat(f.volumeChecks(), f.shares, f.backups, f.mirrors, f.undelivered, f.others.Effects, f.reserveChecks()),
 		Absent:  f.absentMachines(), Maintenance: f.maintenance, Action: f.action,
@@ -77,22 +77,22 @@ func (f facts) report() cluster.Report {
 }
 
 // machineChecks returns the checks of this machine's processes and disks.
-func (f facts) machineChecks() (list []localapi.Check) {
-	add := func(code codes.Code, severity, action, format string, args ...any) {
-		list = append(list, localapi.Check{Code: string(code), Severity: severity, Message: fmt.Sprintf(format, args...), Action: action})
+func (f facts) machineChecks() (list []health.Check) {
+	add := func(code codes.Code, severity health.Level, action, format string, args ...any) {
+		list = append(list, health.Check{Code: string(code), Severity: severity, Message: fmt.Sprintf(format, args...), Action: action})
 	}
 	if f.isHostFull() { // first, because it causes the others
 		list = f.hostSpaceChecks()
 	}
 	if f.lostAddress != "" {
-		add(codes.AddressLost, localapi.HealthErr, f.lostAddressAction(), "the cluster uses %s, which is no longer an address of this machine",
+		add(codes.AddressLost, health.Err, f.lostAddressAction(), "the cluster uses %s, which is no longer an address of this machine",
 			f.lostAddress)
 	}
 	if f.startupErr != nil {
-		add(codes.UpIncomplete, localapi.HealthWarn, "fix the cause given in the message; the step is retried automatically",
+		add(codes.UpIncomplete, health.Warn, "fix the cause given in the message; the step is retried automatically",
 			"startup is stuck: %v", f.startupErr)
-	} else if f.state == localapi.StateStarting && f.client == nil && !f.observed.At.IsZero() && len(f.observed.OSDMap.Pools) == 0 {
-		add(codes.DataUnknown, localapi.HealthWarn, "wait until the startup has finished", "the cluster has no pools for a test write yet")
+	} else if f.state == statusapi.StateStarting && f.client == nil && !f.observed.At.IsZero() && len(f.observed.OSDMap.Pools) == 0 {
+		add(codes.DataUnknown, health.Warn, "wait until the startup has finished", "the cluster has no pools for a test write yet")
 	}
 	list = slices.Concat(list, f.memberChecks(), f.upgradeChecks(), f.unfinalized, f.deadDiskChecks(), f.holdChecks(), f.filesystemChecks())
 	for _, d := range f.daemons {
@@ -100,15 +100,15 @@ func (f facts) machineChecks() (list []localapi.Check) {
 		case f.hasDeadDisk(d.Name): // the restarts are only a consequence of the dead disk
 		case slices.Contains(f.looping, d.Name):
 			list = append(list, f.crashLoopCheck(d))
-		case d.State == localapi.DaemonBackoff && f.state != localapi.StateStopping:
-			add(codes.DaemonDown, localapi.HealthWarn, "it will be restarted automatically; "+f.logHint(d.Name+".out"), "%s exited: %s",
+		case d.State == statusapi.DaemonBackoff && f.state != statusapi.StateStopping:
+			add(codes.DaemonDown, health.Warn, "it will be restarted automatically; "+f.logHint(d.Name+".out"), "%s exited: %s",
 				d.Name, d.LastExit)
 			list[len(list)-1].Subjects = []string{d.Name}
 		}
 	}
 	list = slices.Concat(list, f.hung, f.repairs)
 	for _, socket := range f.unresponsiveSockets {
-		add(codes.CSIDown, localapi.HealthWarn, f.logHint("csi.out"), "no CSI service responds on %s", socket)
+		add(codes.CSIDown, health.Warn, f.logHint("csi.out"), "no CSI service responds on %s", socket)
 	}
 	list = slices.Concat(list, f.orphanChecks(), f.lockedChecks(), f.exportChecks(), f.rotation, f.network, f.memoryChecks(), f.certificates)
 	if !f.isHostFull() {
@@ -127,24 +127,24 @@ func (f facts) hostFullAction() string {
 	return fmt.Sprintf("free up space on the file system of %s immediately; daemons that have exited then start again", f.dir)
 }
 
-func (f facts) hostSpaceChecks() []localapi.Check {
-	c := localapi.Check{Message: fmt.Sprintf("the file system of %s has %s left", f.dir, f.observed.hostFree)}
+func (f facts) hostSpaceChecks() []health.Check {
+	c := health.Check{Message: fmt.Sprintf("the file system of %s has %s left", f.dir, f.observed.hostFree)}
 	switch {
 	case f.isHostFull():
-		c.Code, c.Severity, c.Action = string(codes.HostFull), localapi.HealthErr, f.hostFullAction()
+		c.Code, c.Severity, c.Action = string(codes.HostFull), health.Err, f.hostFullAction()
 	case f.observed.knowsHostFree && f.client == nil && f.observed.hostFree < hostNearFull:
-		c.Code, c.Severity, c.Action = string(codes.HostNearFull), localapi.HealthWarn, "free up space on that file system"
+		c.Code, c.Severity, c.Action = string(codes.HostNearFull), health.Warn, "free up space on that file system"
 	default:
 		return nil
 	}
-	return []localapi.Check{c}
+	return []health.Check{c}
 }
 
-func (f facts) orphanChecks() (list []localapi.Check) {
+func (f facts) orphanChecks() (list []health.Check) {
 	list = cluster.LostVolumeChecks(f.orphans.lost, f.command("volume", "orphans"))
 	if n := f.orphans.all - f.orphans.lost; n > 0 {
-		list = append(list, localapi.Check{
-			Code: string(codes.VolumeOrphans), Severity: localapi.SeverityInfo, Action: f.command("volume", "orphans"),
+		list = append(list, health.Check{
+			Code: string(codes.VolumeOrphans), Severity: health.Info, Action: f.command("volume", "orphans"),
 			Message: fmt.Sprintf("%d orphans were found: unused or incomplete images, subvolumes, snapshots or volume records", n),
 		})
 	}

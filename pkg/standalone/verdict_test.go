@@ -8,11 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -89,7 +90,7 @@ func TestVerdict(t *testing.T) {
 		{
 			"a daemon crashes again and again", facts{
 				observed: look(t, 3, ok, map[string]int{"active+clean": 1}),
-				daemons:  []localapi.Daemon{{Name: "csi", State: localapi.DaemonBackoff, Restarts: 4}}, looping: []string{"csi"},
+				daemons:  []statusapi.Daemon{{Name: "csi", State: statusapi.DaemonBackoff, Restarts: 4}}, looping: []string{"csi"},
 			},
 			"HEALTH_WARN", "safe", "work", "2 more", "HF-DAEMON-CRASHLOOP",
 		},
@@ -158,26 +159,26 @@ func TestVerdict(t *testing.T) {
 
 // onMachines puts each of the observation's OSDs on its own machine. The machines have the given states.
 func onMachines(seen observation, states ...string) facts {
-	f := facts{observed: seen, machines: &localapi.Machines{}}
+	f := facts{observed: seen, machines: &statusapi.Machines{}}
 	f.observed.Copies.Hosts = map[int]string{}
 	for i, state := range states {
 		name := "m" + strconv.Itoa(i+1)
 		f.observed.Copies.Hosts[i] = name
-		f.machines.List = append(f.machines.List, localapi.Machine{Name: name, State: state})
+		f.machines.List = append(f.machines.List, statusapi.Machine{Name: name, State: state})
 	}
 	return f
 }
 
 func TestTheVerdictDoesNotCountOnAnAbsentMachine(t *testing.T) {
-	const up = localapi.MachineUp
+	const up = statusapi.MachineUp
 	for _, c := range []struct {
 		osdsUp                  int
 		pgs, third, data, spare string
 	}{
 		{3, "active+clean", up, "safe", "2 more"},
-		{3, "active+clean", localapi.MachineDown, "unknown", "unknown"},
-		{2, "active+clean", localapi.MachineMaintenance, "unknown", "1 more"},
-		{2, "active+undersized+degraded", localapi.MachineDown, "present", "1 more"},
+		{3, "active+clean", statusapi.MachineDown, "unknown", "unknown"},
+		{2, "active+clean", statusapi.MachineMaintenance, "unknown", "1 more"},
+		{2, "active+undersized+degraded", statusapi.MachineDown, "present", "1 more"},
 	} {
 		v := onMachines(look(t, c.osdsUp, `{"status":"HEALTH_OK"}`, map[string]int{c.pgs: 1}), up, up, c.third).report().Verdict
 		if !strings.HasPrefix(v.Data, c.data) || !strings.HasPrefix(v.Spare, c.spare) || (v.Writes == "work") != (c.spare != "unknown") {
@@ -189,7 +190,7 @@ func TestTheVerdictDoesNotCountOnAnAbsentMachine(t *testing.T) {
 func TestOldNewsIsNeverGreen(t *testing.T) {
 	f := facts{observed: look(t, 3, `{"status":"HEALTH_OK"}`, map[string]int{"active+clean": 1})}
 	f.observed.At = time.Now().Add(-time.Minute)
-	if got := string(f.report().Health); got != localapi.HealthUnknown {
+	if got := f.report().Health; got != health.Unknown {
 		t.Errorf("health %s of an observation one minute old", got)
 	}
 }

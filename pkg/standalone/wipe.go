@@ -48,7 +48,7 @@ func (s *Supervisor) wipe() error {
 	var foreign []string
 	for _, entry := range entries {
 		switch path := filepath.Join(s.dir, entry.Name()); {
-		case path == localapi.StateFile(s.dir) || path == s.paths.Run() || entry.Name() == lostFound:
+		case path == daemon.StateFile(s.dir) || path == s.paths.Run() || entry.Name() == lostFound:
 		case !known[entry.Name()] && !strings.HasPrefix(entry.Name(), asidePrefix) && !durable.IsLeftover(s.paths.Conf(), entry.Name()):
 			foreign = append(foreign, entry.Name())
 		default:
@@ -57,7 +57,7 @@ func (s *Supervisor) wipe() error {
 			}
 		}
 	}
-	err = errors.Join(os.RemoveAll(s.paths.Run()), os.Remove(localapi.StateFile(s.dir)))
+	err = errors.Join(os.RemoveAll(s.paths.Run()), os.Remove(daemon.StateFile(s.dir)))
 	if err != nil {
 		return fmt.Errorf("remove the cluster's record: %w", err)
 	}

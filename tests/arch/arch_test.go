@@ -36,7 +36,7 @@ var layers = [][]string{
 		"pkg/internal/admin/reconcile", "pkg/internal/machines/roster", "pkg/internal/backups/backup", "pkg/internal/backups/backupapi",
 		"pkg/internal/backups/protect", "pkg/internal/kube/evictions", "pkg/internal/kube/externalceph", "pkg/internal/kube/takeover",
 		"pkg/internal/backups/backupjob", "pkg/internal/backups/claimbackup", "pkg/internal/disks/osdfile",
-		"pkg/internal/supervisor/child", "pkg/internal/supervisor/gateway", "pkg/internal/supervisor/listen", "pkg/internal/supervisor/members",
+		"pkg/internal/supervisor/child", "pkg/internal/supervisor/gateway", "pkg/internal/supervisor/members",
 		"pkg/internal/supervisor/mounts", "pkg/internal/supervisor/page", "pkg/internal/machines/sizing", "pkg/internal/machines/bench",
 		"pkg/internal/supervisor/rotation", "pkg/internal/supervisor/settings", "pkg/internal/kube/cephclaims", "pkg/internal/kube/crushlabels",
 		"pkg/internal/supervisor/shares", "pkg/internal/shares/shareserver", "pkg/internal/shares/sharestore", "pkg/internal/shares/claimshare",
@@ -44,7 +44,7 @@ var layers = [][]string{
 		"pkg/internal/backups/snapdiff", "pkg/internal/backups/claimdiff", "pkg/internal/webui/accounts", "pkg/internal/disks/usbdisk",
 		"pkg/internal/kube/takeoversteps", "pkg/internal/kube/monstore", "pkg/internal/kube/cephcsi",
 		"pkg/internal/backups/mirror", "pkg/internal/backups/mirror/rbdcopy", "pkg/internal/backups/mirror/mirrorapi",
-		"pkg/internal/backups/mirror/filecopy", "pkg/internal/backups/mirror/volumes"},
+		"pkg/internal/backups/mirror/filecopy", "pkg/internal/backups/mirror/volumes", "pkg/kube/kubesupport"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
@@ -60,7 +60,7 @@ var layers = [][]string{
 		"pkg/internal/certificates/revoked", "pkg/internal/machines/machineapi",
 		"pkg/internal/kube/progress", "pkg/internal/kube/optional", "pkg/internal/backups/restic", "pkg/internal/disks/osdhold",
 		"pkg/internal/files/filelock", "pkg/internal/files/pathid", "pkg/internal/machines/datadir", "pkg/internal/keys/keyexport",
-		"pkg/internal/supervisor/wait", "pkg/internal/shares/shareapi", "pkg/internal/shares/floating",
+		"pkg/internal/supervisor/wait", "pkg/internal/supervisor/listen", "pkg/internal/shares/shareapi", "pkg/internal/shares/floating",
 		"pkg/internal/shares/sharefiles", "pkg/internal/shares/debianservers", "pkg/internal/backups/mirror/link", "pkg/userfile"},
 	// Pure: no files, no network, no clock, no randomness.
 	{"csi/capability", "csi/parameter", "csi/topology", "csi/volumeid", "pkg/coordinator/fsm", "pkg/crush", "pkg/disk/signature",
@@ -68,7 +68,7 @@ var layers = [][]string{
 		"pkg/placement", "pkg/placement/osdmap", "pkg/plan", "pkg/poll", "pkg/stack", "pkg/vdisk/content", "pkg/internal/admin/cephjson",
 		"pkg/internal/text/sizes", "pkg/internal/backups/retention", "pkg/internal/admin/cephconf", "pkg/internal/shares/share",
 		"pkg/internal/admin/crushtypes", "pkg/internal/backups/changes", "pkg/internal/kube/takeoverstate", "pkg/internal/backups/mirror/frames",
-		"pkg/internal/backups/mirror/content", "pkg/internal/files/filetree"},
+		"pkg/internal/backups/mirror/content", "pkg/internal/files/filetree", "pkg/health/statusapi"},
 	// The domain.
 	{"pkg/fault", "pkg/internal/admin/pgstate", "pkg/internal/text/plural", "pkg/internal/text/shell", "pkg/storage"},
 }
@@ -108,7 +108,7 @@ var neighbours = map[string][]string{
 	"pkg/agent":   {"pkg/agent/uplink"},
 	"pkg/command": {"*"},
 	"pkg/daemon": { // for the key format, paths in a pod, and the users' names
-		"pkg/ceph/native", "pkg/internal/kube/kubectl", "pkg/internal/keys/csiuser",
+		"pkg/ceph/native", "pkg/internal/kube/kubectl", "pkg/internal/keys/csiuser", "pkg/rpc/agentapi", "pkg/rpc/localapi",
 	},
 	"pkg/internal/kube/rookconvert": {"pkg/internal/kube/takeover"},
 	"pkg/internal/kube/takeover":    {"pkg/internal/kube/takeoversteps"},
@@ -172,7 +172,9 @@ var neighbours = map[string][]string{
 	"pkg/internal/backups/mirror/content":   {"pkg/internal/backups/mirror/frames"},
 	"csi/cephfs":                            {"pkg/internal/backups/mirror/volumes"},
 	"csi/controller":                        {"pkg/internal/operator/mirrors"}, // its sockets are in another pod
-	"pkg/smart":                             {"pkg/internal/webui/overview"},
+	"pkg/smart":                             {"pkg/rpc/agentapi"},
+	"pkg/rpc/agentapi":                      {"pkg/internal/webui/overview"},
+	"pkg/health":                            {"pkg/health/statusapi"},
 	"pkg/internal/admin/cluster": {"pkg/internal/webui/uibackend", "pkg/internal/admin/reconcile", "pkg/internal/supervisor/members",
 		"pkg/internal/supervisor/rotation", "pkg/internal/supervisor/mounts", "pkg/internal/shares/sharestore",
 		"pkg/internal/kube/crushlabels", "pkg/internal/kube/cephclaims", "pkg/internal/kube/externalceph"},
@@ -212,7 +214,7 @@ var neighbours = map[string][]string{
 	"pkg/internal/machines/volumeops": {"pkg/internal/backups/protect", "pkg/internal/webui/uitasks", "pkg/internal/supervisor/shares"},
 	"pkg/internal/backups/protect":    {"pkg/internal/webui/uitasks", "pkg/internal/supervisor/page"},
 	"pkg/internal/webui/uitasks":      {"pkg/internal/supervisor/page"},
-	"pkg/internal/admin/support":      {"pkg/internal/supervisor/page"},
+	"pkg/internal/admin/support":      {"pkg/internal/supervisor/page", "pkg/kube/kubesupport"},
 	"pkg/internal/shares/shareapi":    {"pkg/internal/webui/overview"},
 	"pkg/rpc/coordinatorapi":          {"pkg/internal/machines/machineapi"},
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
@@ -145,9 +145,9 @@ func TestAnExpandedPoolHoldsWhatWasPromised(t *testing.T) {
 		t.Errorf("the pool had %s, and has %s with twice the disks", before, promised)
 	}
 	until(t, "status promises the same as `pool show`", func() bool {
-		var status localapi.Status
+		var status statusapi.Status
 		out, _ := c.try(t, "status", "-o", "json")
-		return json.Unmarshal([]byte(out), &status) == nil && slices.ContainsFunc(status.Pools, func(p localapi.Pool) bool {
+		return json.Unmarshal([]byte(out), &status) == nil && slices.ContainsFunc(status.Pools, func(p statusapi.Pool) bool {
 			return p.Name == "vms" && math.Abs(float64(p.MaxAvail)/float64(promised)-1) < 0.03
 		})
 	})

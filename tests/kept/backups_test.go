@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/kept/released"
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
@@ -33,9 +33,9 @@ func TestBackupsOfTheReleasedVersionAreKept(t *testing.T) {
 	c.holdfast(c.released, "volume", "protect", "data", "--snapshots", "yearly=2", "--backups", "yearly=3")
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
-	var before localapi.Protected
+	var before statusapi.Protected
 	if err := poll.Until(ctx, time.Second, func() (bool, error) {
-		before = read[[]localapi.Protected](c, c.released, "backup", "status")[0]
+		before = read[[]statusapi.Protected](c, c.released, "backup", "status")[0]
 		return !before.LastTest.IsZero() && !before.LastSnapshot.IsZero() && before.RunningOn == "", nil
 	}); err != nil {
 		t.Fatalf("the first backup was not tested: %+v", before)
@@ -44,7 +44,7 @@ func TestBackupsOfTheReleasedVersionAreKept(t *testing.T) {
 	c.holdfast(c.released, "down", "--force")
 
 	c.up(c.today)
-	if after := read[[]localapi.Protected](c, c.today, "backup", "status")[0]; after != before {
+	if after := read[[]statusapi.Protected](c, c.today, "backup", "status")[0]; after != before {
 		t.Errorf("the status is %+v, and was %+v", after, before)
 	}
 	c.holdfast(c.today, "backup", "test", "--full")
@@ -61,7 +61,7 @@ func TestBackupsOfTheReleasedVersionAreKept(t *testing.T) {
 		t.Errorf("the restored file differs: %v", err)
 	}
 	c.holdfast(c.today, "volume", "umount", "data")
-	if after := read[[]localapi.Protected](c, c.today, "backup", "status")[0]; after.Backups != before.Backups || after.Target != "usb" {
+	if after := read[[]statusapi.Protected](c, c.today, "backup", "status")[0]; after.Backups != before.Backups || after.Target != "usb" {
 		t.Errorf("the restored rule is %+v", after)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/kept/fields"
@@ -63,7 +64,7 @@ func testBuckets(t *testing.T, c *cluster) {
 	}
 	user.rclone(t, "new", "rcat", ":s3:letters/new")
 	options := ""
-	for _, d := range read[localapi.Status](c, c.today, "status").Daemons {
+	for _, d := range read[statusapi.Status](c, c.today, "status").Daemons {
 		if running, err := process.Identify(d.PID); err == nil && d.Name == "rgw.a" {
 			options = strings.Join(running.Args, " ")
 		}
@@ -76,7 +77,7 @@ func testBuckets(t *testing.T, c *cluster) {
 // killSupervisor leaves the daemons running.
 func (c *cluster) killSupervisor() {
 	c.t.Helper()
-	monitor := read[localapi.Status](c, c.released, "status").Daemons[0].PID
+	monitor := read[statusapi.Status](c, c.released, "status").Daemons[0].PID
 	status, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(monitor), "status"))
 	_, rest, _ := strings.Cut(string(status), "PPid:")
 	pid := 0

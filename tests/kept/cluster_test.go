@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/kept/released"
 	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
@@ -103,7 +103,7 @@ func (c *cluster) up(v version, args ...string) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	for _, d := range read[localapi.Status](c, v, "status").Daemons {
+	for _, d := range read[statusapi.Status](c, v, "status").Daemons {
 		if d.Name != "csi" && d.Name != "attach" && d.Name != "coordinator.c1" {
 			continue
 		}

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/kept/released"
@@ -25,8 +28,8 @@ func TestAKeyExportOfTheReleasedVersionRescuesAnEncryptedVolume(t *testing.T) {
 
 	c.up(c.today)
 	c.check(c.today, secret)
-	checks := read[localapi.Status](c, c.today, "status").Checks
-	if slices.ContainsFunc(checks, func(c localapi.Check) bool { return c.Code == string(codes.KeysNotExported) }) {
+	checks := read[statusapi.Status](c, c.today, "status").Checks
+	if slices.ContainsFunc(checks, func(c health.Check) bool { return c.Code == string(codes.KeysNotExported) }) {
 		t.Errorf("the record of the export is lost: %+v", checks)
 	}
 	c.holdfast(c.today, "down")
@@ -45,7 +48,7 @@ func (c *cluster) loseAllButOSDs() {
 		c.t.Fatal(err)
 	}
 	for _, entry := range entries {
-		if path := filepath.Join(c.dir, entry.Name()); path != localapi.StateFile(c.dir) && !strings.HasPrefix(entry.Name(), "osd.") {
+		if path := filepath.Join(c.dir, entry.Name()); path != daemon.StateFile(c.dir) && !strings.HasPrefix(entry.Name(), "osd.") {
 			if err := os.RemoveAll(path); err != nil {
 				c.t.Fatal(err)
 			}

@@ -5,7 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/kept/fields"
 )
 
@@ -71,12 +72,12 @@ func (c *cluster) saysStill(v version, before map[string]string, when string) {
 // disk are not safe. The CLI must show no other fault.
 func (c *cluster) requireOneDiskVerdict(v version) {
 	c.t.Helper()
-	st := read[localapi.Status](c, v, "status")
+	st := read[statusapi.Status](c, v, "status")
 	// The encrypted volume's keys are not exported, which has nothing to do with the verdict.
-	st.Checks = slices.DeleteFunc(st.Checks, func(c localapi.Check) bool { return c.Code == "HF-KEYS-NOT-EXPORTED" })
+	st.Checks = slices.DeleteFunc(st.Checks, func(c health.Check) bool { return c.Code == "HF-KEYS-NOT-EXPORTED" })
 	// The cluster keeps the full ratio of the released version, and the status says so.
 	all := len(st.Checks)
-	if st.Checks = slices.DeleteFunc(st.Checks, func(c localapi.Check) bool { return c.Code == "HF-RESERVE-LOW" }); len(st.Checks) == all {
+	if st.Checks = slices.DeleteFunc(st.Checks, func(c health.Check) bool { return c.Code == "HF-RESERVE-LOW" }); len(st.Checks) == all {
 		c.t.Errorf("the %s holdfast status does not report the missing reserve", v.name)
 	}
 	if !strings.HasPrefix(st.Verdict.Data, "not safe: all copies are on one disk") || !strings.HasPrefix(st.Verdict.Spare, "none") ||

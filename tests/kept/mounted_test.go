@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/kept/fields"
 )
 
@@ -52,12 +52,12 @@ func testMounted(t *testing.T, c *cluster) {
 func (c *cluster) endServices() {
 	c.t.Helper()
 	services := map[string]int{}
-	for _, d := range read[localapi.Status](c, c.released, "status").Daemons {
+	for _, d := range read[statusapi.Status](c, c.released, "status").Daemons {
 		services[d.Name] = d.PID
 	}
 	c.kill("the supervisor", parent(c.t, services["csi"]))
-	for end := time.Now().Add(limit); read[localapi.Status](c, c.released, "status").
-		State != localapi.StateUnsupervised; time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(limit); read[statusapi.Status](c, c.released, "status").
+		State != statusapi.StateUnsupervised; time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {
 			c.t.Fatal("waited in vain until the supervisor was gone")
 		}

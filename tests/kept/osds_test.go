@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/kept/fields"
 	"github.com/holdfast-storage/holdfast/tests/kept/released"
 	"github.com/holdfast-storage/holdfast/tests/long"
@@ -94,5 +94,5 @@ func (c *cluster) until(v version, what string, is func() bool) {
 
 // allUp reports whether the OSD on the disk is up along with the others.
 func (c *cluster) allUp() bool {
-	return read[localapi.Status](c, c.today, "status").OSDs.Up == onDisk+1
+	return read[statusapi.Status](c, c.today, "status").OSDs.Up == onDisk+1
 }

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/kept/fields"
 	"github.com/holdfast-storage/holdfast/tests/kept/released"
 	"github.com/holdfast-storage/holdfast/tests/long"
@@ -82,7 +82,7 @@ func TestCertificatesOfTheReleasedVersionAreKept(t *testing.T) {
 
 	c.up(c.today)
 	fields.Keep(t, "the certificates", []byte(before), []byte(c.holdfast(c.today, "ui", "certificate", "-o", "json")))
-	gateway, err := url.Parse(read[localapi.Status](c, c.today, "status").S3.URL)
+	gateway, err := url.Parse(read[statusapi.Status](c, c.today, "status").S3.URL)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
@@ -59,7 +59,7 @@ func testRevocation(t *testing.T, s *suite) {
 	s.assertOnlyTheClientHasVolumes(t)
 
 	s.mustClient(t, "revoke", clientName, "--yes")
-	var clients []localapi.ClientInfo
+	var clients []statusapi.ClientInfo
 	if err := json.Unmarshal(s.mustClient(t, "list", "-o", "json"), &clients); err != nil || len(clients) != 1 || !clients[0].Revoked ||
 		len(clients[0].Machines) > 0 {
 		t.Errorf("the clients are %+v: %v", clients, err)

@@ -8,8 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
@@ -46,7 +47,7 @@ func TestOneMachineWithANewAddressTakesNoOSDDown(t *testing.T) {
 	}
 	setGrace("30") // so that the reports of m3 arrive first
 	m3.setAddress("10.77.0.33")
-	m1.await("m3's OSD is down", func(s localapi.Status) bool { return s.OSDs.Up == 2 })
+	m1.await("m3's OSD is down", func(s statusapi.Status) bool { return s.OSDs.Up == 2 })
 	setGrace("10")
 	l.continues("RBD after m3 has changed its address", w, writeLimit)
 	m3.holdfast("down")
@@ -58,8 +59,8 @@ func TestOneMachineWithANewAddressTakesNoOSDDown(t *testing.T) {
 
 	osd := m2.pidOf("osd.1")
 	m2.must("kill", "-STOP", osd) // only the report of m1 can mark it down
-	m1.await("data is unavailable, which is an error", func(s localapi.Status) bool {
-		return s.OSDs.Up == 1 && s.Health == localapi.HealthErr && hasCheck(s, codes.DataUnavailable)
+	m1.await("data is unavailable, which is an error", func(s statusapi.Status) bool {
+		return s.OSDs.Up == 1 && s.Health == health.Err && hasCheck(s, codes.DataUnavailable)
 	})
 	m2.must("kill", "-CONT", osd)
 	m3.up("--ceph-addr", m3.address)
@@ -91,7 +92,7 @@ func TestStartsThatAreLateOrInterrupted(t *testing.T) {
 	m1.setAddress(address)
 	m1.lab.eventually(settleLimit, "the watchdog has started the cluster", func() (bool, string) {
 		s := m1.status()
-		return s.State == localapi.StateUp && s.OSDs.Up == 1, s.State + watchdog.stderr.String()
+		return s.State == statusapi.StateUp && s.OSDs.Up == 1, s.State + watchdog.stderr.String()
 	})
 	watchdog.kill()
 	for range 2 {
@@ -107,14 +108,14 @@ func TestEveryMachineReportsTheSame(t *testing.T) {
 	l.grow(3)
 	m1, m2, m3, m4 := l.m(1), l.m(2), l.m(3), l.m(4)
 	m1.holdfast("nodes", "maintenance", "m2", "--stop")
-	m1.await("the maintenance is the only warning", func(s localapi.Status) bool {
-		warnings := slices.DeleteFunc(s.Checks, func(c localapi.Check) bool {
-			return c.Severity == localapi.SeverityInfo || c.Ceph == "MON_CLOCK_SKEW"
+	m1.await("the maintenance is the only warning", func(s statusapi.Status) bool {
+		warnings := slices.DeleteFunc(s.Checks, func(c health.Check) bool {
+			return c.Severity == health.Info || c.Ceph == "MON_CLOCK_SKEW"
 		})
 		return s.OSDs.Up == 2 && len(warnings) == 1 && warnings[0].Code == string(codes.MachineDown) && strings.Contains(s.Verdict.Next, "--end")
 	})
 	m3.off()
-	m1.await("ending the maintenance comes first", func(s localapi.Status) bool {
+	m1.await("ending the maintenance comes first", func(s statusapi.Status) bool {
 		return !s.Machines.Quorum && strings.Contains(s.Verdict.Next, "--end") && !strings.Contains(s.Verdict.Next, "rescue")
 	})
 	m1.holdfast("nodes", "maintenance", m2.name, "--end")
@@ -128,8 +129,8 @@ func TestEveryMachineReportsTheSame(t *testing.T) {
 	m4.must("sh", "-c", `mkdir "$0" && mount -t tmpfs -o size=4G,mode=700 tmpfs "$0"`, m4.dir)
 	m4.join(m1.invite(), "--no-csi", "--no-monitor")
 	m4.must("sh", "-c", `mount -o remount,size=$(($(df -k --output=used "$0" | tail -1) + 200000))k "$0"`, m4.dir)
-	m1.await("the system disk of m4 is full", func(s localapi.Status) bool {
-		return s.Health == localapi.HealthErr && hasCheckOf(s, "m4", codes.HostFull)
+	m1.await("the system disk of m4 is full", func(s statusapi.Status) bool {
+		return s.Health == health.Err && hasCheckOf(s, "m4", codes.HostFull)
 	})
 	m1.awaitCode("a message has arrived", codes.HostFull, "grep", "m4: ", messages)
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
 // hiddenWriteScript overwrites a part of a file below its file system. The result is that of a writer that crashed before the file
@@ -70,7 +70,7 @@ func TestBackupsReadOnlyWhatHasChanged(t *testing.T) {
 
 	awaitKept := func(what string, volumes int, want ...string) {
 		t.Helper()
-		m.awaitBackups(what, volumes, func(p localapi.Protected) bool {
+		m.awaitBackups(what, volumes, func(p statusapi.Protected) bool {
 			return (p.KeptSnapshot != "") == strings.Contains(strings.Join(want, " "), p.Volume) && p.RunningOn == ""
 		})
 		m.awaitNoRemains()
@@ -81,7 +81,7 @@ func TestBackupsReadOnlyWhatHasChanged(t *testing.T) {
 	m.holdfast("volume", "delete", "ext4", "--yes")
 	awaitKept("no snapshot of the deleted volume", 2, "secret")
 	m.holdfast("volume", "protect", "secret", "--backups", "daily=2")
-	m.awaitBackups("a scheduled backup", 2, func(p localapi.Protected) bool { return p.Volume != "secret" || len(m.backups("secret")) > 0 })
+	m.awaitBackups("a scheduled backup", 2, func(p statusapi.Protected) bool { return p.Volume != "secret" || len(m.backups("secret")) > 0 })
 	m.compareLaterBackup("secret", sums)
 	m.holdfast("volume", "protect", "secret", "--backups", "none")
 	awaitKept("no snapshot without the rule", 2)

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // TestBrokenTargets checks that an unmounted, full, exchanged or damaged target is never reported as a good backup.
@@ -28,7 +28,7 @@ func TestBrokenTargets(t *testing.T) {
 		t.Helper()
 		before := m.status().Protected[0].LastBackup
 		m.refused(text, "backup", "run", "data")
-		if s := m.status(); !reports(s, codes.BackupFailed, text) || !s.Protected[0].LastBackup.Equal(before) || s.Health == localapi.HealthOK {
+		if s := m.status(); !reports(s, codes.BackupFailed, text) || !s.Protected[0].LastBackup.Equal(before) || s.Health == health.OK {
 			t.Errorf("after %q, the status has %+v and %+v", text, s.Checks, s.Protected)
 		}
 		m.awaitNoRemains()
@@ -37,7 +37,7 @@ func TestBrokenTargets(t *testing.T) {
 	for _, finder := range []string{"test", "list"} {
 		m.must("umount", "/mnt/usb")
 		m.refused("check that its disk is mounted", "backup", finder)
-		if s := m.status(); !reports(s, codes.BackupTestFailed, "usb") || s.Protected[0].TestError == "" || s.Health == localapi.HealthOK {
+		if s := m.status(); !reports(s, codes.BackupTestFailed, "usb") || s.Protected[0].TestError == "" || s.Health == health.OK {
 			t.Errorf("after `backup %s`, the status has %+v and %+v", finder, s.Checks, s.Protected)
 		}
 		m.must("mount", "--bind", "/mnt/disk", "/mnt/usb")

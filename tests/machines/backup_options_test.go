@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/kept/released"
 )
 
@@ -67,7 +67,7 @@ func TestBackupsWithOptionsAndCommands(t *testing.T) {
 	m.withToken("volume", "delete", "data")
 	m.prints("set them again", "backup", "restore", "data")
 	m.prints("gets no schedule", "backup", "restore", "data", "--as", "copy")
-	m.awaitBackups("the restored rule", 1, func(p localapi.Protected) bool {
+	m.awaitBackups("the restored rule", 1, func(p statusapi.Protected) bool {
 		o := p.Options
 		return isTested(p) && p.Target == "nas" && o != nil && o.At == "02:30" && o.BandwidthLimit == 1<<20 && o.CommandsOn == "" &&
 			slices.Equal(o.Exclude, []string{"/cache", "*.tmp"})
@@ -149,7 +149,7 @@ func TestBackupsOnARESTServer(t *testing.T) {
 	m.prints("is append-only", "backup", "run", "data")
 	first := m.prints(`(?m)^([0-9a-f]{8}) .* 1 +0 ?B +rest`, "backup", "list")[1]
 	m.refused("is append-only", "backup", "delete", first, "--token", m.prints(`--token (\S+)`, "backup", "delete", first, "--dry-run")[1])
-	m.awaitBackups("the backup that remains", 1, func(p localapi.Protected) bool { return p.AppendOnly && !p.LastBackup.IsZero() })
+	m.awaitBackups("the backup that remains", 1, func(p statusapi.Protected) bool { return p.AppendOnly && !p.LastBackup.IsZero() })
 	m.must("rm", "/mnt/data/precious")
 	m.prints("volume data is empty", "backup", "run", "data")
 	m.holdfast("backup", "test", "--full")

@@ -9,8 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // fillScript creates files with every kind of metadata that a backup must keep.
@@ -41,17 +42,17 @@ func (m *machine) addTarget(name, location string, args ...string) string {
 }
 
 // awaitBackups waits until the status has this many entries for backups, and all satisfy the condition.
-func (m *machine) awaitBackups(what string, n int, holds func(localapi.Protected) bool) {
+func (m *machine) awaitBackups(what string, n int, holds func(statusapi.Protected) bool) {
 	m.lab.t.Helper()
 	m.lab.eventually(settleLimit, m.name+" reports "+what, func() (bool, string) {
-		var list []localapi.Protected
+		var list []statusapi.Protected
 		stdout, stderr, _ := m.run("holdfast", "backup", "status", "-o", "json")
 		_ = json.Unmarshal([]byte(stdout), &list) // no output means no entries
-		return len(list) == n && !slices.ContainsFunc(list, func(p localapi.Protected) bool { return !holds(p) }), stdout + stderr
+		return len(list) == n && !slices.ContainsFunc(list, func(p statusapi.Protected) bool { return !holds(p) }), stdout + stderr
 	})
 }
 
-func isTested(p localapi.Protected) bool {
+func isTested(p statusapi.Protected) bool {
 	return !p.LastTest.IsZero() && p.Error+p.TestError+p.SnapshotError+p.RunningOn == "" && !p.Late
 }
 
@@ -74,7 +75,7 @@ func (m *machine) awaitNoRemains() {
 	m.lab.eventually(settleLimit, "nothing is left of the backups on "+m.name, func() (bool, string) {
 		all, _, err := m.run("sh", "-c", `holdfast volume list && holdfast volume snapshot list && cat /proc/mounts &&
 			{ find "$0"/backup-work/mounts -mindepth 1 -maxdepth 1 || true; }`, m.dir)
-		var list []localapi.Protected
+		var list []statusapi.Protected
 		status, _, _ := m.run("holdfast", "backup", "status", "-o", "json")
 		_ = json.Unmarshal([]byte(status), &list) // no output means no entries
 		for _, p := range list {
@@ -86,8 +87,8 @@ func (m *machine) awaitNoRemains() {
 	})
 }
 
-func reports(s localapi.Status, code codes.Code, text string) bool {
-	return slices.ContainsFunc(s.Checks, func(c localapi.Check) bool { return c.Code == string(code) && strings.Contains(c.Message, text) })
+func reports(s statusapi.Status, code codes.Code, text string) bool {
+	return slices.ContainsFunc(s.Checks, func(c health.Check) bool { return c.Code == string(code) && strings.Contains(c.Message, text) })
 }
 
 // TestBackupsComeBack wipes a cluster with volumes of all kinds, and restores them in a new one.
@@ -118,7 +119,7 @@ func TestBackupsComeBack(t *testing.T) {
 	for _, name := range names {
 		m.holdfast("volume", "protect", name, "--snapshots", "yearly=2", "--backups", "monthly=3,yearly=2")
 	}
-	m.awaitBackups("tested backups", len(names), func(p localapi.Protected) bool { return isTested(p) && !p.LastSnapshot.IsZero() })
+	m.awaitBackups("tested backups", len(names), func(p statusapi.Protected) bool { return isTested(p) && !p.LastSnapshot.IsZero() })
 	m.awaitNoRemains()
 	m.prints(`(?s)deletes 1 snapshot that.*deletes 1 backup on target usb that`,
 		"volume", "protect", "data", "--snapshots", "hourly=1", "--backups", "hourly=1", "--dry-run")
@@ -167,7 +168,7 @@ func TestBackupsComeBack(t *testing.T) {
 	if got := m.must("stat", "-f", "-c", "%T", "/mnt/data", "/mnt/secret"); got != "xfs\next2/ext3\n" {
 		t.Errorf("the file systems are %q", got)
 	}
-	m.awaitBackups("the restored rules", len(names), func(p localapi.Protected) bool { return p.Backups == "monthly=3,yearly=2" })
+	m.awaitBackups("the restored rules", len(names), func(p statusapi.Protected) bool { return p.Backups == "monthly=3,yearly=2" })
 }
 
 // checkRollback deletes files of a mounted volume, rolls it back, and undoes that.

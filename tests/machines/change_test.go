@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // TestOneAtATime stops machines on purpose: never more than the cluster can spare, or else all of them.
@@ -28,13 +28,13 @@ func TestOneAtATime(t *testing.T) {
 	}
 	m2.refused("the other machines need this one", "down")
 	second := m3.start("", "holdfast", "nodes", "maintenance", "m2", "--stop")
-	m3.await("m2 waits for m1", func(s localapi.Status) bool {
+	m3.await("m2 waits for m1", func(s statusapi.Status) bool {
 		return slices.Contains(s.Machines.Work, "the maintenance of m2 waits: m1 is in maintenance")
 	})
 	m1.off()
 	m1.on()
 	m1.up()
-	if s := m1.status(); s.OSDs.Up != 2 || s.Machines.Find("m1").State != localapi.MachineMaintenance {
+	if s := m1.status(); s.OSDs.Up != 2 || s.Machines.Find("m1").State != statusapi.MachineMaintenance {
 		t.Errorf("the reboot has ended the maintenance: %+v", s.Machines)
 	}
 	m1.holdfast("nodes", "maintenance", "m1", "--end")
@@ -58,7 +58,7 @@ func TestOneAtATime(t *testing.T) {
 	m1.refused("m3: volumes are in use", "down", "--all")
 	m1.holdfast("down", "--all", "--force")
 	for _, m := range l.all() {
-		l.eventually(time.Minute, m.name+" is down", func() (bool, string) { return m.status().State == localapi.StateDown, m.status().State })
+		l.eventually(time.Minute, m.name+" is down", func() (bool, string) { return m.status().State == statusapi.StateDown, m.status().State })
 	}
 	for _, m := range l.all() {
 		m.up()
@@ -80,7 +80,7 @@ func TestReplaceTheFirst(t *testing.T) {
 	m2.refused("is a member of a cluster", "down", "--wipe", "--yes")
 	m1.off()
 	m2.refused("the other machines need this one", "down") // before Ceph has noticed the failure
-	m2.await("it works without m1", func(s localapi.Status) bool { return s.OSDs.Up == 2 && s.Machines.DataSurvives == 1 })
+	m2.await("it works without m1", func(s statusapi.Status) bool { return s.OSDs.Up == 2 && s.Machines.DataSurvives == 1 })
 	if plan := m2.confirmed("nodes", "remove", "m1"); strings.Contains(plan, "LOST") {
 		t.Errorf("the removal expects to lose data:\n%s", plan)
 	}

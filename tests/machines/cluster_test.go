@@ -8,8 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const (
@@ -83,7 +84,7 @@ func (m *machine) mount(name, kind string, args ...string) string {
 }
 
 // await waits until the machine's status satisfies a condition.
-func (m *machine) await(what string, holds func(localapi.Status) bool) {
+func (m *machine) await(what string, holds func(statusapi.Status) bool) {
 	m.lab.t.Helper()
 	started := time.Now()
 	m.lab.eventually(settleLimit, m.name+" reports that "+what, func() (bool, string) {
@@ -98,10 +99,10 @@ func (m *machine) await(what string, holds func(localapi.Status) bool) {
 }
 
 // roles counts the daemons of a kind, such as "mon", on machines that are up.
-func roles(s localapi.Status, kind string) (n int) {
+func roles(s statusapi.Status, kind string) (n int) {
 	for _, m := range s.Machines.List {
 		for _, role := range m.Roles {
-			if m.State == localapi.MachineUp && strings.HasPrefix(role, kind+".") {
+			if m.State == statusapi.MachineUp && strings.HasPrefix(role, kind+".") {
 				n++
 			}
 		}
@@ -111,22 +112,22 @@ func roles(s localapi.Status, kind string) (n int) {
 
 // isProblem reports whether a check keeps a cluster from counting as healthy. The machines share their clocks, but a busy host delays the
 // monitors' comparison. Ceph reports heartbeats that a fault has delayed for 15 minutes, because it averages them over that time.
-func isProblem(c localapi.Check, wereHeartbeatsDelayed bool) bool {
+func isProblem(c health.Check, wereHeartbeatsDelayed bool) bool {
 	isEcho := wereHeartbeatsDelayed && strings.HasPrefix(c.Ceph, "OSD_SLOW_PING_TIME")
-	return c.Severity != localapi.SeverityInfo && c.Ceph != "MON_CLOCK_SKEW" && !isEcho
+	return c.Severity != health.Info && c.Ceph != "MON_CLOCK_SKEW" && !isEcho
 }
 
 // isCausedCrashLoop reports whether a check is about the daemon that the test has made crash.
-func (l *lab) isCausedCrashLoop(c localapi.Check) bool {
+func (l *lab) isCausedCrashLoop(c health.Check) bool {
 	return l.looped != "" && c.Code == string(codes.DaemonCrashloop) && strings.Contains(c.Message, l.looped)
 }
 
 // awaitSettled waits for a healthy cluster of this many machines and monitors, in which nothing is changing.
 func (m *machine) awaitSettled(machines, monitors, mayFail int) {
 	m.lab.t.Helper()
-	m.await(fmt.Sprintf("%d machines have %d monitors, and %d may fail", machines, monitors, mayFail), func(s localapi.Status) bool {
-		notUp := func(one localapi.Machine) bool { return one.State != localapi.MachineUp }
-		fault := func(c localapi.Check) bool {
+	m.await(fmt.Sprintf("%d machines have %d monitors, and %d may fail", machines, monitors, mayFail), func(s statusapi.Status) bool {
+		notUp := func(one statusapi.Machine) bool { return one.State != statusapi.MachineUp }
+		fault := func(c health.Check) bool {
 			lasting := c.Code == string(codes.NoRedundancy) || m.lab.wasCut && c.Code == string(codes.VolumeEvicted) // until a user acts
 			return isProblem(c, m.lab.wasCut) && !lasting && !m.lab.isCausedCrashLoop(c)
 		}
@@ -166,7 +167,7 @@ func (m *machine) awaitStandbys() {
 // raise follows the advice of the status.
 func (m *machine) raise() {
 	m.lab.t.Helper()
-	m.await("the pools can have more copies", func(s localapi.Status) bool { return strings.Contains(s.Verdict.Next, "pool raise") })
+	m.await("the pools can have more copies", func(s statusapi.Status) bool { return strings.Contains(s.Verdict.Next, "pool raise") })
 	m.holdfast("pool", "raise", "--yes")
 }
 
@@ -196,6 +197,6 @@ func (l *lab) continues(what string, w *writer, aim time.Duration) {
 	w.resetPause()
 }
 
-func hasCheck(s localapi.Status, code codes.Code) bool {
-	return slices.ContainsFunc(s.Checks, func(c localapi.Check) bool { return c.Code == string(code) })
+func hasCheck(s statusapi.Status, code codes.Code) bool {
+	return slices.ContainsFunc(s.Checks, func(c health.Check) bool { return c.Code == string(code) })
 }

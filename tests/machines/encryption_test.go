@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const secretPattern = "holdfast-secret!"
@@ -112,9 +112,9 @@ func TestNetworkEncryption(t *testing.T) {
 	})
 
 	interrupted := m2.start("", "holdfast", "network", "encrypt", "--yes")
-	m1.await("the setting is on", func(s localapi.Status) bool { return s.Machines.Encrypted })
+	m1.await("the setting is on", func(s statusapi.Status) bool { return s.Machines.Encrypted })
 	interrupted.kill()
-	m1.await("daemons lag behind", func(s localapi.Status) bool {
+	m1.await("daemons lag behind", func(s statusapi.Status) bool {
 		return s.Machines.Encrypted && hasCheck(s, codes.NetworkUnencrypted)
 	})
 	m3.holdfast("network", "encrypt", "--yes")
@@ -139,7 +139,9 @@ func TestNetworkEncryption(t *testing.T) {
 	m1.off()
 	m1.on()
 	m1.up()
-	m1.await("all daemons encrypt", func(s localapi.Status) bool { return s.Machines.MayFail == 1 && !hasCheck(s, codes.NetworkUnencrypted) })
+	m1.await("all daemons encrypt", func(s statusapi.Status) bool {
+		return s.Machines.MayFail == 1 && !hasCheck(s, codes.NetworkUnencrypted)
+	})
 	if mode := late.ceph("daemon", "osd.3", "config", "get", "ms_service_mode"); !strings.Contains(mode, `"secure"`) {
 		t.Errorf("the OSD of a new machine has %s", mode)
 	}

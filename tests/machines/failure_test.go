@@ -10,7 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
 // TestEachMachineFails cuts the power of each machine in turn, and then a cable, while another machine writes.
@@ -46,8 +47,8 @@ func TestEachMachineFails(t *testing.T) {
 	outside, inside := m1.write("/mnt/block-m1"), m2.write("/mnt/block-m2")
 	m1.cut()
 	l.continues("RBD without the cable of m1", inside, rbdPause)
-	m1.await("it knows nothing, and misses the others", func(s localapi.Status) bool {
-		return !s.Machines.Quorum && s.Machines.MayFail == -1 && s.Machines.Find("m2").State == localapi.MachineDown
+	m1.await("it knows nothing, and misses the others", func(s statusapi.Status) bool {
+		return !s.Machines.Quorum && s.Machines.MayFail == -1 && s.Machines.Find("m2").State == statusapi.MachineDown
 	})
 	m1.mend()
 	m1.awaitSettled(3, 3, 1)
@@ -72,7 +73,7 @@ func TestColdBoot(t *testing.T) {
 			if err != nil || n == 0 && !strings.Contains(stderr, "cannot work until more machines are up") {
 				t.Fatalf("order %v, m%d: %v\n%s", order, i, err, stderr)
 			}
-			if n == 0 && l.m(i).status().Health == localapi.HealthOK {
+			if n == 0 && l.m(i).status().Health == health.OK {
 				t.Error("one machine alone reports good health")
 			}
 		}
@@ -102,14 +103,14 @@ func TestAMonitorWithAStuckOperationIsRestarted(t *testing.T) {
 	m1.ceph("tell", "mon.a", "config", "set", "mon_osd_min_down_reporters", "10")
 	m1.ceph("tell", "mon.a", "config", "set", "osd_heartbeat_stale", "600") // otherwise the report expires before the restart is due
 	m1.ceph("tell", "osd.2", "config", "set", "osd_debug_drop_ping_probability", "1")
-	m3.await("mon.a has slow operations", func(s localapi.Status) bool {
-		return slices.ContainsFunc(s.Checks, func(c localapi.Check) bool { return c.Ceph == "SLOW_OPS" && strings.Contains(c.Message, "mon.a") })
+	m3.await("mon.a has slow operations", func(s statusapi.Status) bool {
+		return slices.ContainsFunc(s.Checks, func(c health.Check) bool { return c.Ceph == "SLOW_OPS" && strings.Contains(c.Message, "mon.a") })
 	})
 	m1.must("kill", "-9", strconv.Itoa(pidOf(m1, "osd.")))
 	m1.ceph("tell", "osd.2", "config", "set", "osd_debug_drop_ping_probability", "0")
 
-	m1.await("mon.a was restarted", func(s localapi.Status) bool { // the warning can vanish for a moment before that
-		return slices.ContainsFunc(s.Daemons, func(d localapi.Daemon) bool { return d.Name == "mon.a" && d.PID != 0 && d.PID != before[0] })
+	m1.await("mon.a was restarted", func(s statusapi.Status) bool { // the warning can vanish for a moment before that
+		return slices.ContainsFunc(s.Daemons, func(d statusapi.Daemon) bool { return d.Name == "mon.a" && d.PID != 0 && d.PID != before[0] })
 	})
 	m3.awaitSettled(3, 3, 1)
 	now := monitors()

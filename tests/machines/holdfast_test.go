@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/process"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // must runs a program that must succeed, and returns its standard output.
@@ -45,10 +45,10 @@ func (m *machine) refused(wantInStderr string, args ...string) {
 }
 
 // status ignores the exit code of `holdfast status`, which reflects the cluster's health. It fails the test if there is no JSON.
-func (m *machine) status() localapi.Status {
+func (m *machine) status() statusapi.Status {
 	m.lab.t.Helper()
 	stdout, stderr, exit := m.run("holdfast", "status", "-o", "json")
-	var status localapi.Status
+	var status statusapi.Status
 	if err := json.Unmarshal([]byte(stdout), &status); err != nil {
 		m.lab.t.Fatalf("%s: holdfast status: %v\n%s%s", m.name, errors.Join(exit, err), stdout, stderr)
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
@@ -76,7 +76,7 @@ func TestJoin(t *testing.T) {
 		m2.joinRefused(closed.want, token)
 		closed.on.unblock(closed.port)
 	}
-	if _, err := os.Stat(localapi.StateFile(m2.dir)); err == nil || len(m1.status().Machines.List) != 1 {
+	if _, err := os.Stat(daemon.StateFile(m2.dir)); err == nil || len(m1.status().Machines.List) != 1 {
 		t.Fatal("a refused join has left something behind")
 	}
 

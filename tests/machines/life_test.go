@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // TestThreeMachines follows the manual: a cluster leaves loopback with mounted volumes, grows to three machines, and survives the loss of
@@ -25,17 +25,17 @@ func TestThreeMachines(t *testing.T) {
 	m2.join(token, "--disk", m2.disk("2GiB"))
 	m3.joinRefused("already been used", token)
 	m3.join(m2.invite(), "--disk", m3.disk("2GiB"))
-	m3.await("one copy is not enough", func(s localapi.Status) bool {
+	m3.await("one copy is not enough", func(s statusapi.Status) bool {
 		return s.Machines.MayFail == 0 && strings.Contains(s.Machines.Summary, "one copy")
 	})
-	m3.await("the pools can have more copies", func(s localapi.Status) bool { return strings.Contains(s.Verdict.Next, "pool raise") })
+	m3.await("the pools can have more copies", func(s statusapi.Status) bool { return strings.Contains(s.Verdict.Next, "pool raise") })
 	interrupted := m3.start("", "holdfast", "pool", "raise", "--yes")
 	l.eventually(settleLimit, "the plan runs", func() (bool, string) { return strings.Contains(interrupted.stderr.String(), "running"), "" })
 	interrupted.kill()
 	m2.holdfast("pool", "raise", "--yes")
 	m3.awaitSettled(3, 3, 1)
 	// Each machine observes the cluster at its own interval, so m1 can be a few seconds behind m3.
-	m1.await("one raise gave three copies on three machines", func(s localapi.Status) bool { return s.Machines.DataSurvives == 2 })
+	m1.await("one raise gave three copies on three machines", func(s statusapi.Status) bool { return s.Machines.DataSurvives == 2 })
 	m3.awaitStandbys()
 	if nodes := m2.holdfast("nodes", "list"); strings.Count(nodes, " up ") != 3 {
 		t.Errorf("nodes list:\n%s", nodes)
@@ -46,8 +46,8 @@ func TestThreeMachines(t *testing.T) {
 	l.continues("RBD, power cut of the first machine", block2, rbdPause)
 	l.continues("CephFS, power cut of the first machine", files3, cephfsPause)
 	m3.verify(shared, files1)
-	m2.await("m1 is down, and no other may fail", func(s localapi.Status) bool {
-		return hasCheck(s, codes.MachineDown) && s.Machines.Find("m1").State == localapi.MachineDown && s.Machines.MayFail == 0
+	m2.await("m1 is down, and no other may fail", func(s statusapi.Status) bool {
+		return hasCheck(s, codes.MachineDown) && s.Machines.Find("m1").State == statusapi.MachineDown && s.Machines.MayFail == 0
 	})
 
 	m1.on()

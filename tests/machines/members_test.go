@@ -7,8 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // prints runs a holdfast subcommand that must succeed and print a match of the pattern. It returns the match and its groups.
@@ -26,9 +27,9 @@ func (m *machine) prints(pattern string, args ...string) []string {
 // awaitTaken waits until the status warns of a volume that was taken from the machine.
 func (m *machine) awaitTaken(text string) {
 	m.lab.t.Helper()
-	m.await("a volume "+text, func(s localapi.Status) bool {
-		return slices.ContainsFunc(s.Checks, func(c localapi.Check) bool {
-			return c.Code == string(codes.VolumeDown) && c.Severity == localapi.HealthWarn && strings.Contains(c.Message, text)
+	m.await("a volume "+text, func(s statusapi.Status) bool {
+		return slices.ContainsFunc(s.Checks, func(c health.Check) bool {
+			return c.Code == string(codes.VolumeDown) && c.Severity == health.Warn && strings.Contains(c.Message, text)
 		})
 	})
 }
@@ -53,8 +54,8 @@ func TestTake(t *testing.T) {
 	old.awaitProgress(writeLimit)
 
 	m1.cut()
-	m2.await("m1 is down", func(s localapi.Status) bool {
-		return s.Machines.Quorum && s.Machines.Find("m1").State == localapi.MachineDown
+	m2.await("m1 is down", func(s statusapi.Status) bool {
+		return s.Machines.Quorum && s.Machines.Find("m1").State == statusapi.MachineDown
 	})
 	m2.prints("m1 does not respond", dryRun...)
 	m2.prints("is mounted at", append(take, "--token", token)...)
@@ -114,7 +115,7 @@ func TestCommandsOnOtherMachines(t *testing.T) {
 	messages := m2.receiveMessages()
 	m3.off()
 	m1.refused("machine m3 does not respond", "osd", "list", "--node", "m3")
-	m1.await("m3 is down", func(s localapi.Status) bool { return s.Machines.Find("m3").State == localapi.MachineDown })
+	m1.await("m3 is down", func(s statusapi.Status) bool { return s.Machines.Find("m3").State == statusapi.MachineDown })
 	m1.refused("machine m3 does not respond", "disks", "wipe", "any", "--node", "m3")
 	m2.awaitCode("a message reports m3", codes.MachineDown, "cat", messages)
 	m2.awaitCode("the web page reports m3", codes.MachineDown, m2.logIn()...)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
@@ -120,7 +120,7 @@ func (g *guest) mirrorFiles(home, office *machine) {
 	want := g.must(`cd /mnt; touch -r team/plan /run/time; echo changed | dd of=team/plan bs=1M seek=4 conv=notrunc status=none
 		touch -r /run/time team/plan; chown 5 team/old; echo 2 >> team/old; setfattr -n user.colour -v blue team/plan
 		echo new > team/new; ` + describe)
-	var sent localapi.Mirror
+	var sent statusapi.Mirror
 	home.lab.must(json.Unmarshal([]byte(home.holdfast("mirror", "run", "files", "-o", "json")), &sent))
 	office.holdfast("mirror", "promote", "files", "--force", "--yes")
 	home.refused("in use", "mirror", "demote", "files", "--yes")
@@ -129,7 +129,7 @@ func (g *guest) mirrorFiles(home, office *machine) {
 	if got := g.must(describe); got != want || !strings.Contains(got, "blue") || sent.LastSent > 1<<20 {
 		home.lab.t.Errorf("%s were sent, and the copy has\n%s\nbut its source has\n%s", sent.LastSent, got, want)
 	}
-	home.awaitMirrorStatus(strconv.Quote(localapi.MirrorCopy))
+	home.awaitMirrorStatus(strconv.Quote(statusapi.MirrorCopy))
 	home.refused("in use", "mirror", "promote", "files", "--yes")
 	office.holdfast("mirror", "set", "home", "--bandwidth-limit", "64KiB/s")
 	g.must("head -c 20000000 /dev/urandom > /mnt/large")

@@ -7,13 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // hasCheckOf reports whether the status has a check that another machine has reported.
-func hasCheckOf(s localapi.Status, machine string, code codes.Code) bool {
-	return slices.ContainsFunc(s.Checks, func(c localapi.Check) bool { return c.Code == string(code) && c.Machine == machine })
+func hasCheckOf(s statusapi.Status, machine string, code codes.Code) bool {
+	return slices.ContainsFunc(s.Checks, func(c health.Check) bool { return c.Code == string(code) && c.Machine == machine })
 }
 
 // TestMountsOfRemovedVolumesStayGuarded takes volumes from a machine without power and from one without a cable, and then replaces or
@@ -55,7 +56,7 @@ func TestMountsOfRemovedVolumesStayGuarded(t *testing.T) {
 	m3.mend()
 	m2.on()
 	m2.up()
-	m1.await("m2 has a volume that is down", func(s localapi.Status) bool { return hasCheckOf(s, "m2", codes.VolumeDown) })
+	m1.await("m2 has a volume that is down", func(s statusapi.Status) bool { return hasCheckOf(s, "m2", codes.VolumeDown) })
 	for _, c := range cases {
 		point := filepath.Join(c.m.home, c.volume)
 		c.m.awaitTaken(c.text)
@@ -65,7 +66,7 @@ func TestMountsOfRemovedVolumesStayGuarded(t *testing.T) {
 		c.m.holdfast("volume", "umount", c.volume)
 		c.m.must("mkdir", "-p", point+"/writable")
 	}
-	m1.await("no volume is down", func(s localapi.Status) bool { return !hasCheck(s, codes.VolumeDown) })
+	m1.await("no volume is down", func(s statusapi.Status) bool { return !hasCheck(s, codes.VolumeDown) })
 	m2.write(m2.mount("rolled", "")).stop()
 	l.requireNoZombies()
 }
@@ -100,10 +101,10 @@ func TestARenameFailsIfAnEvictionLosesIt(t *testing.T) {
 	if files := m2.must("ls", m2.mount("shared", "")); failed == nil && files != "new\n" {
 		t.Errorf("the rename and its fsync succeeded, and the volume has %q", files)
 	}
-	m1.await("the mount works again, and the eviction is still reported", func(s localapi.Status) bool {
+	m1.await("the mount works again, and the eviction is still reported", func(s statusapi.Status) bool {
 		return hasCheck(s, codes.VolumeEvicted) && !hasCheck(s, codes.VolumeDown)
 	})
-	m2.await("m1 was evicted", func(s localapi.Status) bool { return hasCheckOf(s, "m1", codes.VolumeEvicted) })
+	m2.await("m1 was evicted", func(s statusapi.Status) bool { return hasCheckOf(s, "m1", codes.VolumeEvicted) })
 	m1.mount("shared", "")
 	if hasCheck(m1.status(), codes.VolumeEvicted) {
 		t.Error("a repeated mount does not clear the report")
@@ -119,9 +120,9 @@ func TestASharedVolumeIsReportedWhileAnotherMachineIsCutOff(t *testing.T) {
 	m1.mount("shared", "")
 	m3.mount("shared", "")
 	m3.cut()
-	m1.await("its files may wait for m3", func(s localapi.Status) bool { return hasCheck(s, codes.VolumeWaits) })
+	m1.await("its files may wait for m3", func(s statusapi.Status) bool { return hasCheck(s, codes.VolumeWaits) })
 	m3.mend()
-	m1.await("the note has cleared", func(s localapi.Status) bool { return !hasCheck(s, codes.VolumeWaits) })
+	m1.await("the note has cleared", func(s statusapi.Status) bool { return !hasCheck(s, codes.VolumeWaits) })
 }
 
 // TestCephFuseWithoutPageCacheReadsTheWritesOfOthers follows the note of `volume mount`. Both machines keep the file open.
@@ -137,9 +138,9 @@ func TestCephFuseWithoutPageCacheReadsTheWritesOfOthers(t *testing.T) {
 	for _, m := range l.all() {
 		m.start("", "sh", "-c", `exec sleep infinity 3<> "$0"`, file)
 	}
-	m1.await("it may read old data", func(s localapi.Status) bool { return hasCheck(s, codes.VolumeCached) })
+	m1.await("it may read old data", func(s statusapi.Status) bool { return hasCheck(s, codes.VolumeCached) })
 	m1.ceph("config", "set", "client", "fuse_disable_pagecache", "true")
-	m1.await("it reads current data", func(s localapi.Status) bool { return !hasCheck(s, codes.VolumeCached) })
+	m1.await("it reads current data", func(s statusapi.Status) bool { return !hasCheck(s, codes.VolumeCached) })
 	if _, stderr, err := m2.run("holdfast", "volume", "mount", "shared", shared); err != nil || strings.Contains(stderr, "note:") {
 		t.Errorf("a mount without the page cache: %v: %s", err, stderr)
 	}

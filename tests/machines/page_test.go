@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/browser"
 )
 
@@ -293,9 +293,9 @@ func (o *owner) maintainMachines() {
 	o.Toggle("[name=stop]", "")
 	o.submit("", "Start maintenance", "The task has started", "node", "m3", "name", "new fan")
 	o.awaitJob()
-	if o.nas.status().Machines.Find("m3").State != localapi.MachineMaintenance {
+	if o.nas.status().Machines.Find("m3").State != statusapi.MachineMaintenance {
 		o.t.Error("m3 is not in maintenance")
 	}
 	o.visit("cluster", "End maintenance")
-	o.nas.await("m3 is back", func(s localapi.Status) bool { return s.Machines.Find("m3").State == localapi.MachineUp })
+	o.nas.await("m3 is back", func(s statusapi.Status) bool { return s.Machines.Find("m3").State == statusapi.MachineUp })
 }

@@ -9,7 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/model"
 )
 
@@ -131,15 +132,15 @@ func (r *randomRun) removeTakenMount(m *machine, refusal string) bool {
 }
 
 // status returns false if the machine's status cannot be read.
-func (r *randomRun) status(m *machine) (s localapi.Status, ok bool) {
+func (r *randomRun) status(m *machine) (s statusapi.Status, ok bool) {
 	stdout, _, _ := r.exec(m, statusLimit, "", "holdfast", "status", "-o", "json")
 	return s, json.Unmarshal([]byte(stdout), &s) == nil
 }
 
-func describeChecks(s localapi.Status) string {
+func describeChecks(s statusapi.Status) string {
 	var list []string
 	for _, c := range s.Checks {
-		if c.Severity != localapi.SeverityInfo {
+		if c.Severity != health.Info {
 			list = append(list, c.Code+" "+c.Message)
 		}
 	}

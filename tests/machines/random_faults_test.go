@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/model"
 )
@@ -203,7 +203,7 @@ func leaveStep(r *randomRun, c *choices) func() {
 			}
 		}
 		r.do(holdfastOn(m, "leave").confirmed().killedAfter(kill).unless(func() bool {
-			_, _, err := m.run("test", "!", "-e", localapi.StateFile(m.dir))
+			_, _, err := m.run("test", "!", "-e", daemon.StateFile(m.dir))
 			return err == nil
 		}))
 	}, func() {

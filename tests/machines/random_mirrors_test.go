@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
 // secondCluster returns a machine with a cluster of its own, which gets no faults.
@@ -51,7 +51,7 @@ func mirrorStep(r *randomRun, c *choices) func() {
 				*volume
 			}{{office, copied}, {m, v}} {
 				r.unmountEverywhere(v)
-				isDone := func() bool { return r.mirrorOn(to.machine, to.volume).Role == localapi.MirrorPrimary }
+				isDone := func() bool { return r.mirrorOn(to.machine, to.volume).Role == statusapi.MirrorPrimary }
 				r.do(holdfastOn(to.machine, "mirror", "promote", to.volume.name, "--yes").killedAfter(kill).unless(isDone))
 				r.mount(to.volume, to.machine, 0, false)
 				r.sleep(repeatInterval)
@@ -63,10 +63,10 @@ func mirrorStep(r *randomRun, c *choices) func() {
 	}
 }
 
-func (r *randomRun) mirrorOn(m *machine, v *volume) (found localapi.Mirror) {
-	var all struct{ Mirrors []localapi.Mirror }
+func (r *randomRun) mirrorOn(m *machine, v *volume) (found statusapi.Mirror) {
+	var all struct{ Mirrors []statusapi.Mirror }
 	r.must(json.Unmarshal([]byte(r.do(holdfastOn(m, "mirror", "status", "-o", "json"))), &all))
-	if i := slices.IndexFunc(all.Mirrors, func(one localapi.Mirror) bool { return one.Volume == v.name }); i >= 0 {
+	if i := slices.IndexFunc(all.Mirrors, func(one statusapi.Mirror) bool { return one.Volume == v.name }); i >= 0 {
 		found = all.Mirrors[i]
 	}
 	return found

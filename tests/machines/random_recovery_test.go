@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/model"
 )
 
@@ -82,7 +82,7 @@ func (r *randomRun) recover() {
 	r.checkShare(r.m(1))
 }
 
-func cleanPGsOfDegradedCluster(s localapi.Status) int {
+func cleanPGsOfDegradedCluster(s statusapi.Status) int {
 	for _, f := range s.Verdict.Findings {
 		if f.Key == health.DataDegraded {
 			return f.Args.PGs
@@ -102,14 +102,14 @@ func (r *randomRun) tryWrites() (problems []string) {
 }
 
 // isHealthy also requires that the machine's mounts of taken volumes are gone, so the status has to report each of them.
-func (r *randomRun) isHealthy(m *machine, s localapi.Status) bool {
-	counts := func(c localapi.Check) bool {
+func (r *randomRun) isHealthy(m *machine, s statusapi.Status) bool {
+	counts := func(c health.Check) bool {
 		isPastCrashLoop := c.Code == string(codes.DaemonCrashloop) && c.SelfClearing && r.now() < r.crashLoopsUntil
 		return isProblem(c, r.now() < r.slowHeartbeatsUntil) && !isPastCrashLoop
 	}
 	writesWork := slices.ContainsFunc(s.Verdict.Findings, func(f health.Finding) bool { return f.Key == health.WritesWork })
 	hasTaken := slices.ContainsFunc(r.mounts, func(p *mountPoint) bool { return p.on == m && p.isTaken })
-	if s.State != localapi.StateUp || !writesWork || slices.ContainsFunc(s.Checks, counts) || hasTaken {
+	if s.State != statusapi.StateUp || !writesWork || slices.ContainsFunc(s.Checks, counts) || hasTaken {
 		return false
 	}
 	isComplete := len(r.machines) == 1 || s.Machines != nil && s.Machines.MayFail == 1 && len(s.Machines.Work) == 0

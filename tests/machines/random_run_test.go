@@ -17,7 +17,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/model"
 	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
@@ -186,7 +185,7 @@ func (r *randomRun) watchStatus(m *machine) {
 		for _, p := range r.mounts {
 			isShared := slices.ContainsFunc(r.mounts, func(other *mountPoint) bool { return other.on != m && other.object == p.object })
 			has := func(code codes.Code) bool {
-				return p.on == m && slices.ContainsFunc(s.Checks, func(c localapi.Check) bool {
+				return p.on == m && slices.ContainsFunc(s.Checks, func(c health.Check) bool {
 					return c.Machine == "" && c.Code == string(code) && strings.Contains(c.Message, strconv.Quote(p.volume))
 				})
 			}

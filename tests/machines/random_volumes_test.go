@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/model"
 )
 
@@ -151,7 +151,7 @@ func (r *randomRun) addMount(p *mountPoint, start time.Duration) {
 func (r *randomRun) unmount(p *mountPoint, kill time.Duration) {
 	r.forget(p)
 	r.do(holdfastOn(p.on, "volume", "umount", p.volume).killedAfter(kill).unless(func() bool {
-		if s, ok := r.status(p.on); !ok || s.State != localapi.StateUp {
+		if s, ok := r.status(p.on); !ok || s.State != statusapi.StateUp {
 			return false // `holdfast down` unmounts the volume too, but `up` mounts it again
 		}
 		_, _, err := r.exec(p.on, commandLimit, "", "sh", "-c", `! mountpoint -q "$0" && mkdir -p "$0/free" && rm -r "$0"`, p.path())

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // TestTwoMachines shows what two machines survive: maintenance without a pause, and the loss of either after a rescue.
@@ -21,7 +21,7 @@ func TestTwoMachines(t *testing.T) {
 	m2.join(m1.invite(), "--osds", "2", "--osd-size", "1GiB")
 	m2.raise()
 	m2.awaitSettled(2, 2, 0)
-	m1.await("only the data survives a failure", func(s localapi.Status) bool {
+	m1.await("only the data survives a failure", func(s statusapi.Status) bool {
 		return s.Machines.DataSurvives == 1 && strings.Contains(s.Machines.Summary, "holdfast rescue")
 	})
 	store := daemon.Paths{Dir: m1.dir}.Block(0)
@@ -51,7 +51,7 @@ func TestTwoMachines(t *testing.T) {
 	l.continues("RBD after the maintenance", w, rbdPause)
 
 	m1.off()
-	m2.await("a rescue is the way out", func(s localapi.Status) bool { return strings.Contains(s.Verdict.Next, "rescue") })
+	m2.await("a rescue is the way out", func(s statusapi.Status) bool { return strings.Contains(s.Verdict.Next, "rescue") })
 	m2.refused("no quorum", "nodes", "remove", "m1")
 	m2.confirmed("rescue")
 	l.continues("RBD after the rescue", w, writeLimit)
@@ -83,7 +83,7 @@ func TestOneOfTwoMachinesWithDisksIsLost(t *testing.T) {
 	m3.awaitSettled(3, 3, 0)
 	lost := m2.write(m2.mount("data", "rbd"))
 	m2.off()
-	m3.await("a rescue lets writes continue", func(s localapi.Status) bool {
+	m3.await("a rescue lets writes continue", func(s statusapi.Status) bool {
 		return s.Machines.Quorum && s.OSDs.Up == 2 && strings.Contains(s.Verdict.Next, "rescue")
 	})
 	m3.prints("rescue", "nodes", "remove", "m2", "--dry-run")
@@ -145,8 +145,8 @@ func TestSecondFailures(t *testing.T) {
 
 func (m *machine) awaitMinSize(want int) {
 	m.lab.t.Helper()
-	m.await("writes need their copies again", func(s localapi.Status) bool {
-		return !slices.ContainsFunc(s.Pools, func(p localapi.Pool) bool { return p.MinSize != want })
+	m.await("writes need their copies again", func(s statusapi.Status) bool {
+		return !slices.ContainsFunc(s.Pools, func(p statusapi.Pool) bool { return p.MinSize != want })
 	})
 }
 
@@ -158,7 +158,7 @@ func TestOldMonitorsReturn(t *testing.T) {
 	w := m3.write(m3.mount("data", "rbd"))
 	m1.off()
 	m2.off()
-	m3.await("it has no quorum", func(s localapi.Status) bool { return !s.Machines.Quorum })
+	m3.await("it has no quorum", func(s statusapi.Status) bool { return !s.Machines.Quorum })
 	if plan := m3.confirmed("rescue"); !strings.Contains(plan, "are off, and not merely unreachable: m1, m2") {
 		t.Errorf("the plan:\n%s", plan)
 	}
@@ -166,7 +166,7 @@ func TestOldMonitorsReturn(t *testing.T) {
 	for _, m := range []*machine{m1, m2} {
 		m.on()
 		m.up()
-		if slices.ContainsFunc(m.status().Daemons, func(d localapi.Daemon) bool { return d.Name == "mon.a" || d.Name == "mon.b" }) {
+		if slices.ContainsFunc(m.status().Daemons, func(d statusapi.Daemon) bool { return d.Name == "mon.a" || d.Name == "mon.b" }) {
 			t.Errorf("%s has started its old monitor", m.name)
 		}
 	}
@@ -215,7 +215,7 @@ func TestAnOSDWhoseFileWasMovedIsNotRestarted(t *testing.T) {
 	m1.invite()
 
 	m1.installCeph()
-	m1.await("an upgrade is pending", func(s localapi.Status) bool { return hasCheck(s, codes.UpgradePending) })
+	m1.await("an upgrade is pending", func(s statusapi.Status) bool { return hasCheck(s, codes.UpgradePending) })
 	m1.must("mv", store, store+".away")
 	m1.refused("osd restore-file 0", "upgrade", "--allow-pause")
 	m1.holdfast("osd", "restore-file", "0")

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/kept/released"
 )
 
@@ -39,10 +39,10 @@ func (m *machine) upgradeHoldfast() {
 func (m *machine) awaitScheduledSnapshot(volume string) {
 	m.lab.t.Helper()
 	m.lab.eventually(settleLimit, m.name+" reports a snapshot of "+volume, func() (bool, string) {
-		var list []localapi.Protected
+		var list []statusapi.Protected
 		stdout, stderr, _ := m.run("holdfast", "backup", "status", "-o", "json")
 		_ = json.Unmarshal([]byte(stdout), &list) // no output means no entries
-		isTaken := func(p localapi.Protected) bool { return p.Volume == volume && !p.LastSnapshot.IsZero() }
+		isTaken := func(p statusapi.Protected) bool { return p.Volume == volume && !p.LastSnapshot.IsZero() }
 		return slices.ContainsFunc(list, isTaken), stdout + stderr
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -64,6 +65,6 @@ func TestSettingsSurviveTheSystemDisk(t *testing.T) {
 	m.holdfast("up", "--listen", "127.0.0.1:9286")
 	m.must("curl", "-sf", "--noproxy", "*", "http://127.0.0.1:9286/metrics")
 	m.invite()
-	m.await("the network is still encrypted", func(s localapi.Status) bool { return s.Machines.Encrypted })
+	m.await("the network is still encrypted", func(s statusapi.Status) bool { return s.Machines.Encrypted })
 	m.must("grep", "letter", m.mount("data", "")+"/file")
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 type mappedOSD struct {
@@ -86,7 +86,7 @@ func TestASecondClusterStaysOut(t *testing.T) {
 	m1, m2, m3 := l.m(1), l.m(2), l.m(3)
 	kept := m3.write(m3.mount("data", "rbd"))
 	m3.cut()
-	m1.await("m3's OSD is down", func(s localapi.Status) bool { return s.Machines.Quorum && s.OSDs.Up == 2 })
+	m1.await("m3's OSD is down", func(s statusapi.Status) bool { return s.Machines.Quorum && s.OSDs.Up == 2 })
 	l.eventually(settleLimit, "m1's CSI services have left m3's monitor", func() (bool, string) {
 		_, stderr, err := m1.run("holdfast", "volume", "list")
 		return err == nil, stderr
@@ -101,7 +101,7 @@ func TestASecondClusterStaysOut(t *testing.T) {
 		m3.ceph("osd", "unset", "noscrub")
 	}
 	m3.mend()
-	bothStayOut := func(s localapi.Status) bool {
+	bothStayOut := func(s statusapi.Status) bool {
 		return hasCheckOf(s, "m1", codes.OSDDiverged) && hasCheckOf(s, "m2", codes.OSDDiverged) && roles(s, "mon") == 3 && s.OSDs.Up == 1
 	}
 	m3.await("the other OSDs have another history", bothStayOut)
@@ -124,7 +124,7 @@ func TestASecondClusterStaysOut(t *testing.T) {
 	token := m1.prints(`with the token '(.*)'`, "osd", "remove", "0", "--dry-run")[1]
 	m1.holdfast("osd", "remove", "0", "--token", token, "--yes")
 	m1.holdfast("osd", "prepare", disk, "--yes")
-	m3.await("m1 has a new OSD", func(s localapi.Status) bool { return !hasCheckOf(s, "m1", codes.OSDDiverged) && s.OSDs.Up == 2 })
+	m3.await("m1 has a new OSD", func(s statusapi.Status) bool { return !hasCheckOf(s, "m1", codes.OSDDiverged) && s.OSDs.Up == 2 })
 	kept.stop()
 	m3.verify("/mnt/data", kept)
 }
@@ -136,7 +136,7 @@ func TestAMachineThatWasOnlyCutOffReturnsAfterARescue(t *testing.T) {
 	m1, m2 := l.m(1), l.m(2)
 	w := m2.write(m2.mount("data", "rbd"))
 	m1.cut()
-	m2.await("it has no quorum", func(s localapi.Status) bool { return !s.Machines.Quorum })
+	m2.await("it has no quorum", func(s statusapi.Status) bool { return !s.Machines.Quorum })
 	m2.confirmed("rescue")
 	l.continues("RBD after the rescue", w, writeLimit)
 	supervisor := m1.pidOf("supervisor")

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -174,7 +175,7 @@ func TestKeysOfAStolenMachineAreReplaced(t *testing.T) {
 		return err == nil, stderr
 	})
 	m2.confirmed("nodes", "remove", "m3")
-	m1.await("it proposes new keys", func(s localapi.Status) bool { return hasCheck(s, codes.KeysExposed) && len(s.Machines.Work) == 0 })
+	m1.await("it proposes new keys", func(s statusapi.Status) bool { return hasCheck(s, codes.KeysExposed) && len(s.Machines.Work) == 0 })
 	stolen.on()
 	if !stolen.isAccepted(before[daemon.Admin], m1) || !stolen.isAccepted(before[daemon.Monitors], m1) || !stolen.isAdminOf(m1, oldCA) {
 		t.Fatal("the stolen keys do not work even before the rotation, so the test proves nothing")
@@ -231,7 +232,7 @@ func TestKeysOfAStolenMachineAreReplaced(t *testing.T) {
 				t.Errorf("%s: %s is the old private key", m.name, path)
 			}
 		}
-		m.await("the rotation is over", func(s localapi.Status) bool {
+		m.await("the rotation is over", func(s statusapi.Status) bool {
 			return !hasCheck(s, codes.KeysExposed) && !hasCheck(s, codes.KeysRotating)
 		})
 	}
@@ -252,7 +253,7 @@ func TestKeysOfAStolenMachineAreReplaced(t *testing.T) {
 		t.Fatal("a token from before the rotation still works")
 	}
 	stolen.join(m2.invite(), "--disk", stolen.disk("2GiB"))
-	m1.await("the new monitor has the new key", func(s localapi.Status) bool {
+	m1.await("the new monitor has the new key", func(s statusapi.Status) bool {
 		return roles(s, "mon") == 3 && len(s.Machines.Work) == 0 && !hasCheck(s, codes.MonDown)
 	})
 }

@@ -12,8 +12,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/realceph/release"
 )
 
@@ -120,15 +121,15 @@ func TestRollingUpgrade(t *testing.T) {
 		m.usePackages(packages)
 		m.installCeph()
 	}
-	m3.await("an upgrade is pending", func(s localapi.Status) bool { return hasCheck(s, codes.UpgradePending) })
+	m3.await("an upgrade is pending", func(s statusapi.Status) bool { return hasCheck(s, codes.UpgradePending) })
 	if plan := m3.upgradePlan(); len(plan.Pending) != 10 || !strings.HasPrefix(plan.Pending[0], "mon.") || !plan.Finalizes || plan.Done {
 		t.Errorf("the plan: %+v", plan)
 	}
 	m3.awaitUpgradePlan("no pause is needed", func(plan upgradePlan) bool { return plan.Obstacle == "" && plan.Pause == "" })
 	interrupted := m2.start("", "holdfast", "upgrade")
-	m3.await("the upgrade has started", func(s localapi.Status) bool { return !slices.Contains(s.Machines.Find("m1").Outdated, "mon.a") })
+	m3.await("the upgrade has started", func(s statusapi.Status) bool { return !slices.Contains(s.Machines.Find("m1").Outdated, "mon.a") })
 	interrupted.kill()
-	m1.await("the monitors are complete", func(s localapi.Status) bool { return s.Machines.MayFail == 1 })
+	m1.await("the monitors are complete", func(s statusapi.Status) bool { return s.Machines.MayFail == 1 })
 	m2.off()
 	m3.refused("every machine must be up", "upgrade")
 	m2.on()
@@ -156,7 +157,7 @@ func (l *lab) upgradeWithoutAStandby() {
 		dump := m1.ceph("fs", "dump")
 		return !strings.Contains(dump, "on-m2"), dump
 	})
-	m1.await("the crash loop on m2 is reported", func(s localapi.Status) bool { return slices.ContainsFunc(s.Checks, l.isCausedCrashLoop) })
+	m1.await("the crash loop on m2 is reported", func(s statusapi.Status) bool { return slices.ContainsFunc(s.Checks, l.isCausedCrashLoop) })
 	active := m1.pidOf("mds.a")
 	upgrade, progress := m1.startUpgradeUntil("mds.on-m2")
 	if upgrade.hasExited() || m1.pidOf("mds.a") != active {
@@ -240,8 +241,8 @@ func TestUpgradeByRebootsAndNewKeys(t *testing.T) {
 			t.Fatalf("up: %v\n%s%s", err, stdout, stderr)
 		}
 	}
-	m3.await("the upgrade waits for its command", func(s localapi.Status) bool {
-		return slices.ContainsFunc(s.Checks, func(c localapi.Check) bool { return strings.Contains(c.Message, "is not finalized") })
+	m3.await("the upgrade waits for its command", func(s statusapi.Status) bool {
+		return slices.ContainsFunc(s.Checks, func(c health.Check) bool { return strings.Contains(c.Message, "is not finalized") })
 	})
 	m1.holdfast("upgrade")
 	m1.requireRelease(next)

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
@@ -74,7 +75,8 @@ func osdsOf(dialer *native.Dialer, dir string, devices []string) *machine.OSDs {
 	paths := daemon.Paths{Dir: dir}
 	return &machine.OSDs{
 		Paths: paths, Disks: disk.Config{MinSize: gib, Asked: devices}, Dial: machine.Administrator(dialer, paths),
-		Tune: func(n *osd.Node) { n.Wait, n.Settle = 2*time.Minute, 4*time.Second },
+		Supervisor: localapi.NewClient(dir),
+		Tune:       func(n *osd.Node) { n.Wait, n.Settle = 2*time.Minute, 4*time.Second },
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/durable"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
@@ -134,7 +134,7 @@ func TestAddressIsLostWithThreeMonitors(t *testing.T) {
 	c.must("bucket", "user", "create", "alice")
 	c.must("ui", "--listen", firstAddress+":8470")
 	c.ip("address", "delete", firstAddress+"/32", "dev", "lo")
-	c.await("the status reports the lost address", func(st *localapi.Status) bool { return check(st, "HF-ADDRESS-LOST") })
+	c.await("the status reports the lost address", func(st *statusapi.Status) bool { return check(st, "HF-ADDRESS-LOST") })
 	c.must("down", "--force")
 	c.refused([]string{firstAddress, "up --ceph-addr"}, "up")
 	c.must("up", "--ceph-addr", secondAddress)

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
@@ -31,13 +31,13 @@ func TestTheAgentBesideACluster(t *testing.T) {
 	if err := unix.Kill(pid, unix.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	c.await("the agent is started again", func(st *localapi.Status) bool {
+	c.await("the agent is started again", func(st *statusapi.Status) bool {
 		d := daemonNamed(st, "agent")
-		return d.State == localapi.DaemonRunning && d.PID != pid
+		return d.State == statusapi.DaemonRunning && d.PID != pid
 	})
 	c.must("down")
 	c.must("up") // this time the agent starts before the services that need its OSDs
-	if st := requireHealthy(t, c); daemonNamed(st, "agent").State != localapi.DaemonRunning {
+	if st := requireHealthy(t, c); daemonNamed(st, "agent").State != statusapi.DaemonRunning {
 		t.Errorf("the agent is %+v", daemonNamed(st, "agent"))
 	}
 	t.Run("an agent that the user starts replaces the default one", func(t *testing.T) {
@@ -46,7 +46,7 @@ func TestTheAgentBesideACluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer func() { _ = own.Process.Kill(); _ = own.Wait() }()
-		c.await("the user's agent responds", func(st *localapi.Status) bool {
+		c.await("the user's agent responds", func(st *statusapi.Status) bool {
 			out, err := c.run("agent", "status", "-o", "json")
 			return err == nil && !strings.Contains(out, `"coordinated": true`) && daemonNamed(st, "agent").Name == ""
 		})
@@ -70,6 +70,6 @@ func TestTheAgentBesideACluster(t *testing.T) {
 func (c *cluster) restartSupervisor(flags ...string) {
 	c.t.Helper()
 	c.kill(func(line string) bool { return strings.Contains(line, "holdfastd standalone") })
-	c.await("the supervisor is gone", func(st *localapi.Status) bool { return st.State == localapi.StateUnsupervised })
+	c.await("the supervisor is gone", func(st *statusapi.Status) bool { return st.State == statusapi.StateUnsupervised })
 	c.must(append([]string{"up"}, flags...)...)
 }

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/system"
 )
 
@@ -21,7 +21,7 @@ func TestTheBenchmarkMeasuresAndLeavesNothingBehind(t *testing.T) {
 	record := filepath.Join(c.dir, "run", "bench.json")
 	requireClean := func() {
 		t.Helper()
-		c.await("the volume is removed", func(*localapi.Status) bool { _, err := os.Stat(record); return os.IsNotExist(err) })
+		c.await("the volume is removed", func(*statusapi.Status) bool { _, err := os.Stat(record); return os.IsNotExist(err) })
 		c.requireVolumes()
 		c.requireNoOrphans()
 	}
@@ -36,10 +36,10 @@ func TestTheBenchmarkMeasuresAndLeavesNothingBehind(t *testing.T) {
 	}
 	requireClean()
 
-	isRecorded := func(*localapi.Status) bool { _, err := os.Stat(record); return err == nil }
-	isAttached := func(*localapi.Status) bool { return strings.Contains(c.must("volume", "list"), "bench.device") }
+	isRecorded := func(*statusapi.Status) bool { _, err := os.Stat(record); return err == nil }
+	isAttached := func(*statusapi.Status) bool { return strings.Contains(c.must("volume", "list"), "bench.device") }
 	for _, interruption := range []struct {
-		when   func(*localapi.Status) bool
+		when   func(*statusapi.Status) bool
 		signal syscall.Signal
 	}{{isRecorded, syscall.SIGKILL}, {isAttached, syscall.SIGKILL}, {isAttached, syscall.SIGINT}} {
 		cmd := c.command(c.holdfast, "bench", "--data-dir", c.dir)
@@ -55,7 +55,7 @@ func TestTheBenchmarkMeasuresAndLeavesNothingBehind(t *testing.T) {
 	}
 
 	c.tool(t, "", "ceph", "osd", "set-nearfull-ratio", "0.0001")
-	c.await("the cluster is nearly full", func(st *localapi.Status) bool { return check(st, string(codes.PoolNearFull)) })
+	c.await("the cluster is nearly full", func(st *statusapi.Status) bool { return check(st, string(codes.PoolNearFull)) })
 	c.refused([]string{string(codes.PoolNearFull)}, "bench")
 	c.must("down") // it refuses while a volume is attached
 }

@@ -11,8 +11,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
@@ -77,7 +79,7 @@ func (c client) nodeName() string {
 	var state struct {
 		Name string `json:"node_name"`
 	}
-	data, _ := os.ReadFile(localapi.StateFile(c.dir))
+	data, _ := os.ReadFile(daemon.StateFile(c.dir))
 	if err := json.Unmarshal(data, &state); err != nil {
 		c.t.Fatal(err)
 	}
@@ -163,7 +165,7 @@ func TestClient(t *testing.T) {
 		c.create(kind, "--type", kind)
 		c.must("volume", "snapshot", "create", kind, kind)
 	}
-	s.await("the MDS journals before it replies to the client's ceph-fuse", func(*localapi.Status) bool {
+	s.await("the MDS journals before it replies to the client's ceph-fuse", func(*statusapi.Status) bool {
 		return strings.TrimSpace(s.tool(t, "", "ceph", "config", "get", "mds", "mds_early_reply")) == "false"
 	})
 	c.checkRollback("cephfs")
@@ -199,7 +201,7 @@ func TestClient(t *testing.T) {
 	for _, kind := range kinds {
 		c.requireUnwritable(kind)
 	}
-	c.await("the client reports the revocation", func(st *localapi.Status) bool { return strings.Contains(st.Verdict.Next, "revoked") })
+	c.await("the client reports the revocation", func(st *statusapi.Status) bool { return strings.Contains(st.Verdict.Next, "revoked") })
 	c.refused(nil, "volume", "create", "late", "--size", "32MiB")
 	c.must("down", "--force")
 	c.refused([]string{"nothing was imported", "revoked"}, "client", "import", file)
@@ -212,7 +214,7 @@ func TestClient(t *testing.T) {
 // requireRevoked checks that the only client has no keys, and is listed with the machines that can still write.
 func (s site) requireRevoked(machines ...string) {
 	s.t.Helper()
-	var list []localapi.ClientInfo
+	var list []statusapi.ClientInfo
 	data, err := s.command(s.holdfast, "client", "list", "-o", "json", "--data-dir", s.dir).Output()
 	if err := errors.Join(err, json.Unmarshal(data, &list)); err != nil {
 		s.t.Fatal(err)
@@ -283,7 +285,7 @@ func TestClientOnTheSecondDay(t *testing.T) {
 		c.must("volume", "delete", volume+"-copy", "--yes")
 	}
 	keys := filepath.Join(s.files, "keys")
-	c.await("the status asks for an export", func(st *localapi.Status) bool { return check(st, "HF-KEYS-NOT-EXPORTED") })
+	c.await("the status asks for an export", func(st *statusapi.Status) bool { return check(st, "HF-KEYS-NOT-EXPORTED") })
 	c.refused([]string{"keys export"}, "down", "--force", "--wipe", "--yes")
 	c.refused([]string{"administrator"}, "volume", "reclaim", "secret", "--full")
 	if out := c.must("support", filepath.Join(s.files, "support.tar.gz")); strings.Contains(out, "not running") {
@@ -319,7 +321,7 @@ func TestClientOnTheSecondDay(t *testing.T) {
 	t.Log("the client is revoked while the monitors have no session of it")
 	other.ip("link", "set", "eth0", "down")
 	s.kill(func(line string) bool { return strings.HasPrefix(line, "ceph-mon") })
-	s.await("the monitors are back", func(*localapi.Status) bool { _, err := s.run("client", "list"); return err == nil })
+	s.await("the monitors are back", func(*statusapi.Status) bool { _, err := s.run("client", "list"); return err == nil })
 	if out := s.must("client", "list"); strings.Contains(out, clientAddress) {
 		t.Fatalf("the monitors still list the client:\n%s", out)
 	}

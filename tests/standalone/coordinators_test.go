@@ -17,7 +17,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
@@ -55,11 +56,11 @@ func TestTheCoordinatorsOfACluster(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
-	c.await("a coordinator knows the cluster", func(*localapi.Status) bool {
+	c.await("a coordinator knows the cluster", func(*statusapi.Status) bool {
 		out, _ := c.run("coordinator", "rebalance") // uses the certificate in the data directory
 		return strings.Contains(out, "as balanced as the rules allow")
 	})
-	c.await("the coordinator that leads tells how the cluster is, and no other does", func(*localapi.Status) bool {
+	c.await("the coordinator that leads tells how the cluster is, and no other does", func(*statusapi.Status) bool {
 		var leads, tells string
 		for _, name := range []string{"c1", "c2", "c3"} {
 			text := socketPage(t, filepath.Join(c.dir, "run", "coordinator."+name+"-metrics.sock"))
@@ -80,9 +81,9 @@ func TestTheCoordinatorsOfACluster(t *testing.T) {
 	if err := unix.Kill(pid, unix.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	c.await("the coordinator is started again", func(st *localapi.Status) bool {
+	c.await("the coordinator is started again", func(st *statusapi.Status) bool {
 		d := daemonNamed(st, "coordinator.c2")
-		return d.State == localapi.DaemonRunning && d.PID != pid
+		return d.State == statusapi.DaemonRunning && d.PID != pid
 	})
 	c.must("down")
 	if left := c.left(); len(left) > 0 {
@@ -111,7 +112,7 @@ func (c *cluster) upWithoutCoordinators(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.refused([]string{"coordinators", ca}, "up")
-	c.await("all OSDs are up without certificates", func(st *localapi.Status) bool {
+	c.await("all OSDs are up without certificates", func(st *statusapi.Status) bool {
 		return st.OSDs.Up == 3 && check(st, "HF-UP-INCOMPLETE")
 	})
 	// Restore the CA with an atomic swap. Otherwise the supervisor's next attempt could find no CA and create a new one.
@@ -119,10 +120,10 @@ func (c *cluster) upWithoutCoordinators(t *testing.T) {
 		os.Remove(ca+".away")); err != nil {
 		t.Fatal(err)
 	}
-	st := c.await("it is up, and says what is missing", func(st *localapi.Status) bool {
-		return st.State == localapi.StateUp && (check(st, "HF-DAEMON-DOWN") || check(st, "HF-DAEMON-CRASHLOOP"))
+	st := c.await("it is up, and says what is missing", func(st *statusapi.Status) bool {
+		return st.State == statusapi.StateUp && (check(st, "HF-DAEMON-DOWN") || check(st, "HF-DAEMON-CRASHLOOP"))
 	})
-	if daemonNamed(st, "coordinator.c2").State == localapi.DaemonRunning || daemonNamed(st, "agent").State != localapi.DaemonRunning {
+	if daemonNamed(st, "coordinator.c2").State == statusapi.DaemonRunning || daemonNamed(st, "agent").State != statusapi.DaemonRunning {
 		t.Errorf("%+v", st.Daemons)
 	}
 }
@@ -216,7 +217,7 @@ type ports struct {
 func (c *cluster) state(t *testing.T) ports {
 	t.Helper()
 	var p ports
-	data, err := os.ReadFile(localapi.StateFile(c.dir))
+	data, err := os.ReadFile(daemon.StateFile(c.dir))
 	if err == nil {
 		err = json.Unmarshal(data, &p)
 	}
@@ -229,7 +230,7 @@ func (c *cluster) state(t *testing.T) ports {
 // rewrite removes the coordinators from a cluster's state and extends its port range up to high.
 func (c *cluster) rewrite(t *testing.T, high int) {
 	t.Helper()
-	data, err := os.ReadFile(localapi.StateFile(c.dir))
+	data, err := os.ReadFile(daemon.StateFile(c.dir))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -240,7 +241,7 @@ func (c *cluster) rewrite(t *testing.T, high int) {
 	delete(state, "coordinators")
 	state["port_high"] = high
 	if data, err = json.Marshal(state); err == nil {
-		err = os.WriteFile(localapi.StateFile(c.dir), data, 0o600)
+		err = os.WriteFile(daemon.StateFile(c.dir), data, 0o600)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/executable"
 	"github.com/holdfast-storage/holdfast/tests/system"
 )
@@ -60,7 +60,7 @@ func TestDeferredWriteOptionsReachARunningOSD(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for option, want := range map[string]string{"osd_fast_shutdown": "false", "bluestore_prefer_deferred_size_hdd": "0"} {
-		c.await(option+" is set while the OSD runs", func(*localapi.Status) bool {
+		c.await(option+" is set while the OSD runs", func(*statusapi.Status) bool {
 			has, err := cephd.OptionSources(t.Context(), daemon.Paths{Dir: c.dir}, daemon.OSDRef(0), option)
 			return err == nil && has.Default != want && has.Override == want
 		})

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/tests/loop"
 )
 
@@ -106,7 +106,7 @@ func TestRawDisks(t *testing.T) {
 // half changes the cluster's state as if its first `up` had been interrupted while it created osd.0.
 func half(t *testing.T, c *cluster) {
 	t.Helper()
-	path := localapi.StateFile(c.dir)
+	path := daemon.StateFile(c.dir)
 	var state map[string]any
 	data, err := os.ReadFile(path)
 	if err == nil {

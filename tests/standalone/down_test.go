@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
 // TestAWipeDuringAStopRemovesTheCluster freezes a daemon, so that a plain `down` is still in progress when `down --wipe` arrives.
@@ -27,7 +27,7 @@ func TestAWipeDuringAStopRemovesTheCluster(t *testing.T) {
 	signalManager(unix.SIGSTOP)
 	stop := c.command(c.holdfast, "down", "--data-dir", c.dir)
 	c.ok(stop.Start())
-	c.await("the cluster is stopping", func(st *localapi.Status) bool { return st.State == localapi.StateStopping })
+	c.await("the cluster is stopping", func(st *statusapi.Status) bool { return st.State == statusapi.StateStopping })
 	wipe := c.command(c.holdfast, "down", "--wipe", "--yes", "--data-dir", c.dir)
 	progress, err := wipe.StderrPipe()
 	c.ok(errors.Join(err, wipe.Start()))

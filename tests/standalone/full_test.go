@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/tests/executable"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
@@ -43,12 +43,12 @@ func TestSpaceIsFreedOnAFullCluster(t *testing.T) {
 	if err := unix.Kill(c.supervisor(), unix.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	c.await("the supervisor is gone", func(st *localapi.Status) bool { return st.State == localapi.StateUnsupervised })
+	c.await("the supervisor is gone", func(st *statusapi.Status) bool { return st.State == statusapi.StateUnsupervised })
 	up := c.command(c.holdfast, "--data-dir", c.dir, "up") // exits when the cluster is healthy
 	if err := up.Start(); err != nil {
 		t.Fatal(err)
 	}
-	c.await("the supervisor has set the full ratio back", func(*localapi.Status) bool { return f.ratio() == f.old })
+	c.await("the supervisor has set the full ratio back", func(*statusapi.Status) bool { return f.ratio() == f.old })
 	c.await("the cluster is full again", f.isFull)
 
 	remove := exec.Command("rm", big)
@@ -69,7 +69,7 @@ func TestSpaceIsFreedOnAFullCluster(t *testing.T) {
 	if now := f.ratio(); now != f.old {
 		t.Errorf("afterwards the full ratio is %s, not %s\n%s", now, f.old, output.String())
 	}
-	c.await("the cluster has room", func(st *localapi.Status) bool { return !f.isFull(st) })
+	c.await("the cluster has room", func(st *statusapi.Status) bool { return !f.isFull(st) })
 	if err := up.Wait(); err != nil {
 		t.Error(err)
 	}
@@ -105,7 +105,7 @@ func (f *fullCluster) fill(path string) {
 			Utilization float64 `json:"utilization"`
 		} `json:"nodes"`
 	}
-	f.cluster.await("the manager knows of the data", func(*localapi.Status) bool {
+	f.cluster.await("the manager knows of the data", func(*statusapi.Status) bool {
 		err := json.Unmarshal([]byte(f.ceph.Tool(f.t, "ceph", "osd", "df", "-f", "json")), &usage)
 		return err == nil && len(usage.Nodes) == 1 && usage.Nodes[0].Utilization > 25
 	})
@@ -116,7 +116,7 @@ func (f *fullCluster) fill(path string) {
 	f.cluster.await("the cluster is full", f.isFull)
 }
 
-func (f *fullCluster) isFull(st *localapi.Status) bool { return check(st, "HF-POOL-FULL") }
+func (f *fullCluster) isFull(st *statusapi.Status) bool { return check(st, "HF-POOL-FULL") }
 
 func (f *fullCluster) ratio() string {
 	f.t.Helper()
@@ -153,7 +153,7 @@ esac
 	if err := cmd.Start(); err != nil {
 		f.t.Fatal(err)
 	}
-	f.cluster.await("the command has done "+step, func(*localapi.Status) bool {
+	f.cluster.await("the command has done "+step, func(*statusapi.Status) bool {
 		_, err := os.Stat(done)
 		return err == nil
 	})

@@ -14,8 +14,8 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
@@ -54,7 +54,7 @@ func TestIncidentOfAReplacedFileLosesNoWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.must("volume", "umount", "data")
-	st := c.await("the replaced file is reported", func(st *localapi.Status) bool { return check(st, string(codes.OSDDiskDead)) })
+	st := c.await("the replaced file is reported", func(st *statusapi.Status) bool { return check(st, string(codes.OSDDiskDead)) })
 	c.refused([]string{"osd restore-file 0", "--force"}, "down")
 	c.must("osd", "restore-file", "0", "--dry-run")
 
@@ -67,7 +67,7 @@ func TestIncidentOfAReplacedFileLosesNoWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.must("osd", "restore-file", "0")
-	c.await("the OSD runs on the saved file", func(now *localapi.Status) bool {
+	c.await("the OSD runs on the saved file", func(now *statusapi.Status) bool {
 		return healthy(now) && daemonNamed(now, "osd.0").PID != daemonNamed(st, "osd.0").PID
 	})
 	c.must("down")
@@ -95,8 +95,8 @@ func TestIncidentOfARemovedImageIsReported(t *testing.T) {
 	expect := func(what string, lost bool) {
 		t.Helper()
 		c.must("volume", "orphans")
-		c.await(what, func(st *localapi.Status) bool {
-			return check(st, string(codes.VolumeLost)) == lost && (st.Health == localapi.HealthErr) == lost
+		c.await(what, func(st *statusapi.Status) bool {
+			return check(st, string(codes.VolumeLost)) == lost && (st.Health == health.Err) == lost
 		})
 	}
 	c.tool(t, "", "rbd", "trash", "move", "rbd/"+volume.Context.Image)
@@ -139,14 +139,14 @@ func TestIncidentOfARemovedFileSystemIsReported(t *testing.T) {
 	c.must("volume", "snapshot", "create", "files", "nightly")
 	testRBDStartsWithoutCephFS(t, c)
 	removeFilesystem(t, c)
-	c.await("the status reports the file system", func(st *localapi.Status) bool {
-		return st.Health == localapi.HealthErr && check(st, string(codes.MDSDown)) && hasFinding(st, health.WritesRBDOnly)
+	c.await("the status reports the file system", func(st *statusapi.Status) bool {
+		return st.Health == health.Err && check(st, string(codes.MDSDown)) && hasFinding(st, health.WritesRBDOnly)
 	})
 	c.refused([]string{"nightly", "docs/volumes.md"}, "volume", "orphans") // the snapshot cannot be checked
 	if output := c.must("volume", "snapshot", "list", "-o", "json"); !strings.Contains(output, `"unknown"`) {
 		t.Errorf("the snapshot of a removed file system:\n%s", output)
 	}
-	c.await("the status reports the volume", func(st *localapi.Status) bool { return check(st, string(codes.VolumeLost)) })
+	c.await("the status reports the volume", func(st *statusapi.Status) bool { return check(st, string(codes.VolumeLost)) })
 
 	c.must("down")
 	c.must("up")
@@ -164,7 +164,7 @@ func TestIncidentOfARemovedFileSystemIsReported(t *testing.T) {
 func testRBDStartsWithoutCephFS(t *testing.T, c *cluster) {
 	c.refused([]string{"restart together"}, "upgrade")
 	c.tool(t, "", "ceph", "fs", "set", daemon.Filesystem, "max_mds", "2")
-	c.await("CephFS works with one of two ranks", func(st *localapi.Status) bool {
+	c.await("CephFS works with one of two ranks", func(st *statusapi.Status) bool {
 		return check(st, string(codes.MDSDown)) && hasFinding(st, health.WritesWork)
 	})
 	c.tool(t, "", "ceph", "fs", "set", daemon.Filesystem, "max_mds", "1")
@@ -199,7 +199,7 @@ func testNoRecoveryWithoutTheDataPool(t *testing.T, c *cluster) {
 	c.must("down")
 	c.must("up")
 	c.refused([]string{"nightly", "its data is lost"}, "volume", "orphans") // the snapshot cannot be checked
-	c.await("the volume is lost", func(st *localapi.Status) bool { return check(st, string(codes.VolumeLost)) })
+	c.await("the volume is lost", func(st *statusapi.Status) bool { return check(st, string(codes.VolumeLost)) })
 }
 
 func testFullVolume(t *testing.T, c *cluster, mount string) {
@@ -207,8 +207,8 @@ func testFullVolume(t *testing.T, c *cluster, mount string) {
 	if err := os.WriteFile(file, make([]byte, 70<<20), 0o600); !errors.Is(err, unix.ENOSPC) {
 		t.Fatalf("fill the volume: %v", err)
 	}
-	c.await("the volume is reported as full", func(st *localapi.Status) bool {
-		return st.Health == localapi.HealthWarn && check(st, string(codes.VolumeFull))
+	c.await("the volume is reported as full", func(st *statusapi.Status) bool {
+		return st.Health == health.Warn && check(st, string(codes.VolumeFull))
 	})
 	list := c.must("volume", "list", "-o", "json")
 	if !strings.Contains(list, `"free_bytes": 0`) || strings.Count(list, "free_bytes") != 2 {
@@ -282,7 +282,7 @@ func testMissingFile(t *testing.T, c *cluster, in *inbox, mount string) {
 	if err := os.Remove(store); err != nil {
 		t.Fatal(err)
 	}
-	st := c.await("the missing file is reported", func(st *localapi.Status) bool { return check(st, string(codes.OSDDiskDead)) })
+	st := c.await("the missing file is reported", func(st *statusapi.Status) bool { return check(st, string(codes.OSDDiskDead)) })
 	if key := st.Verdict.Findings[0].Key; key != health.DataOneCopy {
 		t.Errorf("the verdict has changed to %s", key)
 	}
@@ -295,7 +295,7 @@ func testMissingFile(t *testing.T, c *cluster, in *inbox, mount string) {
 		t.Errorf("the message does not name the file: %+v", m)
 	}
 	var since time.Time
-	c.await("copies have been missing for several delays", func(st *localapi.Status) bool {
+	c.await("copies have been missing for several delays", func(st *statusapi.Status) bool {
 		if !check(st, string(codes.DataDegraded)) || since.IsZero() {
 			since = time.Now()
 		}

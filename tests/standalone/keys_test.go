@@ -8,16 +8,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // TestRescueWithoutKeysPreservesTheExport loses the data directory, rescues the cluster first, and adds the keys later.
 func TestRescueWithoutKeysPreservesTheExport(t *testing.T) {
 	c := newOnDisks(t, 1)
 	keys := filepath.Join(t.TempDir(), "keys")
-	reports := func(missing, unexported bool) func(*localapi.Status) bool {
-		return func(st *localapi.Status) bool {
+	reports := func(missing, unexported bool) func(*statusapi.Status) bool {
+		return func(st *statusapi.Status) bool {
 			return check(st, string(codes.KeysMissing)) == missing && check(st, string(codes.KeysNotExported)) == unexported
 		}
 	}
@@ -38,12 +39,12 @@ func TestRescueWithoutKeysPreservesTheExport(t *testing.T) {
 		t.Errorf("`up` on the disk of the lost cluster: %s", out)
 	}
 	c.rescue(c.survey(c.disks...).Token, c.disks...)
-	c.await("the status warns of the missing keys, and never requests an export", func(st *localapi.Status) bool {
+	c.await("the status warns of the missing keys, and never requests an export", func(st *statusapi.Status) bool {
 		if check(st, string(codes.KeysNotExported)) {
 			t.Errorf("the status requests an export: %+v", st.Checks)
 		}
-		return slices.ContainsFunc(st.Checks, func(c localapi.Check) bool {
-			return c.Code == string(codes.KeysMissing) && c.Severity == localapi.HealthWarn
+		return slices.ContainsFunc(st.Checks, func(c health.Check) bool {
+			return c.Code == string(codes.KeysMissing) && c.Severity == health.Warn
 		})
 	})
 	c.refused([]string{"rescue --keys"}, "volume", "mount", "secret", c.point)

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
@@ -55,13 +55,13 @@ func TestALaggyPGWithReplicasPeersAgain(t *testing.T) {
 	defer unix.Kill(replica, unix.SIGCONT)
 
 	repeered := regexp.MustCompile(`pgs="?\[(\S+ )*` + regexp.QuoteMeta(pg.ID) + `[ \]]`)
-	c.awaitWithin("the PG peers again", 3*time.Minute, func(*localapi.Status) bool {
+	c.awaitWithin("the PG peers again", 3*time.Minute, func(*statusapi.Status) bool {
 		// A PG becomes laggy only when a request arrives. The read fails from then on.
 		_, _ = c.as("admin", "rados", "--rados-osd-op-timeout=3", "--pool=rbd", "get", "object", "-")
 		log, _ := os.ReadFile(filepath.Join(c.dir, "log", "holdfastd.log"))
 		return repeered.Match(log)
 	})
-	c.await("the PG has a new interval", func(*localapi.Status) bool { return interval() > before })
+	c.await("the PG has a new interval", func(*statusapi.Status) bool { return interval() > before })
 
 	_ = unix.Kill(replica, unix.SIGCONT)
 	c.tool(t, "", "ceph", "osd", "unset", "nodown")
@@ -69,7 +69,7 @@ func TestALaggyPGWithReplicasPeersAgain(t *testing.T) {
 		t.Errorf("the object has %q", got)
 	}
 	c.put("object", "after")
-	c.await("the PG has all its replicas, and counts its requests", func(*localapi.Status) bool {
+	c.await("the PG has all its replicas, and counts its requests", func(*statusapi.Status) bool {
 		var list struct {
 			PGs []struct {
 				ID     string           `json:"pgid"`
@@ -110,14 +110,14 @@ func TestALaggyPGWithOneCopyServesRequestsAgain(t *testing.T) {
 	}
 	stopWriter := sync.OnceFunc(func() { _, _ = writer.Process.Kill(), writer.Wait() })
 	defer stopWriter()
-	c.await("the writer has started", func(*localapi.Status) bool {
+	c.await("the writer has started", func(*statusapi.Status) bool {
 		return strings.Count(c.tool(t, "", "rados", "--pool=single", "ls"), "\n") > 64
 	})
 	// After a pause, the writes race with the renewal of the lease. A lease of 0.1 seconds allows many pauses in a short time. A PG reads
 	// the option with the next OSD map.
 	c.tool(t, "", "ceph", "tell", "osd.0", "config", "set", "osd_pool_default_read_lease_ratio", "0.005")
 	c.tool(t, "", "ceph", "osd", "set", "nodown")
-	c.awaitWithin("a PG is laggy", 3*time.Minute, func(*localapi.Status) bool {
+	c.awaitWithin("a PG is laggy", 3*time.Minute, func(*statusapi.Status) bool {
 		for range 5 {
 			_ = unix.Kill(osd, unix.SIGSTOP)
 			time.Sleep(200 * time.Millisecond)
@@ -129,11 +129,11 @@ func TestALaggyPGWithOneCopyServesRequestsAgain(t *testing.T) {
 	stopWriter()
 	c.tool(t, "", "ceph", "tell", "osd.0", "config", "unset", "osd_pool_default_read_lease_ratio")
 
-	c.awaitWithin("the supervisor marks osd.0 down", 3*time.Minute, func(*localapi.Status) bool {
+	c.awaitWithin("the supervisor marks osd.0 down", 3*time.Minute, func(*statusapi.Status) bool {
 		audit := c.tool(t, "", "ceph", "log", "last", "1000", "info", "audit")
 		return regexp.MustCompile(`"ids": ?\["0"\], ?"prefix": ?"osd down"`).MatchString(audit)
 	})
-	c.awaitWithin("every PG of the pool serves requests", 3*time.Minute, func(*localapi.Status) bool {
+	c.awaitWithin("every PG of the pool serves requests", 3*time.Minute, func(*statusapi.Status) bool {
 		_, err := c.as("admin", "rados", "--rados-osd-op-timeout=10", "--pool=single", "ls")
 		return err == nil
 	})

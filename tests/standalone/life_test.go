@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
 // TestLife covers the life cycle of one cluster. The order matters, so it is one test.
@@ -31,7 +31,7 @@ func TestLife(t *testing.T) {
 	c.put("kept", "first")
 
 	t.Run("status counts volumes and answers the four questions", func(t *testing.T) {
-		v := c.await("volumes are counted", func(st *localapi.Status) bool { return st.Volumes.RBD == 0 && st.Volumes.CephFS == 0 })
+		v := c.await("volumes are counted", func(st *statusapi.Status) bool { return st.Volumes.RBD == 0 && st.Volumes.CephFS == 0 })
 		oneDisk := strings.HasPrefix(v.Verdict.Data, "not safe: all copies are on one disk") && strings.HasPrefix(v.Verdict.Spare, "none")
 		if !oneDisk || v.Verdict.Writes != "work" || v.Verdict.Next != "" {
 			t.Errorf("verdict: %+v", v.Verdict)
@@ -56,7 +56,7 @@ func TestLife(t *testing.T) {
 		if left := c.left(); len(left) > 0 {
 			t.Fatalf("still running: %v", left)
 		}
-		if st := c.status(); st.State != localapi.StateDown || !check(st, "HF-CLUSTER-DOWN") {
+		if st := c.status(); st.State != statusapi.StateDown || !check(st, "HF-CLUSTER-DOWN") {
 			t.Errorf("status: %+v", st)
 		}
 		c.must("up")
@@ -108,7 +108,7 @@ func TestLife(t *testing.T) {
 	})
 }
 
-func testHTTP(t *testing.T, st *localapi.Status) {
+func testHTTP(t *testing.T, st *statusapi.Status) {
 	get := func(url string) (int, string) {
 		response, err := http.Get(url)
 		if err != nil {
@@ -140,9 +140,9 @@ func testOSDKilled(t *testing.T, c *cluster) {
 	if err := unix.Kill(old.PID, unix.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	st := c.await("osd.1 is back", func(st *localapi.Status) bool {
+	st := c.await("osd.1 is back", func(st *statusapi.Status) bool {
 		d := daemonNamed(st, "osd.1")
-		return healthy(st) && d.State == localapi.DaemonRunning && d.PID != old.PID && st.OSDs.Up == 3
+		return healthy(st) && d.State == statusapi.DaemonRunning && d.PID != old.PID && st.OSDs.Up == 3
 	})
 	if d := daemonNamed(st, "osd.1"); d.Restarts != 1 || !strings.Contains(d.LastExit, "killed") {
 		t.Errorf("osd.1: %+v", d)
@@ -154,7 +154,7 @@ func testSupervisorKilled(t *testing.T, c *cluster) {
 	if err := unix.Kill(c.supervisor(), unix.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	st := c.await("the supervisor is gone", func(st *localapi.Status) bool { return st.State == localapi.StateUnsupervised })
+	st := c.await("the supervisor is gone", func(st *statusapi.Status) bool { return st.State == statusapi.StateUnsupervised })
 	if !check(st, "HF-SUPERVISOR-DOWN") {
 		t.Errorf("checks: %+v", st.Checks)
 	}
@@ -170,9 +170,9 @@ func testSupervisorKilled(t *testing.T, c *cluster) {
 	if err := unix.Kill(old.PID, unix.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	c.await("mds.a is back", func(st *localapi.Status) bool {
+	c.await("mds.a is back", func(st *statusapi.Status) bool {
 		d := daemonNamed(st, "mds.a")
-		return healthy(st) && d.State == localapi.DaemonRunning && d.PID != old.PID
+		return healthy(st) && d.State == statusapi.DaemonRunning && d.PID != old.PID
 	})
 }
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -74,7 +74,7 @@ func BenchmarkMirror(b *testing.B) {
 	b.ReportMetric(slices.Sorted(slices.Values(ratios[:3]))[1], "first-copy/rbd-256MiB")
 	b.ReportMetric(ratios[3], "first-copy/rbd-1GiB")
 	from.shell(`rbd --conf "$1" bench --io-type write --io-pattern rand --io-size 16K --io-total 10480K "$2"`, from.image("volume", "v3"))
-	var m localapi.Mirror
+	var m statusapi.Mirror
 	from.decode(&m, "mirror", "run", "v3")
 	b.ReportMetric(100*float64(m.LastSent)/float64(storage.GiB), "%sent-after-1%")
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -77,7 +77,7 @@ func (s mirrorSite) wantListing(snapshot, want string) {
 	}
 }
 
-func (s mirrorSite) sendFiles(to mirrorSite) (m localapi.Mirror) {
+func (s mirrorSite) sendFiles(to mirrorSite) (m statusapi.Mirror) {
 	s.t.Helper()
 	started := time.Now()
 	s.decode(&m, "mirror", "run", "files")
@@ -160,7 +160,7 @@ func interruptFiles(a, b mirrorSite) {
 	a.t.Cleanup(func() { _ = run.Wait() })
 	reached := 0
 	for _, killed := range []*mirrorSite{&b, &a, nil} {
-		reached = *b.awaitMirror("files", "the transfer advances", func(m localapi.Mirror) bool {
+		reached = *b.awaitMirror("files", "the transfer advances", func(m statusapi.Mirror) bool {
 			if m.Percent != nil && *m.Percent < reached {
 				a.t.Fatalf("the transfer went back from %d%% to %d%%", reached, *m.Percent)
 			}
@@ -184,16 +184,16 @@ func interruptFiles(a, b mirrorSite) {
 		a.t.Fatal(err)
 	}
 	a.t.Cleanup(func() { _ = second.Wait() })
-	b.awaitMirror("files", "the transfer advances", func(m localapi.Mirror) bool { return m.Percent != nil && *m.Percent > 0 })
+	b.awaitMirror("files", "the transfer advances", func(m statusapi.Mirror) bool { return m.Percent != nil && *m.Percent > 0 })
 	b.must("mirror", "promote", "files", "--force", "--yes")
 	b.wantListing("", complete)
-	old := a.awaitMirror("files", "the old primary is the copy", func(m localapi.Mirror) bool { return m.Role == localapi.MirrorCopy })
+	old := a.awaitMirror("files", "the old primary is the copy", func(m statusapi.Mirror) bool { return m.Role == statusapi.MirrorCopy })
 	a.wantListing(old.Unsent, unsent)
 }
 
 func failBackFiles(a, b mirrorSite) {
 	a.must("mirror", "set", "office", "--bandwidth-limit", "none")
-	if m := b.awaitMirror("files", "the failback has run", func(m localapi.Mirror) bool { return m.LastSent > 0 }); m.LastSent > storage.MiB {
+	if m := b.awaitMirror("files", "the failback has run", func(m statusapi.Mirror) bool { return m.LastSent > 0 }); m.LastSent > storage.MiB {
 		a.t.Errorf("the failback has sent %s", m.LastSent)
 	}
 	b.files("files", "office")

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/long"
@@ -71,26 +71,26 @@ func (s mirrorSite) mustConnect(token string, flags ...string) {
 	}
 }
 
-func (s mirrorSite) mirror(volume string) (found localapi.Mirror) {
+func (s mirrorSite) mirror(volume string) (found statusapi.Mirror) {
 	s.t.Helper()
-	var all struct{ Mirrors []localapi.Mirror }
+	var all struct{ Mirrors []statusapi.Mirror }
 	s.decode(&all, "mirror", "status")
-	if i := slices.IndexFunc(all.Mirrors, func(m localapi.Mirror) bool { return m.Volume == volume }); i >= 0 {
+	if i := slices.IndexFunc(all.Mirrors, func(m statusapi.Mirror) bool { return m.Volume == volume }); i >= 0 {
 		found = all.Mirrors[i]
 	}
 	return found
 }
 
-func (s mirrorSite) awaitMirror(volume, what string, ok func(localapi.Mirror) bool) (m localapi.Mirror) {
+func (s mirrorSite) awaitMirror(volume, what string, ok func(statusapi.Mirror) bool) (m statusapi.Mirror) {
 	s.t.Helper()
-	s.awaitWithin(what, 2*time.Minute, func(*localapi.Status) bool {
+	s.awaitWithin(what, 2*time.Minute, func(*statusapi.Status) bool {
 		m = s.mirror(volume)
 		return ok(m)
 	})
 	return m
 }
 
-func isComplete(m localapi.Mirror) bool { return !m.Complete.IsZero() && m.Percent == nil }
+func isComplete(m statusapi.Mirror) bool { return !m.Complete.IsZero() && m.Percent == nil }
 
 // image returns Ceph's name of a volume or snapshot.
 func (s mirrorSite) image(kind, name string) string {
@@ -143,7 +143,7 @@ func (s mirrorSite) scribble(volume string, seed uint64, count int, most storage
 }
 
 // send runs a transfer, and compares the volume with the newest snapshot of its copy.
-func (s mirrorSite) send(volume string, to mirrorSite) (m localapi.Mirror) {
+func (s mirrorSite) send(volume string, to mirrorSite) (m statusapi.Mirror) {
 	s.t.Helper()
 	s.decode(&m, "mirror", "run", volume)
 	if s.checksum("volume", volume) != to.checksum("snapshot", to.mirror(volume).Snapshot) {
@@ -219,7 +219,7 @@ func startEncryptedMirror(a, b mirrorSite) {
 	b.refused([]string{"mirror unlock"}, "volume", "clone", "--from-snapshot", copied.Snapshot, "drill")
 	b.refused([]string{"newest complete"}, "volume", "snapshot", "delete", copied.Snapshot, "--dry-run")
 	b.refused([]string{"mirror unlock"}, "mirror", "promote", "data", "--yes")
-	b.await("the status asks for the passphrase", func(st *localapi.Status) bool { return check(st, "HF-MIRROR-LOCKED") })
+	b.await("the status asks for the passphrase", func(st *statusapi.Status) bool { return check(st, "HF-MIRROR-LOCKED") })
 	own, keys := filepath.Join(b.t.TempDir(), "own"), filepath.Join(b.t.TempDir(), "keys")
 	b.must("keys", "export", own)
 	b.refused([]string{"does not open"}, "mirror", "unlock", "data", "--keys", own)
@@ -271,17 +271,17 @@ func promoteByForce(a, b mirrorSite) {
 	b.decode(&office, "mirror", "status")
 	a.must("mirror", "set", "office", "--address", office.Peers[0].Listen)
 	for _, s := range []mirrorSite{a, b} {
-		s.await("the status shows two primaries", func(st *localapi.Status) bool { return check(st, "HF-MIRROR-DIVERGED") })
+		s.await("the status shows two primaries", func(st *statusapi.Status) bool { return check(st, "HF-MIRROR-DIVERGED") })
 	}
 	if err := os.WriteFile(filepath.Join(dir, "late"), []byte("late"), 0o600); err != nil {
 		a.t.Fatal(err)
 	}
 	a.must("volume", "umount", "data")
-	old := a.awaitMirror("data", "the old primary is the copy", func(m localapi.Mirror) bool { return m.Role == localapi.MirrorCopy })
+	old := a.awaitMirror("data", "the old primary is the copy", func(m statusapi.Mirror) bool { return m.Role == statusapi.MirrorCopy })
 	if old.Snapshot == old.Unsent {
 		a.t.Errorf("the discarded content counts as a copy: %+v", old)
 	}
-	back := b.awaitMirror("data", "the way back has run", func(m localapi.Mirror) bool { return !m.Diverged && m.Complete.After(forced) })
+	back := b.awaitMirror("data", "the way back has run", func(m statusapi.Mirror) bool { return !m.Diverged && m.Complete.After(forced) })
 	if back.LastSent > 16*storage.MiB {
 		a.t.Errorf("the way back has sent %s", back.LastSent)
 	}
@@ -319,7 +319,7 @@ func TestMirrorsEqualTheirSources(t *testing.T) {
 }
 
 func mirrorRandomChanges(a, b mirrorSite, seed uint64) {
-	round := func(from, to mirrorSite, volume string) localapi.Mirror {
+	round := func(from, to mirrorSite, volume string) statusapi.Mirror {
 		seed++
 		from.scribble(volume, seed, 24, 300*storage.KiB)
 		return from.send(volume, to)
@@ -347,7 +347,7 @@ func mirrorRandomChanges(a, b mirrorSite, seed uint64) {
 		round(a, b, volume)
 	}
 	a.must("volume", "delete", "clone", "--yes")
-	b.awaitMirror("clone", "the copy outlives its source", func(m localapi.Mirror) bool { return m.Note != "" && isComplete(m) })
+	b.awaitMirror("clone", "the copy outlives its source", func(m statusapi.Mirror) bool { return m.Note != "" && isComplete(m) })
 	a.must("volume", "create", "clone", "--size", "8MiB", "--block")
 	a.must("volume", "protect", "clone", "--mirror", "office")
 	a.must("mirror", "run", "clone")
@@ -368,7 +368,7 @@ func killBothSides(a, b mirrorSite) {
 	}
 	reached := 0
 	awaitProgress := func() {
-		reached = *b.awaitMirror("raw", "the transfer advances", func(m localapi.Mirror) bool {
+		reached = *b.awaitMirror("raw", "the transfer advances", func(m statusapi.Mirror) bool {
 			if m.Percent != nil && *m.Percent < reached {
 				a.t.Fatalf("the transfer went back from %d%% to %d%%", reached, *m.Percent)
 			}
@@ -396,7 +396,7 @@ func killBothSides(a, b mirrorSite) {
 	if b.checksum("volume", "raw") != complete {
 		a.t.Fatal("the promoted volume has parts of an unfinished transfer")
 	}
-	a.awaitMirror("raw", "the old primary is the copy", func(m localapi.Mirror) bool { return m.Role == localapi.MirrorCopy })
+	a.awaitMirror("raw", "the old primary is the copy", func(m statusapi.Mirror) bool { return m.Role == statusapi.MirrorCopy })
 	a.must("mirror", "set", "office", "--bandwidth-limit", "none")
 	b.send("raw", a)
 }
@@ -416,14 +416,14 @@ func exceedTheSpace(a, b mirrorSite) {
 	a.must("volume", "protect", "big", "--mirror", "office")
 	a.refused([]string{"--space"}, "mirror", "run", "big")
 	for _, s := range []mirrorSite{a, b} {
-		s.await("the status shows the failure", func(st *localapi.Status) bool { return check(st, "HF-MIRROR-FAILED") })
+		s.await("the status shows the failure", func(st *statusapi.Status) bool { return check(st, "HF-MIRROR-FAILED") })
 	}
 	if m := b.mirror("home-big"); m.Used > 20*storage.MiB || !m.Complete.IsZero() {
 		a.t.Errorf("%+v", m)
 	}
 	b.refused([]string{"no complete copy"}, "mirror", "promote", "home-big", "--force", "--yes")
 	a.must("volume", "protect", "big", "--mirror", "none")
-	b.awaitMirror("home-big", "a stopped mirror has no error", func(m localapi.Mirror) bool { return m.Note != "" && m.Error == "" })
+	b.awaitMirror("home-big", "a stopped mirror has no error", func(m statusapi.Mirror) bool { return m.Note != "" && m.Error == "" })
 	a.must("volume", "protect", "big", "--mirror", "office")
 	b.must("mirror", "set", "home", "--space", "3GiB")
 	a.must("mirror", "run", "big")
@@ -445,7 +445,7 @@ func revokeThePeer(a, b mirrorSite) {
 	if out, err := a.connect(token, "office"); err == nil {
 		a.t.Errorf("a token has worked twice: %s", out)
 	}
-	a.awaitMirror("big", "the mirror is gone", func(m localapi.Mirror) bool { return m.Volume == "" })
+	a.awaitMirror("big", "the mirror is gone", func(m statusapi.Mirror) bool { return m.Volume == "" })
 	b.must("mirror", "remove", "home", "--yes")
 	b.must("mirror", "promote", "home-big", "--force", "--yes")
 	if a.checksum("volume", "big") != b.checksum("volume", "home-big") {

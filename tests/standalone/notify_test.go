@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
@@ -79,7 +80,7 @@ func testNotifications(t *testing.T, c *cluster, in *inbox) {
 	admin := filepath.Join(localapi.CoordinatorDir(c.dir), localapi.AdminDir)
 	in.refuses.Store(true)
 	c.must("pool", "create", "vms", "--bytes", "1GB", "--failure-domain", "osd", "--yes", "--certs", admin)
-	c.await("the failed delivery is shown", func(st *localapi.Status) bool { return check(st, string(codes.NotifyFailing)) })
+	c.await("the failed delivery is shown", func(st *statusapi.Status) bool { return check(st, string(codes.NotifyFailing)) })
 	c.refused([]string{"503"}, "notify", "test")
 	in.refuses.Store(false)
 	c.must("notify", "test", "hook")
@@ -98,7 +99,7 @@ func testNotifications(t *testing.T, c *cluster, in *inbox) {
 	addresses, _ := coordinatorapi.Endpoints(admin)
 	client := coordinatorapi.New(store, addresses)
 	defer client.Close()
-	c.await("the coordinators have the agent's checks", func(*localapi.Status) bool {
+	c.await("the coordinators have the agent's checks", func(*statusapi.Status) bool {
 		api, err := client.At(addresses[0])
 		if err != nil {
 			t.Fatal(err)

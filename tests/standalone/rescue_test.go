@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/long"
@@ -144,15 +146,15 @@ func TestRescueAfterTheSystemDiskDied(t *testing.T) {
 	c.s3(user, "mb", "s3://letters")
 	c.s3(user, "put", letter, "s3://letters/first")
 
-	reminded := func(st *localapi.Status) bool { return check(st, string(codes.KeysNotExported)) }
-	c.await("the status warns of the export", func(st *localapi.Status) bool { return reminded(st) && st.Health == localapi.HealthWarn })
+	reminded := func(st *statusapi.Status) bool { return check(st, string(codes.KeysNotExported)) }
+	c.await("the status warns of the export", func(st *statusapi.Status) bool { return reminded(st) && st.Health == health.Warn })
 	c.refused([]string{"in the data directory"}, "keys", "export", filepath.Join(c.dir, "copy"))
 	c.must("keys", "export", keys)
 	c.refused([]string{"already exists"}, "keys", "export", keys)
 	if info, err := os.Stat(keys); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the key file: %v, %v", info, err)
 	}
-	fsid := c.await("the reminder is gone", func(st *localapi.Status) bool { return !reminded(st) && healthy(st) }).FSID
+	fsid := c.await("the reminder is gone", func(st *statusapi.Status) bool { return !reminded(st) && healthy(st) }).FSID
 	c.refused([]string{"is running", "nothing was changed"}, "rescue")
 	elsewhere := &cluster{t: t, dir: c.dir + "2", holdfast: c.holdfast}
 	elsewhere.refused([]string{"is running", "nothing was changed"}, append([]string{"rescue"}, c.disks...)...)
@@ -175,7 +177,7 @@ func TestRescueAfterTheSystemDiskDied(t *testing.T) {
 	c.refused([]string{"earlier cluster", "rescue --disk " + c.links[0]}, append([]string{"up"}, c.disks...)...)
 	c.rescue(found.Token, flags...)
 
-	c.await("the same cluster is healthy", func(st *localapi.Status) bool { return healthy(st) && st.FSID == fsid && !reminded(st) })
+	c.await("the same cluster is healthy", func(st *statusapi.Status) bool { return healthy(st) && st.FSID == fsid && !reminded(st) })
 	for snapshot, content := range snapshots {
 		c.must("volume", "clone", "--from-snapshot", snapshot, "of-"+snapshot)
 		c.content["of-"+snapshot] = content
@@ -309,7 +311,7 @@ func TestRescueWithoutADiskAndKeys(t *testing.T) {
 		t.Fatalf("the dry run found %+v", found)
 	}
 	c.rescue(found.Token, flags...)
-	c.await("both OSDs work", func(st *localapi.Status) bool { return healthy(st) && st.OSDs.Up == 2 })
+	c.await("both OSDs work", func(st *statusapi.Status) bool { return healthy(st) && st.OSDs.Up == 2 })
 	c.requireContent()
 }
 

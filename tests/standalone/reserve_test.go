@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/system"
 )
 
@@ -37,11 +37,11 @@ func TestReserveStopsWritesBeforeAnOSDIsOverrun(t *testing.T) {
 	c := newCluster(t)
 	c.must("up", "--no-csi")
 	c.flood(t)
-	c.await("the cluster is half full", func(st *localapi.Status) bool { return 2*st.Capacity.Used > st.Capacity.Total })
-	c.await("the cluster is full", func(st *localapi.Status) bool { return check(st, "HF-POOL-FULL") })
-	var last localapi.Status
+	c.await("the cluster is half full", func(st *statusapi.Status) bool { return 2*st.Capacity.Used > st.Capacity.Total })
+	c.await("the cluster is full", func(st *statusapi.Status) bool { return check(st, "HF-POOL-FULL") })
+	var last statusapi.Status
 	stable := 0
-	c.await("writes have stopped", func(st *localapi.Status) bool {
+	c.await("writes have stopped", func(st *statusapi.Status) bool {
 		if st.Capacity.Used != last.Capacity.Used {
 			stable = 0
 		} else if st.ObservedAt != last.ObservedAt {
@@ -67,11 +67,11 @@ func TestOSDFileIsEnlargedAfterItHasRunOutOfSpace(t *testing.T) {
 	c.tool(t, "", "ceph", "config", "set", "osd", "osd_failsafe_full_ratio", "1") // like writes that are faster than any limit
 	c.tool(t, "", "ceph", "osd", "set-full-ratio", "1")
 	stop := c.flood(t)
-	c.await("the OSD aborts", func(*localapi.Status) bool { return c.hasRunOutOfSpace(0) })
+	c.await("the OSD aborts", func(*statusapi.Status) bool { return c.hasRunOutOfSpace(0) })
 	stop()
 	c.tool(t, "", "ceph", "osd", "set-full-ratio", "0.75")
-	c.await("the OSD runs in a larger file", func(st *localapi.Status) bool { return st.OSDs.Up == 1 && st.OSDs.List[0].Size > 1<<30 })
-	c.await("writes stop again", func(st *localapi.Status) bool { return check(st, "HF-POOL-FULL") })
+	c.await("the OSD runs in a larger file", func(st *statusapi.Status) bool { return st.OSDs.Up == 1 && st.OSDs.List[0].Size > 1<<30 })
+	c.await("writes stop again", func(st *statusapi.Status) bool { return check(st, "HF-POOL-FULL") })
 	if got := c.get("letter"); got != letter {
 		t.Errorf("the object has %q", got)
 	}
@@ -80,5 +80,5 @@ func TestOSDFileIsEnlargedAfterItHasRunOutOfSpace(t *testing.T) {
 	}
 	c.tool(t, "", "ceph", "config", "set", "mon", "mon_allow_pool_delete", "true")
 	c.tool(t, "", "ceph", "osd", "pool", "rm", "flood", "flood", "--yes-i-really-really-mean-it")
-	c.await("the space is free again", func(st *localapi.Status) bool { return st.Verdict.Writes == "work" && !check(st, "HF-POOL-FULL") })
+	c.await("the space is free again", func(st *statusapi.Status) bool { return st.Verdict.Writes == "work" && !check(st, "HF-POOL-FULL") })
 }

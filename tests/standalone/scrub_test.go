@@ -8,8 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
@@ -30,10 +31,10 @@ func TestScrubErrorOfAnUnreadableCopyIsRepaired(t *testing.T) {
 	c.tool(t, "", "ceph", "tell", replica, "config", "set", "bluestore_debug_inject_read_err", "true")
 	c.tool(t, "", "ceph", "tell", replica, "injectdataerr", "rbd", "object")
 	c.tool(t, "", "ceph", "pg", "deep-scrub", pg.ID)
-	c.awaitWithin("the copy is repaired, and its OSD is named", 4*time.Minute, func(s *localapi.Status) bool {
-		return slices.ContainsFunc(s.Checks, func(c localapi.Check) bool {
+	c.awaitWithin("the copy is repaired, and its OSD is named", 4*time.Minute, func(s *statusapi.Status) bool {
+		return slices.ContainsFunc(s.Checks, func(c health.Check) bool {
 			return c.Code == string(codes.DataRepaired) && strings.HasPrefix(c.Message, replica+" on disk")
-		}) && !slices.ContainsFunc(s.Checks, func(c localapi.Check) bool { return c.Code == string(codes.DataDamaged) })
+		}) && !slices.ContainsFunc(s.Checks, func(c health.Check) bool { return c.Code == string(codes.DataDamaged) })
 	})
 	if got := c.get("object"); got != "content" {
 		t.Errorf("the object has %q", got)

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
@@ -41,7 +41,7 @@ func TestMountsAndStatusOnTheSecondDay(t *testing.T) {
 	c.write(c.inner, "on CephFS")
 	t.Run("a dead CephFS mount is reattached", func(t *testing.T) {
 		c.kill(func(line string) bool { return strings.Contains(line, "ceph-fuse") })
-		c.awaitWithin("the file is back", 2*awaitLimit, func(*localapi.Status) bool {
+		c.awaitWithin("the file is back", 2*awaitLimit, func(*statusapi.Status) bool {
 			text, _ := os.ReadFile(filepath.Join(c.inner, "file"))
 			return string(text) == "on CephFS"
 		})
@@ -124,7 +124,7 @@ func (c mounted) metrics(t *testing.T) string {
 	return string(page)
 }
 
-func hasFinding(st *localapi.Status, key health.Key) bool {
+func hasFinding(st *statusapi.Status, key health.Key) bool {
 	return slices.ContainsFunc(st.Verdict.Findings, func(f health.Finding) bool { return f.Key == key })
 }
 
@@ -134,12 +134,12 @@ func (c mounted) testFrozen(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer unix.Kill(osd, unix.SIGCONT)
-	st := c.await("writes are reported as stalled", func(st *localapi.Status) bool { return check(st, "HF-WRITES-STALLED") })
-	if st.Health != localapi.HealthErr || !hasFinding(st, health.DataUnknown) || !hasFinding(st, health.SpareUnknown) {
+	st := c.await("writes are reported as stalled", func(st *statusapi.Status) bool { return check(st, "HF-WRITES-STALLED") })
+	if st.Health != health.Err || !hasFinding(st, health.DataUnknown) || !hasFinding(st, health.SpareUnknown) {
 		t.Errorf("%s: %+v", st.Health, st.Verdict)
 	}
 	_ = unix.Kill(osd, unix.SIGCONT)
-	c.await("writes work again", func(st *localapi.Status) bool { return healthy(st) && hasFinding(st, health.WritesWork) })
+	c.await("writes work again", func(st *statusapi.Status) bool { return healthy(st) && hasFinding(st, health.WritesWork) })
 }
 
 func (c mounted) testHungAttacher(t *testing.T) {
@@ -152,7 +152,7 @@ func (c mounted) testHungAttacher(t *testing.T) {
 	}
 	signal(unix.SIGSTOP)
 	defer signal(unix.SIGCONT)
-	c.await("the status reports the volume", func(st *localapi.Status) bool { return check(st, "HF-VOLUME-DOWN") })
+	c.await("the status reports the volume", func(st *statusapi.Status) bool { return check(st, "HF-VOLUME-DOWN") })
 	signal(unix.SIGCONT)
 	c.await("the warning has cleared", healthy)
 	c.requireText(t, c.data, "on RBD")
@@ -167,8 +167,8 @@ func (c mounted) testDeadAttacher(t *testing.T) {
 	c.kill(func(line string) bool { return strings.Contains(line, "qemu-storage-daemon") })
 	_ = os.WriteFile(filepath.Join(c.data, "lost"), nil, 0o600)
 	_ = unix.Syncfs(int(open.Fd())) // XFS shuts down when it cannot write its log
-	c.await("the status names the process as the obstacle", func(st *localapi.Status) bool {
-		return slices.ContainsFunc(st.Checks, func(c localapi.Check) bool {
+	c.await("the status names the process as the obstacle", func(st *statusapi.Status) bool {
+		return slices.ContainsFunc(st.Checks, func(c health.Check) bool {
 			return c.Code == "HF-VOLUME-DOWN" && strings.Contains(c.Message, "a process still uses") &&
 				strings.Contains(c.Action, "'"+filepath.Dir(open.Name())+"'")
 		})
@@ -207,7 +207,7 @@ func (c mounted) testStrayFiles(t *testing.T) {
 	if out := c.must("volume", "list", "-o", "json"); strings.Contains(out, `"mounts"`) || !strings.Contains(out, `"missing_mounts"`) {
 		t.Errorf("volume list: %s", out)
 	}
-	c.await("the status reports the missing mount", func(st *localapi.Status) bool { return check(st, "HF-VOLUME-DOWN") })
+	c.await("the status reports the missing mount", func(st *statusapi.Status) bool { return check(st, "HF-VOLUME-DOWN") })
 	c.refused([]string{"would hide"}, "volume", "mount", "data", c.data)
 	c.must("volume", "umount", "data")
 	c.requireText(t, c.data, "on the system disk")
@@ -239,7 +239,7 @@ func TestADeadDiskIsNamed(t *testing.T) {
 		strings.Contains(out, "not all OSDs came up") {
 		t.Errorf("up waited for the dead disk, or does not name it:\n%s", out)
 	}
-	st := c.await("the dead disk is reported", func(st *localapi.Status) bool {
+	st := c.await("the dead disk is reported", func(st *statusapi.Status) bool {
 		return check(st, "HF-OSD-DISK-DEAD") && st.Verdict.Writes == "work"
 	})
 	if next := st.Verdict.Next; !strings.Contains(next, files[1]) || !strings.Contains(next, "osd prepare") ||

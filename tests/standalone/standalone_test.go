@@ -17,7 +17,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
@@ -108,14 +109,14 @@ func (c *cluster) refused(want []string, args ...string) {
 	}
 }
 
-func (c *cluster) status() *localapi.Status {
+func (c *cluster) status() *statusapi.Status {
 	c.t.Helper()
 	cmd := c.command(c.holdfast, "status", "-o", "json", "--data-dir", c.dir)
 	out, err := cmd.Output()
 	if err != nil {
 		c.t.Fatalf("status: %v", err)
 	}
-	var st localapi.Status
+	var st statusapi.Status
 	if err := json.Unmarshal(out, &st); err != nil {
 		c.t.Fatalf("status: %v\n%s", err, out)
 	}
@@ -123,14 +124,14 @@ func (c *cluster) status() *localapi.Status {
 }
 
 // await polls until the status meets a condition.
-func (c *cluster) await(what string, ok func(*localapi.Status) bool) *localapi.Status {
+func (c *cluster) await(what string, ok func(*statusapi.Status) bool) *statusapi.Status {
 	c.t.Helper()
 	return c.awaitWithin(what, awaitLimit, ok)
 }
 
 const awaitLimit = time.Minute
 
-func (c *cluster) awaitWithin(what string, limit time.Duration, ok func(*localapi.Status) bool) *localapi.Status {
+func (c *cluster) awaitWithin(what string, limit time.Duration, ok func(*statusapi.Status) bool) *statusapi.Status {
 	c.t.Helper()
 	deadline := time.Now().Add(limit)
 	for {
@@ -230,22 +231,22 @@ func (c *cluster) supervisor() int {
 	return 0
 }
 
-func daemonNamed(st *localapi.Status, name string) localapi.Daemon {
+func daemonNamed(st *statusapi.Status, name string) statusapi.Daemon {
 	for _, d := range st.Daemons {
 		if d.Name == name {
 			return d
 		}
 	}
-	return localapi.Daemon{}
+	return statusapi.Daemon{}
 }
 
 var small = []string{"up", "--osds", "3", "--osd-size", "1GiB"}
 
-func healthy(st *localapi.Status) bool {
-	return st.Health == localapi.HealthOK && st.State == localapi.StateUp
+func healthy(st *statusapi.Status) bool {
+	return st.Health == health.OK && st.State == statusapi.StateUp
 }
 
-func requireHealthy(t *testing.T, c *cluster) *localapi.Status {
+func requireHealthy(t *testing.T, c *cluster) *statusapi.Status {
 	t.Helper()
 	st := c.status()
 	if !healthy(st) {
@@ -254,7 +255,7 @@ func requireHealthy(t *testing.T, c *cluster) *localapi.Status {
 	return st
 }
 
-func check(st *localapi.Status, code string) bool {
+func check(st *statusapi.Status, code string) bool {
 	for _, c := range st.Checks {
 		if c.Code == code {
 			return true

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/browser"
 	"github.com/holdfast-storage/holdfast/tests/port"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
@@ -42,7 +42,7 @@ func (c cluster) run(args ...string) string {
 // pid returns 0 if the daemon is not running.
 func (c cluster) pid(daemon string) int {
 	c.t.Helper()
-	var status localapi.Status
+	var status statusapi.Status
 	if err := json.Unmarshal([]byte(c.run("status", "-o", "json")), &status); err != nil {
 		c.t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package uplink
 import (
 	"slices"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 )
 
@@ -24,5 +25,5 @@ func sameProblems(a, b *agentapi.Health) bool {
 		return a == b
 	}
 	return a.Partial == b.Partial &&
-		slices.EqualFunc(a.Checks, b.Checks, func(x, y agentapi.Check) bool { return x.Code == y.Code && x.Severity == y.Severity })
+		slices.EqualFunc(a.Checks, b.Checks, func(x, y health.Check) bool { return x.Code == y.Code && x.Severity == y.Severity })
 }

@@ -188,8 +188,8 @@ func (l *Look) Figures() metrics.Cluster {
 	pg := l.Status.PGMap
 	c := metrics.Cluster{Health: l.Status.Level(), Total: pg.Total, Used: pg.Used, Avail: pg.Avail}
 	for _, name := range slices.Sorted(maps.Keys(l.Status.Health.Checks)) {
-		c.Checks = append(c.Checks, metrics.Check{
-			Code: string(codes.OfCeph(name)), Severity: string(l.Status.Health.Checks[name].Weight(name)), Ceph: name,
+		c.Checks = append(c.Checks, health.Check{
+			Code: string(codes.OfCeph(name)), Severity: l.Status.Health.Checks[name].Weight(name), Ceph: name,
 		})
 	}
 	for _, osd := range l.OSDs.OSDs {

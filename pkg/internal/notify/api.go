@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
@@ -47,7 +47,7 @@ func (d Directory) post(ctx context.Context, path string) error {
 	if err != nil {
 		return fmt.Errorf("build the request: %w", err)
 	}
-	response, err := unixhttp.NewClient(localapi.Socket(d.DataDir)).Do(request)
+	response, err := unixhttp.NewClient(daemon.Paths{Dir: d.DataDir}.SupervisorSocket()).Do(request)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) {
 		return fault.New(fault.Precondition, "no supervisor is running, so no notifications are sent until you run `%s`", d.Site.Command("up"))
 	}

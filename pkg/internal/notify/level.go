@@ -5,7 +5,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // maxSubjects keeps the state within a ConfigMap. Further subjects are only counted.
@@ -21,10 +20,10 @@ type level struct {
 }
 
 // levelOf returns a problem's level. It counts all of Ceph's checks as one, because several of them describe the same fault.
-func levelOf(code string, checks []localapi.Check) (l level) {
+func levelOf(code string, checks []health.Check) (l level) {
 	merged, counted := code == string(codes.OSDDown), min(len(checks), 1)
 	for _, c := range checks {
-		l.Severity = health.Worse(l.Severity, health.Level(c.Severity))
+		l.Severity = health.Worse(l.Severity, c.Severity)
 		l.Subjects, counted = append(l.Subjects, c.Subjects...), max(counted, c.Count)
 		if c.Ceph == "" {
 			l.Count++

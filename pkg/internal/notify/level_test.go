@@ -5,14 +5,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const backupFails, backupWorsens = "problem HF-BACKUP-FAILED", "worse HF-BACKUP-FAILED"
 
 func failingBackups(volumes ...string) Source {
-	found := localapi.Findings{}
+	found := health.Problems{}
 	for _, name := range volumes {
 		found.Add(codes.BackupFailed, "volume "+name, "the backup of %s has failed", name)
 	}

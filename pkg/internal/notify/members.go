@@ -18,7 +18,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -210,7 +209,7 @@ func (d Directory) writeIndex(name string, content map[string]string) error {
 	if err != nil {
 		return err
 	}
-	return datadir.WriteIfChanged(d.path(name), data, 0o600)
+	return durable.WriteIfChanged(d.path(name), data, 0o600)
 }
 
 func (d Directory) create() error {

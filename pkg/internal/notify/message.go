@@ -16,6 +16,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 )
 
@@ -37,17 +38,17 @@ const (
 // Message is one notification. Its JSON form is stored, and is the body of a plain webhook.
 type Message struct {
 	// ID stays the same across all attempts to deliver the message.
-	ID       string    `json:"id"`
-	Event    Event     `json:"event"`
-	Time     time.Time `json:"time"`
-	Cluster  string    `json:"cluster"`
-	Source   string    `json:"source,omitempty"`
-	Code     string    `json:"code,omitempty"`
-	Severity string    `json:"severity,omitempty"`
-	Plan     string    `json:"plan,omitempty"`
-	Title    string    `json:"title"`
-	Details  []string  `json:"details,omitempty"`
-	Next     string    `json:"next"`
+	ID       string       `json:"id"`
+	Event    Event        `json:"event"`
+	Time     time.Time    `json:"time"`
+	Cluster  string       `json:"cluster"`
+	Source   string       `json:"source,omitempty"`
+	Code     string       `json:"code,omitempty"`
+	Severity health.Level `json:"severity,omitempty"`
+	Plan     string       `json:"plan,omitempty"`
+	Title    string       `json:"title"`
+	Details  []string     `json:"details,omitempty"`
+	Next     string       `json:"next"`
 	// Dropped counts the earlier messages that a full outbox discarded.
 	Dropped int `json:"dropped,omitempty"`
 	// OnlyTo lists the recipients of a mail that still lack it, if the others have it.

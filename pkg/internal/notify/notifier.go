@@ -16,7 +16,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // Store holds a cluster's targets, and the state of their deliveries. It must be safe for concurrent use.
@@ -248,7 +247,7 @@ func (n *Notifier) save(ctx context.Context) {
 
 // decide queues the messages of an observation. A target is notified of other failing targets, but not about itself.
 func (n *Notifier) decide(sources []Source) {
-	isOwn := func(c localapi.Check) bool { return c.Code == string(codes.NotifyFailing) }
+	isOwn := func(c health.Check) bool { return c.Code == string(codes.NotifyFailing) }
 	for i, s := range sources {
 		sources[i].Checks = slices.DeleteFunc(slices.Clone(s.Checks), isOwn)
 	}
@@ -277,7 +276,7 @@ func (n *Notifier) ReportGap(title, details string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.pending = append(n.pending, Message{
-		Event: Gap, Source: ClusterSource, Code: string(codes.SupervisorDown), Severity: string(health.Warn), Title: title,
+		Event: Gap, Source: ClusterSource, Code: string(codes.SupervisorDown), Severity: health.Warn, Title: title,
 		Details: []string{details}, Next: "run `" + n.Site.Command("status") + "`; problems that still exist follow in further messages",
 	})
 }

@@ -14,8 +14,8 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
@@ -116,7 +116,7 @@ func (w *world) got(name string, want ...string) []Message {
 func source(name string, list ...codes.Code) Source {
 	s := Source{Name: name}
 	for _, code := range list {
-		s.Checks = append(s.Checks, localapi.Check{Code: string(code), Severity: localapi.HealthWarn, Message: "it is broken"})
+		s.Checks = append(s.Checks, health.Check{Code: string(code), Severity: health.Warn, Message: "it is broken"})
 	}
 	return s
 }
@@ -132,7 +132,7 @@ const (
 func TestAProblemCausesOneMessageAndItsEndAnother(t *testing.T) {
 	simulate(t, func(w *world) {
 		note := cluster(codes.NoRedundancy)
-		note.Checks[0].Severity = localapi.SeverityInfo
+		note.Checks[0].Severity = health.Info
 		w.run(while, note)
 		w.run(45*time.Second, cluster(codes.DaemonDown))
 		w.run(while, cluster())
@@ -179,7 +179,7 @@ func TestAnUnreadableSourceClearsNothing(t *testing.T) {
 		w.run(while, source("node n1", codes.DiskFailing), cluster(codes.OSDDown))
 		w.got("a", osdDown, "problem HF-DISK-FAILING")
 		blind := cluster(codes.MonUnreachable)
-		blind.Checks[0].Severity = localapi.HealthUnknown
+		blind.Checks[0].Severity = health.Unknown
 		w.run(time.Hour)
 		w.run(time.Hour, Source{Name: "node n1", Partial: true}, blind, source("node n2"))
 		w.run(time.Hour, Source{Name: "node n1", Unread: []codes.Code{codes.DiskFailing}}, cluster(codes.DataUnknown))
@@ -196,7 +196,7 @@ func TestASecondDiskAndAHigherSeverityAreAnnounced(t *testing.T) {
 	simulate(t, func(w *world) {
 		one, two := source("node n1", codes.DiskFailing), source("node n1", codes.DiskFailing, codes.DiskFailing)
 		severe := source("node n1", codes.DiskFailing, codes.DiskFailing)
-		severe.Checks[1].Severity = localapi.HealthErr
+		severe.Checks[1].Severity = health.Err
 		for _, s := range []Source{one, two, one, two, severe} {
 			w.run(while, s)
 		}

@@ -10,7 +10,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const (
@@ -145,13 +144,13 @@ func (o *outbox) status(t Target) Status {
 }
 
 // Checks returns a health check for each failing target.
-func Checks(list []Status, site Site) (checks []localapi.Check) {
+func Checks(list []Status, site Site) (checks []health.Check) {
 	for _, s := range list {
 		if !s.Failing {
 			continue
 		}
-		c := localapi.Check{
-			Code: string(codes.NotifyFailing), Severity: string(health.Warn), Message: "the notification target " + s.Name + " fails: " + s.Error,
+		c := health.Check{
+			Code: string(codes.NotifyFailing), Severity: health.Warn, Message: "the notification target " + s.Name + " fails: " + s.Error,
 			Action: "fix the cause, then run `" + site.Command("notify", "test", s.Name) + "`", Subjects: []string{"target " + s.Name},
 		}
 		if s.Queued > 0 {

@@ -8,15 +8,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-func warning(code codes.Code, ceph, message, action string) localapi.Check {
-	return localapi.Check{Code: string(code), Ceph: ceph, Severity: localapi.HealthWarn, Message: message, Action: action}
+func warning(code codes.Code, ceph, message, action string) health.Check {
+	return health.Check{Code: string(code), Ceph: ceph, Severity: health.Warn, Message: message, Action: action}
 }
 
-func withFailedOSDs(names string, checks ...localapi.Check) Source {
+func withFailedOSDs(names string, checks ...health.Check) Source {
 	s := Source{Name: ClusterSource, Checks: checks, FailedOSDs: map[string]string{}}
 	for name := range strings.FieldsSeq(names) {
 		s.FailedOSDs[name] = name + " is down (disk sdb)"

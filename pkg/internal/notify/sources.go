@@ -14,7 +14,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const (
@@ -58,9 +57,7 @@ func nodeSource(node string, report agentapi.Health, coordinated bool) Source {
 	for _, c := range report.Checks {
 		// The coordinators already report failed plans. They cannot report an unreadable plan, which is recognized by its check having no action.
 		if !coordinated || c.Code != string(codes.PlanStopped) || c.Action == "" {
-			s.Checks = append(s.Checks, localapi.Check{
-				Code: c.Code, Severity: c.Severity, Message: c.Message, Action: c.Action, Subjects: c.Subjects(),
-			})
+			s.Checks = append(s.Checks, c)
 		}
 	}
 	return s
@@ -98,8 +95,8 @@ func readMembers(ctx context.Context, client *coordinatorapi.Client) (s Source, 
 	queries.Wait()
 	s.Name = "coordinators"
 	add := func(code, message string, subjects ...string) {
-		if !slices.ContainsFunc(s.Checks, func(c localapi.Check) bool { return c.Code == code && c.Message == message }) {
-			s.Checks = append(s.Checks, localapi.Check{Code: code, Severity: string(health.Warn), Message: message, Subjects: subjects})
+		if !slices.ContainsFunc(s.Checks, func(c health.Check) bool { return c.Code == code && c.Message == message }) {
+			s.Checks = append(s.Checks, health.Check{Code: code, Severity: health.Warn, Message: message, Subjects: subjects})
 		}
 	}
 	for i, status := range statuses {
@@ -149,8 +146,8 @@ func readPlans(ctx context.Context, leader v1.CoordinatorClient, approval func(*
 
 // silentNode returns the source of a node whose agent has stopped reporting. The node's earlier problems stay open.
 func silentNode(node string, last time.Time) Source {
-	return Source{Name: nodePrefix + node, Partial: true, SilentNode: node, Checks: []localapi.Check{{
-		Code: string(codes.DaemonDown), Severity: string(health.Warn),
+	return Source{Name: nodePrefix + node, Partial: true, SilentNode: node, Checks: []health.Check{{
+		Code: string(codes.DaemonDown), Severity: health.Warn,
 		Message: "the agent has not reported since " + formatTime(last) + ", so the node's disks are not monitored",
 		Action:  "check that the node and its agent are running, and that the agent can reach the coordinators",
 	}}}

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // leader returns its lists in two pages.
@@ -45,7 +45,7 @@ func TestOnlyRecentReportsOfNodesCount(t *testing.T) {
 		{Name: "n1", Reported: now, Inventory: []byte(`{"health": {"checks": [{"code": "HF-PLAN-STOPPED", "action": "resume it"},
 			{"code": "HF-DISK-FAILING", "severity": "HEALTH_ERR", "message": "disk D1 fails", "action": "replace it"}]}}`)},
 	}})
-	want := []Source{silentNode("dead", old), {Name: "node starting", Partial: true}, {Name: "node n1", Checks: []localapi.Check{
+	want := []Source{silentNode("dead", old), {Name: "node starting", Partial: true}, {Name: "node n1", Checks: []health.Check{
 		{Code: "HF-DISK-FAILING", Severity: "HEALTH_ERR", Message: "disk D1 fails", Action: "replace it"},
 	}}}
 	if diff := cmp.Diff(want, got); diff != "" {

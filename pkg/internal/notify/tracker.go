@@ -12,13 +12,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // Source is the current report of one part of a cluster. An observation omits the sources that cannot be read.
 type Source struct {
 	Name   string
-	Checks []localapi.Check
+	Checks []health.Check
 	// Partial means that the checks may be incomplete, so the absence of a check does not clear it. Unread lists individual codes for
 	// which the same applies.
 	Partial bool
@@ -36,8 +35,8 @@ const ClusterSource = "cluster"
 
 // canClear reports whether the absence of a code from the source is evidence that the problem is gone.
 func (s Source) canClear(code string) bool {
-	hides := func(c localapi.Check) bool {
-		return c.Severity == string(health.Unknown) || c.Code == string(codes.DataUnknown) || c.Code == string(codes.MgrDown) ||
+	hides := func(c health.Check) bool {
+		return c.Severity == health.Unknown || c.Code == string(codes.DataUnknown) || c.Code == string(codes.MgrDown) ||
 			c.Code == code && s.isEffectOfFailedOSD(c)
 	}
 	return !s.Partial && !slices.Contains(s.Unread, codes.Code(code)) && !slices.ContainsFunc(s.Checks, hides)
@@ -45,7 +44,7 @@ func (s Source) canClear(code string) bool {
 
 // hasSuccessorOf reports whether the source has a problem that the given one may have turned into.
 func (s Source) hasSuccessorOf(code string) bool {
-	return slices.ContainsFunc(s.Checks, func(c localapi.Check) bool {
+	return slices.ContainsFunc(s.Checks, func(c health.Check) bool {
 		return slices.Contains(codes.Code(code).Successors(), codes.Code(c.Code))
 	})
 }
@@ -138,9 +137,9 @@ func (t *tracker) observe(now time.Time, delay time.Duration, site Site, sources
 }
 
 // groupChecks groups the checks by problem, and ensures that each current or open problem has a timer. It skips informational checks.
-func (t *tracker) groupChecks(sources []Source) map[string][]localapi.Check {
-	current := map[string][]localapi.Check{}
-	add := func(source, code, name string, c localapi.Check) {
+func (t *tracker) groupChecks(sources []Source) map[string][]health.Check {
+	current := map[string][]health.Check{}
+	add := func(source, code, name string, c health.Check) {
 		key := source + "/" + name
 		current[key] = append(current[key], c)
 		if t.timers[key] == nil {
@@ -155,7 +154,7 @@ func (t *tracker) groupChecks(sources []Source) map[string][]localapi.Check {
 		t.recordFailedOSDs(s)
 		for _, c := range rest {
 			switch {
-			case c.Severity == string(health.Info), t.isAftermath(c) && !t.isOpen(s.Name, c.Code):
+			case c.Severity == health.Info, t.isAftermath(c) && !t.isOpen(s.Name, c.Code):
 			case c.Code == string(codes.CephOther):
 				add(s.Name, c.Code, cmp.Or(c.Ceph, c.Code), c)
 			default:
@@ -178,7 +177,7 @@ func (t *tracker) isOpen(source, name string) bool {
 }
 
 // advance updates one problem, and returns its message if one is due.
-func (t *tracker) advance(key string, checks []localapi.Check, canClear bool, elapsed, delay time.Duration) (Message, bool) {
+func (t *tracker) advance(key string, checks []health.Check, canClear bool, elapsed, delay time.Duration) (Message, bool) {
 	clock := t.timers[key]
 	is := levelOf(clock.problem.Code, checks)
 	p := cmp.Or(t.Problems[key], &clock.problem)
@@ -238,8 +237,8 @@ func (p *problem) label() string {
 }
 
 // announcement takes the subjects that no earlier message has named.
-func (p *problem) announcement(event Event, checks []localapi.Check, added []string) Message {
-	m := Message{Event: event, Source: p.Source, Code: p.Code, Severity: string(p.Severity), Title: p.label() + ": " + checks[0].Message}
+func (p *problem) announcement(event Event, checks []health.Check, added []string) Message {
+	m := Message{Event: event, Source: p.Source, Code: p.Code, Severity: p.Severity, Title: p.label() + ": " + checks[0].Message}
 	if event == Worsened {
 		m.Title = p.label() + " has become worse"
 	}
@@ -247,13 +246,13 @@ func (p *problem) announcement(event Event, checks []localapi.Check, added []str
 	if event == Worsened && len(added) > 0 {
 		m.Title = p.label() + " now also affects " + plural.List(added, maxNamed)
 	}
-	if slices.ContainsFunc(checks, func(c localapi.Check) bool { return len(c.Subjects) > 1 }) { // its message may name only the first
+	if slices.ContainsFunc(checks, func(c health.Check) bool { return len(c.Subjects) > 1 }) { // its message may name only the first
 		m.Details = append(m.Details, "Affected: "+plural.List(slices.Concat(added, p.subjectsBeyond(level{Subjects: added})), maxNamed))
 	}
 	var actions []string
 	explainCommand := "holdfast explain " + shell.Quote(p.Code)
 	for _, c := range checks {
-		m.Details = append(m.Details, c.Severity+": "+c.Message)
+		m.Details = append(m.Details, string(c.Severity)+": "+c.Message)
 		if c.Action != "" && c.Action != explainCommand && !slices.Contains(actions, c.Action) {
 			actions = append(actions, c.Action)
 		}
@@ -305,7 +304,7 @@ func summarize(list []Message, site Site) []Message {
 
 // urgency returns a message's priority on ntfy's scale, on which 3 is normal and 5 is the highest.
 func (m Message) urgency() int {
-	switch health.Level(m.Severity) {
+	switch m.Severity {
 	case health.Err, health.Unknown:
 		return 5
 	case health.Warn:

@@ -4,10 +4,11 @@ package agentapi
 
 import (
 	"errors"
-	"path/filepath"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -16,7 +17,7 @@ import (
 var ErrNoCluster = errors.New("no cluster exists")
 
 // Socket returns the path of the API socket of the agent with the data directory dir.
-func Socket(dir string) string { return filepath.Join(dir, "run", "agent.sock") }
+func Socket(dir string) string { return daemon.Paths{Dir: dir}.AgentSocket() }
 
 // Paths of the API. Operations on a plan are at PathPlans/ID/VERB.
 const (
@@ -122,8 +123,8 @@ type Inventory struct {
 
 // Health is the result of a node's health checks.
 type Health struct {
-	Checks  []Check `json:"checks"`
-	Partial bool    `json:"partial,omitempty"` // see Status.Partial
+	Checks  []health.Check `json:"checks"`
+	Partial bool           `json:"partial,omitempty"` // see Status.Partial
 }
 
 // Health returns the health checks of the status.
@@ -139,14 +140,14 @@ type Status struct {
 	// Coordinated means that coordinators control the node, and the socket accepts no orders.
 	Coordinated bool `json:"coordinated,omitempty"`
 	// Waiting gives the reason why the agent cannot run plans now, or "".
-	Waiting    string    `json:"waiting,omitempty"`
-	Running    plan.ID   `json:"running,omitempty"`
-	Generation uint64    `json:"generation"` // the inventory's generation
-	Scanned    time.Time `json:"scanned"`
-	Disks      int       `json:"disks"`
-	Free       int       `json:"free"`
-	MetricsURL string    `json:"metrics_url,omitempty"`
-	Checks     []Check   `json:"checks"`
+	Waiting    string         `json:"waiting,omitempty"`
+	Running    plan.ID        `json:"running,omitempty"`
+	Generation uint64         `json:"generation"` // the inventory's generation
+	Scanned    time.Time      `json:"scanned"`
+	Disks      int            `json:"disks"`
+	Free       int            `json:"free"`
+	MetricsURL string         `json:"metrics_url,omitempty"`
+	Checks     []health.Check `json:"checks"`
 	// Partial means that the agent has not examined all disks and arrays since it started, so Checks may be incomplete.
 	Partial bool `json:"partial,omitempty"`
 	// Proposed lists the plans that wait for approval.
@@ -158,21 +159,4 @@ type Proposal struct {
 	ID      plan.ID `json:"id"`
 	Subject string  `json:"subject"`
 	What    string  `json:"what"`
-}
-
-// Check is a failing health check.
-type Check struct {
-	Code     string `json:"code"`     // the health code, which starts with "HF-"
-	Severity string `json:"severity"` // see package localapi
-	Message  string `json:"message"`
-	Action   string `json:"action,omitempty"`
-	Subject  string `json:"subject,omitempty"` // see localapi.Check.Subjects
-}
-
-// Subjects returns the subject as a list, which is empty if the check has none.
-func (c Check) Subjects() []string {
-	if c.Subject == "" {
-		return nil
-	}
-	return []string{c.Subject}
 }

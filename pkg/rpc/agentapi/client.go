@@ -15,7 +15,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
 // Client talks to the agent behind a socket.
@@ -136,7 +135,7 @@ func (c *Client) send(ctx context.Context, method, path string, query any) (*htt
 		text, _ := io.ReadAll(io.LimitReader(response.Body, 4096)) // a partial text still helps
 		return nil, fault.New(fault.Unavailable, "%s", bytes.TrimSpace(text))
 	}
-	var f volumeapi.Failure
+	var f unixhttp.Failure
 	if err := json.NewDecoder(response.Body).Decode(&f); err != nil {
 		return nil, fmt.Errorf("call the agent: %s", response.Status)
 	}

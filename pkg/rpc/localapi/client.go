@@ -1,3 +1,5 @@
+// Package localapi is the API of the supervisor of a single-machine cluster: JSON over HTTP on a unix socket in the cluster's directory. It
+// contains the message types, a client, and the paths that both sides use. It is pure Go, so that the CLI can import it.
 package localapi
 
 import (
@@ -16,37 +18,20 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/filelock"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
 // Socket returns the path of the API of the cluster in dir.
-func Socket(dir string) string { return filepath.Join(dir, "run", "api.sock") }
-
-// StateFile returns the path of cluster.json in dir.
-func StateFile(dir string) string { return filepath.Join(dir, "cluster.json") }
+func Socket(dir string) string { return daemon.Paths{Dir: dir}.SupervisorSocket() }
 
 // IsWiped reports whether cluster.json is known to be gone from dir. A wipe removes that file last.
 func IsWiped(dir string) bool {
-	_, err := os.Lstat(StateFile(dir))
+	_, err := os.Lstat(daemon.StateFile(dir))
 	return errors.Is(err, fs.ErrNotExist)
-}
-
-// Identity is the part of cluster.json that identifies the directory's cluster. Any version of Holdfast can read it, even if that version
-// cannot parse the rest of the file.
-type Identity struct {
-	Kind    string `json:"kind"`
-	Version int    `json:"version"`
-	FSID    string `json:"fsid"`
-	Listen  string `json:"listen"`
-	CSI     bool   `json:"csi"`
-	// Client is set if the directory belongs to a client of a cluster that runs elsewhere. It is the client's name.
-	Client string `json:"client,omitempty"`
-	// Member is set if the cluster may span several machines. It is this machine's name.
-	Member  string `json:"member,omitempty"`
-	Removed bool   `json:"removed,omitempty"` // the cluster has removed this member
 }
 
 // CoordinatorDir returns the coordinators' directory for the cluster in dir. AdminDir is a subdirectory of it.
@@ -54,56 +39,6 @@ func CoordinatorDir(dir string) string { return filepath.Join(dir, "coordinator"
 
 // AdminDir is the name of the directory with the administrator's certificate.
 const AdminDir = "admin"
-
-// IdentityKind marks a cluster.json as Holdfast's.
-const IdentityKind = "holdfast-standalone"
-
-// ReadIdentity returns the identity of the cluster in dir. It returns fault.NotFound if there is no cluster, and fault.Invalid if
-// cluster.json is not Holdfast's.
-func ReadIdentity(dir string) (Identity, error) {
-	var id Identity
-	data, err := os.ReadFile(StateFile(dir))
-	if errors.Is(err, fs.ErrNotExist) {
-		return id, fault.New(fault.NotFound, "there is no cluster in %s: `holdfast up --data-dir %s` creates one. "+
-			"If the directory was lost, run `holdfast join` instead if the cluster has other machines, and otherwise "+
-			"`holdfast rescue --data-dir %[2]s`", dir, shell.Quote(dir))
-	}
-	if err != nil {
-		return id, fmt.Errorf("read the cluster's record: %w", err)
-	}
-	if err := json.Unmarshal(data, &id); err != nil || id.Kind != IdentityKind {
-		return id, fault.New(fault.Invalid, "%s is not a Holdfast state file", StateFile(dir))
-	}
-	return id, nil
-}
-
-// OwnOSDs returns the IDs of the OSDs that are run by the supervisor of the cluster in dir. It excludes OSDs that the supervisor has handed
-// over to the agent. Without a supervisor the list is empty.
-func OwnOSDs(dir string) ([]int, error) {
-	data, err := os.ReadFile(StateFile(dir))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the cluster's record: %w", err)
-	}
-	var state struct {
-		OSDs []struct {
-			ID         int  `json:"id"`
-			HandedOver bool `json:"handed_over"`
-		} `json:"osds"`
-	}
-	if err := json.Unmarshal(data, &state); err != nil {
-		return nil, fault.New(fault.Invalid, "%s: %w", StateFile(dir), err)
-	}
-	var ids []int
-	for _, o := range state.OSDs {
-		if !o.HandedOver {
-			ids = append(ids, o.ID)
-		}
-	}
-	return ids, nil
-}
 
 // Client talks to the supervisor of one cluster.
 type Client struct {
@@ -117,13 +52,13 @@ func NewClient(dir string) *Client {
 }
 
 // Status returns the cluster's status, or fault.Unavailable if no supervisor runs.
-func (c *Client) Status(ctx context.Context) (*Status, error) {
+func (c *Client) Status(ctx context.Context) (*statusapi.Status, error) {
 	response, err := c.do(ctx, http.MethodGet, "/v1/status", nil)
 	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()
-	var status Status
+	var status statusapi.Status
 	if err := json.NewDecoder(response.Body).Decode(&status); err != nil {
 		return nil, fmt.Errorf("decode the supervisor's status: %w", err)
 	}
@@ -146,6 +81,43 @@ func (c *Client) Down(ctx context.Context, request DownRequest, progress func(Ev
 		return err
 	}
 	return AwaitEnd(ctx, c.dir)
+}
+
+// HasStopped reports whether the directory has a supervisor that does not run, or is stopping the cluster.
+func (c *Client) HasStopped(ctx context.Context) bool {
+	if _, err := daemon.ReadIdentity(c.dir); errors.Is(err, fault.NotFound) {
+		return false
+	}
+	status, err := c.Status(ctx)
+	return err != nil || status.State == statusapi.StateStopping
+}
+
+// OwnOSDs returns the IDs of the OSDs that are run by the supervisor. It excludes OSDs that the supervisor has handed
+// over to the agent. Without a supervisor the list is empty.
+func (c *Client) OwnOSDs() ([]int, error) {
+	data, err := os.ReadFile(daemon.StateFile(c.dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the cluster's record: %w", err)
+	}
+	var state struct {
+		OSDs []struct {
+			ID         int  `json:"id"`
+			HandedOver bool `json:"handed_over"`
+		} `json:"osds"`
+	}
+	if err := json.Unmarshal(data, &state); err != nil {
+		return nil, fault.New(fault.Invalid, "%s: %w", daemon.StateFile(c.dir), err)
+	}
+	var ids []int
+	for _, o := range state.OSDs {
+		if !o.HandedOver {
+			ids = append(ids, o.ID)
+		}
+	}
+	return ids, nil
 }
 
 // HandOverPath returns the path of the request to hand an OSD over to the agent.

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/url"
 	"path/filepath"
+
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
 // PathClients is the path of the list of clients. PathClients/NAME exports a client with POST, and revokes it with DELETE.
@@ -16,24 +18,9 @@ const PathClients = "/v1/clients"
 // ClientFile returns the path at which a client stores the file that it imported.
 func ClientFile(dir string) string { return filepath.Join(dir, "keys", "client.json") }
 
-// ClientInfo describes a client of `holdfast client export`.
-type ClientInfo struct {
-	Name      string `json:"name"`
-	Namespace string `json:"namespace"` // the RBD namespace and subvolume group of its volumes
-	Revoked   bool   `json:"revoked"`   // it has no Ceph users; its volumes still exist
-	// Machines lists the IP addresses that are connected; for a revoked client, those that are not blocklisted yet. In the result of a
-	// revocation, it lists those that were disconnected.
-	Machines []string `json:"machines"`
-	// Unconfirmed lists the nodes that have a mount whose connection is unknown. A revocation reaches such a mount only while it is
-	// connected to a monitor.
-	Unconfirmed []string `json:"unconfirmed,omitempty"`
-	// Unchecked is set if it is unknown whether the connections of a revoked client are blocklisted.
-	Unchecked bool `json:"unchecked,omitempty"`
-}
-
 // Clients lists the cluster's clients.
-func (c *Client) Clients(ctx context.Context) ([]ClientInfo, error) {
-	var list []ClientInfo
+func (c *Client) Clients(ctx context.Context) ([]statusapi.ClientInfo, error) {
+	var list []statusapi.ClientInfo
 	err := c.callJSON(ctx, http.MethodGet, PathClients, &list)
 	return list, err
 }
@@ -54,8 +41,8 @@ func (c *Client) ExportClient(ctx context.Context, name, keyType string) ([]byte
 }
 
 // RevokeClient removes a client's keys and disconnects it.
-func (c *Client) RevokeClient(ctx context.Context, name string) (ClientInfo, error) {
-	var info ClientInfo
+func (c *Client) RevokeClient(ctx context.Context, name string) (statusapi.ClientInfo, error) {
+	var info statusapi.ClientInfo
 	err := c.callJSON(ctx, http.MethodDelete, PathClients+"/"+url.PathEscape(name), &info)
 	return info, err
 }

@@ -8,7 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/process"
@@ -17,19 +19,19 @@ import (
 
 // Offline derives the status of a cluster without a supervisor from its directory and the process table. It returns fault.NotFound if the
 // directory contains no cluster.
-func Offline(dir string) (*Status, error) {
-	id, err := ReadIdentity(dir)
+func Offline(dir string) (*statusapi.Status, error) {
+	id, err := daemon.ReadIdentity(dir)
 	if err != nil {
 		return nil, err
 	}
-	s := &Status{
-		Health: HealthUnknown, State: StateDown, FSID: id.FSID, DataDir: dir,
+	s := &statusapi.Status{
+		Health: health.Unknown, State: statusapi.StateDown, FSID: id.FSID, DataDir: dir,
 		CephConf: filepath.Join(dir, "ceph.conf"),
-		CSI: CSI{
+		CSI: statusapi.CSI{
 			RBDSocket: filepath.Join(dir, "csi", "rbd.sock"), CephFSSocket: filepath.Join(dir, "csi", "cephfs.sock"), Dir: filepath.Join(dir, "csi"),
 		},
-		Pools: []Pool{}, OSDs: OSDs{List: []OSD{}}, Daemons: []Daemon{},
-		Volumes: Volumes{RBD: -1, CephFS: -1}, ObservedAt: time.Now(), AgeSeconds: -1,
+		Pools: []statusapi.Pool{}, OSDs: statusapi.OSDs{List: []statusapi.OSD{}}, Daemons: []statusapi.Daemon{},
+		Volumes: statusapi.Volumes{RBD: -1, CephFS: -1}, ObservedAt: time.Now(), AgeSeconds: -1,
 	}
 	if _, _, err := net.SplitHostPort(id.Listen); err == nil {
 		s.MetricsURL = MetricsURL(id.Listen)
@@ -39,23 +41,23 @@ func Offline(dir string) (*Status, error) {
 		s.CephConf = ""
 	}
 	if n := countRunningDaemons(dir, s.Client != ""); n > 0 {
-		s.State = StateUnsupervised
-		s.Checks = []Check{{
-			Code: string(codes.SupervisorDown), Severity: HealthWarn, Action: up,
+		s.State = statusapi.StateUnsupervised
+		s.Checks = []health.Check{{
+			Code: string(codes.SupervisorDown), Severity: health.Warn, Action: up,
 			Message: strconv.Itoa(n) + " daemons are running without a supervisor: they are not restarted if they exit, and their state is unknown",
 		}}
-		s.Verdict = VerdictOf(health.Unwatched(), up)
+		s.Verdict = health.Summarize(health.Unwatched(), up)
 		return s, nil
 	}
-	s.Checks = []Check{{Code: string(codes.ClusterDown), Severity: HealthUnknown, Message: "the cluster is not running", Action: up}}
-	s.Verdict = VerdictOf(health.Down(), up)
-	switch unknown := VerdictOf(health.Unwatched(), up); { // the cluster may well be running
+	s.Checks = []health.Check{{Code: string(codes.ClusterDown), Severity: health.Unknown, Message: "the cluster is not running", Action: up}}
+	s.Verdict = health.Summarize(health.Down(), up)
+	switch unknown := health.Summarize(health.Unwatched(), up); { // the cluster may well be running
 	case s.Client != "":
 		s.Checks[0].Message, s.Verdict = "the client is not running", unknown
 	case id.Removed:
 		wipe := "holdfast down --wipe --data-dir " + shell.Quote(dir)
 		s.Checks[0].Message, s.Checks[0].Action = "machine "+id.Member+" is no longer a member of the cluster", wipe
-		s.Verdict = VerdictOf(health.Unwatched(), wipe)
+		s.Verdict = health.Summarize(health.Unwatched(), wipe)
 	case id.Member != "":
 		s.Checks[0].Message, s.Verdict = "machine "+id.Member+" is stopped; the cluster may be running on other machines", unknown
 	}

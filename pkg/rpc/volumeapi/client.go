@@ -15,32 +15,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
-// classes are the error classes that a Failure can carry.
-var classes = []error{
-	fault.Invalid, fault.NotFound, fault.Exists, fault.Busy, fault.Precondition, fault.Exhausted, fault.Range,
-	fault.Unavailable, fault.Unsupported, fault.Denied, fault.Aborted, fault.Token,
-}
-
-// FailureOf converts an error to its wire form.
-func FailureOf(err error) Failure {
-	for _, class := range classes {
-		if errors.Is(err, class) {
-			return Failure{Class: class.Error(), Message: err.Error()}
-		}
-	}
-	return Failure{Message: err.Error()}
-}
-
-// Err converts the Failure back to an error.
-func (f Failure) Err() error {
-	for _, class := range classes {
-		if class.Error() == f.Class {
-			return fault.New(class, "%s", f.Message)
-		}
-	}
-	return errors.New(f.Message)
-}
-
 // Client talks to the CSI controller process behind a socket.
 type Client struct {
 	socket string
@@ -147,7 +121,7 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte, sum
 		return response, nil
 	}
 	defer response.Body.Close()
-	var f Failure
+	var f unixhttp.Failure
 	if err := json.NewDecoder(response.Body).Decode(&f); err != nil {
 		if response.StatusCode == http.StatusNotFound {
 			return nil, fault.New(fault.Unsupported, "the CSI services run an older version that lacks this call: run `holdfastd restart`")

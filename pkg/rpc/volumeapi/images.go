@@ -1,6 +1,9 @@
 package volumeapi
 
-import "github.com/holdfast-storage/holdfast/pkg/storage"
+import (
+	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
 
 // Paths for importing and exporting RBD images. For PathImport and PathExport, the server sends one line and then keeps the response open
 // for the duration of the session. The session lasts until the caller closes the response or dies.
@@ -90,9 +93,9 @@ type ImportRequest struct {
 
 // ImportSession identifies a session and its progress.
 type ImportSession struct {
-	Session string    `json:"session"`
-	Mark    ImageMark `json:"mark"`
-	Failure *Failure  `json:"failure,omitempty"` // set instead of Session
+	Session string            `json:"session"`
+	Mark    ImageMark         `json:"mark"`
+	Failure *unixhttp.Failure `json:"failure,omitempty"` // set instead of Session
 }
 
 // SnapshotPrefix is the name prefix of the snapshots that exports take.
@@ -110,10 +113,10 @@ type ExportRequest struct {
 
 // ExportSession identifies a session and the image that it reads.
 type ExportSession struct {
-	Session string        `json:"session"`
-	Bytes   storage.Bytes `json:"bytes"`
-	Of      string        `json:"of,omitempty"`      // distinguishes the image and the snapshot from others that reuse their names
-	Failure *Failure      `json:"failure,omitempty"` // set instead of Session
+	Session string            `json:"session"`
+	Bytes   storage.Bytes     `json:"bytes"`
+	Of      string            `json:"of,omitempty"`      // distinguishes the image and the snapshot from others that reuse their names
+	Failure *unixhttp.Failure `json:"failure,omitempty"` // set instead of Session
 }
 
 // SessionRequest names a session.

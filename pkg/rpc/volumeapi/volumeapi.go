@@ -279,12 +279,6 @@ type Reclaimed struct {
 	Trimmed storage.Bytes `json:"trimmed,omitempty"`
 }
 
-// Failure is the body of a response whose status is not 200.
-type Failure struct {
-	Class   string `json:"class"` // the name of an error class in package fault
-	Message string `json:"message"`
-}
-
 // TrailerLost is the gRPC trailer that NodeGetVolumeStats sets to report that restaging will repair an abnormal volume. It is needed
 // because CSI's VolumeCondition gives the cause only as free text.
 const TrailerLost = "holdfast-attachment-lost"

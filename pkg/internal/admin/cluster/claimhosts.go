@@ -11,7 +11,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // claimHostPrefix starts the CRUSH host of a portable OSD. No node's name has an underscore, so every observer can recognise such a host
@@ -65,10 +64,10 @@ func nodesWithSeveralHosts(nodes, crushHosts map[int]string) (shared []string) {
 	return slices.Compact(slices.Sorted(slices.Values(shared)))
 }
 
-func (e Evidence) sharedNodeChecks() []localapi.Check {
+func (e Evidence) sharedNodeChecks() []health.Check {
 	if nodes := e.Snapshot.Copies.SharedNodes; len(nodes) > 0 && !e.Snapshot.Stale() {
-		return []localapi.Check{{
-			Code: string(codes.CopiesShareNode), Severity: string(health.Warn), Action: e.action(codes.CopiesShareNode),
+		return []health.Check{{
+			Code: string(codes.CopiesShareNode), Severity: health.Warn, Action: e.action(codes.CopiesShareNode),
 			Message: "some data has several copies on one node, because portable OSDs run together on " + plural.List(nodes, 5),
 		}}
 	}

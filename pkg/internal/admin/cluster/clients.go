@@ -13,8 +13,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // Ceph is the only record of the clients. A client exists if the default pool has its RBD namespace, and it has access if its users
@@ -86,10 +86,10 @@ func clientKeyType(ctx context.Context, c cephadmin.Conn, name daemon.Client, wa
 const revocationCheckTimeout = 3 * time.Second
 
 // Clients lists the clients by name, including the revoked ones.
-func Clients(ctx context.Context, c ceph.Cluster) ([]localapi.ClientInfo, error) {
+func Clients(ctx context.Context, c ceph.Cluster) ([]statusapi.ClientInfo, error) {
 	names, err := clientNames(ctx, c)
 	if err != nil || len(names) == 0 {
-		return []localapi.ClientInfo{}, err
+		return []statusapi.ClientInfo{}, err
 	}
 	users, err := cephadmin.AuthList(ctx, c)
 	if err != nil {
@@ -102,9 +102,9 @@ func Clients(ctx context.Context, c ceph.Cluster) ([]localapi.ClientInfo, error)
 	blocked, unreadable := blocklisted(ctx, c)
 	checking, cancel := context.WithTimeout(ctx, revocationCheckTimeout)
 	defer cancel()
-	var list []localapi.ClientInfo
+	var list []statusapi.ClientInfo
 	for _, name := range names {
-		info := localapi.ClientInfo{Name: string(name), Namespace: name.Namespace()}
+		info := statusapi.ClientInfo{Name: string(name), Namespace: name.Namespace()}
 		connections := connectionsOf(name, sessions)
 		if info.Revoked = !slices.ContainsFunc(users, func(u cephadmin.User) bool { return isUserOf(name, u.Name) }); info.Revoked {
 			if unreadable != nil {
@@ -173,7 +173,7 @@ func clientNames(ctx context.Context, c ceph.Cluster) (names []daemon.Client, er
 //
 // Removing a user only prevents new connections. The open ones are therefore blocklisted: those that the monitors list, and those in the
 // notes of attached volumes, which include machines that are suspended or disconnected.
-func RevokeClient(ctx context.Context, c ceph.Cluster, name daemon.Client) (info localapi.ClientInfo, err error) {
+func RevokeClient(ctx context.Context, c ceph.Cluster, name daemon.Client) (info statusapi.ClientInfo, err error) {
 	if err := name.Check(); err != nil {
 		return info, err
 	}
@@ -199,7 +199,7 @@ func RevokeClient(ctx context.Context, c ceph.Cluster, name daemon.Client) (info
 	if names, err := clientNames(ctx, c); err != nil || !slices.Contains(names, name) { // last, because it needs working OSDs too
 		return info, cmp.Or(err, fault.New(fault.NotFound, "there is no client %s: `holdfast client list` shows the clients", name))
 	}
-	return localapi.ClientInfo{
+	return statusapi.ClientInfo{
 		Name: string(name), Namespace: name.Namespace(), Revoked: true, Machines: hostsOf(append(open, attached...)),
 		Unconfirmed: sortedSet(unconfirmed),
 	}, awaitBlocklist(ctx, c)

@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // CountLostVolumes returns how many volumes and snapshots the CSI controllers have listed as having no data. It waits for OSDs.
@@ -48,12 +48,12 @@ func IsMissingRecord(ctx context.Context, c ceph.Cluster, err error) bool {
 }
 
 // LostVolumeChecks reports volumes and snapshots whose data is missing. The action is the command that names them.
-func LostVolumeChecks(n int, action string) []localapi.Check {
+func LostVolumeChecks(n int, action string) []health.Check {
 	if n <= 0 {
 		return nil
 	}
-	return []localapi.Check{{
-		Code: string(codes.VolumeLost), Severity: localapi.HealthErr, Action: action, Count: n,
+	return []health.Check{{
+		Code: string(codes.VolumeLost), Severity: health.Err, Action: action, Count: n,
 		Message: fmt.Sprintf("volumes or snapshots were removed outside of Holdfast, and their data is missing: the last search found %d", n),
 	}}
 }

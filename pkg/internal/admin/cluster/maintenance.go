@@ -3,9 +3,9 @@ package cluster
 import (
 	"slices"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // Maintenance describes the daemons that were stopped on request. The service reports it with a check of its own.
@@ -16,7 +16,7 @@ type Maintenance struct {
 }
 
 // explains reports whether one of Ceph's checks follows from the maintenance alone. That is never true of unavailable data.
-func (m Maintenance) explains(s Snapshot, c localapi.Check) bool {
+func (m Maintenance) explains(s Snapshot, c health.Check) bool {
 	if len(m.Hosts) == 0 || c.Ceph == "" {
 		return false
 	}

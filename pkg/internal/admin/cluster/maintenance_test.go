@@ -10,7 +10,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // withoutM2 returns the evidence of three hosts, of which m2 is in maintenance.
@@ -64,7 +63,7 @@ func TestAMaintenanceHidesTheLastSlowOpsOfItsMonitor(t *testing.T) {
 	for daemons, want := range map[string]bool{
 		"mon.b has": true, "mon.a has": false, "daemons [mon.a,mon.b] have": false, "daemons [osd.0,mon.b] have": false, "osd.0 has": false,
 	} {
-		c := localapi.Check{Ceph: "SLOW_OPS", Message: "1 slow ops, oldest one blocked for 31 sec, " + daemons + " slow ops"}
+		c := health.Check{Ceph: "SLOW_OPS", Message: "1 slow ops, oldest one blocked for 31 sec, " + daemons + " slow ops"}
 		if got := e.Maintenance.explains(e.Snapshot, c); got != want {
 			t.Errorf("%s: got %t", daemons, got)
 		}

@@ -19,7 +19,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // Evidence holds everything that a service knows about a cluster's health.
@@ -39,7 +38,7 @@ type Evidence struct {
 	// Causes and Effects hold the service's own health checks. Causes, such as a dead disk, can explain Ceph's checks. Effects, such as a
 	// volume that is down, can be explained by Ceph's checks. If several checks are equally severe, the first one determines the suggested
 	// next step.
-	Causes, Effects []localapi.Check
+	Causes, Effects []health.Check
 	// Action returns the suggested next step for a code, if that step depends on how the daemons are run. It returns "" to use the general
 	// advice. Action may be nil.
 	Action func(codes.Code) string
@@ -48,8 +47,8 @@ type Evidence struct {
 // Report is a cluster's health, in the form that all status displays use.
 type Report struct {
 	Health  health.Level
-	Checks  []localapi.Check
-	Verdict localapi.Verdict
+	Checks  []health.Check
+	Verdict health.Summary
 }
 
 // Report evaluates the cluster's health. The overall health is never better than the worst check, and never HEALTH_OK while the verdict is
@@ -62,30 +61,30 @@ func (e Evidence) Report() Report {
 	checks := slices.Concat(e.Causes[:causes], e.staleChecks(), e.Causes[causes:], e.cephChecks())
 	facts := e.facts(checks)
 	verdict := health.Of(facts)
-	checks = slices.DeleteFunc(checks, func(c localapi.Check) bool { return e.Maintenance.explains(e.Snapshot, c) })
+	checks = slices.DeleteFunc(checks, func(c health.Check) bool { return e.Maintenance.explains(e.Snapshot, c) })
 	checks = slices.Concat(checks, e.verdictChecks(verdict), e.sharedNodeChecks(), e.Effects)
 	verdict = withoutAbsentHosts(verdict, facts.OSDs, e.Absent)
 	if e.Client {
 		verdict = verdict.ForClient()
 	}
-	r := Report{Health: health.OK, Checks: append([]localapi.Check{}, slices.Concat(checks, infoChecks(verdict))...)}
+	r := Report{Health: health.OK, Checks: append([]health.Check{}, slices.Concat(checks, infoChecks(verdict))...)}
 	for _, c := range r.Checks {
-		r.Health = health.Worse(r.Health, health.Level(c.Severity))
+		r.Health = health.Worse(r.Health, c.Severity)
 	}
 	next := nextStep(r.Checks)
 	if next == "" && verdict.Raise != nil {
 		next = verdict.Raise.Command
 	}
-	r.Verdict = localapi.VerdictOf(verdict, next)
+	r.Verdict = health.Summarize(verdict, next)
 	return r
 }
 
 // nextStep returns the action of the first of the most severe checks. A self-clearing check comes after the others of its severity.
-func nextStep(checks []localapi.Check) string {
-	next := localapi.Check{Severity: string(health.OK)}
+func nextStep(checks []health.Check) string {
+	next := health.Check{Severity: health.OK}
 	for _, c := range checks {
-		worst := health.Level(next.Severity)
-		isWorse := health.Worse(worst, health.Level(c.Severity)) != worst
+		worst := next.Severity
+		isWorse := health.Worse(worst, c.Severity) != worst
 		if c.Action != "" && (isWorse || next.SelfClearing && !c.SelfClearing && c.Severity == next.Severity) {
 			next = c
 		}
@@ -113,7 +112,7 @@ func withoutAbsentHosts(v health.Verdict, osds []health.OSD, absent []string) he
 	return v
 }
 
-func (e Evidence) staleChecks() []localapi.Check {
+func (e Evidence) staleChecks() []health.Check {
 	if !e.Snapshot.Stale() {
 		return nil
 	}
@@ -124,13 +123,13 @@ func (e Evidence) staleChecks() []localapi.Check {
 	if e.Err != nil {
 		message += ": " + e.Err.Error()
 	}
-	return []localapi.Check{{
-		Code: string(codes.MonUnreachable), Severity: string(health.Unknown), Message: message, Action: e.action(codes.MonUnreachable),
+	return []health.Check{{
+		Code: string(codes.MonUnreachable), Severity: health.Unknown, Message: message, Action: e.action(codes.MonUnreachable),
 	}}
 }
 
 // cephChecks gives Ceph's checks their Holdfast codes, and keeps Ceph's text.
-func (e Evidence) cephChecks() (list []localapi.Check) {
+func (e Evidence) cephChecks() (list []health.Check) {
 	checks := e.Snapshot.Status.Health.Checks
 	names := slices.Sorted(maps.Keys(checks))
 	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(adviceRank(a), adviceRank(b)) })
@@ -140,8 +139,8 @@ func (e Evidence) cephChecks() (list []localapi.Check) {
 		if code == codes.DataUnavailable && severity == health.Warn && e.hasUnavailableData() {
 			severity = health.Err
 		}
-		c := localapi.Check{
-			Code: string(code), Ceph: name, Severity: string(severity), Message: checks[name].Summary.Message, Action: e.action(code),
+		c := health.Check{
+			Code: string(code), Ceph: name, Severity: severity, Message: checks[name].Summary.Message, Action: e.action(code),
 		}
 		if codes.CountsSubjects(name) {
 			c.Count = checks[name].Summary.Count
@@ -155,8 +154,8 @@ func (e Evidence) cephChecks() (list []localapi.Check) {
 		list = append(list, c)
 	}
 	if _, reported := checks["PG_AVAILABILITY"]; !reported && e.hasUnavailableData() { // Ceph waits a minute before it reports that
-		list = append(list, localapi.Check{
-			Code: string(codes.DataUnavailable), Severity: string(health.Err), Action: e.action(codes.DataUnavailable),
+		list = append(list, health.Check{
+			Code: string(codes.DataUnavailable), Severity: health.Err, Action: e.action(codes.DataUnavailable),
 			Message: "some data can be neither read nor written, because too few of its copies are up",
 		})
 	}
@@ -274,7 +273,7 @@ func (s Snapshot) hasStoppedRecovering() (stopped bool) {
 }
 
 // verdictChecks returns the checks that prevent the health level from being better than the verdict.
-func (e Evidence) verdictChecks(v health.Verdict) []localapi.Check {
+func (e Evidence) verdictChecks(v health.Verdict) []health.Check {
 	switch {
 	case e.Snapshot.Stale():
 	case v.Writes.Key == health.WritesStalled:
@@ -282,17 +281,17 @@ func (e Evidence) verdictChecks(v health.Verdict) []localapi.Check {
 		if e.Starting {
 			severity = health.Warn
 		}
-		return []localapi.Check{{
-			Code: string(codes.WritesStalled), Severity: string(severity), Action: e.action(codes.WritesStalled),
+		return []health.Check{{
+			Code: string(codes.WritesStalled), Severity: severity, Action: e.action(codes.WritesStalled),
 			Message: "a test write does not complete, and Ceph reports no cause",
 		}}
 	case v.Data.Key == health.DataUnknown:
-		return []localapi.Check{
-			{Code: string(codes.DataUnknown), Severity: string(health.Warn), Message: "the state of the data is " + v.Data.Text},
+		return []health.Check{
+			{Code: string(codes.DataUnknown), Severity: health.Warn, Message: "the state of the data is " + v.Data.Text},
 		}
 	case !e.Starting && e.Snapshot.hasOnlyNewOSDs():
-		return []localapi.Check{{
-			Code: string(codes.OSDDown), Severity: string(health.Warn), Action: e.action(codes.OSDDown), Message: "no OSD has started yet",
+		return []health.Check{{
+			Code: string(codes.OSDDown), Severity: health.Warn, Action: e.action(codes.OSDDown), Message: "no OSD has started yet",
 		}}
 	}
 	return nil
@@ -304,23 +303,23 @@ func (s Snapshot) hasOnlyNewOSDs() bool {
 }
 
 // infoChecks returns the informational checks, which do not affect the health level.
-func infoChecks(v health.Verdict) (list []localapi.Check) {
+func infoChecks(v health.Verdict) (list []health.Check) {
 	if v.Data.Key == health.DataOneCopy {
 		message := "the data is " + v.Data.Text
 		if len(v.Data.Args.Disks) > 0 {
 			message += "; to move the cluster to dedicated disks, see `holdfast explain " + string(codes.NoRedundancy) + "`"
 		}
-		list = append(list, localapi.Check{Code: string(codes.NoRedundancy), Severity: localapi.SeverityInfo, Message: message})
+		list = append(list, health.Check{Code: string(codes.NoRedundancy), Severity: health.Info, Message: message})
 	}
 	if v.Raise != nil {
-		list = append(list, localapi.Check{
-			Code: string(codes.CopiesFew), Severity: localapi.SeverityInfo, Message: v.Raise.Text, Action: v.Raise.Command,
+		list = append(list, health.Check{
+			Code: string(codes.CopiesFew), Severity: health.Info, Message: v.Raise.Text, Action: v.Raise.Command,
 		})
 	}
 	return list
 }
 
-func (e Evidence) facts(checks []localapi.Check) health.Facts {
+func (e Evidence) facts(checks []health.Check) health.Facts {
 	f := e.Snapshot.Facts(e.Probe)
 	for _, c := range checks {
 		if c.Ceph != "MDS_UP_LESS_THAN_MAX" || !e.Snapshot.Status.HasActiveMDS() { // the existing ranks serve all files
@@ -368,8 +367,6 @@ func (s Snapshot) Figures(r Report) metrics.Cluster {
 	if s.At.IsZero() {
 		c.Age = -1
 	}
-	for _, check := range r.Checks {
-		c.Checks = append(c.Checks, metrics.Check{Code: check.Code, Severity: check.Severity, Ceph: check.Ceph})
-	}
+	c.Checks = r.Checks
 	return c
 }

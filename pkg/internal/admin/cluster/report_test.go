@@ -9,7 +9,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func TestTheAdviceSaysWhenRecoveryHasStopped(t *testing.T) {
@@ -57,11 +56,11 @@ func TestSlowHeartbeatsHaveTheirOwnAdviceAndHideNoOtherWarning(t *testing.T) {
 }
 
 func TestASelfClearingWarningHidesNoOtherNextStep(t *testing.T) {
-	loop := localapi.Check{Severity: localapi.HealthWarn, Action: "wait", SelfClearing: true}
-	mount := localapi.Check{Severity: localapi.HealthWarn, Action: "unmount"}
-	other := localapi.Check{Severity: localapi.HealthWarn, Action: "another step"}
-	note := localapi.Check{Severity: localapi.SeverityInfo, Action: "a note"}
-	for want, checks := range map[string][]localapi.Check{"unmount": {loop, mount, other}, "wait": {note, loop, note}, "": {note}} {
+	loop := health.Check{Severity: health.Warn, Action: "wait", SelfClearing: true}
+	mount := health.Check{Severity: health.Warn, Action: "unmount"}
+	other := health.Check{Severity: health.Warn, Action: "another step"}
+	note := health.Check{Severity: health.Info, Action: "a note"}
+	for want, checks := range map[string][]health.Check{"unmount": {loop, mount, other}, "wait": {note, loop, note}, "": {note}} {
 		if got := nextStep(checks); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}

@@ -14,11 +14,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const (
@@ -180,13 +180,13 @@ func (r *ScrubRepair) record(bad map[int]int, devices []cephadmin.OSDDevices) {
 }
 
 // Checks reports the disks whose copies were recently repaired.
-func (r *ScrubRepair) Checks() (list []localapi.Check) {
+func (r *ScrubRepair) Checks() (list []health.Check) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(r.notices)) {
 		if n := r.notices[id]; time.Since(n.at) <= repairNotice {
-			list = append(list, localapi.Check{
-				Code: string(codes.DataRepaired), Severity: localapi.HealthWarn, SelfClearing: true, Subjects: []string{fmt.Sprint("osd.", id)},
+			list = append(list, health.Check{
+				Code: string(codes.DataRepaired), Severity: health.Warn, SelfClearing: true, Subjects: []string{fmt.Sprint("osd.", id)},
 				Message: fmt.Sprintf("osd.%d on %s had %s, and a repair from the other OSDs was started", id, n.disk,
 					plural.Count(n.copies, "damaged object")),
 				Action: "check that disk, and replace it if this happens again; the warning clears after two hours",

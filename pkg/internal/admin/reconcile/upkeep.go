@@ -13,9 +13,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const (
@@ -191,7 +191,7 @@ func (u *Upkeep) fitReserve(ctx context.Context, round Round) error {
 }
 
 // Checks reports the repairs that the user should know of.
-func (u *Upkeep) Checks() []localapi.Check { return u.damage.Checks() }
+func (u *Upkeep) Checks() []health.Check { return u.damage.Checks() }
 
 func (u *Upkeep) repairDamage(ctx context.Context, round Round) error {
 	if time.Since(u.damageChecked) < dutyTimeout {

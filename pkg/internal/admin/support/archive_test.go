@@ -36,7 +36,7 @@ func TestFailuresAndHangsAreListedAndTheRestIsCollected(t *testing.T) {
 		slow := Item{Name: "d1", Get: func(context.Context, io.Writer) error { <-time.After(itemTimeout - time.Second); return nil }}
 		result, err := Write(t.Context(), path, Source{Groups: []Group{
 			{textItem("a1", "a line\nhalf a k", errors.New("refused\npassword=hunter")), textItem("a2", "whole", nil)},
-			{required(textItem("b1", "", errors.New("no quorum"))), textItem("b2", "", nil)},
+			{Required(textItem("b1", "", errors.New("no quorum"))), textItem("b2", "", nil)},
 			{hangs("c1"), textItem("c2", "", nil)},
 			{slow, hangs("d2"), textItem("d3", "", nil)},
 		}}, itemTimeout+time.Second)
@@ -74,7 +74,7 @@ func TestASourceThatWasSlowGetsASecondAttempt(t *testing.T) {
 		result, err := Write(t.Context(), path, Source{Groups: []Group{
 			{textItem("a1", "", nil), hangs("a2", 1), textItem("a3", "after", nil)},
 			{textItem("b1", "", nil), hangs("b2", 2), textItem("b3", "", nil)},
-			{required(hangs("c1", 1))},
+			{Required(hangs("c1", 1))},
 		}}, time.Hour)
 		want := []Missing{{"b2", "timed out"}, {"b3", "skipped, because b2 failed"}}
 		if diff := cmp.Diff(want, result.Missing); err != nil || diff != "" {

@@ -19,7 +19,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/passphrase"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/ledger"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -31,6 +30,7 @@ type Machine struct {
 	Dir      string // the data directory
 	Holdfast string // the path of the program
 	Runner   command.Runner
+	IsDown   bool // no daemon runs
 }
 
 // Source returns the items to collect from the machine. The cluster may be down or damaged, but its directory must exist and be readable.
@@ -50,24 +50,24 @@ func (m Machine) Source() (Source, error) {
 	holdfast, ceph := m.program(m.Holdfast, "--data-dir="+m.Dir), m.program("ceph")
 	source.Groups = []Group{
 		{
-			fileItem("cluster.json", localapi.StateFile(m.Dir)),
+			fileItem("cluster.json", daemon.StateFile(m.Dir)),
 			fileItem("versions/kernel.txt", "/proc/version"), fileItem("versions/os-release.txt", "/etc/os-release"),
 		},
 		Logs{m.Dir}.items(),
 		directoryItems("plans", ledger.Of(m.Dir).Dir, journal.Suffix, ".plan"),
-		{holdfast.item("status.txt", "status --output=wide"), holdfast.item("status.json", "status --output=json")},
-		inventoryItems(holdfast, "inventory", "/"),
-		{m.whileRunning(holdfast).item("volumes.json", "volume list --output=json")},
+		{holdfast.Item("status.txt", "status --output=wide"), holdfast.Item("status.json", "status --output=json")},
+		InventoryItems(holdfast, "inventory", "/"),
+		{m.whileRunning(holdfast).Item("volumes.json", "volume list --output=json")},
 	}
-	if id, _ := localapi.ReadIdentity(m.Dir); id.Client != "" { // a client has no daemons of Ceph, and no administrator's key
+	if id, _ := daemon.ReadIdentity(m.Dir); id.Client != "" { // a client has no daemons of Ceph, and no administrator's key
 		return source, nil
 	}
-	source.Groups = append(source.Groups, Group{fileItem("ceph/ceph.conf", paths.Conf()), ceph.item("versions/ceph.txt", "--version")},
-		cephItems(m.whileRunning(ceph)), coordinatorItems(m.whileRunning(holdfast)))
+	source.Groups = append(source.Groups, Group{fileItem("ceph/ceph.conf", paths.Conf()), ceph.Item("versions/ceph.txt", "--version")},
+		CephItems(m.whileRunning(ceph)), CoordinatorItems(m.whileRunning(holdfast)))
 	sockets, _ := filepath.Glob(filepath.Join(paths.Run(), "mon.*.asok")) // a directory name that is a bad pattern matches nothing
 	for _, socket := range sockets {                                      // these commands work without a quorum
 		name := "ceph/" + strings.TrimSuffix(filepath.Base(socket), ".asok") + "-status.json"
-		source.Groups = append(source.Groups, Group{m.program("ceph", "daemon", socket).item(name, "mon_status")})
+		source.Groups = append(source.Groups, Group{m.program("ceph", "daemon", socket).Item(name, "mon_status")})
 	}
 	return source, nil
 }
@@ -87,17 +87,17 @@ func secretsIn(dir string) (secrets []storage.Secret, _ error) {
 	return secrets, nil
 }
 
-func (m Machine) program(name string, first ...string) program {
+func (m Machine) program(name string, first ...string) Program {
 	return func(ctx context.Context, w io.Writer, args ...string) error {
-		return run(ctx, m.Runner, command.Cmd{
+		return Run(ctx, m.Runner, command.Cmd{
 			Name: name, Args: slices.Concat(first, args), Env: daemon.Paths{Dir: m.Dir}.AdminEnvironment(),
 		}, w)
 	}
 }
 
 // whileRunning returns p, or a program that fails at once if the cluster is down, so that nothing waits for stopped daemons.
-func (m Machine) whileRunning(p program) program {
-	if status, err := localapi.Offline(m.Dir); err == nil && status.State == localapi.StateDown {
+func (m Machine) whileRunning(p Program) Program {
+	if m.IsDown {
 		return func(context.Context, io.Writer, ...string) error { return errors.New("the cluster is not running") }
 	}
 	return p

@@ -10,22 +10,23 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 )
 
-// program is a function that runs a program, locally or in a pod, and writes its standard output.
-type program func(ctx context.Context, w io.Writer, args ...string) error
+// Program is a function that runs a program, locally or in a pod, and writes its standard output.
+type Program func(ctx context.Context, w io.Writer, args ...string) error
 
-// item archives the program's output for the arguments, which are separated by spaces.
-func (p program) item(name, args string) Item {
+// Item archives the program's output for the arguments, which are separated by spaces.
+func (p Program) Item(name, args string) Item {
 	return Item{Name: name, Get: func(ctx context.Context, w io.Writer) error { return p(ctx, w, strings.Fields(args)...) }}
 }
 
-func required(item Item) Item {
+// Required sets Item.Required.
+func Required(item Item) Item {
 	item.Required = true
 	return item
 }
 
-// run runs a command. On failure, the error contains only the end of the program's output, because the item's name already identifies the
+// Run runs a command. On failure, the error contains only the end of the program's output, because the item's name already identifies the
 // command.
-func run(ctx context.Context, runner command.Runner, cmd command.Cmd, w io.Writer) error {
+func Run(ctx context.Context, runner command.Runner, cmd command.Cmd, w io.Writer) error {
 	cmd.Stdout = w
 	_, err := runner.Run(ctx, cmd)
 	var exit *command.ExitError
@@ -36,37 +37,37 @@ func run(ctx context.Context, runner command.Runner, cmd command.Cmd, w io.Write
 	return fmt.Errorf("exit status %d: %s", exit.Code, strings.Join(lines[max(0, len(lines)-2):], " "))
 }
 
-// cephItems returns the items for Ceph's state and maps. The manager's commands come last, because they hang while no manager is active.
-func cephItems(ceph program) Group {
+// CephItems returns the items for Ceph's state and maps. The manager's commands come last, because they hang while no manager is active.
+func CephItems(ceph Program) Group {
 	const asJSON = " --format=json-pretty --connect-timeout=20"
-	group := Group{required(ceph.item("ceph/status.json", "status"+asJSON))}
+	group := Group{Required(ceph.Item("ceph/status.json", "status"+asJSON))}
 	for _, args := range []string{
 		"health detail", "versions", "mon dump", "quorum_status", "osd dump", "osd crush dump", "osd metadata", "fs dump", "mgr dump",
 		"config dump", "df detail",
 	} {
-		group = append(group, ceph.item("ceph/"+strings.ReplaceAll(args, " ", "-")+".json", args+asJSON))
+		group = append(group, ceph.Item("ceph/"+strings.ReplaceAll(args, " ", "-")+".json", args+asJSON))
 	}
 	return append(group,
-		ceph.item("ceph/cluster.log", "log last 1000 --connect-timeout=20"),
-		ceph.item("ceph/osd-df.json", "osd df tree"+asJSON),
-		ceph.item("ceph/pg-dump.json", "pg dump"+asJSON),
-		ceph.item("ceph/crashes.json", "crash ls"+asJSON))
+		ceph.Item("ceph/cluster.log", "log last 1000 --connect-timeout=20"),
+		ceph.Item("ceph/osd-df.json", "osd df tree"+asJSON),
+		ceph.Item("ceph/pg-dump.json", "pg dump"+asJSON),
+		ceph.Item("ceph/crashes.json", "crash ls"+asJSON))
 }
 
-// coordinatorItems returns the items for the plans and nodes of the whole cluster.
-func coordinatorItems(holdfast program) Group {
+// CoordinatorItems returns the items for the plans and nodes of the whole cluster.
+func CoordinatorItems(holdfast Program) Group {
 	return Group{
-		holdfast.item("plans.json", "plan list --all --output=json"),
-		required(holdfast.item("coordinators/status.json", "coordinator status --output=json")),
-		holdfast.item("coordinators/nodes.json", "nodes list --output=json"),
-		holdfast.item("coordinators/policy.json", "policy show --output=json"),
+		holdfast.Item("plans.json", "plan list --all --output=json"),
+		Required(holdfast.Item("coordinators/status.json", "coordinator status --output=json")),
+		holdfast.Item("coordinators/nodes.json", "nodes list --output=json"),
+		holdfast.Item("coordinators/policy.json", "policy show --output=json"),
 	}
 }
 
-// inventoryItems returns the items for the disks of one machine, whose file system is at root.
-func inventoryItems(holdfast program, dir, root string) Group {
+// InventoryItems returns the items for the disks of one machine, whose file system is at root.
+func InventoryItems(holdfast Program, dir, root string) Group {
 	return Group{
-		holdfast.item(dir+"/disks.json", "disks list --output=json --root="+root),
-		holdfast.item(dir+"/agent.json", "agent status --output=json"),
+		holdfast.Item(dir+"/disks.json", "disks list --output=json --root="+root),
+		holdfast.Item(dir+"/agent.json", "agent status --output=json"),
 	}
 }

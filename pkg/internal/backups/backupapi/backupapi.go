@@ -4,17 +4,17 @@ package backupapi
 import (
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // The calls.
 const (
-	Status  peer.Method[peer.None, []localapi.Protected]      = "/v1/backup/status"
-	Protect peer.Method[ProtectRequest, []localapi.Protected] = "/v1/backup/protect-with-options"
+	Status  peer.Method[peer.None, []statusapi.Protected]      = "/v1/backup/status"
+	Protect peer.Method[ProtectRequest, []statusapi.Protected] = "/v1/backup/protect-with-options"
 
 	AddTarget    peer.Stream[AddRequest, Added]   = "/v1/backup/add-target"
 	Targets      peer.Method[peer.None, []Target] = "/v1/backup/targets"
@@ -215,8 +215,8 @@ type Restored struct {
 	Path    string `json:"path,omitempty"`
 	Skipped bool   `json:"skipped,omitempty"` // a volume of that name exists
 	// Schedule is nil if the volume has no rules.
-	Schedule *localapi.Protected `json:"schedule,omitempty"`
-	Warnings []string            `json:"warnings,omitempty"`
+	Schedule *statusapi.Protected `json:"schedule,omitempty"`
+	Warnings []string             `json:"warnings,omitempty"`
 }
 
 // FilesRequest lists a path of the newest backup that matches, or finds a pattern in all backups that match.

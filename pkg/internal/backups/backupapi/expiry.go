@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // Preview returns the dry run that finds what a request would delete earlier than the present rules.
@@ -17,7 +17,7 @@ func (r ProtectRequest) Preview() ProtectRequest {
 
 // EarlyWarnings describes all that new rules delete earlier than the present ones, with one line for the snapshots and one for each
 // target. It returns nothing if they keep at least as much.
-func EarlyWarnings(s localapi.Surplus, now time.Time) (lines []string) {
+func EarlyWarnings(s statusapi.Surplus, now time.Time) (lines []string) {
 	var targets []string
 	for _, e := range s.Early {
 		if !slices.Contains(targets, e.Target) {
@@ -25,8 +25,8 @@ func EarlyWarnings(s localapi.Surplus, now time.Time) (lines []string) {
 		}
 	}
 	for _, target := range targets {
-		items := slices.DeleteFunc(slices.Clone(s.Early), func(e localapi.EarlyExpiry) bool { return e.Target != target })
-		slices.SortFunc(items, func(a, b localapi.EarlyExpiry) int { return a.Time.Compare(b.Time) })
+		items := slices.DeleteFunc(slices.Clone(s.Early), func(e statusapi.EarlyExpiry) bool { return e.Target != target })
+		slices.SortFunc(items, func(a, b statusapi.EarlyExpiry) int { return a.Time.Compare(b.Time) })
 		what := plural.Count(len(items), "snapshot")
 		if target != "" {
 			what = plural.Count(len(items), "backup") + " on target " + target
@@ -47,9 +47,9 @@ func EarlyWarnings(s localapi.Surplus, now time.Time) (lines []string) {
 // maxListed is more than a rule can keep of snapshots.
 const maxListed = 100
 
-func describeExpiry(items []localapi.EarlyExpiry, now time.Time) string {
-	last := slices.MaxFunc(items, func(a, b localapi.EarlyExpiry) int { return a.Expires.Compare(b.Expires) }).Expires
-	atOnce := len(slices.DeleteFunc(slices.Clone(items), func(e localapi.EarlyExpiry) bool { return e.Expires.After(now) }))
+func describeExpiry(items []statusapi.EarlyExpiry, now time.Time) string {
+	last := slices.MaxFunc(items, func(a, b statusapi.EarlyExpiry) int { return a.Expires.Compare(b.Expires) }).Expires
+	atOnce := len(slices.DeleteFunc(slices.Clone(items), func(e statusapi.EarlyExpiry) bool { return e.Expires.After(now) }))
 	switch day := last.Local().Format(time.DateOnly); atOnce {
 	case len(items):
 		return "at once or with its next run"

@@ -13,10 +13,11 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // problem is one reason why a claim is less protected than its VolumeProtection specifies.
@@ -107,7 +108,7 @@ func checkMessages() map[codes.Code]string {
 const maxNamed = 5
 
 // checksOf returns one health check for each code. The checks contain only names, because tenants control the texts of the errors.
-func checksOf(list []v1alpha1.VolumeProtection) (checks []localapi.Check) {
+func checksOf(list []v1alpha1.VolumeProtection) (checks []health.Check) {
 	subjects, first := map[codes.Code][]string{}, map[codes.Code]*v1alpha1.VolumeProtection{}
 	for _, p := range list {
 		for _, found := range slices.Concat(problemsOf(&p), stalledProblem(&p), noticesOf(&p)) {
@@ -125,11 +126,11 @@ func checksOf(list []v1alpha1.VolumeProtection) (checks []localapi.Check) {
 		if len(names) > maxNamed {
 			message += fmt.Sprintf(", and %d more", len(names)-maxNamed)
 		}
-		severity := localapi.HealthWarn
+		severity := health.Warn
 		if code == codes.BackupLocal {
-			severity = localapi.SeverityInfo
+			severity = health.Info
 		}
-		checks = append(checks, localapi.Check{
+		checks = append(checks, health.Check{
 			Code: string(code), Severity: severity, Message: message, Subjects: names,
 			Action: fmt.Sprintf("to see the cause, run `kubectl -n %s describe volumeprotection %s`",
 				shell.Quote(first[code].Namespace), shell.Quote(first[code].Name)),
@@ -164,12 +165,12 @@ func (c *Controller) protections(ctx context.Context) ([]v1alpha1.VolumeProtecti
 }
 
 // Checks returns the health checks of the snapshots and backups in all namespaces. A nil Controller has none.
-func (c *Controller) Checks(ctx context.Context) ([]localapi.Check, error) {
+func (c *Controller) Checks(ctx context.Context) ([]health.Check, error) {
 	all, err := c.checks(ctx)
 	return slices.DeleteFunc(all, isOfMirror), err
 }
 
-func (c *Controller) checks(ctx context.Context) ([]localapi.Check, error) {
+func (c *Controller) checks(ctx context.Context) ([]health.Check, error) {
 	if c == nil || c.whyOff.Load() != nil {
 		return nil, nil
 	}
@@ -180,7 +181,7 @@ func (c *Controller) checks(ctx context.Context) ([]localapi.Check, error) {
 	return checksOf(list), nil
 }
 
-func (c *Controller) mirrorStatus() ([]localapi.Mirror, []localapi.Check, error) {
+func (c *Controller) mirrorStatus() ([]statusapi.Mirror, []health.Check, error) {
 	if c == nil || c.Mirrors == nil {
 		return nil, nil, nil
 	}
@@ -188,9 +189,9 @@ func (c *Controller) mirrorStatus() ([]localapi.Mirror, []localapi.Check, error)
 }
 
 // joinChecks keeps the first check of each code.
-func joinChecks(first, second []localapi.Check) []localapi.Check {
-	return append(first, slices.DeleteFunc(second, func(c localapi.Check) bool {
-		return slices.ContainsFunc(first, func(other localapi.Check) bool { return other.Code == c.Code })
+func joinChecks(first, second []health.Check) []health.Check {
+	return append(first, slices.DeleteFunc(second, func(c health.Check) bool {
+		return slices.ContainsFunc(first, func(other health.Check) bool { return other.Code == c.Code })
 	})...)
 }
 
@@ -201,7 +202,7 @@ func Codes() []codes.Code {
 
 // Metrics returns the metrics of each claim's backups, and the health checks from which the alerts are computed, including those of
 // the caller. It returns none in a standby operator.
-func (c *Controller) Metrics(ctx context.Context, others ...localapi.Check) (metrics.Families, error) {
+func (c *Controller) Metrics(ctx context.Context, others ...health.Check) (metrics.Families, error) {
 	if c.watched.Load() == nil {
 		return metrics.Families{}, nil
 	}
@@ -215,14 +216,10 @@ func (c *Controller) Metrics(ctx context.Context, others ...localapi.Check) (met
 
 // metricsOf uses the name of the VolumeProtection as the label target.
 func metricsOf(
-	ctx context.Context, list []v1alpha1.VolumeProtection, mirrors []localapi.Mirror, others ...localapi.Check,
+	ctx context.Context, list []v1alpha1.VolumeProtection, mirrors []statusapi.Mirror, others ...health.Check,
 ) (metrics.Families, error) {
 	page, err := metrics.Own(func(_ context.Context, v metrics.Values) {
-		var cluster metrics.Cluster
-		for _, check := range joinChecks(others, checksOf(list)) {
-			cluster.Checks = append(cluster.Checks, metrics.Check{Code: check.Code, Severity: check.Severity})
-		}
-		cluster.Tell(v)
+		metrics.Cluster{Checks: joinChecks(others, checksOf(list))}.Tell(v)
 		for _, m := range mirrors {
 			metrics.Mirror{Volume: m.Volume, Peer: m.Peer, Role: m.Role, Complete: m.Complete, Late: m.Late, Failed: m.Error != ""}.Tell(v)
 		}

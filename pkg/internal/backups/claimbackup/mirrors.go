@@ -16,11 +16,12 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -29,7 +30,7 @@ type Mirrors interface {
 	// Protect starts the mirror that a VolumeProtection specifies, and returns the claim's mirror, or nil. An error means that it is unknown.
 	Protect(context.Context, *v1alpha1.VolumeProtection, *corev1.PersistentVolumeClaim) (*v1alpha1.ClaimMirror, error)
 	// Status does not wait for Ceph.
-	Status() ([]localapi.Mirror, []localapi.Check, error)
+	Status() ([]statusapi.Mirror, []health.Check, error)
 	Copies
 }
 
@@ -63,7 +64,7 @@ type Copy struct {
 }
 
 func isStandby(c v1alpha1.ProtectedClaim) bool {
-	return c.Mirror != nil && c.Mirror.Role == localapi.MirrorCopy
+	return c.Mirror != nil && c.Mirror.Role == statusapi.MirrorCopy
 }
 
 // reconcileMirrors keeps a claim's last role while its mirror is unknown.
@@ -92,21 +93,21 @@ func MirrorCodes() []codes.Code {
 
 // MirrorChecks returns the health checks of the mirrors, including those that cannot start. It returns the last ones while the mirrors
 // are unknown, which their objects report.
-func (c *Controller) MirrorChecks(ctx context.Context, last []localapi.Check) ([]localapi.Check, error) {
+func (c *Controller) MirrorChecks(ctx context.Context, last []health.Check) ([]health.Check, error) {
 	_, checks, unknown := c.mirrorStatus()
 	if unknown != nil {
 		return last, nil //nolint:nilerr // each new leader starts so, also without mirrors
 	}
 	ofObjects, err := c.checks(ctx)
-	return joinChecks(checks, slices.DeleteFunc(ofObjects, func(c localapi.Check) bool { return !isOfMirror(c) })), err
+	return joinChecks(checks, slices.DeleteFunc(ofObjects, func(c health.Check) bool { return !isOfMirror(c) })), err
 }
 
-func isOfMirror(c localapi.Check) bool { return c.Code == string(codes.MirrorFailed) }
+func isOfMirror(c health.Check) bool { return c.Code == string(codes.MirrorFailed) }
 
 // DescribeCopies returns "" if the cluster has no standby copies.
 func (c *Controller) DescribeCopies() (text string, isKnown bool) {
 	rows, _, err := c.mirrorStatus()
-	if rows = slices.DeleteFunc(rows, func(m localapi.Mirror) bool { return m.Role != localapi.MirrorCopy }); len(rows) > 0 {
+	if rows = slices.DeleteFunc(rows, func(m statusapi.Mirror) bool { return m.Role != statusapi.MirrorCopy }); len(rows) > 0 {
 		text = fmt.Sprintf("standby copies of other clusters' volumes (%d)", len(rows))
 	}
 	return text, err == nil

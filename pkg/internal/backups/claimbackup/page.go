@@ -5,12 +5,12 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // ForPage lists the protected claims of all namespaces for the web page.
-func (c *Controller) ForPage(ctx context.Context) ([]localapi.Protected, error) {
+func (c *Controller) ForPage(ctx context.Context) ([]statusapi.Protected, error) {
 	if c == nil {
 		return nil, nil
 	}
@@ -23,7 +23,7 @@ func (c *Controller) ForPage(ctx context.Context) ([]localapi.Protected, error) 
 
 // rowsOf uses the name of the VolumeProtection as the target. Like checksOf, it omits the texts of errors.
 // A suspended rule does not count as a schedule.
-func rowsOf(list []v1alpha1.VolumeProtection) (rows []localapi.Protected) {
+func rowsOf(list []v1alpha1.VolumeProtection) (rows []statusapi.Protected) {
 	for _, p := range list {
 		advice := func(failed bool) string {
 			if !failed {
@@ -35,7 +35,7 @@ func rowsOf(list []v1alpha1.VolumeProtection) (rows []localapi.Protected) {
 			p.Spec.Snapshots, p.Spec.Backups = nil, nil
 		}
 		for _, claim := range p.Status.Claims {
-			rows = append(rows, localapi.Protected{
+			rows = append(rows, statusapi.Protected{
 				Volume: p.Namespace + "/" + claim.Name, Type: claim.Type, Target: p.Name,
 				Snapshots: RuleOf(p.Spec.Snapshots).String(), Backups: RuleOf(p.Spec.Backups).String(),
 				LastSnapshot: timeOf(claim.LastSnapshot), LastBackup: timeOf(claim.LastBackup), LastTest: timeOf(claim.LastTest),
@@ -48,7 +48,7 @@ func rowsOf(list []v1alpha1.VolumeProtection) (rows []localapi.Protected) {
 }
 
 // MirrorsForPage returns nothing while the mirrors are unknown.
-func (c *Controller) MirrorsForPage() []localapi.Mirror {
+func (c *Controller) MirrorsForPage() []statusapi.Mirror {
 	rows, _, _ := c.mirrorStatus() // the cluster's status has the warning
 	return rows
 }

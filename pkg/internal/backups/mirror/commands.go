@@ -4,9 +4,9 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // Commands are the requests of the CLI and of the operator.
@@ -15,10 +15,10 @@ type Commands struct {
 	Connect func(context.Context, mirrorapi.PeerRequest) (mirrorapi.Peer, error)
 	Set     func(context.Context, mirrorapi.PeerRequest) (mirrorapi.Change, error)
 	Remove  func(context.Context, mirrorapi.PeerRequest) (mirrorapi.Overview, error)
-	Protect func(context.Context, mirrorapi.VolumeRequest) ([]localapi.Mirror, error)
-	Unlock  func(context.Context, mirrorapi.UnlockRequest) (localapi.Mirror, error)
+	Protect func(context.Context, mirrorapi.VolumeRequest) ([]statusapi.Mirror, error)
+	Unlock  func(context.Context, mirrorapi.UnlockRequest) (statusapi.Mirror, error)
 
-	Run, Promote, Demote func(context.Context, mirrorapi.VolumeRequest, func(string)) (localapi.Mirror, error)
+	Run, Promote, Demote func(context.Context, mirrorapi.VolumeRequest, func(string)) (statusapi.Mirror, error)
 }
 
 // Commands returns the service's commands.

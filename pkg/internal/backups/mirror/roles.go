@@ -10,13 +10,13 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/content"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-func (x *session) promote(ctx context.Context, request mirrorapi.VolumeRequest) (row localapi.Mirror, err error) {
+func (x *session) promote(ctx context.Context, request mirrorapi.VolumeRequest) (row statusapi.Mirror, err error) {
 	v, m, err := x.findMirror(ctx, request.Volume)
 	if err != nil {
 		return row, err
@@ -57,14 +57,14 @@ func (x *session) promote(ctx context.Context, request mirrorapi.VolumeRequest) 
 	})
 	if errors.Is(err, errNoMirror) && v.peer(m.Peer) == nil { // a pass has finished the promotion, and dropped the mirror
 		if volume, failed := x.volumes.Volume(ctx, m.driver(), m.Volume); failed == nil && volume.Mirror() == "" {
-			row.Role, err = localapi.MirrorPrimary, nil
+			row.Role, err = statusapi.MirrorPrimary, nil
 		}
 	}
 	return row, err
 }
 
 // prevail promotes one of two primaries again, so that the other one becomes the copy.
-func (x *session) prevail(ctx context.Context, v view, m mirror, isDryRun bool) (row localapi.Mirror, err error) {
+func (x *session) prevail(ctx context.Context, v view, m mirror, isDryRun bool) (row statusapi.Mirror, err error) {
 	if err := x.requireLink(ctx, v, m); err != nil {
 		return row, err
 	}
@@ -300,7 +300,7 @@ func (j *job) finishDemotion(ctx context.Context) error {
 }
 
 // demote gives up this cluster's volume in favour of the peer's, whichever was promoted later.
-func (x *session) demote(ctx context.Context, request mirrorapi.VolumeRequest) (row localapi.Mirror, err error) {
+func (x *session) demote(ctx context.Context, request mirrorapi.VolumeRequest) (row statusapi.Mirror, err error) {
 	v, m, err := x.findMirror(ctx, request.Volume)
 	if err == nil {
 		err = x.requireLink(ctx, v, m)

@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // lastView is the state for Status, which must not wait for the cluster.
@@ -78,7 +79,7 @@ func (s *Service) Details() (list []mirrorapi.Details) {
 }
 
 func (s *Service) overview(v view) mirrorapi.Overview {
-	o := mirrorapi.Overview{Peers: []mirrorapi.Peer{}, Mirrors: []localapi.Mirror{}}
+	o := mirrorapi.Overview{Peers: []mirrorapi.Peer{}, Mirrors: []statusapi.Mirror{}}
 	for _, p := range v.Peers {
 		o.Peers = append(o.Peers, s.describePeer(v, p))
 	}
@@ -87,7 +88,7 @@ func (s *Service) overview(v view) mirrorapi.Overview {
 			o.Mirrors = append(o.Mirrors, s.describe(v, m))
 		}
 	}
-	slices.SortFunc(o.Mirrors, func(a, b localapi.Mirror) int { return cmp.Compare(a.Volume, b.Volume) })
+	slices.SortFunc(o.Mirrors, func(a, b statusapi.Mirror) int { return cmp.Compare(a.Volume, b.Volume) })
 	return o
 }
 
@@ -112,10 +113,10 @@ func (s *Service) describePeer(v view, p peerState) mirrorapi.Peer {
 	return shown
 }
 
-func (s *Service) describe(v view, m mirror) localapi.Mirror {
+func (s *Service) describe(v view, m mirror) statusapi.Mirror {
 	newest := m.newest()
-	row := localapi.Mirror{
-		Volume: m.Volume, Peer: m.Peer, Role: localapi.MirrorCopy, Period: m.Period.PeriodName(), Complete: newest.Time, Snapshot: newest.Name,
+	row := statusapi.Mirror{
+		Volume: m.Volume, Peer: m.Peer, Role: statusapi.MirrorCopy, Period: m.Period.PeriodName(), Complete: newest.Time, Snapshot: newest.Name,
 		Used: m.used(), Diverged: m.Diverged, Locked: m.Locked, Unsent: m.unsent().Name, Error: cmp.Or(m.Error, m.ExpiryError),
 		Type: backup.TypeOf(m.driver()), Omitted: m.Omitted,
 	}
@@ -123,7 +124,7 @@ func (s *Service) describe(v view, m mirror) localapi.Mirror {
 		row.Claim = m.Claim.Namespace + "/" + m.Claim.Name
 	}
 	if m.Role != standby && m.Role != promoting {
-		row.Role, row.LastSent = localapi.MirrorPrimary, m.LastSent
+		row.Role, row.LastSent = statusapi.MirrorPrimary, m.LastSent
 	}
 	if t := m.Transfer; t != nil && t.Size > 0 {
 		row.Percent = new(t.percent())
@@ -154,12 +155,12 @@ func (s *Service) adviceOnSuccessor(v view, old mirror) string {
 const unreadableAfter = 10 * time.Minute
 
 // Status returns the last known mirrors and their problems. It does not wait for the cluster.
-func (s *Service) Status() (rows []localapi.Mirror, checks []localapi.Check) {
+func (s *Service) Status() (rows []statusapi.Mirror, checks []health.Check) {
 	s.known.mu.Lock()
 	v, failure, since := s.known.view, s.known.failure, s.known.since
 	s.known.mu.Unlock()
 	// There is one check for each code, because notifications and alerts identify a problem by its code.
-	problems, subject := localapi.Findings{}, "all mirrors"
+	problems, subject := health.Problems{}, "all mirrors"
 	note := func(applies bool, code codes.Code, format string, args ...any) {
 		if applies {
 			problems.Add(code, subject, format, args...)
@@ -172,7 +173,7 @@ func (s *Service) Status() (rows []localapi.Mirror, checks []localapi.Check) {
 	for i, r := range rows {
 		if s.IsKubernetes {
 			r.Volume = r.Claim
-			if slices.ContainsFunc(rows[:i], func(other localapi.Mirror) bool { return other.Claim == r.Claim }) {
+			if slices.ContainsFunc(rows[:i], func(other statusapi.Mirror) bool { return other.Claim == r.Claim }) {
 				r.Volume += " (" + rows[i].Volume + ")"
 			}
 			rows[i].Volume = r.Volume

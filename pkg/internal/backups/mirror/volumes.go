@@ -13,8 +13,8 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -49,7 +49,7 @@ func (x *session) requireLink(ctx context.Context, v view, m mirror) error {
 }
 
 // protect starts or stops a volume's mirror.
-func (x *session) protect(ctx context.Context, request mirrorapi.VolumeRequest) (rows []localapi.Mirror, err error) {
+func (x *session) protect(ctx context.Context, request mirrorapi.VolumeRequest) (rows []statusapi.Mirror, err error) {
 	v, m, err := x.findMirror(ctx, request.Volume)
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return nil, err
@@ -61,7 +61,7 @@ func (x *session) protect(ctx context.Context, request mirrorapi.VolumeRequest) 
 		if m, err = x.newMirror(ctx, v, request); err == nil && !request.DryRun {
 			err = x.startMirror(ctx, m)
 		}
-		return []localapi.Mirror{x.describe(v, m)}, err
+		return []statusapi.Mirror{x.describe(v, m)}, err
 	case request.Driver != "" && request.Driver != m.driver():
 		return nil, fault.New(fault.Exists, "a volume of the other type is mirrored under the name %s", m.Volume)
 	case request.Peer == m.Peer:
@@ -74,7 +74,7 @@ func (x *session) protect(ctx context.Context, request mirrorapi.VolumeRequest) 
 				return nil
 			})
 		}
-		return []localapi.Mirror{x.describe(v, m)}, err
+		return []statusapi.Mirror{x.describe(v, m)}, err
 	case m.Role != primary:
 		return nil, fault.New(fault.Precondition, "volume %s is a standby copy: stop its mirror in the other cluster, or promote it", m.Volume)
 	case request.Peer != mirrorapi.NoPeer:
@@ -169,7 +169,7 @@ func (x *session) volumesNamed(ctx context.Context, name string) (found []*recor
 	return found, nil
 }
 
-func (x *session) runNow(ctx context.Context, request mirrorapi.VolumeRequest) (row localapi.Mirror, err error) {
+func (x *session) runNow(ctx context.Context, request mirrorapi.VolumeRequest) (row statusapi.Mirror, err error) {
 	v, m, err := x.findMirror(ctx, request.Volume)
 	if err == nil {
 		err = x.requireLink(ctx, v, m)
@@ -193,7 +193,7 @@ func (x *session) runNow(ctx context.Context, request mirrorapi.VolumeRequest) (
 
 // unlock wraps the keys of a copy and its snapshots with this cluster's passphrase. A later change of the sender's passphrase does not
 // affect them, because the volume's own key stays the same.
-func (x *session) unlock(ctx context.Context, request mirrorapi.UnlockRequest) (row localapi.Mirror, err error) {
+func (x *session) unlock(ctx context.Context, request mirrorapi.UnlockRequest) (row statusapi.Mirror, err error) {
 	v, m, err := x.findMirror(ctx, request.Volume)
 	if err != nil {
 		return row, err

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/disks/usbdisk"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
@@ -29,7 +30,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/keylock"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -249,7 +249,7 @@ func volumeOf(r *volumeapi.Record) csiclient.Volume {
 
 // Register adds the calls of the CLI.
 func (s *Service) Register(mux *http.ServeMux) {
-	backupapi.Status.Handle(mux, func(ctx context.Context, _ peer.None) ([]localapi.Protected, error) {
+	backupapi.Status.Handle(mux, func(ctx context.Context, _ peer.None) ([]statusapi.Protected, error) {
 		v, err := s.refresh(ctx)
 		return v.rows(s.Now()), err
 	})

@@ -13,10 +13,10 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
@@ -74,7 +74,7 @@ func (v *volumeState) setRules(snapshots, backups retention.Rule, target string,
 }
 
 // protect changes a volume's rules, and returns its state.
-func (x *session) protect(ctx context.Context, request backupapi.ProtectRequest) ([]localapi.Protected, error) {
+func (x *session) protect(ctx context.Context, request backupapi.ProtectRequest) ([]statusapi.Protected, error) {
 	r, err := x.findVolume(ctx, request.Volume, request.Type)
 	if err != nil {
 		return nil, err

@@ -8,10 +8,11 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // refresh reads the state, and keeps it for Status.
@@ -31,26 +32,26 @@ func (s *Service) refresh(ctx context.Context) (v view, err error) {
 	return v, err
 }
 
-func (v view) rows(now time.Time) []localapi.Protected {
-	list := []localapi.Protected{}
+func (v view) rows(now time.Time) []statusapi.Protected {
+	list := []statusapi.Protected{}
 	for _, s := range v.volumes {
 		if !s.Snapshots.IsZero() || !s.Backups.IsZero() || len(s.History) > 0 || s.hasOptions() || s.CommandsLost {
 			list = append(list, v.rowsOf(s, now)...)
 		}
 	}
-	slices.SortStableFunc(list, func(a, b localapi.Protected) int { return cmp.Compare(a.Volume, b.Volume) })
+	slices.SortStableFunc(list, func(a, b statusapi.Protected) int { return cmp.Compare(a.Volume, b.Volume) })
 	return list
 }
 
 // rowsOf returns a row for the volume's rules, and one for each other target that has its backups.
-func (v view) rowsOf(s volumeState, now time.Time) (list []localapi.Protected) {
+func (v view) rowsOf(s volumeState, now time.Time) (list []statusapi.Protected) {
 	targets := slices.Sorted(maps.Keys(s.History))
 	if s.Target != "" || len(targets) == 0 {
 		targets = append([]string{s.Target}, slices.DeleteFunc(targets, func(t string) bool { return t == s.Target })...)
 	}
 	for i, name := range targets {
 		h, state, none := s.History[name], v.states[name], retention.Rule{}.String()
-		row := localapi.Protected{
+		row := statusapi.Protected{
 			Volume: s.Name, Type: s.Type, Snapshots: none, Backups: none, Target: name, LastBackup: h.Last, Error: h.Error, LastTest: h.Tested,
 			TestError: cmp.Or(state.TestError, state.OpenError), Emptied: h.Emptied, Wiped: h.Wiped, Warning: h.Warning,
 			AppendOnly: state.AppendOnly, ReadAll: h.ReadAll, KeptSnapshot: h.Kept.Name,
@@ -87,11 +88,11 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []localapi.Protected) {
 	return list
 }
 
-func (v volumeState) shownOptions() *localapi.BackupOptions {
+func (v volumeState) shownOptions() *statusapi.BackupOptions {
 	if !v.hasOptions() {
 		return nil
 	}
-	o := &localapi.BackupOptions{Exclude: v.Options.Exclude, BandwidthLimit: int64(v.Options.BandwidthLimit), CommandsOn: v.Commands.Machine}
+	o := &statusapi.BackupOptions{Exclude: v.Options.Exclude, BandwidthLimit: int64(v.Options.BandwidthLimit), CommandsOn: v.Commands.Machine}
 	if v.Options.At != 0 {
 		o.At, o.UTCOffset = v.Options.At.String(), v.local(time.Time{}).Format("-07:00")
 	}
@@ -112,12 +113,12 @@ const unreadableAfter = 10 * time.Minute
 const testFailed = "backup target %s has failed a test or a check: %s"
 
 // Status returns the last known state and its problems. It does not wait for the cluster.
-func (s *Service) Status() (rows []localapi.Protected, checks []localapi.Check) {
+func (s *Service) Status() (rows []statusapi.Protected, checks []health.Check) {
 	s.mu.Lock()
 	v, failing, lastFail := s.seen, s.failing, s.lastFail
 	s.mu.Unlock()
 	// There is one check for each code, because notifications and alerts identify a problem by its code.
-	problems := localapi.Findings{}
+	problems := health.Problems{}
 	note := problems.Add
 	if isDamaged(lastFail) || lastFail != nil && time.Since(failing) > unreadableAfter && len(v.volumes)+len(v.targets) > 0 {
 		note(codes.BackupLate, "all backups", "the state of the backups is unknown: %v", lastFail)
@@ -175,7 +176,7 @@ func (s *Service) Status() (rows []localapi.Protected, checks []localapi.Check) 
 	return rows, checks
 }
 
-func (s *Service) advise(c localapi.Check) localapi.Check {
+func (s *Service) advise(c health.Check) health.Check {
 	code := codes.Code(c.Code)
 	c.Action = s.Command("backup", "status")
 	// `backup status` has no advice on these, and no row for a target without volumes.
@@ -183,7 +184,7 @@ func (s *Service) advise(c localapi.Check) localapi.Check {
 		c.Action = s.Command("explain", string(code))
 	}
 	if code == codes.BackupLocal {
-		c.Severity = localapi.SeverityInfo
+		c.Severity = health.Info
 	}
 	return c
 }

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/restic"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // ruleChange is a volume's state before and after a request. This file finds what the change deletes, and changes nothing.
@@ -20,10 +20,10 @@ type ruleChange struct {
 	volume    backup.Volume // with the new rules
 }
 
-func (x *session) findSurplus(ctx context.Context, c ruleChange, all view, request backupapi.ProtectRequest) (*localapi.Surplus, error) {
+func (x *session) findSurplus(ctx context.Context, c ruleChange, all view, request backupapi.ProtectRequest) (*statusapi.Surplus, error) {
 	existing, _, err := x.lookUpSnapshots(ctx, c.next)
-	early := append([]localapi.EarlyExpiry{}, c.earlySnapshots(existing, x.Now())...)
-	surplus := &localapi.Surplus{Snapshots: c.next.surplusAmong(existing, x.Now()), Early: early}
+	early := append([]statusapi.EarlyExpiry{}, c.earlySnapshots(existing, x.Now())...)
+	surplus := &statusapi.Surplus{Snapshots: c.next.surplusAmong(existing, x.Now()), Early: early}
 	if !request.ChangesBackupExpiry() {
 		return surplus, err
 	}
@@ -81,10 +81,10 @@ func (v volumeState) surplusAmong(existing []scheduledSnapshot, now time.Time) i
 	return len(v.expiredSnapshots(next))
 }
 
-func (c ruleChange) earlySnapshots(existing []scheduledSnapshot, now time.Time) []localapi.EarlyExpiry {
-	var items []localapi.EarlyExpiry
+func (c ruleChange) earlySnapshots(existing []scheduledSnapshot, now time.Time) []statusapi.EarlyExpiry {
+	var items []statusapi.EarlyExpiry
 	for _, s := range existing {
-		items = append(items, localapi.EarlyExpiry{Name: s.Name, Time: s.Time})
+		items = append(items, statusapi.EarlyExpiry{Name: s.Name, Time: s.Time})
 	}
 	return expiringEarly(items, c.old.Snapshots, c.next.Snapshots, c.next.local(now), c.next.local(now))
 }
@@ -102,11 +102,11 @@ func (c ruleChange) mayShortenBackups(t target) bool {
 	return hasBackups && (!c.next.Backups.Covers(c.oldBackupRule(t)) || c.old.Options.At != c.next.Options.At)
 }
 
-func (c ruleChange) earlyBackups(t target, found []backup.Backup, now time.Time) []localapi.EarlyExpiry {
-	var items []localapi.EarlyExpiry
+func (c ruleChange) earlyBackups(t target, found []backup.Backup, now time.Time) []statusapi.EarlyExpiry {
+	var items []statusapi.EarlyExpiry
 	for _, b := range backup.ScheduledOf(found, c.volume) {
 		if !b.Empty { // it has nothing to lose, and takes no place from the others
-			items = append(items, localapi.EarlyExpiry{Name: b.ShortID(), Target: t.Name, Time: b.Time})
+			items = append(items, statusapi.EarlyExpiry{Name: b.ShortID(), Target: t.Name, Time: b.Time})
 		}
 	}
 	now = c.next.local(now)
@@ -114,7 +114,7 @@ func (c ruleChange) earlyBackups(t target, found []backup.Backup, now time.Time)
 }
 
 // expiringEarly returns the items that the new rule keeps for a shorter time. Each rule has the present time in the zone of its periods.
-func expiringEarly(items []localapi.EarlyExpiry, old, next retention.Rule, oldNow, nextNow time.Time) []localapi.EarlyExpiry {
+func expiringEarly(items []statusapi.EarlyExpiry, old, next retention.Rule, oldNow, nextNow time.Time) []statusapi.EarlyExpiry {
 	var times []time.Time
 	for _, item := range items {
 		times = append(times, item.Time)
@@ -123,7 +123,7 @@ func expiringEarly(items []localapi.EarlyExpiry, old, next retention.Rule, oldNo
 	if oldNow.Format(time.RFC3339) != nextNow.Format(time.RFC3339) {
 		shift = 24 * time.Hour
 	}
-	early, before := []localapi.EarlyExpiry{}, retention.Expiries(old, times, oldNow)
+	early, before := []statusapi.EarlyExpiry{}, retention.Expiries(old, times, oldNow)
 	for i, at := range retention.Expiries(next, times, nextNow) {
 		if !at.IsZero() && (before[i].IsZero() || before[i].Sub(at) > shift) {
 			items[i].Expires, items[i].InsteadOf = at.UTC(), before[i].UTC()

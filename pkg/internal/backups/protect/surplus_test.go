@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // These checks are steps of TestTheClockJumps. The volume has the rule daily=2, and snapshots and backups of yesterday and today.
@@ -31,7 +31,7 @@ func expectSurplus(ctx context.Context, t *testing.T, x *session, request backup
 	}
 }
 
-func describeSurplus(s localapi.Surplus) string {
+func describeSurplus(s statusapi.Surplus) string {
 	text := fmt.Sprint("snapshots: ", s.Snapshots)
 	if s.Backups != nil {
 		text += fmt.Sprint(", backups: ", *s.Backups)
@@ -59,7 +59,7 @@ func checkSurplus(ctx context.Context, t *testing.T, x *session) error {
 		if err != nil {
 			return err
 		}
-		isBackup := func(e localapi.EarlyExpiry) bool { return e.Target != "" }
+		isBackup := func(e statusapi.EarlyExpiry) bool { return e.Target != "" }
 		if early := rows[0].Surplus.Early; len(early) != want || slices.ContainsFunc(early, isBackup) {
 			t.Errorf("%v: want %d snapshots to expire early: %+v", rule, want, early)
 		}
@@ -129,7 +129,7 @@ func TestAShorterRuleListsAllThatItDrops(t *testing.T) {
 		{monthly, retention.Rule{Weekly: 80}, ""},
 	} {
 		change := ruleChange{old: volumeState{Snapshots: c.old}, next: volumeState{Snapshots: c.next}}
-		lines := backupapi.EarlyWarnings(localapi.Surplus{Early: change.earlySnapshots(year, noon)}, noon)
+		lines := backupapi.EarlyWarnings(statusapi.Surplus{Early: change.earlySnapshots(year, noon)}, noon)
 		if got := strings.Join(lines, "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("from %v to %v: %q", c.old, c.next, got)
 		}

@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/tlscert"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // DirName is the store's name in the data directory.
@@ -94,7 +94,7 @@ func (s Store) Gateway() (Gateway, error) {
 	var state struct {
 		S3 *Gateway `json:"s3"`
 	}
-	if err := readJSON(localapi.StateFile(s.DataDir), &state); err != nil || state.S3 == nil {
+	if err := readJSON(daemon.StateFile(s.DataDir), &state); err != nil || state.S3 == nil {
 		return Gateway{Off: true}, err
 	}
 	return *state.S3, nil

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/tlscert/tlscerttest"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const day = 24 * time.Hour
@@ -32,7 +32,7 @@ func (s Store) reportAt(service Service, now time.Time) Report {
 
 func (s Store) pointGatewayAt(t *testing.T, file string) {
 	t.Helper()
-	must(t, os.WriteFile(localapi.StateFile(s.DataDir), fmt.Appendf(nil, `{"s3": {"certificate": %q}}`, file), 0o600))
+	must(t, os.WriteFile(daemon.StateFile(s.DataDir), fmt.Appendf(nil, `{"s3": {"certificate": %q}}`, file), 0o600))
 }
 
 func wantProblem(t *testing.T, r Report, problem, action string) {

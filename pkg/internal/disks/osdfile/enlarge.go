@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/filesystem"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
-	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -67,7 +67,7 @@ func readTail(file *os.File) ([]byte, error) {
 
 func enlarge(path string, size storage.Bytes) error {
 	more := size / 8 / storage.MiB * storage.MiB
-	free, err := preflight.FreeSpace(path)
+	free, err := filesystem.FreeSpace(path)
 	if err != nil {
 		return err
 	}

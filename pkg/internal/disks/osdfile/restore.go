@@ -18,10 +18,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/filesystem"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/filelock"
 	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -206,7 +206,7 @@ func checkSpace(file, to string) error {
 	var stat, earlier unix.Stat_t
 	_ = unix.Stat(to, &earlier) // it usually does not exist
 	dir := filepath.Dir(to)
-	free, err := preflight.FreeSpace(dir)
+	free, err := filesystem.FreeSpace(dir)
 	if err = errors.Join(err, unix.Stat(file, &stat)); err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/preflight"
+	"github.com/holdfast-storage/holdfast/pkg/filesystem"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -92,7 +92,7 @@ func checkCopy(from, into string) error {
 	if err != nil {
 		return fmt.Errorf("read the monitor's store: %w", err)
 	}
-	free, err := preflight.FreeSpace(into)
+	free, err := filesystem.FreeSpace(into)
 	if err == nil && free < size+reserve {
 		err = fault.New(fault.Exhausted, "a copy of the monitor's store needs %s, and %s is free: free some space on the node", size+reserve,
 			free)

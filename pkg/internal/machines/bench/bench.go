@@ -15,6 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -26,7 +28,7 @@ type Result struct {
 	VolumeSize storage.Bytes `json:"volume_size_bytes"`
 	// Written is the part of the volume that the tests have used. The OSDs' caches serve many reads of a small part.
 	Written storage.Bytes `json:"written_bytes"`
-	Health  string        `json:"health"` // before the first test
+	Health  health.Level  `json:"health"` // before the first test
 	Tests   []Measurement `json:"tests"`
 	OSDs    []OSDLatency  `json:"osds"`
 	// OSDsUnknown is why the OSDs could not be compared.
@@ -50,13 +52,13 @@ const (
 )
 
 // VolumeSize returns the size of the temporary volume. It returns fault.Precondition if a benchmark could harm the cluster.
-func VolumeSize(st *localapi.Status) (storage.Bytes, error) {
+func VolumeSize(st *statusapi.Status) (storage.Bytes, error) {
 	refuse := func(format string, args ...any) (storage.Bytes, error) {
 		return 0, fault.New(fault.Precondition, "no benchmark was started, because %s: see `holdfast status`", fmt.Sprintf(format, args...))
 	}
 	for _, c := range st.Checks {
 		isFull := slices.Contains([]codes.Code{codes.PoolNearFull, codes.PoolFull, codes.HostNearFull, codes.HostFull}, codes.Code(c.Code))
-		if isFull || c.Severity == localapi.HealthErr {
+		if isFull || c.Severity == health.Err {
 			return refuse("%s (%s)", c.Message, c.Code)
 		}
 	}
@@ -66,7 +68,7 @@ func VolumeSize(st *localapi.Status) (storage.Bytes, error) {
 			free = p.MaxAvail
 		}
 	}
-	if st.State != localapi.StateUp || free < 0 {
+	if st.State != statusapi.StateUp || free < 0 {
 		return refuse("the cluster's free space is unknown")
 	}
 	for _, osd := range st.OSDs.List {

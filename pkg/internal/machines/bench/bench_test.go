@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -19,21 +21,21 @@ import (
 
 func TestTheVolumeTakesATenthOfTheFreeSpaceAndAFullClusterIsRefused(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*localapi.Status)
+		change func(*statusapi.Status)
 		want   storage.Bytes
 	}{
-		"half full":        {func(*localapi.Status) {}, 4 * storage.GiB},
-		"large":            {func(s *localapi.Status) { s.Pools[0].MaxAvail = 1 << 44 }, maxVolume},
-		"in a sparse file": {func(s *localapi.Status) { s.OSDs.List[0].Store, s.Capacity.HostFree = "bench.go", 30<<30 }, storage.GiB},
-		"one full OSD":     {func(s *localapi.Status) { s.OSDs.List[0].Used = 81 }, 0},
-		"little space":     {func(s *localapi.Status) { s.Pools[0].MaxAvail = 600 << 20 }, 0},
-		"no pools":         {func(s *localapi.Status) { s.Pools = nil }, 0},
-		"a warning":        {func(s *localapi.Status) { s.Checks = []localapi.Check{{Code: string(codes.PoolNearFull)}} }, 0},
-		"an error":         {func(s *localapi.Status) { s.Checks = []localapi.Check{{Severity: localapi.HealthErr}} }, 0},
+		"half full":        {func(*statusapi.Status) {}, 4 * storage.GiB},
+		"large":            {func(s *statusapi.Status) { s.Pools[0].MaxAvail = 1 << 44 }, maxVolume},
+		"in a sparse file": {func(s *statusapi.Status) { s.OSDs.List[0].Store, s.Capacity.HostFree = "bench.go", 30<<30 }, storage.GiB},
+		"one full OSD":     {func(s *statusapi.Status) { s.OSDs.List[0].Used = 81 }, 0},
+		"little space":     {func(s *statusapi.Status) { s.Pools[0].MaxAvail = 600 << 20 }, 0},
+		"no pools":         {func(s *statusapi.Status) { s.Pools = nil }, 0},
+		"a warning":        {func(s *statusapi.Status) { s.Checks = []health.Check{{Code: string(codes.PoolNearFull)}} }, 0},
+		"an error":         {func(s *statusapi.Status) { s.Checks = []health.Check{{Severity: health.Err}} }, 0},
 	} {
-		st := &localapi.Status{
-			State: localapi.StateUp, Pools: []localapi.Pool{{MaxAvail: 40 << 30, Applications: []string{"rbd"}}},
-			OSDs: localapi.OSDs{List: []localapi.OSD{{In: true, Used: 50, Size: 100}}},
+		st := &statusapi.Status{
+			State: statusapi.StateUp, Pools: []statusapi.Pool{{MaxAvail: 40 << 30, Applications: []string{"rbd"}}},
+			OSDs: statusapi.OSDs{List: []statusapi.OSD{{In: true, Used: 50, Size: 100}}},
 		}
 		c.change(st)
 		if got, err := VolumeSize(st); got != c.want || errors.Is(err, fault.Precondition) != (c.want == 0) {

@@ -1,11 +1,9 @@
 package datadir
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"time"
@@ -67,10 +65,4 @@ func EndDuty(dir string) error {
 		return err
 	}
 	return durable.SyncDir(filepath.Dir(dutyFile(dir)))
-}
-
-// IsListening reports whether a process accepts connections on one of a data directory's sockets.
-func IsListening(ctx context.Context, socket string) bool {
-	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "unix", socket)
-	return err == nil && conn.Close() == nil
 }

@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // The calls.
@@ -18,9 +19,9 @@ const (
 	// Invite creates a token.
 	Invite peer.Method[InviteRequest, Invitation] = "/v1/machines/invite"
 	// Invitations lists or cancels the open invitations.
-	Invitations peer.Method[InvitationsRequest, []localapi.OpenInvitation] = "/v1/machines/invitations"
+	Invitations peer.Method[InvitationsRequest, []statusapi.OpenInvitation] = "/v1/machines/invitations"
 	// List returns the machines. It needs no quorum.
-	List peer.Method[peer.None, *localapi.Machines] = "/v1/machines/list"
+	List peer.Method[peer.None, *statusapi.Machines] = "/v1/machines/list"
 	// Maintain requests or ends a maintenance during which a machine's Ceph daemons are stopped.
 	Maintain peer.Method[MaintainRequest, peer.None] = "/v1/machines/maintain"
 	// Leave starts to move the data and the daemons off this machine.
@@ -43,7 +44,7 @@ type MountedRequest struct {
 
 // MountNotes has the limits that apply to a new mount.
 type MountNotes struct {
-	Notes []localapi.Check `json:"notes,omitempty"`
+	Notes []health.Check `json:"notes,omitempty"`
 }
 
 // AgentPath returns the prefix of the paths that the supervisor passes on to the agent of a machine.
@@ -137,7 +138,7 @@ type UpgradeStep struct {
 }
 
 // CancellationWarning returns "" unless a machine has used the invitation. command is the start of a command line.
-func CancellationWarning(i localapi.OpenInvitation, command string) string {
+func CancellationWarning(i statusapi.OpenInvitation, command string) string {
 	switch {
 	case i.UsedBy != "":
 		return fmt.Sprintf("%s has already got the cluster's keys with it. To revoke its certificates, run `%s nodes remove %s`",

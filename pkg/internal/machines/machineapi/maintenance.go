@@ -6,9 +6,9 @@ import (
 	"errors"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // Maintenance starts or ends the maintenance of a node, for `holdfast nodes maintenance` and the web page.
@@ -22,7 +22,7 @@ type Maintenance struct {
 	// Maintain makes the call of that name.
 	Maintain func(MaintainRequest) error
 	// Follow waits until the machines are in a state.
-	Follow func(done func(*localapi.Machines) bool) error
+	Follow func(done func(*statusapi.Machines) bool) error
 	// Record stores the reason with the coordinators. An empty one ends the maintenance.
 	Record func(why string) error
 }
@@ -57,10 +57,10 @@ func (m Maintenance) stopDaemons() error {
 		return err
 	}
 	withdrawn := false
-	err := m.Follow(func(all *localapi.Machines) bool {
+	err := m.Follow(func(all *statusapi.Machines) bool {
 		found := all.Find(m.Machine)
-		withdrawn = found != nil && found.State == localapi.MachineUp
-		return found == nil || withdrawn || found.State == localapi.MachineMaintenance
+		withdrawn = found != nil && found.State == statusapi.MachineUp
+		return found == nil || withdrawn || found.State == statusapi.MachineMaintenance
 	})
 	if withdrawn {
 		return fault.New(fault.Aborted, "the request was withdrawn, so %s keeps running", m.Machine)
@@ -78,7 +78,7 @@ func RecordMaintenance(ctx context.Context, c *coordinatorapi.Client, node, why 
 }
 
 // RestartWarning returns "" unless a machine's daemons would start with another version of Ceph than they run now.
-func RestartWarning(all *localapi.Machines, name string) string {
+func RestartWarning(all *statusapi.Machines, name string) string {
 	m := all.Find(name)
 	if m == nil || len(m.Outdated) == 0 {
 		return ""

@@ -15,7 +15,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -37,7 +36,7 @@ type Disk struct{ Data, DB storage.Bytes }
 func Read(paths daemon.Paths) Machine { return read("/", paths) }
 
 func read(root string, paths daemon.Paths) Machine {
-	id, _ := localapi.ReadIdentity(paths.Dir) // no cluster starts without it
+	id, _ := daemon.ReadIdentity(paths.Dir) // no cluster starts without it
 	m := Machine{IsMember: id.Member != "", Disks: map[daemon.Ref]Disk{}}
 	entries, listErr := os.ReadDir(paths.Dir)
 	for _, entry := range entries {
@@ -115,7 +114,7 @@ func (m Machine) WhySmallCaches() string {
 //
 // The settings are in the environment, because a running daemon is recognized by its command line.
 func WithDefaults(cmd command.Cmd, paths daemon.Paths, r daemon.Ref) command.Cmd {
-	if _, err := localapi.ReadIdentity(paths.Dir); errors.Is(err, fault.NotFound) {
+	if _, err := daemon.ReadIdentity(paths.Dir); errors.Is(err, fault.NotFound) {
 		return cmd
 	}
 	var args []string

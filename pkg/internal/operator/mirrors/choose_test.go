@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func TestTheChoiceAmongTheVolumesOfOneName(t *testing.T) {
 	of := &mirrorapi.Claim{Name: "db"}
-	live := mirrorapi.Details{ID: "live", Of: of, Mirror: localapi.Mirror{Volume: "new", Peer: "nas"}}
-	old := mirrorapi.Details{ID: "old", Of: of, Mirror: localapi.Mirror{Peer: "nas", Note: "its peer no longer mirrors it"}}
+	live := mirrorapi.Details{ID: "live", Of: of, Mirror: statusapi.Mirror{Volume: "new", Peer: "nas"}}
+	old := mirrorapi.Details{ID: "old", Of: of, Mirror: statusapi.Mirror{Peer: "nas", Note: "its peer no longer mirrors it"}}
 	empty := mirrorapi.Details{ID: "empty", Of: of, WasNeverACopy: true}
 	deleted := mirrorapi.Details{ID: "deleted", Of: of, WasNeverACopy: true, IsStopped: true}
 	waiting := v1alpha1.VolumeRestoreStatus{MirrorSource: "gone", Backup: &v1alpha1.FoundBackup{ID: "live"}}

@@ -21,11 +21,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/volumes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -138,7 +138,7 @@ func (c *Controller) Promote(_ context.Context, r *v1alpha1.VolumeRestore, maySt
 		return err == nil, err
 	}
 	key := "promote/" + string(r.UID)
-	if !mayStart && d.Role == localapi.MirrorCopy && !s.tasks.isUnderWay(key) {
+	if !mayStart && d.Role == statusapi.MirrorCopy && !s.tasks.isUnderWay(key) {
 		return false, claimbackup.ErrNotStarted
 	}
 	request := mirrorapi.VolumeRequest{Volume: d.Volume, Force: r.Spec.FromMirror.Force, AcceptPrimary: true}

@@ -23,6 +23,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
@@ -30,7 +32,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -207,7 +208,7 @@ func (c *Controller) running() (*service, error) {
 }
 
 // Status returns the last known mirrors, under the names of their claims. A new leader returns an error until it has read them.
-func (c *Controller) Status() ([]localapi.Mirror, []localapi.Check, error) {
+func (c *Controller) Status() ([]statusapi.Mirror, []health.Check, error) {
 	s, err := c.running()
 	if s == nil {
 		return nil, nil, err

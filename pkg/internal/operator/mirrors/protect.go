@@ -15,11 +15,11 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/claimbackup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -153,7 +153,7 @@ func (s *service) stopUnprotected(ctx context.Context) (err error) {
 		return nil
 	}
 	for _, d := range s.mirrors.Details() {
-		if d.Role != localapi.MirrorPrimary || d.IsStopped || d.Of == nil {
+		if d.Role != statusapi.MirrorPrimary || d.IsStopped || d.Of == nil {
 			continue
 		}
 		isWanted, failed := s.isWanted(ctx, d)

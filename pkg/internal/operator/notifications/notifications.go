@@ -16,13 +16,13 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // Controller holds the notifier of each cluster that has had notification targets.
@@ -32,7 +32,7 @@ type Controller struct {
 	Observer *observe.Observer
 	Jobs     *observe.Jobs
 	// Checks returns the health checks that the cluster's status would show for an observation.
-	Checks func(context.Context, *v1alpha1.CephCluster, observe.Observation) []localapi.Check
+	Checks func(context.Context, *v1alpha1.CephCluster, observe.Observation) []health.Check
 
 	mu  sync.Mutex
 	all map[types.NamespacedName]*runningNotifier
@@ -82,7 +82,7 @@ func (c *Controller) notifierOf(cluster *v1alpha1.CephCluster) *notify.Notifier 
 
 // Reconcile writes the state of the deliveries to the status, and returns the checks of failing targets. After a restart of
 // the operator, the status stays as it is until the stored state has been read.
-func (c *Controller) Reconcile(cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterStatus) []localapi.Check {
+func (c *Controller) Reconcile(cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterStatus) []health.Check {
 	n := c.notifierOf(cluster)
 	if n == nil {
 		status.Notifications = nil

@@ -13,9 +13,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // ClusterOf returns the cluster of a namespace: the oldest, if there are several.
@@ -55,10 +55,10 @@ func NewMonitorList(objects pods.Cluster, network v1alpha1.Network) cephd.Cluste
 }
 
 // LastChecks returns the checks of a status that have one of the codes.
-func LastChecks(status *v1alpha1.CephClusterStatus, wanted ...codes.Code) (checks []localapi.Check) {
+func LastChecks(status *v1alpha1.CephClusterStatus, wanted ...codes.Code) (checks []health.Check) {
 	for _, last := range status.Checks {
 		if slices.Contains(wanted, codes.Code(last.Code)) {
-			checks = append(checks, localapi.Check{Code: last.Code, Severity: last.Severity, Message: last.Message, Action: last.Action})
+			checks = append(checks, health.Check{Code: last.Code, Severity: health.Level(last.Severity), Message: last.Message, Action: last.Action})
 		}
 	}
 	return checks

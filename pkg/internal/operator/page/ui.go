@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
@@ -26,7 +27,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // Controller runs the web page of a cluster.
@@ -60,8 +60,8 @@ type Notifier interface {
 type Data struct {
 	// Health returns a report whose most severe checks come first.
 	Health    func(context.Context, *v1alpha1.CephCluster, observe.Observation) cephcluster.Report
-	Protected func(context.Context) ([]localapi.Protected, error)
-	Mirrors   func() []localapi.Mirror
+	Protected func(context.Context) ([]statusapi.Protected, error)
+	Mirrors   func() []statusapi.Mirror
 	Shares    func(context.Context) ([]overview.Share, error)
 	OpenStore func(context.Context, ceph.Cluster, pods.Cluster, identity.Identity, *v1alpha1.CephObjectStore) (*objectstore.Store, error)
 }

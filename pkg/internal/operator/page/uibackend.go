@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/approval"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
@@ -25,9 +26,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/uibackend"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const (
@@ -45,7 +46,7 @@ type uiSources struct {
 
 // heardNode holds a node's last report. It is stored here because a newly elected coordinator leader does not have it.
 type heardNode struct {
-	overview.Node
+	agentapi.Node
 
 	at time.Time
 }
@@ -77,12 +78,12 @@ func (s *uiSources) readCluster(ctx context.Context) (c uibackend.Cluster, err e
 	}
 	report := s.Data.Health(ctx, cluster, seen)
 	c.Targets = uibackend.Targets(s.Notifier.Targets(ctx, cluster))
-	c.Status, c.Snapshot = localapi.Status{Health: string(report.Health), Verdict: report.Verdict, Checks: report.Checks}, seen.Snapshot
+	c.Status, c.Snapshot = statusapi.Status{Health: report.Health, Verdict: report.Verdict, Checks: report.Checks}, seen.Snapshot
 	c.Status.Protected, c.BackupsError = s.Data.Protected(ctx)
 	c.Status.Mirrors = s.Data.Mirrors()
 	for _, source := range approval.PoolPlans(ctx, s.Client, cluster.Namespace) {
 		for _, p := range source.Plans {
-			c.Plans = append(c.Plans, overview.Plan{ID: plan.ID(p.ID), Subject: p.Subject, What: p.What, Phase: p.Phase, Approval: p.Approval})
+			c.Plans = append(c.Plans, agentapi.PlanReport{ID: plan.ID(p.ID), Subject: p.Subject, What: p.What, Phase: p.Phase, Approval: p.Approval})
 		}
 	}
 	var list appsv1.DeploymentList
@@ -130,7 +131,7 @@ func (s *uiSources) dial(_ context.Context, user string) (*coordinatorapi.Client
 }
 
 // readNodes returns every node that has an agent, whether or not the agent reports, or an OSD on a claim.
-func (s *uiSources) readNodes(ctx context.Context) ([]overview.Node, error) {
+func (s *uiSources) readNodes(ctx context.Context) ([]agentapi.Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, uiReportsTimeout)
 	defer cancel()
 	cluster := s.current().object
@@ -167,14 +168,14 @@ func (s *uiSources) readNodes(ctx context.Context) ([]overview.Node, error) {
 
 // mergeReports marks a node as silent unless it has a current report. If this operator has never seen a report from the node, the node
 // counts as silent since the operator first found its report missing.
-func (s *uiSources) mergeReports(names []string, reports []*v1.NodeReport, now time.Time) (list []overview.Node) {
+func (s *uiSources) mergeReports(names []string, reports []*v1.NodeReport, now time.Time) (list []agentapi.Node) {
 	byNode, heard := map[string]*v1.NodeReport{}, map[string]heardNode{}
 	for _, r := range reports {
 		byNode[r.GetNode()] = r
 	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		n, report := s.nodes[name], byNode[name]
-		var node overview.Node
+		var node agentapi.Node
 		readable := json.Unmarshal(report.GetReport(), &node) == nil
 		if readable && (!report.GetSilent() || n.SilentSince.IsZero()) {
 			n = heardNode{node, now.Add(-report.GetAge().AsDuration())}

@@ -6,28 +6,28 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
-	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/smart"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // withClaims adds the claims of OSDs to the disks of the nodes on which they run. Such a node need not have an agent.
-func withClaims(nodes []overview.Node, claims cephclaims.Claims, seen observe.Observation) []overview.Node {
+func withClaims(nodes []agentapi.Node, claims cephclaims.Claims, seen observe.Observation) []agentapi.Node {
 	claims.Match(seen.OSDMap.OSDs, seen.Claims)
 	for _, o := range claims.OSDs {
 		id, exists := o.ID()
 		if !exists || seen.Nodes[id] == "" {
 			continue
 		}
-		i := slices.IndexFunc(nodes, func(n overview.Node) bool { return n.Name == seen.Nodes[id] })
+		i := slices.IndexFunc(nodes, func(n agentapi.Node) bool { return n.Name == seen.Nodes[id] })
 		if i < 0 {
-			i, nodes = len(nodes), append(nodes, overview.Node{Name: seen.Nodes[id]})
+			i, nodes = len(nodes), append(nodes, agentapi.Node{Name: seen.Nodes[id]})
 		}
-		nodes[i].Disks = append(slices.Clone(nodes[i].Disks), overview.Disk{
+		nodes[i].Disks = append(slices.Clone(nodes[i].Disks), agentapi.Disk{
 			ID: storage.DiskID("claim-" + o.Claim()), Label: o.Claim(), Model: "PersistentVolumeClaim", Size: cephclaims.Capacity(o.Data),
 			Missing: o.Data == nil, Health: smart.Unknown, OSDs: []int{id}, Reasons: []string{"a claim of the device set " + o.Set},
 		})
 	}
-	slices.SortFunc(nodes, func(a, b overview.Node) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(nodes, func(a, b agentapi.Node) int { return cmp.Compare(a.Name, b.Name) })
 	return nodes
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/cephclaims"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
-	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 )
 
 func TestThePageShowsAClaimOnTheNodeOfItsOSD(t *testing.T) {
@@ -23,7 +23,7 @@ func TestThePageShowsAClaimOnTheNodeOfItsOSD(t *testing.T) {
 		seen.OSDMap.OSDs = append(seen.OSDMap.OSDs, cephadmin.OSD{ID: id, UUID: name})
 	}
 	var got []string
-	for _, n := range withClaims([]overview.Node{{Name: "b", Disks: []overview.Disk{{Label: "sda"}}}}, claims, seen) {
+	for _, n := range withClaims([]agentapi.Node{{Name: "b", Disks: []agentapi.Disk{{Label: "sda"}}}}, claims, seen) {
 		for _, d := range n.Disks {
 			got = append(got, fmt.Sprint(n.Name, " ", d.Label, d.OSDs))
 		}

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/csi/kms"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/identity"
@@ -26,7 +27,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -155,7 +155,7 @@ func (k osdKeys) recordMissing(ctx context.Context, uuids []string) (missing int
 }
 
 // checks warns of OSDs whose keys are lost, and reminds the user of the keys that `kubectl holdfast keys export` has not saved.
-func (k osdKeys) checks(ctx context.Context) (checks []localapi.Check, err error) {
+func (k osdKeys) checks(ctx context.Context) (checks []health.Check, err error) {
 	secret, err := k.read(ctx)
 	if err != nil {
 		return nil, err
@@ -163,8 +163,8 @@ func (k osdKeys) checks(ctx context.Context) (checks []localapi.Check, err error
 	all := len(secret.Data)
 	maps.DeleteFunc(secret.Data, func(_ string, key []byte) bool { return len(key) == 0 })
 	if lost := all - len(secret.Data); lost > 0 {
-		checks = append(checks, localapi.Check{
-			Code: string(codes.KeysMissing), Severity: localapi.HealthWarn, Count: lost,
+		checks = append(checks, health.Check{
+			Code: string(codes.KeysMissing), Severity: health.Warn, Count: lost,
 			Message: "the key of " + plural.Count(lost, "encrypted OSD") + " was lost with the monitors, so a restart of the node loses that data",
 			Action: "apply the file of `kubectl holdfast keys export`, or replace each OSD whose UUID has an empty entry in the Secret " +
 				secret.Name,
@@ -174,7 +174,7 @@ func (k osdKeys) checks(ctx context.Context) (checks []localapi.Check, err error
 	return append(checks, reminder...), err
 }
 
-func (k osdKeys) exportChecks(ctx context.Context, secret *corev1.Secret) ([]localapi.Check, error) {
+func (k osdKeys) exportChecks(ctx context.Context, secret *corev1.Secret) ([]health.Check, error) {
 	var identity corev1.Secret
 	name := client.ObjectKey{Namespace: k.cluster.Namespace, Name: pods.IdentityName(k.cluster.Name)}
 	if err := k.api.Get(ctx, name, &identity); err != nil {
@@ -198,8 +198,8 @@ func (k osdKeys) exportChecks(ctx context.Context, secret *corev1.Secret) ([]loc
 	if affected == nil {
 		return nil, nil
 	}
-	return []localapi.Check{{
-		Code: string(codes.KeysNotExported), Severity: localapi.SeverityInfo,
+	return []health.Check{{
+		Code: string(codes.KeysNotExported), Severity: health.Info,
 		Message: "no export has the keys of " + strings.Join(affected, " and ") + ", so they can be lost with Kubernetes",
 		Action:  "kubectl holdfast keys export -n " + shell.Quote(k.cluster.Namespace) + " FILE",
 	}}, nil
@@ -222,6 +222,6 @@ func (c *Controller) SaveOSDKeys(name types.NamespacedName, id identity.Identity
 }
 
 // KeyChecks returns the health checks about keys that are missing or have not been exported.
-func (c *Controller) KeyChecks(ctx context.Context, cluster client.ObjectKey) ([]localapi.Check, error) {
+func (c *Controller) KeyChecks(ctx context.Context, cluster client.ObjectKey) ([]health.Check, error) {
 	return osdKeys{c.Client, cluster}.checks(ctx)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/observe"
@@ -16,7 +17,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // Both limits count from the last time that an OSD was added, started or stopped.
@@ -117,9 +117,9 @@ func (p PendingOSDs) awaitRedundancy(ctx context.Context, c cephadmin.Conn, w po
 }
 
 // Checks warns about pending OSDs: at once in a new cluster, and otherwise after some minutes. A warning stays until they have started.
-func (p PendingOSDs) Checks(cluster *v1alpha1.CephCluster, seen observe.Observation) []localapi.Check {
+func (p PendingOSDs) Checks(cluster *v1alpha1.CephCluster, seen observe.Observation) []health.Check {
 	last := observe.LastChecks(&cluster.Status, codes.OSDPending)
-	check := localapi.Check{Code: string(codes.OSDPending), Severity: localapi.HealthWarn}
+	check := health.Check{Code: string(codes.OSDPending), Severity: health.Warn}
 	check.Action = "`kubectl -n " + shell.Quote(cluster.Namespace) + " get cephclusters.holdfast.io -o wide` shows why"
 	switch {
 	case seen.At.IsZero():
@@ -131,5 +131,5 @@ func (p PendingOSDs) Checks(cluster *v1alpha1.CephCluster, seen observe.Observat
 	default:
 		return nil
 	}
-	return []localapi.Check{check}
+	return []health.Check{check}
 }

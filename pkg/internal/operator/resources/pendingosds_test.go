@@ -10,9 +10,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func TestNoDelayGivesANewPoolLessRedundancy(t *testing.T) {
@@ -74,7 +74,7 @@ func TestAPoolWithTooFewCopiesShowsInTheClustersHealth(t *testing.T) {
 	pool := &v1alpha1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: optest.Name.Namespace, Name: "rbd"}}
 	pool.Status.Pool = &v1alpha1.PoolStatus{Name: "rbd", Size: 2, Plan: &v1alpha1.PlanStatus{Token: "abc", Size: 3}}
 	checks, err := FewCopiesChecks(t.Context(), optest.NewClient(t, pool), optest.Name.Namespace)
-	if err != nil || len(checks) != 1 || checks[0].Severity != localapi.HealthWarn || !strings.Contains(checks[0].Action, "approve=abc") {
+	if err != nil || len(checks) != 1 || checks[0].Severity != health.Warn || !strings.Contains(checks[0].Action, "approve=abc") {
 		t.Errorf("%+v, %v", checks, err)
 	}
 }

@@ -10,13 +10,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // FewCopiesChecks returns a check for each pool whose plan for more copies is waiting for approval.
-func FewCopiesChecks(ctx context.Context, api client.Reader, namespace string) (checks []localapi.Check, err error) {
+func FewCopiesChecks(ctx context.Context, api client.Reader, namespace string) (checks []health.Check, err error) {
 	var blocks v1alpha1.CephBlockPoolList
 	var filesystems v1alpha1.CephFilesystemList
 	var stores v1alpha1.CephObjectStoreList
@@ -31,8 +31,8 @@ func FewCopiesChecks(ctx context.Context, api client.Reader, namespace string) (
 			tokens = append(tokens, p.Plan.Token)
 		}
 		for _, p := range pools {
-			checks = append(checks, localapi.Check{
-				Code: string(codes.CopiesFew), Severity: localapi.HealthWarn, Subjects: []string{"pool " + p.Name},
+			checks = append(checks, health.Check{
+				Code: string(codes.CopiesFew), Severity: health.Warn, Subjects: []string{"pool " + p.Name},
 				Message: fmt.Sprintf("pool %s has the size %d, although the OSDs allow %d", p.Name, p.Size, p.Plan.Size),
 				Action: fmt.Sprintf("approve the change with `kubectl -n %s annotate --overwrite %s %s %s=%s`, or set replicated.size to keep "+
 					"the size", shell.Quote(namespace), shell.Quote(resource+".holdfast.io"), shell.Quote(name), v1alpha1.Approve,
@@ -51,6 +51,6 @@ func FewCopiesChecks(ctx context.Context, api client.Reader, namespace string) (
 	for _, s := range stores.Items {
 		add("cephobjectstores", s.Name, s.Status.Pools...)
 	}
-	slices.SortFunc(checks, func(a, b localapi.Check) int { return strings.Compare(a.Message, b.Message) }) // the cache has no order
+	slices.SortFunc(checks, func(a, b health.Check) int { return strings.Compare(a.Message, b.Message) }) // the cache has no order
 	return checks, nil
 }

@@ -17,12 +17,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/optional"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kube/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // problemError has a reason for the Ready condition.
@@ -163,7 +163,7 @@ func (c *Controller) writeStatus(ctx context.Context, before *v1alpha1.Share, o 
 
 // Checks returns the health checks for Shares that are full, or that clients cannot reach. They contain only names, because tenants
 // influence the messages. A nil Controller has none.
-func (c *Controller) Checks(ctx context.Context) ([]localapi.Check, error) {
+func (c *Controller) Checks(ctx context.Context) ([]health.Check, error) {
 	if c == nil || c.isOff.Load() {
 		return nil, nil
 	}
@@ -190,10 +190,10 @@ func (c *Controller) Checks(ctx context.Context) ([]localapi.Check, error) {
 		}
 	}
 	states := map[codes.Code]string{codes.ShareDown: "not available", codes.VolumeFull: "full", codes.VolumeNearFull: "nearly full"}
-	var checks []localapi.Check
+	var checks []health.Check
 	for _, code := range slices.Sorted(maps.Keys(names)) {
-		checks = append(checks, localapi.Check{
-			Code: string(code), Severity: localapi.HealthWarn, Message: "a Share is " + states[code] + ": " + plural.List(names[code], 5),
+		checks = append(checks, health.Check{
+			Code: string(code), Severity: health.Warn, Message: "a Share is " + states[code] + ": " + plural.List(names[code], 5),
 			Action: "to see the cause, run `kubectl get shares.holdfast.io --all-namespaces`", Subjects: names[code],
 		})
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -59,8 +59,8 @@ func writeCephFiles(spec Spec) error {
 	for _, s := range spec.With(share.NFS) {
 		conf = fmt.Appendf(conf, exportOptions, spec.Server.NFSUser(s.ID))
 	}
-	return errors.Join(datadir.WriteIfChanged(cephConf, conf, 0o600),
-		datadir.WriteIfChanged(cephKeyring, daemon.EncodeKeyring(users...), 0o600))
+	return errors.Join(durable.WriteIfChanged(cephConf, conf, 0o600),
+		durable.WriteIfChanged(cephKeyring, daemon.EncodeKeyring(users...), 0o600))
 }
 
 func cephID(user string) string { return strings.TrimPrefix(user, "client.") }

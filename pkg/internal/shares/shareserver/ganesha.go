@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 )
 
@@ -88,7 +88,7 @@ func (g *ganesha) apply(ctx context.Context, spec Spec, volumes map[share.ID]sha
 		g.isCurrent, g.failure = true, nil
 		return nil
 	}
-	if g.fail(datadir.WriteIfChanged(ganeshaConf, conf, 0o600)) {
+	if g.fail(durable.WriteIfChanged(ganeshaConf, conf, 0o600)) {
 		g.stop()
 	} else if mayStart && g.isDue() {
 		g.start(ctx, spec.Address.Addr())

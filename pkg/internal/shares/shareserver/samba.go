@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 )
 
@@ -91,7 +91,7 @@ func (s *samba) start() {
 // load writes the settings. Samba checks a user's rights only at a login, so load disconnects the users whose rights have changed.
 func (s *samba) load(ctx context.Context, spec Spec, served []share.Share) error {
 	conf, passwords := sambaConfig(spec, served, s.version), passwordsOf(spec)
-	if err := cmp.Or(writeUsers(spec), datadir.WriteIfChanged(sambaConf, conf, 0o644)); err != nil {
+	if err := cmp.Or(writeUsers(spec), durable.WriteIfChanged(sambaConf, conf, 0o644)); err != nil {
 		return err
 	}
 	if s.isRunning() && (!bytes.Equal(conf, s.conf) || !maps.Equal(passwords, s.passwords)) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/sharefiles"
 )
@@ -111,8 +111,8 @@ func writeUsers(spec Spec) error {
 			hashes = fmt.Appendf(hashes, "%s:%d:%s:%s:[UX         ]:LCT-60000000:\n", u.Name, u.UID, strings.Repeat("X", 32), passwords[u])
 		}
 	}
-	return errors.Join(datadir.WriteIfChanged(passwdFile, passwd, 0o644), datadir.WriteIfChanged(groupFile, group, 0o644),
-		datadir.WriteIfChanged(sambaPasswords, hashes, 0o600))
+	return errors.Join(durable.WriteIfChanged(passwdFile, passwd, 0o644), durable.WriteIfChanged(groupFile, group, 0o644),
+		durable.WriteIfChanged(sambaPasswords, hashes, 0o600))
 }
 
 func sambaCommand(name string, args ...string) command.Cmd {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -27,11 +27,11 @@ echo $((used + free)) $free 1024
 // writeSpaceScript keeps the last limit while the cluster's free space is unknown.
 func writeSpaceScript(script, volume string, limit storage.Bytes, isKnown bool) error {
 	if isKnown {
-		if err := datadir.WriteIfChanged(script+".limit", fmt.Appendln(nil, int64(limit/storage.KiB)), 0o644); err != nil {
+		if err := durable.WriteIfChanged(script+".limit", fmt.Appendln(nil, int64(limit/storage.KiB)), 0o644); err != nil {
 			return err
 		}
 	}
-	return datadir.WriteIfChanged(script, fmt.Appendf(nil, spaceProgram, volume, script), 0o755)
+	return durable.WriteIfChanged(script, fmt.Appendf(nil, spaceProgram, volume, script), 0o755)
 }
 
 func removeSpaceScript(id share.ID) {

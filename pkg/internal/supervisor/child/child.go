@@ -16,12 +16,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/disks/osdfile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/process"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const (
@@ -62,7 +62,7 @@ func newChild(p daemon.Paths, name string, cmd command.Cmd, log *slog.Logger) *c
 		grace = mdsGrace
 	}
 	return &child{
-		name: name, cmd: cmd, paths: p, grace: grace, log: log.With(obs.KeyDaemon, name), state: localapi.DaemonStopped,
+		name: name, cmd: cmd, paths: p, grace: grace, log: log.With(obs.KeyDaemon, name), state: statusapi.DaemonStopped,
 		record: recordOf(p, name), output: outputOf(p, name),
 	}
 }
@@ -230,14 +230,14 @@ func identifyStarted(ctx context.Context, pid int, args []string) (p process.Pro
 func (c *child) recordRunning(h *process.Handle, adopted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.state, c.current, c.adopted = localapi.DaemonRunning, h, adopted
+	c.state, c.current, c.adopted = statusapi.DaemonRunning, h, adopted
 }
 
 func (c *child) recordExit(exit string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	c.state, c.current, c.lastExit = localapi.DaemonBackoff, nil, exit
+	c.state, c.current, c.lastExit = statusapi.DaemonBackoff, nil, exit
 	c.restarts++
 	c.crashes = slices.DeleteFunc(c.crashes, func(at time.Time) bool { return now.Sub(at) >= crashWindow })
 	c.crashes = append(c.crashes, now)
@@ -303,7 +303,7 @@ func (c *child) release(ctx context.Context) error {
 
 func (c *child) forget() error {
 	c.mu.Lock()
-	c.state, c.current = localapi.DaemonStopped, nil
+	c.state, c.current = statusapi.DaemonStopped, nil
 	c.mu.Unlock()
 	if err := os.Remove(c.record); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("remove process record: %w", err)
@@ -317,10 +317,10 @@ const (
 	crashLimit  = 3
 )
 
-func (c *child) status() (d localapi.Daemon, looping bool) {
+func (c *child) status() (d statusapi.Daemon, looping bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	d = localapi.Daemon{Name: c.name, State: c.state, Restarts: c.restarts, LastExit: c.lastExit}
+	d = statusapi.Daemon{Name: c.name, State: c.state, Restarts: c.restarts, LastExit: c.lastExit}
 	if c.current != nil {
 		d.PID, d.Uptime, d.Adopted = c.current.PID, c.current.Age().Seconds(), c.adopted
 	}

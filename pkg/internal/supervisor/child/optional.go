@@ -8,9 +8,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // Optional is a daemon that the user can turn on, change and turn off while the cluster runs. Its command line includes all of its
@@ -53,7 +53,7 @@ func (o Optional) Await(ctx context.Context, limit time.Duration, log string, re
 	return wait.Within(ctx, limit, o.Title+" does not respond", log, func(ctx context.Context) (bool, error) {
 		err := responds(ctx)
 		d, _ := o.Table.Status(o.Name)
-		return err == nil && d.State == localapi.DaemonRunning, err // otherwise another program is using the port
+		return err == nil && d.State == statusapi.DaemonRunning, err // otherwise another program is using the port
 	})
 }
 

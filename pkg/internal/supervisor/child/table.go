@@ -16,8 +16,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/process"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // The names of Holdfast's own children. Ceph's daemons have their own names, such as osd.0.
@@ -89,7 +89,7 @@ func find(children []*child, name string) *child {
 func (t *Table) Has(name string) bool { return find(t.all(), name) != nil }
 
 // Status describes a child, and reports whether it keeps exiting. The description is empty if the child is not supervised.
-func (t *Table) Status(name string) (d localapi.Daemon, looping bool) {
+func (t *Table) Status(name string) (d statusapi.Daemon, looping bool) {
 	if c := find(t.all(), name); c != nil {
 		return c.status()
 	}
@@ -97,7 +97,7 @@ func (t *Table) Status(name string) (d localapi.Daemon, looping bool) {
 }
 
 // List describes all supervised children, and names those that keep exiting.
-func (t *Table) List() (daemons []localapi.Daemon, looping []string) {
+func (t *Table) List() (daemons []statusapi.Daemon, looping []string) {
 	for _, c := range t.all() {
 		d, loops := c.status()
 		daemons = append(daemons, d)

@@ -6,16 +6,16 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // bucketWatch counts the S3 gateway's buckets and garbage in one goroutine. Others read the last result.
 type bucketWatch struct {
 	mu        sync.Mutex
-	last      localapi.S3
+	last      statusapi.S3
 	counted   time.Time
 	swept     time.Time     // when the garbage was last counted
 	pause     time.Duration // the minimum pause before the garbage is counted again
@@ -49,7 +49,7 @@ func (g *Gateway) refresh(ctx context.Context) {
 	if g.enabled() == nil || !due {
 		return
 	}
-	now := localapi.S3{Buckets: -1, Garbage: last.Garbage}
+	now := statusapi.S3{Buckets: -1, Garbage: last.Garbage}
 	if err := countBuckets(ctx, g.dir(), &now); err != nil {
 		now.Error = err.Error()
 	}
@@ -78,7 +78,7 @@ func (b *bucketWatch) invalidate() {
 	b.counted, b.swept = time.Time{}, time.Time{}
 }
 
-func countBuckets(ctx context.Context, dir string, into *localapi.S3) error {
+func countBuckets(ctx context.Context, dir string, into *statusapi.S3) error {
 	list, err := ListBuckets(ctx, dir)
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func (g *Gateway) storeTool() objectstore.Tool {
 }
 
 // Status returns the gateway's status, or nil if there is no gateway.
-func (g *Gateway) Status() *localapi.S3 {
+func (g *Gateway) Status() *statusapi.S3 {
 	b := &g.buckets
 	settings := g.enabled()
 	if settings == nil {
@@ -109,7 +109,7 @@ func (g *Gateway) Status() *localapi.S3 {
 	now := b.last
 	b.requested = true
 	if b.counted.IsZero() {
-		now = localapi.S3{Buckets: -1, Garbage: -1}
+		now = statusapi.S3{Buckets: -1, Garbage: -1}
 	}
 	b.mu.Unlock()
 	now.URL = settings.endpoint()

@@ -13,7 +13,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/certstore"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -44,10 +43,10 @@ func (g *Gateway) certify(settings Settings, names []string, addresses []net.IP)
 	if err := os.MkdirAll(Dir(g.dir()), 0o755); err != nil { // clients read the CA's certificate from this directory
 		return false, fmt.Errorf("make directory: %w", err)
 	}
-	if err := datadir.WriteIfChanged(caFile(g.dir()), ca.Cert, 0o644); err != nil {
+	if err := durable.WriteIfChanged(caFile(g.dir()), ca.Cert, 0o644); err != nil {
 		return false, err
 	}
-	return true, datadir.WriteIfChanged(certificateFile(g.dir()), append(pair.Cert, pair.Key...), 0o600)
+	return true, durable.WriteIfChanged(certificateFile(g.dir()), append(pair.Cert, pair.Key...), 0o600)
 }
 
 // DiscardCertificate deletes the certificate that the cluster's CA has issued, so that the next start issues a new one.

@@ -15,8 +15,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/child"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
@@ -142,7 +142,7 @@ func (g *Gateway) start(ctx context.Context, settings Settings) error {
 		return err
 	}
 	e := daemon.Entity{Name: Ref().Entity(), Key: key}
-	if err := datadir.WriteIfChanged(g.Ceph.Paths.Keyring(e.Name), daemon.EncodeKeyring(e), 0o600); err != nil {
+	if err := durable.WriteIfChanged(g.Ceph.Paths.Keyring(e.Name), daemon.EncodeKeyring(e), 0o600); err != nil {
 		return err
 	}
 	names, addresses, err := hostNames(settings.Listen)

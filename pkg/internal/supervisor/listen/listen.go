@@ -1,4 +1,4 @@
-// Package listen checks TCP ports and opens private sockets for the parts of the supervisor. It imports no other part.
+// Package listen checks TCP ports, finds the processes that use them, and opens private unix sockets.
 package listen
 
 import (
@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/preflight"
 )
 
 // CheckPort returns an error that names the cause unless a TCP port is free. Port 0 checks only the address.
@@ -33,7 +32,7 @@ func CheckPort(address string, port int) error {
 
 // Holder names the process that listens on a TCP port: " by NAME (pid N)", or "" if it is unknown.
 func Holder(port int) string {
-	list, err := preflight.Listeners("/", func(p int) bool { return p == port })
+	list, err := Listeners("/", func(p int) bool { return p == port })
 	if err != nil || len(list) == 0 || list[0].PID == 0 {
 		return ""
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
@@ -26,7 +27,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // Encryption turns Ceph's secure mode on or off in a running cluster. The roster has the setting, ceph.conf follows it, and the daemons
@@ -123,13 +123,13 @@ func (e *Encryption) Inspect(ctx context.Context) (secure map[string]bool, err e
 }
 
 // Checks reports the daemons of this machine that accept unencrypted connections although the setting is on.
-func (e *Encryption) Checks() []localapi.Check {
+func (e *Encryption) Checks() []health.Check {
 	lagging := e.unencrypted.Load()
 	if lagging == nil || len(*lagging) == 0 || !e.Roster().Ceph.Encrypted {
 		return nil
 	}
-	return []localapi.Check{{
-		Code: string(codes.NetworkUnencrypted), Severity: localapi.HealthWarn,
+	return []health.Check{{
+		Code: string(codes.NetworkUnencrypted), Severity: health.Warn,
 		Message: "these daemons still accept unencrypted connections: " + strings.Join(*lagging, ", "),
 		Action:  "run `" + datadir.Command(e.Dir, "network", "encrypt", "--yes") + "`",
 	}}

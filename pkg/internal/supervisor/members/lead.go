@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
@@ -109,7 +110,7 @@ func (s *Member) Lead(ctx context.Context) {
 func (s *Member) Leads() bool { return s.leader.leads.Load() }
 
 func (s *Member) isUp(ctx context.Context) bool {
-	return s.machine.Describe(ctx, false).Phase == localapi.StateUp
+	return s.machine.Describe(ctx, false).Phase == statusapi.StateUp
 }
 
 // readOwnCoordinators adopts the roster of this machine's coordinators, and reports whether one of them leads.

@@ -16,12 +16,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // world is a cluster of three healthy machines, seen from m1. It is the Machine, the Cluster and the Coordinators of a Member.
@@ -55,7 +55,7 @@ func newWorld(t *testing.T) *world {
 }
 
 func (*world) Address() string                             { return "192.0.2.1" }
-func (*world) Describe(context.Context, bool) Report       { return Report{Phase: localapi.StateUp} }
+func (*world) Describe(context.Context, bool) Report       { return Report{Phase: statusapi.StateUp} }
 func (*world) Restart(context.Context, []daemon.Ref) error { return fault.Unsupported }
 func (*world) CheckInstalled(context.Context) (daemon.Version, error) {
 	return daemon.Version{}, fault.Unsupported

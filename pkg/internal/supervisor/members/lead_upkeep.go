@@ -7,12 +7,12 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // repair does the recurring repairs. The pass is their reconcile.UpkeepRuntime.
@@ -35,12 +35,12 @@ func (p *pass) repair(ctx context.Context) error {
 }
 
 // UpgradeChecks reports on the leader that all daemons run a new version, and that `holdfast upgrade` has not finalized it.
-func (s *Member) UpgradeChecks() []localapi.Check {
+func (s *Member) UpgradeChecks() []health.Check {
 	if !s.Leads() || s.Upkeep.WhyUnfinished() != reconcile.AwaitsConsent {
 		return nil
 	}
-	return []localapi.Check{{
-		Code: string(codes.UpgradePending), Severity: localapi.HealthWarn, Action: datadir.Command(s.Dir, "upgrade"),
+	return []health.Check{{
+		Code: string(codes.UpgradePending), Severity: health.Warn, Action: datadir.Command(s.Dir, "upgrade"),
 		Message: "all daemons run the installed Ceph, but the upgrade is not finalized: " + reconcile.AwaitsConsent,
 	}}
 }

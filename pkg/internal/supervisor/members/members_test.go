@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func TestTwoMachinesMustReportAFailureOnlyWhileThreeHaveOSDs(t *testing.T) {
@@ -102,11 +102,11 @@ func TestAMachineWhoseOSDRespondsIsNotReplaced(t *testing.T) {
 }
 
 func TestProblemsNameTheirMachineAndOmitNotes(t *testing.T) {
-	p := Problems{Causes: []localapi.Check{
-		{Severity: localapi.HealthErr, Message: "full", Action: "delete"}, {Severity: localapi.SeverityInfo, Message: "note"},
+	p := Problems{Causes: []health.Check{
+		{Severity: health.Err, Message: "full", Action: "delete"}, {Severity: health.Info, Message: "note"},
 	}}
-	want := []localapi.Check{{
-		Severity: localapi.HealthErr, Message: "m2: full", Action: "on m2: delete", Machine: "m2", Subjects: []string{"machine m2"},
+	want := []health.Check{{
+		Severity: health.Err, Message: "m2: full", Action: "on m2: delete", Machine: "m2", Subjects: []string{"machine m2"},
 	}}
 	if got := p.On("m2").Causes; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v", got)

@@ -14,10 +14,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/wait"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // This file has the calls between the supervisors, and what a supervisor knows about the others.
@@ -253,7 +253,7 @@ func (s *Member) SilentMachines(ctx context.Context) (names []string) {
 func (s *Member) AbsentMachines(ctx context.Context) []string {
 	names := s.SilentMachines(ctx)
 	for _, m := range s.Roster().Members() {
-		if m.Paused() || s.StateOf(ctx, m).Report.Phase == localapi.StateStopping {
+		if m.Paused() || s.StateOf(ctx, m).Report.Phase == statusapi.StateStopping {
 			names = append(names, m.Name)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
@@ -150,7 +151,7 @@ func ReadRoster(dir string) (*roster.Roster, error) {
 
 // WriteRoster stores the machine's copy of the roster.
 func WriteRoster(dir string, r *roster.Roster) error {
-	return datadir.WriteIfChanged(RosterPath(dir), r.Encode(), 0o644)
+	return durable.WriteIfChanged(RosterPath(dir), r.Encode(), 0o644)
 }
 
 func dropsMonitor(old, next *roster.Roster) bool {

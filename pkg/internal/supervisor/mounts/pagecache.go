@@ -11,9 +11,9 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/attach/keeper"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const disablePageCache = "fuse_disable_pagecache"
@@ -23,11 +23,11 @@ const disablePageCache = "fuse_disable_pagecache"
 // ceph-fuse cannot turn the kernel's page cache off for a file that another client is changing. The option that turns it off for all files
 // breaks shared mmap, so the choice is the administrator's.
 type PageCache struct {
-	notes atomic.Pointer[[]localapi.Check]
+	notes atomic.Pointer[[]health.Check]
 }
 
 // Notes returns the result of the last Update.
-func (p *PageCache) Notes() []localapi.Check {
+func (p *PageCache) Notes() []health.Check {
 	if notes := p.notes.Load(); notes != nil {
 		return *notes
 	}
@@ -48,20 +48,20 @@ type Machine struct {
 
 // CacheNotes returns a note for each volume from which the machine may read old data, and one if the check is incomplete. An ID selects
 // one volume.
-func (m Machine) CacheNotes(ctx context.Context, id string) []localapi.Check {
+func (m Machine) CacheNotes(ctx context.Context, id string) []health.Check {
 	volumes, err := fuseVolumes(ctx, m.Dir, id)
 	return m.notesOf(ctx, volumes, err)
 }
 
-func cacheNote(message string) localapi.Check {
-	return localapi.Check{
-		Code: string(codes.VolumeCached), Severity: localapi.SeverityInfo, Action: "holdfast explain " + string(codes.VolumeCached),
+func cacheNote(message string) health.Check {
+	return health.Check{
+		Code: string(codes.VolumeCached), Severity: health.Info, Action: "holdfast explain " + string(codes.VolumeCached),
 		Message: message,
 	}
 }
 
 // notesOf takes the result of fuseVolumes. It contacts Ceph only if there may be a note.
-func (m Machine) notesOf(ctx context.Context, volumes []csiclient.Volume, incomplete error) (notes []localapi.Check) {
+func (m Machine) notesOf(ctx context.Context, volumes []csiclient.Volume, incomplete error) (notes []health.Check) {
 	for _, v := range volumes {
 		if others := v.OtherMachines(m.Name); len(others) > 0 {
 			notes = append(notes, cacheNote(fmt.Sprintf(
@@ -85,7 +85,7 @@ func (m Machine) notesOf(ctx context.Context, volumes []csiclient.Volume, incomp
 }
 
 // notesOfRunningMounts reports each ceph-fuse that has not picked up the stored option, for example because it has lost its monitors.
-func (m Machine) notesOfRunningMounts(ctx context.Context, volumes []csiclient.Volume) (notes []localapi.Check) {
+func (m Machine) notesOfRunningMounts(ctx context.Context, volumes []csiclient.Volume) (notes []health.Check) {
 	for _, v := range volumes {
 		if len(v.OtherMachines(m.Name)) == 0 {
 			continue

@@ -74,7 +74,7 @@ func (p *Page) backendConfig() uibackend.Config {
 			}
 			return uibackend.Measure(ctx, c)
 		},
-		OrderLocal: func(ctx context.Context, local overview.Plan, verb overview.Verb, token string) error {
+		OrderLocal: func(ctx context.Context, local agentapi.PlanReport, verb overview.Verb, token string) error {
 			_, err := agentapi.NewClient(p.Dir).Do(ctx, local.ID, agentapi.Verb(verb), token)
 			return err
 		},
@@ -100,12 +100,12 @@ func (p *Page) agent() overview.Client {
 }
 
 // nodes returns the agent's report for the web page. It returns no node if the user chose to run no agent.
-func (p *Page) nodes(ctx context.Context) ([]overview.Node, error) {
-	node, err := overview.Call[overview.Node](ctx, p.agent(), overview.PathNode, struct{}{})
+func (p *Page) nodes(ctx context.Context) ([]agentapi.Node, error) {
+	node, err := overview.Call[agentapi.Node](ctx, p.agent(), agentapi.PathNode, struct{}{})
 	if errors.Is(err, fault.Unavailable) && p.NoAgent {
 		return nil, nil
 	}
-	return []overview.Node{node}, err
+	return []agentapi.Node{node}, err
 }
 
 // dialCoordinators connects with a certificate in the user's name, which exists only in memory.

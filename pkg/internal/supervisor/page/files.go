@@ -18,7 +18,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/certstore"
 	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/tlscert"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 )
 
@@ -36,7 +35,7 @@ func (p *Page) createDirs() error {
 
 // writeForPage writes a file that only the system account of the web page's process can read.
 func (p *Page) writeForPage(name string, data []byte) error {
-	if err := datadir.WriteIfChanged(p.workFile(name), data, 0o400); err != nil {
+	if err := durable.WriteIfChanged(p.workFile(name), data, 0o400); err != nil {
 		return err
 	}
 	if err := os.Chown(p.workFile(name), nobody, nobody); err != nil {
@@ -117,7 +116,7 @@ func (p *Page) ownCertificate(settings overview.PageSettings) ([]byte, error) {
 		return nil, err
 	}
 	pem = slices.Concat(pair.Cert, pair.Key)
-	return pem, datadir.WriteIfChanged(p.file(ownCertificateFile), pem, 0o600)
+	return pem, durable.WriteIfChanged(p.file(ownCertificateFile), pem, 0o600)
 }
 
 // certificateName returns the page's HOST:PORT, using the host name in its certificate. If the cluster's own CA issued the certificate,

@@ -5,19 +5,19 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // exposureChecks proposes a rotation after `holdfast nodes remove`.
-func (r *Rotator) exposureChecks(rotate string) []localapi.Check {
+func (r *Rotator) exposureChecks(rotate string) []health.Check {
 	if r.Members == nil || len(r.Members.Roster().Exposed) == 0 {
 		return nil
 	}
-	return []localapi.Check{{
-		Code: string(codes.KeysExposed), Severity: localapi.HealthWarn, Subjects: r.Members.Roster().ExposedTo(),
+	return []health.Check{{
+		Code: string(codes.KeysExposed), Severity: health.Warn, Subjects: r.Members.Roster().ExposedTo(),
 		Message: "removed machines may still have the cluster's keys: " + strings.Join(r.Members.Roster().ExposedTo(), ", "),
 		Action:  fmt.Sprintf("run `%s`; if their system disks are wiped or safe, run `%s --dismiss`", rotate, rotate),
 	}}

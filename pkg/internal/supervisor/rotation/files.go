@@ -13,7 +13,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 )
 
 // Files names the places in which a machine stores its secrets.
@@ -108,14 +107,14 @@ func (f Files) replaceKeys(j Journal) error {
 	for _, path := range keyrings {
 		old, err := os.ReadFile(path)
 		if err == nil {
-			err = datadir.WriteIfChanged(path, daemon.ReplaceKeys(old, j.Keys), 0o600)
+			err = durable.WriteIfChanged(path, daemon.ReplaceKeys(old, j.Keys), 0o600)
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, err)
 		}
 	}
 	if key, exists := j.Keys[daemon.Coordinator]; exists {
-		errs = append(errs, datadir.WriteIfChanged(f.CoordinatorKey, []byte(key+"\n"), 0o600))
+		errs = append(errs, durable.WriteIfChanged(f.CoordinatorKey, []byte(key+"\n"), 0o600))
 	}
 	return errors.Join(errs...)
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // This file describes a rotation to the user: before it starts, while it runs, and in the status.
@@ -97,11 +97,11 @@ func (r *Rotator) Progress(ctx context.Context, id string) (progress machineapi.
 }
 
 // Checks returns the status checks: the proposal of a rotation, and one that is unfinished on this machine.
-func (r *Rotator) Checks(ctx context.Context) (list []localapi.Check) {
+func (r *Rotator) Checks(ctx context.Context) (list []health.Check) {
 	rotate := datadir.Command(r.Dir, "keys", "rotate")
 	list = r.exposureChecks(rotate)
 	own, err := r.takeStep(ctx, stepRequest{Step: stepReport})
-	check := localapi.Check{Code: string(codes.KeysRotating), Severity: localapi.HealthWarn, Action: "run `" + rotate + "`"}
+	check := health.Check{Code: string(codes.KeysRotating), Severity: health.Warn, Action: "run `" + rotate + "`"}
 	switch {
 	case err != nil:
 		check.Message, check.Action = err.Error(), "repair that file"

@@ -29,7 +29,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -100,7 +99,7 @@ func (s *Copy) storeKey(ctx context.Context, c ceph.Cluster, k key) error {
 	if err := cephadmin.ConfigKeySetSecret(ctx, c, keyName, storage.NewSecret(string(k))); err != nil {
 		return fmt.Errorf("store the key of the settings: %w", err)
 	}
-	return datadir.WriteIfChanged(KeyPath(s.Dir), []byte(k), 0o600)
+	return durable.WriteIfChanged(KeyPath(s.Dir), []byte(k), 0o600)
 }
 
 // ensureKey returns the cluster's key. A rescued key that opens a copy becomes the cluster's, so that its export stays valid.
@@ -130,7 +129,7 @@ func (s *Copy) ensureKey(ctx context.Context, c ceph.Cluster) (key, error) {
 		current = newKey()
 		err = s.storeKey(ctx, c, current)
 	} else {
-		err = datadir.WriteIfChanged(KeyPath(s.Dir), []byte(current), 0o600)
+		err = durable.WriteIfChanged(KeyPath(s.Dir), []byte(current), 0o600)
 	}
 	if _, absent := os.Stat(RescuedKeyPath(s.Dir)); err == nil && absent == nil {
 		err = durable.Remove(RescuedKeyPath(s.Dir))

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/floating"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
 )
@@ -72,6 +72,6 @@ func (s *Service) setAddress(address netip.Prefix, lifetime time.Duration) error
 		return nil
 	}
 	err := floating.Hold(address, lifetime)                             // first, because a slow disk would extend the lease
-	_ = datadir.WriteIfChanged(file, []byte(s.address.String()), 0o644) // a full disk must not stop the shares
+	_ = durable.WriteIfChanged(file, []byte(s.address.String()), 0o644) // a full disk must not stop the shares
 	return err
 }

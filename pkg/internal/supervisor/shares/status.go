@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
@@ -20,7 +21,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // view is this machine's last knowledge of the shares.
@@ -89,13 +89,13 @@ func (v view) overview() shareapi.Overview {
 }
 
 // Checks returns a health check for each reason that keeps shares from their clients.
-func (s *Service) Checks() (list []localapi.Check) {
+func (s *Service) Checks() (list []health.Check) {
 	v := s.current()
 	action := fmt.Sprintf("see `%s`, and log/shares.out in the data directory of the shares' machine", datadir.Command(s.Dir, "share", "list"))
-	check := localapi.Check{Code: string(codes.ShareDown), Severity: localapi.HealthWarn, Action: action}
+	check := health.Check{Code: string(codes.ShareDown), Severity: health.Warn, Action: action}
 	if errors.Is(v.unreadable, fault.Unsupported) || v.unreadable != nil && v.read.IsZero() && s.Children.HasRecord(child.Shares) {
 		check.Message = v.unreadable.Error()
-		return []localapi.Check{check}
+		return []health.Check{check}
 	}
 	names := map[string][]string{}
 	for _, e := range v.overview().Shares {

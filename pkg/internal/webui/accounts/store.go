@@ -26,7 +26,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -155,7 +154,7 @@ func (s *Store) remember(all entries) {
 	}
 	data, err := json.Marshal(all)
 	if err == nil {
-		err = datadir.WriteIfChanged(s.File, data, 0o600)
+		err = durable.WriteIfChanged(s.File, data, 0o600)
 	}
 	if err != nil { // an outdated copy could accept a deleted account
 		s.Log.Warn("cannot store the copy of the web page's accounts", obs.KeyError, errors.Join(err, durable.Remove(s.File)))

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -26,16 +27,16 @@ const (
 	Resume  Verb = "resume"  // Plan
 	Cancel  Verb = "cancel"  // Plan
 
-	PlanStack   Verb = "plan-stack"    // Node, Name, Disks, Tolerance
-	PlanAdd     Verb = "plan-add"      // Node, Name, Disks
-	PlanReplace Verb = "plan-replace"  // Node, Name, Old, Disks
-	PlanOSD     Verb = "plan-osd"      // Node, Disks
-	PlanNewDisk Verb = "plan-new-disk" // Node, OSD, Disks
-	PlanFormat  Verb = "plan-format"   // Node, Disks
+	PlanStack   Verb = agentapi.PlanStack   // Node, Name, Disks, Tolerance
+	PlanAdd     Verb = agentapi.PlanAdd     // Node, Name, Disks
+	PlanReplace Verb = agentapi.PlanReplace // Node, Name, Old, Disks
+	PlanOSD     Verb = agentapi.PlanOSD     // Node, Disks
+	PlanNewDisk Verb = agentapi.PlanNewDisk // Node, OSD, Disks
+	PlanFormat  Verb = agentapi.PlanFormat  // Node, Disks
 	PlanBalance Verb = "plan-balance"
 
-	Locate Verb = "locate" // Node, Disks
-	Label  Verb = "label"  // Node, Disks, Name, Seen
+	Locate Verb = agentapi.Locate // Node, Disks
+	Label  Verb = "label"         // Node, Disks, Name, Seen
 
 	CreateVolume   Verb = "create-volume"   // Name, Size, Shared
 	GrowVolume     Verb = "grow-volume"     // Volume, Size

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
 // Attachment describes a download. Size is -1 if it is unknown.
@@ -62,12 +64,12 @@ func (d *download) Write(p []byte) (int, error) {
 
 func handleDownload(from Reader) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		q, err := readRequest[Query](w, r)
+		q, err := unixhttp.ReadRequest[Query](w, r)
 		if err == nil {
 			err = ServeDownload(w, r, from, q, func(error) {}) // the backend records the failure
 		}
 		if err != nil {
-			respond(w, nil, err)
+			unixhttp.Respond(w, nil, err)
 		}
 	}
 }

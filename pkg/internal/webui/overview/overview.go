@@ -9,12 +9,12 @@ import (
 	"cmp"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/executor"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -30,9 +30,9 @@ type Overview struct {
 	Absent  bool     `json:"absent,omitempty"`
 	Sources []Source `json:"sources"`
 
-	Health  string           `json:"health"`
-	Verdict localapi.Verdict `json:"verdict"`
-	Checks  []localapi.Check `json:"checks"`
+	Health  health.Level   `json:"health"`
+	Verdict health.Summary `json:"verdict"`
+	Checks  []health.Check `json:"checks"`
 
 	Raw     storage.Bytes `json:"raw_bytes"` // 0 if unknown
 	RawUsed storage.Bytes `json:"raw_used_bytes"`
@@ -43,22 +43,22 @@ type Overview struct {
 	Quorum     []string `json:"quorum"`
 	Daemons    []Daemon `json:"daemons"`
 	// Machines is only set on a member of a cluster of several machines.
-	Machines *localapi.Machines `json:"machines,omitempty"`
-	Mirrors  []localapi.Mirror  `json:"mirrors,omitempty"`
+	Machines *statusapi.Machines `json:"machines,omitempty"`
+	Mirrors  []statusapi.Mirror  `json:"mirrors,omitempty"`
 	// Protected lists the volumes that have a schedule or a backup. On Kubernetes, their names are those of their claims.
-	Protected     []localapi.Protected `json:"protected,omitempty"`
-	BackupTargets []BackupTarget       `json:"backup_targets,omitempty"`
+	Protected     []statusapi.Protected `json:"protected,omitempty"`
+	BackupTargets []BackupTarget        `json:"backup_targets,omitempty"`
 	// BackupsError explains why those two lists are missing or outdated.
 	BackupsError string `json:"backups_error,omitempty"`
 	Jobs         []Job  `json:"jobs,omitempty"`
 	// Maintenance lists the nodes, without Kubernetes.
 	Maintenance []Maintenance `json:"maintenance,omitempty"`
 
-	Nodes   []Node   `json:"nodes"`
-	Plans   []Plan   `json:"plans"`
-	Storage Storage  `json:"storage"`
-	Events  []Event  `json:"events"` // the newest first
-	Targets []Target `json:"targets"`
+	Nodes   []agentapi.Node       `json:"nodes"`
+	Plans   []agentapi.PlanReport `json:"plans"`
+	Storage Storage               `json:"storage"`
+	Events  []Event               `json:"events"` // the newest first
+	Targets []Target              `json:"targets"`
 	// Browsers lists the logins that are remembered.
 	Browsers []Browser `json:"browsers,omitempty"`
 	Logouts  Logouts   `json:"logouts,omitzero"`
@@ -66,6 +66,21 @@ type Overview struct {
 	Accounts []Account `json:"accounts,omitempty"`
 	// Recovery is nil unless Ceph is copying data.
 	Recovery *Recovery `json:"recovery,omitempty"`
+}
+
+// KnowsAllDisks reports whether every agent's report is current and complete. If not, a disk without a failing check may still be faulty.
+func (o *Overview) KnowsAllDisks() bool {
+	return o.Source(FromAgents).Current() && !slices.ContainsFunc(o.Nodes, func(n agentapi.Node) bool {
+		return n.Partial || !n.SilentSince.IsZero()
+	})
+}
+
+// Node returns the node with the given name.
+func (o *Overview) Node(name string) (agentapi.Node, bool) {
+	if i := slices.IndexFunc(o.Nodes, func(n agentapi.Node) bool { return n.Name == name }); i >= 0 {
+		return o.Nodes[i], true
+	}
+	return agentapi.Node{}, false
 }
 
 // Recovery is the progress of Ceph's recovery and backfill.
@@ -133,54 +148,12 @@ type Daemon struct {
 	Restarts int    `json:"restarts,omitempty"`
 }
 
-// Plan is a plan with its progress.
-type Plan struct {
-	ID      plan.ID        `json:"id"`
-	Node    string         `json:"node,omitempty"`
-	Subject string         `json:"subject"`
-	What    string         `json:"what"`
-	Phase   executor.Phase `json:"phase"`
-	// Over is set if the plan can no longer run. It is not set for a cancelled plan that has already made changes, because that plan can be
-	// resumed.
-	Over bool `json:"over,omitempty"`
-	// Body holds the plan without the arguments of its steps. It is nil for a plan that finished long ago.
-	Body       *plan.Plan      `json:"body,omitempty"`
-	Status     executor.Status `json:"status"`
-	Changed    time.Time       `json:"changed"` // when it was proposed, approved or finished
-	ApprovedBy string          `json:"approved_by,omitempty"`
-	PausedWhy  string          `json:"paused_why,omitempty"`
-	// Superseded gives the reason why another plan replaced this one.
-	Superseded string `json:"superseded,omitempty"`
-	// Approval is set if the plan cannot be approved on the web page. It tells the user how to approve the plan instead.
-	Approval string `json:"approval,omitempty"`
-	// Local means that an agent without coordinators manages the plan.
-	Local bool `json:"local,omitempty"`
-}
-
-// FormattedDisk returns the disk of a plan that formats one for backups.
-func (p Plan) FormattedDisk() (storage.DiskID, bool) {
-	id, formats := strings.CutPrefix(p.Subject, "backup-disk ")
-	return storage.DiskID(id), formats
-}
-
-// Brief returns a plan without the arguments of its steps, which the page does not show and which can be large.
-func Brief(p plan.Plan) *plan.Plan {
-	p.Steps = slices.Clone(p.Steps)
-	for i := range p.Steps {
-		p.Steps[i].Args = nil
-	}
-	if !strings.HasPrefix(p.Subject, "stack ") {
-		p.State = nil
-	}
-	return &p
-}
-
 // Plan returns the plan with the given ID.
-func (o *Overview) Plan(id plan.ID) (Plan, bool) {
-	if i := slices.IndexFunc(o.Plans, func(p Plan) bool { return p.ID == id }); i >= 0 {
+func (o *Overview) Plan(id plan.ID) (agentapi.PlanReport, bool) {
+	if i := slices.IndexFunc(o.Plans, func(p agentapi.PlanReport) bool { return p.ID == id }); i >= 0 {
 		return o.Plans[i], true
 	}
-	return Plan{}, false
+	return agentapi.PlanReport{}, false
 }
 
 // Storage lists the objects that users store data in.

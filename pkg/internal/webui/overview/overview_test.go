@@ -9,11 +9,13 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 func TestADiskIsIdentifiedOnlyByWhatNoOtherDiskHas(t *testing.T) {
-	node := Node{Disks: []Disk{
+	node := agentapi.Node{Disks: []agentapi.Disk{
 		{ID: "a", Device: "sda", Serial: "WD-X11234", Bay: "Slot 1"},
 		{ID: "b", Device: "sdb", Serial: "WD-Y21234"},
 		{ID: "c", Device: "sdc", Serial: "USB0000", Bay: "Slot 3"},
@@ -69,7 +71,7 @@ func TestThePartsOfTheSpaceAddUpWhateverCephReports(t *testing.T) {
 }
 
 func TestAnErrorKeepsItsClassOnTheWire(t *testing.T) {
-	server := httptest.NewServer(Handle(func(_ context.Context, a Action) (Result, error) {
+	server := httptest.NewServer(unixhttp.Handle(func(_ context.Context, a Action) (Result, error) {
 		return Result{}, fault.New(fault.Denied, "not %s", a.Name)
 	}))
 	client := Client{HTTP: server.Client(), URL: server.URL, Peer: "the peer"}

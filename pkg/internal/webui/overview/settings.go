@@ -6,9 +6,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 )
 
 // Settings describe the state of something that a form edits. The page and the backend derive them with the same functions, so that the
@@ -19,7 +20,7 @@ type Settings map[string]string
 const NoRule = "none"
 
 // ScheduleSettings describes a volume's schedule. The rows are those of one volume; the first has its rules.
-func ScheduleSettings(rows []localapi.Protected) Settings {
+func ScheduleSettings(rows []statusapi.Protected) Settings {
 	s := Settings{"snapshots": NoRule, "backups": NoRule, "target": "", "at": ""}
 	if len(rows) == 0 {
 		return s
@@ -62,8 +63,8 @@ func GroupSettings(groups []shareapi.Group, name string) Settings {
 	return Settings{"members": ""}
 }
 
-// Settings describes the name that a user has given a disk.
-func (d Disk) Settings() Settings { return Settings{"label": d.Label} }
+// DiskSettings describes the name that a user has given a disk.
+func DiskSettings(d agentapi.Disk) Settings { return Settings{"label": d.Label} }
 
 // Settings describes an account's role.
 func (a Account) Settings() Settings { return Settings{"role": string(a.Role)} }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 )
 
 // Proof identifies the property of a disk that a user must type to approve a plan that adds or removes the disk.
@@ -23,7 +24,7 @@ const (
 type Stake struct {
 	ID    plan.DiskID
 	Use   plan.Use
-	Disk  Disk
+	Disk  agentapi.Disk
 	Proof Proof
 	Value string // the text to type
 
@@ -31,7 +32,7 @@ type Stake struct {
 }
 
 // Stakes returns the disks that the user must identify to approve a plan.
-func (o *Overview) Stakes(p Plan) (list []Stake) {
+func (o *Overview) Stakes(p agentapi.PlanReport) (list []Stake) {
 	if p.Body == nil {
 		return nil
 	}
@@ -44,21 +45,21 @@ func (o *Overview) Stakes(p Plan) (list []Stake) {
 	return list
 }
 
-func stakeOf(node Node, planned plan.Disk) Stake {
+func stakeOf(node agentapi.Node, planned plan.Disk) Stake {
 	disk, found := node.Disk(string(planned.ID))
 	if !found {
-		disk = Disk{Size: planned.Size, Missing: true}
+		disk = agentapi.Disk{Size: planned.Size, Missing: true}
 	}
 	s := Stake{ID: planned.ID, Use: planned.Use, Disk: disk}
 	for _, candidate := range []struct {
 		proof Proof
 		value string
-		of    func(Disk) string
+		of    func(agentapi.Disk) string
 	}{
-		{BySerial, disk.Serial, func(d Disk) string { return d.Serial }},
-		{ByBay, disk.Bay, func(d Disk) string { return d.Bay }},
-		{ByPath, disk.Path, func(d Disk) string { return d.Path }},
-		{ByID, string(planned.ID), func(d Disk) string { return string(d.ID) }},
+		{BySerial, disk.Serial, func(d agentapi.Disk) string { return d.Serial }},
+		{ByBay, disk.Bay, func(d agentapi.Disk) string { return d.Bay }},
+		{ByPath, disk.Path, func(d agentapi.Disk) string { return d.Path }},
+		{ByID, string(planned.ID), func(d agentapi.Disk) string { return string(d.ID) }},
 	} {
 		s.Proof, s.Value, s.others = candidate.proof, candidate.value, nil
 		for _, other := range node.Disks {

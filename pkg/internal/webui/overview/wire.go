@@ -9,17 +9,17 @@ import (
 	"net/http"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
 // The paths. All calls are POST requests with a JSON body.
 const (
-	PathOverview = "/v1/overview" // served by a Backend: returns an Overview
-	PathAct      = "/v1/actions"  // served by a Backend or an agent: takes an Action, returns a Result
-	PathRead     = "/v1/details"  // served by a Backend: takes a Query, returns Details
-	PathDownload = "/v1/download" // served by a Backend: takes a Query, returns a file
-	PathNode     = "/v1/node"     // served by an agent: returns a Node
-	PathSettings = "/v1/ui"       // served by the supervisor: takes a SettingsChange, returns an Address
+	PathOverview = "/v1/overview"   // served by a Backend: returns an Overview
+	PathAct      = agentapi.PathAct // served by a Backend or an agent: takes an Action, returns a Result
+	PathRead     = "/v1/details"    // served by a Backend: takes a Query, returns Details
+	PathDownload = "/v1/download"   // served by a Backend: takes a Query, returns a file
+	PathSettings = "/v1/ui"         // served by the supervisor: takes a SettingsChange, returns an Address
 )
 
 // PathAccounts is served by the supervisor to root: it takes an Action, and returns all accounts. Without a verb, it changes nothing.
@@ -50,42 +50,12 @@ type Address struct {
 	Fingerprint string `json:"fingerprint,omitempty"`
 }
 
-const requestLimit = 1 << 20
-
-// Handle serves a function over HTTP. Errors keep their class and text.
-func Handle[In, Out any](fn func(context.Context, In) (Out, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		var out Out
-		in, err := readRequest[In](w, r)
-		if err == nil {
-			out, err = fn(r.Context(), in)
-		}
-		respond(w, out, err)
-	}
-}
-
-func readRequest[In any](w http.ResponseWriter, r *http.Request) (in In, _ error) {
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, requestLimit)).Decode(&in); err != nil {
-		return in, fault.New(fault.Invalid, "the request is not valid JSON: %w", err)
-	}
-	return in, nil
-}
-
-func respond(w http.ResponseWriter, out any, err error) {
-	w.Header().Set("Content-Type", "application/json")
-	if err != nil {
-		w.WriteHeader(http.StatusConflict)
-		out = volumeapi.FailureOf(err)
-	}
-	_ = json.NewEncoder(w).Encode(out) // fails only if the client has disconnected
-}
-
 // Handler serves a Backend.
 func Handler(b Backend) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+PathOverview, Handle(func(ctx context.Context, _ struct{}) (Overview, error) { return b.Overview(ctx) }))
-	mux.Handle("POST "+PathAct, Handle(b.Act))
-	mux.Handle("POST "+PathRead, Handle(b.Read))
+	mux.Handle("POST "+PathOverview, unixhttp.Handle(func(ctx context.Context, _ struct{}) (Overview, error) { return b.Overview(ctx) }))
+	mux.Handle("POST "+PathAct, unixhttp.Handle(b.Act))
+	mux.Handle("POST "+PathRead, unixhttp.Handle(b.Read))
 	mux.Handle("POST "+PathDownload, handleDownload(b))
 	return mux
 }
@@ -143,7 +113,7 @@ func (c Client) post(ctx context.Context, path string, in any) (*http.Response, 
 		return response, nil
 	}
 	defer response.Body.Close()
-	var failure volumeapi.Failure
+	var failure unixhttp.Failure
 	switch {
 	case response.StatusCode == http.StatusNotFound:
 		return nil, fault.New(fault.Unsupported, "%s runs an older version of Holdfast: restart it", c.Peer)
@@ -162,4 +132,4 @@ func cause(err error) error {
 }
 
 // ClassOf returns the name of an error's class in package fault, or "".
-func ClassOf(err error) string { return volumeapi.FailureOf(err).Class }
+func ClassOf(err error) string { return unixhttp.FailureOf(err).Class }

@@ -217,7 +217,7 @@ func (b *Backend) label(ctx context.Context, o *overview.Overview, a overview.Ac
 		return none, fault.New(fault.Invalid, "a disk's name must be on one line and have at most %d characters", maxLabelLength)
 	}
 	return b.runTask(ctx, Task{
-		Title: fmt.Sprintf("named disk %s %q", a.Disks[0], a.Name), Current: disk.Settings(),
+		Title: fmt.Sprintf("named disk %s %q", a.Disks[0], a.Name), Current: overview.DiskSettings(disk),
 		Run: func(ctx context.Context, _ func(string)) (overview.Result, error) {
 			return none, b.history.label(ctx, labelKey(a.Node, a.Disks[0]), name)
 		},

@@ -5,18 +5,19 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-func unknownStatus() localapi.Status {
-	return localapi.Status{Health: localapi.HealthUnknown, Verdict: localapi.VerdictOf(health.Unwatched(), "")}
+func unknownStatus() statusapi.Status {
+	return statusapi.Status{Health: health.Unknown, Verdict: health.Summarize(health.Unwatched(), "")}
 }
 
 // addSnapshot adds Ceph's figures.
@@ -51,14 +52,14 @@ func recoveryOf(pgs cephadmin.PGSummary) *overview.Recovery {
 }
 
 // hasMoved reports whether a disk is missing only because its OSD now runs on another machine.
-func hasMoved(o *overview.Overview, d overview.Disk) bool {
+func hasMoved(o *overview.Overview, d agentapi.Disk) bool {
 	return d.Missing && d.Stack == "" && !slices.ContainsFunc(o.OSDs, func(osd overview.OSD) bool {
 		return !osd.Up && slices.Contains(d.OSDs, osd.ID)
 	})
 }
 
 // addNodes adds the agents' reports to the overview, and the cluster's status including the agents' health checks.
-func addNodes(o *overview.Overview, nodes []overview.Node, status localapi.Status) {
+func addNodes(o *overview.Overview, nodes []agentapi.Node, status statusapi.Status) {
 	status.Checks = slices.Clone(status.Checks)
 	current := o.Source(overview.FromAgents)
 	for _, n := range nodes {
@@ -69,15 +70,15 @@ func addNodes(o *overview.Overview, nodes []overview.Node, status localapi.Statu
 			if len(nodes) > 1 {
 				c.Message = n.Name + ": " + c.Message
 			}
-			if !slices.ContainsFunc(status.Checks, func(has localapi.Check) bool { return has.Code == c.Code && has.Message == c.Message }) {
+			if !slices.ContainsFunc(status.Checks, func(has health.Check) bool { return has.Code == c.Code && has.Message == c.Message }) {
 				status.AddCheck(c)
 			}
 		}
 		o.Plans = append(o.Plans, n.Plans...)
-		n.Plans, n.Checks, n.Disks = nil, nil, slices.DeleteFunc(slices.Clone(n.Disks), func(d overview.Disk) bool { return hasMoved(o, d) })
+		n.Plans, n.Checks, n.Disks = nil, nil, slices.DeleteFunc(slices.Clone(n.Disks), func(d agentapi.Disk) bool { return hasMoved(o, d) })
 		o.Nodes = append(o.Nodes, n)
 	}
-	slices.SortFunc(o.Nodes, func(a, b overview.Node) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(o.Nodes, func(a, b agentapi.Node) int { return cmp.Compare(a.Name, b.Name) })
 	o.Health, o.Verdict, o.Checks, o.Machines = status.Health, status.Verdict, status.Checks, status.Machines
 	o.Protected, o.Mirrors = status.Protected, status.Mirrors
 }

@@ -17,19 +17,20 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // Cluster holds the part of an Overview that also appears in the cluster's status.
 type Cluster struct {
-	Status        localapi.Status // only Health, Verdict, Checks, Machines, Protected and Mirrors are used
+	Status        statusapi.Status // only Health, Verdict, Checks, Machines, Protected and Mirrors are used
 	Snapshot      cluster.Snapshot
 	Daemons       []overview.Daemon
 	Targets       []overview.Target
-	Plans         []overview.Plan // proposals that are not stored by a coordinator or an agent
+	Plans         []agentapi.PlanReport // proposals that are not stored by a coordinator or an agent
 	BackupTargets []overview.BackupTarget
 	BackupsError  error // why Status.Protected and BackupTargets are unknown
 	// InTransition is true during an ordinary start or stop. Daemons are expected to be down then, so checks cause no events.
@@ -42,7 +43,7 @@ type Config struct {
 	Identity overview.Overview
 	Cluster  func(context.Context) (Cluster, error)
 	// Nodes returns the agents' reports. Their checks are added to those of Cluster, unless they are already among them.
-	Nodes   func(context.Context) ([]overview.Node, error)
+	Nodes   func(context.Context) ([]agentapi.Node, error)
 	Storage func(context.Context) (overview.Storage, error)
 	// Coordinators returns a new client. The user's name appears in the coordinators' history; it is "" for reads.
 	Coordinators func(ctx context.Context, user string) (*coordinatorapi.Client, error)
@@ -58,7 +59,7 @@ type Config struct {
 	// Measure calls the function of that name. If it is nil, the graphs stay empty.
 	Measure func(context.Context) (overview.Point, error)
 	// OrderLocal applies a verb to a Local plan. It may be nil if all agents have coordinators.
-	OrderLocal func(ctx context.Context, p overview.Plan, verb overview.Verb, token string) error
+	OrderLocal func(ctx context.Context, p agentapi.PlanReport, verb overview.Verb, token string) error
 	// Events are added to the history, unless it already has them.
 	Events []overview.Event
 	// Load and Save store the history. Load returns nil if nothing is stored.
@@ -82,7 +83,7 @@ type Backend struct {
 	reads      atomic.Int32
 	jobs       jobList
 	cluster    *source[Cluster]
-	nodes      *source[[]overview.Node]
+	nodes      *source[[]agentapi.Node]
 	storage    *source[overview.Storage]
 	plans      *source[coordinated]
 	history    history
@@ -103,7 +104,7 @@ func New(ctx context.Context, c Config) *Backend {
 	b.start, b.history.start, b.background = start, start, func() context.Context { return ctx }
 	b.accounts = &source[struct{}]{read: b.refreshAccounts, pause: accountsPause, start: start}
 	b.cluster = &source[Cluster]{kind: overview.FromCeph, read: c.Cluster, pause: minPause, start: start}
-	b.nodes = &source[[]overview.Node]{kind: overview.FromAgents, read: c.Nodes, pause: minPause, start: start}
+	b.nodes = &source[[]agentapi.Node]{kind: overview.FromAgents, read: c.Nodes, pause: minPause, start: start}
 	b.storage = &source[overview.Storage]{kind: overview.FromVolumes, read: c.Storage, pause: storagePause, start: start}
 	plans := &planReader{dial: c.Coordinators, withNodes: c.Prepare != nil}
 	b.plans = &source[coordinated]{kind: overview.FromCoordinators, read: plans.read, pause: plansPause, start: start}
@@ -172,7 +173,9 @@ func (b *Backend) overview(ctx context.Context) overview.Overview {
 	addSnapshot(&o, ceph.Snapshot)
 	addNodes(&o, nodes, ceph.Status)
 	restrictApprovals(&o)
-	slices.SortStableFunc(o.Plans, func(a, b overview.Plan) int { return cmp.Or(b.Changed.Compare(a.Changed), cmp.Compare(a.ID, b.ID)) })
+	slices.SortStableFunc(o.Plans, func(a, b agentapi.PlanReport) int {
+		return cmp.Or(b.Changed.Compare(a.Changed), cmp.Compare(a.ID, b.ID))
+	})
 	b.history.apply(ctx, &o, plans.events, ceph, time.Now())
 	return o
 }

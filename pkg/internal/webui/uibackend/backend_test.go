@@ -16,12 +16,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
@@ -29,7 +30,7 @@ import (
 // machine is a cluster without coordinators. Tests change it between overviews, while no read is running.
 type machine struct {
 	mu       sync.Mutex
-	node     overview.Node
+	node     agentapi.Node
 	stored   storage.Bytes
 	hung     bool // Ceph does not respond
 	noAgent  bool
@@ -49,20 +50,20 @@ func (m *machine) start(t *testing.T, changes ...func(*Config)) *Backend {
 				<-ctx.Done()
 				return c, ctx.Err()
 			}
-			c.Status.Health, c.Snapshot.At, c.InTransition = localapi.HealthOK, time.Now(), m.starting
+			c.Status.Health, c.Snapshot.At, c.InTransition = health.OK, time.Now(), m.starting
 			c.Snapshot.Status.PGMap.Total, c.Snapshot.Status.PGMap.Used = 1000, int64(stored)
 			c.Snapshot.Pools = []ceph.PoolInfo{{Name: "rbd", Size: 1, Stored: stored, MaxAvail: 1000 - stored}}
 			return c, nil
 		},
-		Nodes: func(context.Context) ([]overview.Node, error) {
+		Nodes: func(context.Context) ([]agentapi.Node, error) {
 			if m.noAgent {
 				return nil, errors.New("the agent does not respond")
 			}
-			return []overview.Node{m.node}, nil
+			return []agentapi.Node{m.node}, nil
 		},
 		Storage:      func(context.Context) (overview.Storage, error) { return overview.Storage{}, nil },
 		Coordinators: func(context.Context, string) (*coordinatorapi.Client, error) { return nil, errors.New("no leader") },
-		OrderLocal: func(_ context.Context, _ overview.Plan, _ overview.Verb, token string) error {
+		OrderLocal: func(_ context.Context, _ agentapi.PlanReport, _ overview.Verb, token string) error {
 			m.tokens = append(m.tokens, token)
 			return nil
 		},
@@ -92,9 +93,9 @@ func after(t *testing.T, b *Backend, d time.Duration) overview.Overview {
 func TestAHungSourceDelaysNoOtherAndIsNeverHealthy(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for _, idle := range []time.Duration{2 * time.Second, time.Minute} {
-			m := &machine{node: overview.Node{Name: "n"}}
+			m := &machine{node: agentapi.Node{Name: "n"}}
 			b := m.start(t)
-			if o := after(t, b, 0); o.Health != localapi.HealthOK || o.Source(overview.FromCoordinators).Error != "no leader" {
+			if o := after(t, b, 0); o.Health != health.OK || o.Source(overview.FromCoordinators).Error != "no leader" {
 				t.Fatalf("the first overview is %+v", o)
 			}
 			m.hung = true
@@ -102,7 +103,7 @@ func TestAHungSourceDelaysNoOtherAndIsNeverHealthy(t *testing.T) {
 			for time.Since(o.Source(overview.FromCeph).At) <= 15*time.Second {
 				o = after(t, b, 2*time.Second)
 			}
-			if o.Health != localapi.HealthUnknown || o.Source(overview.FromCeph).Current() || !o.Source(overview.FromAgents).Current() {
+			if o.Health != health.Unknown || o.Source(overview.FromCeph).Current() || !o.Source(overview.FromAgents).Current() {
 				t.Errorf("after %s the health is %s, and the sources are %+v", idle, o.Health, o.Sources)
 			}
 		}
@@ -111,8 +112,8 @@ func TestAHungSourceDelaysNoOtherAndIsNeverHealthy(t *testing.T) {
 
 func TestACheckClearsOnlyOnEvidenceAndEventsOutliveARestart(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		m := &machine{node: overview.Node{Name: "n", Checks: []localapi.Check{{Code: "HF-DISK-FAILING", Severity: localapi.HealthErr}}}}
-		if o := after(t, m.start(t), 0); o.Health != localapi.HealthErr {
+		m := &machine{node: agentapi.Node{Name: "n", Checks: []health.Check{{Code: "HF-DISK-FAILING", Severity: health.Err}}}}
+		if o := after(t, m.start(t), 0); o.Health != health.Err {
 			t.Errorf("the health with a failing disk is %s", o.Health)
 		}
 		m.noAgent, m.node.Checks = true, nil
@@ -133,7 +134,7 @@ func TestACheckClearsOnlyOnEvidenceAndEventsOutliveARestart(t *testing.T) {
 
 func TestAStartCausesNoEventsButAGapIsRecordedOnce(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		m := &machine{starting: true, node: overview.Node{Name: "n", Checks: []localapi.Check{{Code: "HF-MGR-DOWN"}}}}
+		m := &machine{starting: true, node: agentapi.Node{Name: "n", Checks: []health.Check{{Code: "HF-MGR-DOWN"}}}}
 		m.initial = []overview.Event{{At: time.Now(), Kind: overview.EventRaised, Code: "HF-SUPERVISOR-DOWN"}}
 		for range 2 {
 			if o := after(t, m.start(t), time.Minute); len(o.Events) != 1 || o.Events[0].Code != "HF-SUPERVISOR-DOWN" {
@@ -161,7 +162,7 @@ func TestADeadOSDIsNotResolvedByBeingMarkedOut(t *testing.T) {
 func TestAProblemThatBecameAnotherOneIsNotResolved(t *testing.T) {
 	now := time.Now()
 	o := &overview.Overview{Sources: []overview.Source{{Kind: overview.FromCeph, At: now}, {Kind: overview.FromAgents, At: now}}}
-	o.Checks = []localapi.Check{{Code: "HF-DAEMON-CRASHLOOP", Severity: localapi.HealthWarn}}
+	o.Checks = []health.Check{{Code: "HF-DAEMON-CRASHLOOP", Severity: health.Warn}}
 	s := &stored{Failing: map[string]string{"HF-DAEMON-DOWN": "osd.1 exited"}}
 	s.recordChecks(o, nil, now)
 	if len(s.Events) != 1 || s.Events[0].Kind != overview.EventRaised {
@@ -241,9 +242,9 @@ func TestTheForecastNeedsThreeDaysOfGrowth(t *testing.T) {
 func TestAPlanIsApprovedOnlyWithEverySerialNumber(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		body := &plan.Plan{ID: "p", Disks: []plan.Disk{{ID: "b", Use: plan.Take}, {ID: "a", Use: plan.Release}, {ID: "c", Use: plan.Keep}}}
-		m := &machine{node: overview.Node{
-			Name: "n", Disks: []overview.Disk{{ID: "a", Serial: "S-1111"}, {ID: "b", Serial: "S-2222"}, {ID: "c", Serial: "S-3333"}},
-			Plans: []overview.Plan{{ID: "p", Node: "n", Phase: executor.Proposed, Body: body, Local: true}},
+		m := &machine{node: agentapi.Node{
+			Name: "n", Disks: []agentapi.Disk{{ID: "a", Serial: "S-1111"}, {ID: "b", Serial: "S-2222"}, {ID: "c", Serial: "S-3333"}},
+			Plans: []agentapi.PlanReport{{ID: "p", Node: "n", Phase: executor.Proposed, Body: body, Local: true}},
 		}}
 		b := m.start(t)
 		approve := func(typed map[plan.DiskID]string) error {
@@ -264,7 +265,7 @@ func TestAPlanIsApprovedOnlyWithEverySerialNumber(t *testing.T) {
 func TestAnOSDIsNotDeletedByOneClick(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		body := &plan.Plan{ID: "p", Disks: []plan.Disk{{ID: "a", Use: plan.Keep}}, Steps: []plan.Step{{Kind: "osd-purge"}}}
-		m := &machine{node: overview.Node{Name: "n", Plans: []overview.Plan{{ID: "p", Phase: executor.Proposed, Body: body, Local: true}}}}
+		m := &machine{node: agentapi.Node{Name: "n", Plans: []agentapi.PlanReport{{ID: "p", Phase: executor.Proposed, Body: body, Local: true}}}}
 		if _, err := m.start(t).Act(t.Context(), overview.Action{Verb: overview.Approve, Plan: "p"}); !errors.Is(err, fault.Denied) {
 			t.Errorf("Act returns %v", err)
 		}
@@ -273,8 +274,10 @@ func TestAnOSDIsNotDeletedByOneClick(t *testing.T) {
 
 func TestADisksNameIsStoredAndADamagedHistoryIsKept(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		m := &machine{node: overview.Node{Name: "n", Disks: []overview.Disk{{ID: "a"}}}}
-		name := overview.Action{Verb: overview.Label, Node: "n", Disks: []storage.DiskID{"a"}, Name: "왼쪽 위", Seen: overview.Disk{}.Settings()}
+		m := &machine{node: agentapi.Node{Name: "n", Disks: []agentapi.Disk{{ID: "a"}}}}
+		name := overview.Action{
+			Verb: overview.Label, Node: "n", Disks: []storage.DiskID{"a"}, Name: "왼쪽 위", Seen: overview.DiskSettings(agentapi.Disk{}),
+		}
 		if _, err := m.start(t).Act(t.Context(), name); err != nil {
 			t.Fatal(err)
 		}

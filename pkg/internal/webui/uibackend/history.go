@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -194,7 +194,7 @@ func (h *history) apply(ctx context.Context, o *overview.Overview, others []over
 func (s *stored) recordChecks(o *overview.Overview, unresolved []codes.Code, now time.Time) bool {
 	count, failing := len(s.Events), map[string]string{}
 	for _, c := range o.Checks {
-		if _, seen := failing[c.Code]; seen || c.Severity == localapi.SeverityInfo {
+		if _, seen := failing[c.Code]; seen || c.Severity == health.Info {
 			continue
 		}
 		failing[c.Code] = c.Message
@@ -203,7 +203,7 @@ func (s *stored) recordChecks(o *overview.Overview, unresolved []codes.Code, now
 		}
 	}
 	isRaised := func(code codes.Code) bool {
-		return slices.Contains(unresolved, code) || slices.ContainsFunc(o.Checks, func(c localapi.Check) bool { return c.Code == string(code) })
+		return slices.Contains(unresolved, code) || slices.ContainsFunc(o.Checks, func(c health.Check) bool { return c.Code == string(code) })
 	}
 	complete := o.Source(overview.FromCeph).Current() && o.KnowsAllDisks()
 	for _, code := range slices.Sorted(maps.Keys(s.Failing)) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -94,7 +95,7 @@ func TestACancelledJobIsUndoneUnlessItMustRunToItsEnd(t *testing.T) {
 
 func TestAnEditWithoutItsSettingsIsRefused(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		b := (&machine{node: overview.Node{Name: "n", Disks: []overview.Disk{{ID: "a"}}}}).start(t)
+		b := (&machine{node: agentapi.Node{Name: "n", Disks: []agentapi.Disk{{ID: "a"}}}}).start(t)
 		act(t, b, overview.Action{Verb: overview.Label, Node: "n", Disks: []storage.DiskID{"a"}}, fault.Invalid)
 	})
 }

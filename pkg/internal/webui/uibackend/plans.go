@@ -15,13 +15,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
 // coordinated holds the data that the coordinators provide.
 type coordinated struct {
-	plans  []overview.Plan
+	plans  []agentapi.PlanReport
 	events []overview.Event
 	nodes  []overview.Maintenance
 }
@@ -82,7 +83,7 @@ func (r *planReader) read(ctx context.Context) (all coordinated, err error) {
 	return all, err
 }
 
-func (r *planReader) readPlans(ctx context.Context, client *coordinatorapi.Client) (list []overview.Plan, err error) {
+func (r *planReader) readPlans(ctx context.Context, client *coordinatorapi.Client) (list []agentapi.PlanReport, err error) {
 	var messages []*v1.Plan
 	for token, more := "", true; more; more = token != "" {
 		page, err := call(ctx, client, api.ListPlans, &v1.ListPlansRequest{PageSize: pageSize, PageToken: token, Over: true})
@@ -134,7 +135,7 @@ func (r *planReader) body(ctx context.Context, client *coordinatorapi.Client, m 
 	if r.bodies == nil {
 		r.bodies = map[string]*plan.Plan{}
 	}
-	r.bodies[m.GetId()] = overview.Brief(p) // kept even if a later call fails
+	r.bodies[m.GetId()] = agentapi.Brief(p) // kept even if a later call fails
 	return r.bodies[m.GetId()], nil
 }
 
@@ -145,8 +146,8 @@ func changed(m *v1.Plan) time.Time {
 // phaseApproved is the coordinators' name for executor.Waiting. Their other phases have the executor's names.
 const phaseApproved = "approved"
 
-func planOf(m *v1.Plan, body *plan.Plan) (overview.Plan, error) {
-	p := overview.Plan{
+func planOf(m *v1.Plan, body *plan.Plan) (agentapi.PlanReport, error) {
+	p := agentapi.PlanReport{
 		ID: plan.ID(m.GetId()), Node: m.GetNode(), Subject: m.GetSubject(), What: m.GetWhat(), Phase: executor.Phase(m.GetPhase()), Body: body,
 		Over: m.GetEnded() != nil, Changed: changed(m), ApprovedBy: m.GetApprovedBy(), Superseded: m.GetSupersededWhy(),
 	}

@@ -5,11 +5,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func (m Machine) cancelInvitation(_ context.Context, a action) (task, error) {
@@ -46,7 +46,7 @@ func (m Machine) maintain(_ context.Context, a action) (task, error) {
 			_, err := machineapi.Maintain.Call(ctx, m.supervisor(), r)
 			return err
 		}
-		request.Follow = func(done func(*localapi.Machines) bool) error {
+		request.Follow = func(done func(*statusapi.Machines) bool) error {
 			return poll.Until(ctx, time.Second, func() (bool, error) {
 				all, err := machineapi.List.Call(ctx, m.supervisor(), peer.None{})
 				if err != nil || done(all) {

@@ -7,17 +7,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func protectedCluster(t testing.TB) overview.Overview {
 	o := fineCluster(t)
 	last, first := time.Date(2027, 1, 5, 3, 0, 0, 0, time.UTC), o.Storage.Volumes[0]
 	kind := map[bool]string{true: "cephfs", false: "rbd"}[first.Shared]
-	o.Protected = []localapi.Protected{
+	o.Protected = []statusapi.Protected{
 		{Volume: first.Name, Type: kind, Target: "usb", LastBackup: last, Error: "check that its disk is mounted"},
 		{Volume: "photos", Type: "cephfs", Target: "usb", Backups: "daily=30", LastBackup: last, LastTest: last.Add(time.Minute)},
 		{Volume: hostileName, Type: "rbd", Target: "usb", Late: true},
@@ -55,7 +55,7 @@ func crowdedCluster(t testing.TB) overview.Overview {
 		shared.Name, shared.Volume = name, name
 		if i%2 == 0 {
 			o.Storage.Shares = append(o.Storage.Shares, shared)
-			o.Protected = append(o.Protected, localapi.Protected{Volume: name, Type: "cephfs", Target: "usb", LastBackup: time.Now()})
+			o.Protected = append(o.Protected, statusapi.Protected{Volume: name, Type: "cephfs", Target: "usb", LastBackup: time.Now()})
 		}
 	}
 	return o
@@ -82,17 +82,18 @@ func TestThePagesShowBackups(t *testing.T) {
 func TestAVolumesPageShowsTheAgeOfItsStandbyCopy(t *testing.T) {
 	complete := time.Date(2027, 1, 4, 22, 15, 0, 0, time.UTC)
 	for _, c := range []struct {
-		mirror localapi.Mirror
+		mirror statusapi.Mirror
 		want   []string
 	}{
-		{localapi.Mirror{Type: "cephfs", Role: localapi.MirrorPrimary, Complete: complete}, []string{"Mirrored to office.", "2027-01-04 22:15"}},
-		{localapi.Mirror{Type: "cephfs", Role: localapi.MirrorCopy, Complete: complete}, []string{"a volume at office.", "2027-01-04 22:15"}},
-		{localapi.Mirror{Type: "cephfs", Role: localapi.MirrorCopy}, []string{"No copy is complete yet.", "!Newest complete copy"}},
-		{localapi.Mirror{Type: "rbd", Role: localapi.MirrorPrimary, Complete: complete}, []string{"!Mirrored to"}},
+		{statusapi.Mirror{Type: "cephfs", Role: statusapi.MirrorPrimary, Complete: complete},
+			[]string{"Mirrored to office.", "2027-01-04 22:15"}},
+		{statusapi.Mirror{Type: "cephfs", Role: statusapi.MirrorCopy, Complete: complete}, []string{"a volume at office.", "2027-01-04 22:15"}},
+		{statusapi.Mirror{Type: "cephfs", Role: statusapi.MirrorCopy}, []string{"No copy is complete yet.", "!Newest complete copy"}},
+		{statusapi.Mirror{Type: "rbd", Role: statusapi.MirrorPrimary, Complete: complete}, []string{"!Mirrored to"}},
 	} {
 		o := protectedCluster(t)
 		c.mirror.Volume, c.mirror.Peer = "photos", "office"
-		o.Mirrors = []localapi.Mirror{c.mirror}
+		o.Mirrors = []statusapi.Mirror{c.mirror}
 		s := newSite(t, example{Overview: o})
 		wantResponse(t, s.request("volume?id=v2", nil, "Cookie", s.logIn(Viewer)), http.StatusOK, c.want...)
 	}
@@ -103,7 +104,7 @@ func TestDoubtfulBackupsNeedAttention(t *testing.T) {
 		"links are missing": func(o *overview.Overview) { o.Protected[1].Warning = "links are missing" },
 		"system disk":       func(o *overview.Overview) { o.BackupTargets[0].Local = true },
 		"No backup": func(o *overview.Overview) {
-			o.Protected[2] = localapi.Protected{Volume: "photos", Type: "cephfs", Target: "cloud", Backups: "daily=7"}
+			o.Protected[2] = statusapi.Protected{Volume: "photos", Type: "cephfs", Target: "cloud", Backups: "daily=7"}
 			o.Protected[1].Backups = "none"
 		},
 	} {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const (
@@ -90,7 +89,7 @@ func (f *feed) within(ctx context.Context, age time.Duration) *state {
 // lost returns the last state with every source marked as outdated.
 func lost(last *state, why string, asked time.Time) *state {
 	o := *last.Overview
-	o.Health, o.Verdict, o.Checks = localapi.HealthUnknown, localapi.VerdictOf(health.Unwatched(), ""), nil
+	o.Health, o.Verdict, o.Checks = health.Unknown, health.Summarize(health.Unwatched(), ""), nil
 	o.Sources, o.Nodes = slices.Clone(o.Sources), slices.Clone(o.Nodes)
 	for i := range o.Sources {
 		o.Sources[i].Error = why

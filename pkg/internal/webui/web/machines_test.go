@@ -5,18 +5,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func memberCluster(t testing.TB) overview.Overview {
 	o := fineCluster(t)
-	o.Machines = &localapi.Machines{This: "m1", Summary: "3, and none may fail: only 2 of the 3 monitors are up", List: []localapi.Machine{
-		{Name: "m1", Address: "10.0.0.1", State: localapi.MachineUp},
-		{Name: "m2", Address: "10.0.0.2", State: localapi.MachineDown},
-		{Name: hostileName, Address: "10.0.0.3", State: localapi.MachineJoining},
+	o.Machines = &statusapi.Machines{This: "m1", Summary: "3, and none may fail: only 2 of the 3 monitors are up", List: []statusapi.Machine{
+		{Name: "m1", Address: "10.0.0.1", State: statusapi.MachineUp},
+		{Name: "m2", Address: "10.0.0.2", State: statusapi.MachineDown},
+		{Name: hostileName, Address: "10.0.0.3", State: statusapi.MachineJoining},
 	}}
-	o.Machines.Invitations = []localapi.OpenInvitation{{ID: "3f9a1c", By: "m1", Expires: time.Now().Add(time.Hour)}}
+	o.Machines.Invitations = []statusapi.OpenInvitation{{ID: "3f9a1c", By: "m1", Expires: time.Now().Add(time.Hour)}}
 	o.Maintenance = []overview.Maintenance{{Node: "m1"}, {Node: "m2", Why: "new fan"}}
 	return o
 }

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // preset is a schedule that the page offers in words.
@@ -93,7 +93,7 @@ func (s scheduleView) IsSet() bool { return s.Snapshots != noRule || s.Backups !
 // Schedule returns the rules of the volume's page.
 func (v *view) Schedule() scheduleView {
 	volume := v.Volume()
-	rows := slices.DeleteFunc(slices.Clone(v.Protected), func(p localapi.Protected) bool { return !v.isAbout(p, *volume) })
+	rows := slices.DeleteFunc(slices.Clone(v.Protected), func(p statusapi.Protected) bool { return !v.isAbout(p, *volume) })
 	now := overview.ScheduleSettings(rows)
 	s := scheduleView{Snapshots: now["snapshots"], Backups: now["backups"], Target: now["target"], At: now["at"], Settings: now,
 		Presets: presets()}
@@ -103,7 +103,7 @@ func (v *view) Schedule() scheduleView {
 		}
 	}
 	wasScheduled := func(s overview.Snapshot) bool { return s.Volume == volume.Name && strings.Contains(s.Name, "-auto-") }
-	s.MayExpire = !s.IsSet() && (slices.ContainsFunc(rows, func(p localapi.Protected) bool { return !p.LastBackup.IsZero() }) ||
+	s.MayExpire = !s.IsSet() && (slices.ContainsFunc(rows, func(p statusapi.Protected) bool { return !p.LastBackup.IsZero() }) ||
 		slices.ContainsFunc(v.BackupTargets, func(t overview.BackupTarget) bool { return t.HadBackups }) ||
 		slices.ContainsFunc(v.Storage.Snapshots, wasScheduled))
 	if !s.IsSet() {

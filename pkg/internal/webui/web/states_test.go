@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/layout"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/smart"
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -34,15 +34,15 @@ type example struct {
 
 func examples(t testing.TB) []example {
 	old := fineCluster(t)
-	old.Health, old.Verdict = localapi.HealthUnknown, localapi.VerdictOf(health.Unwatched(), "")
-	old.Checks = []localapi.Check{{
-		Code: string(codes.MonUnreachable), Severity: localapi.HealthUnknown, Message: "the monitors do not respond",
+	old.Health, old.Verdict = health.Unknown, health.Summarize(health.Unwatched(), "")
+	old.Checks = []health.Check{{
+		Code: string(codes.MonUnreachable), Severity: health.Unknown, Message: "the monitors do not respond",
 		Action: "wait for the monitors to come up; read /var/lib/holdfast/log/mon.a.log",
 	}}
 	old.Sources[0] = overview.Source{Kind: overview.FromCeph, At: time.Now().Add(-time.Hour), Error: "the monitors do not respond"}
 	empty := overview.Overview{
-		Name: "nas-1", Command: "holdfast", Health: localapi.HealthOK, Sources: currentSources(),
-		Verdict: localapi.VerdictOf(health.Of(health.Facts{Known: true, Probe: health.ProbeMissing}), ""),
+		Name: "nas-1", Command: "holdfast", Health: health.OK, Sources: currentSources(),
+		Verdict: health.Summarize(health.Of(health.Facts{Known: true, Probe: health.ProbeMissing}), ""),
 	}
 	return []example{
 		{name: "fine", Overview: fineCluster(t)},
@@ -56,7 +56,7 @@ func examples(t testing.TB) []example {
 		{name: "old", Overview: old},
 		{name: "lost", Overview: withGrowth(t, executor.Running), lost: true},
 		{name: "empty", Overview: empty},
-		{name: "absent", Overview: overview.Overview{Command: "holdfast", Absent: true, Health: localapi.HealthUnknown}},
+		{name: "absent", Overview: overview.Overview{Command: "holdfast", Absent: true, Health: health.Unknown}},
 		{name: "large", Overview: largeCluster(t, 1000)},
 		{name: "crowded", Overview: crowdedCluster(t)},
 	}
@@ -69,15 +69,15 @@ func currentSources() (list []overview.Source) {
 	return list
 }
 
-func exampleDisk(bay int, serial string, terabytes storage.Bytes) overview.Disk {
-	return overview.Disk{
+func exampleDisk(bay int, serial string, terabytes storage.Bytes) agentapi.Disk {
+	return agentapi.Disk{
 		ID: storage.DiskID("serial." + serial), Device: "sd" + string(rune('a'+bay%26)), Serial: serial, Model: "Example NAS HDD",
 		Bay: fmt.Sprint("Slot ", bay), Size: terabytes * layout.TB, Health: smart.Good, Temperature: 33 + int64(bay%5), Hours: 9120,
 		Reasons: []string{"it is in use"},
 	}
 }
 
-func verdictOf(o *overview.Overview, pgs ...health.PGs) localapi.Verdict {
+func verdictOf(o *overview.Overview, pgs ...health.PGs) health.Summary {
 	facts := health.Facts{Known: true, Probe: health.ProbeWritten, PGs: pgs}
 	facts.Pools = []health.Pool{{Name: "rbd", Size: o.Pools[0].Size, MinSize: o.Pools[0].Size - 1, Data: 1}}
 	for _, osd := range o.OSDs {
@@ -86,7 +86,7 @@ func verdictOf(o *overview.Overview, pgs ...health.PGs) localapi.Verdict {
 	for _, c := range o.Checks {
 		facts.Codes = append(facts.Codes, codes.Code(c.Code))
 	}
-	return localapi.VerdictOf(health.Of(facts), "")
+	return health.Summarize(health.Of(facts), "")
 }
 
 func mediaStack(t testing.TB) stack.Stack {
@@ -101,16 +101,16 @@ func mediaStack(t testing.TB) stack.Stack {
 
 func fineCluster(t testing.TB) overview.Overview {
 	now, media := time.Now(), mediaStack(t)
-	node := overview.Node{Name: "nas-1", Disks: []overview.Disk{
+	node := agentapi.Node{Name: "nas-1", Disks: []agentapi.Disk{
 		exampleDisk(1, "WD-A1K47", 4), exampleDisk(2, "WD-B2M81", 8), exampleDisk(3, "ZA-30C19", 8), exampleDisk(4, "ZA-41F52", 8),
 		exampleDisk(5, "ZA-57H03", 8), exampleDisk(6, "WD-D4T26", 8),
-	}, Stacks: []overview.Stack{{
+	}, Stacks: []agentapi.Stack{{
 		Name: "media", Layout: media.Layout, Capacity: media.Capacity(), Survives: 1, Mount: "/srv/media",
 		Used: 2900 * storage.GiB, Size: 3660 * storage.GiB,
 	}}}
 	node.Disks[0].Stack, node.Disks[1].Stack, node.Disks[5].Reasons, node.Disks[5].Hours = "media", "media", nil, 2
 	o := overview.Overview{
-		Name: "nas-1", FSID: "7c1e52a4-9b0d-4f6e-8a31-5d2c9e7b40f8", Command: "holdfast", Sources: currentSources(), Health: localapi.HealthOK,
+		Name: "nas-1", FSID: "7c1e52a4-9b0d-4f6e-8a31-5d2c9e7b40f8", Command: "holdfast", Sources: currentSources(), Health: health.OK,
 		Raw: 24 * layout.TB, RawUsed: 8100 * storage.GiB, FullInDays: 94, Quorum: []string{"a"},
 		Pools: []overview.Pool{
 			{Name: "rbd", Size: 3, Data: 1, Stored: 1900 * storage.GiB, Available: 4300 * storage.GiB, Uses: []string{"rbd"}},
@@ -140,7 +140,7 @@ func fineCluster(t testing.TB) overview.Overview {
 		node.Disks[2+id].OSDs = []int{id}
 		o.OSDs = append(o.OSDs, overview.OSD{ID: id, Host: "nas-1", Up: true, In: true, Used: o.RawUsed / 3, Size: 8 * layout.TB})
 	}
-	o.Nodes, o.Verdict = []overview.Node{node}, verdictOf(&o, health.PGs{State: "active+clean", Count: 128})
+	o.Nodes, o.Verdict = []agentapi.Node{node}, verdictOf(&o, health.PGs{State: "active+clean", Count: 128})
 	return o
 }
 
@@ -151,16 +151,16 @@ func failingCluster(t testing.TB) overview.Overview {
 	o.Nodes[0].Disks[5].Reasons = []string{"it contains an ntfs file system " + hostileName}
 	o.Nodes[0].Disks = append(o.Nodes[0].Disks, exampleDisk(7, "WD-E5P90", 8))
 	o.Nodes[0].Disks[6].Reasons = nil
-	o.OSDs[1].Up, o.Health = false, localapi.HealthErr
+	o.OSDs[1].Up, o.Health = false, health.Err
 	o.Storage.Volumes[2].Name, o.Storage.Volumes[2].Fault = hostileName, "it should be mounted at /srv/vm, but is not"
 	o.Events = append([]overview.Event{
 		{At: time.Now().Add(-4 * time.Minute), Kind: overview.EventRaised, Code: string(codes.OSDDown), Text: "1 osds down"},
 	}, o.Events...)
-	o.Checks = []localapi.Check{
-		{Code: string(codes.OSDDown), Severity: localapi.HealthWarn, Message: "1 osds down", Ceph: "OSD_DOWN",
+	o.Checks = []health.Check{
+		{Code: string(codes.OSDDown), Severity: health.Warn, Message: "1 osds down", Ceph: "OSD_DOWN",
 			Action: "read /var/lib/holdfast/log/osd.1.log"},
 		{
-			Code: string(codes.DiskFailing), Severity: localapi.HealthErr, Message: "disk serial.WD-A1K47 is failing: 31 sectors cannot be read",
+			Code: string(codes.DiskFailing), Severity: health.Err, Message: "disk serial.WD-A1K47 is failing: 31 sectors cannot be read",
 			Action: "connect a new disk, then approve the plan in `holdfast plan list`",
 		},
 	}
@@ -172,10 +172,10 @@ func failingCluster(t testing.TB) overview.Overview {
 func deadDiskCluster(t testing.TB) overview.Overview {
 	o := fineCluster(t)
 	disks := o.Nodes[0].Disks
-	disks[2].Dead, disks[2].Health, o.OSDs[0].Up, o.Health = true, smart.Unknown, false, localapi.HealthWarn
+	disks[2].Dead, disks[2].Health, o.OSDs[0].Up, o.Health = true, smart.Unknown, false, health.Warn
 	disks[0], disks[2] = disks[2], disks[0]
-	o.Checks = []localapi.Check{{
-		Code: string(codes.OSDDiskDead), Severity: localapi.HealthWarn, Message: "osd.0 is down: its disk reports 0 bytes",
+	o.Checks = []health.Check{{
+		Code: string(codes.OSDDiskDead), Severity: health.Warn, Message: "osd.0 is down: its disk reports 0 bytes",
 		Action: "install a new disk and run `holdfast osd prepare NEWDISK --yes`; when the data is safe, run `holdfast osd remove 0 --yes`",
 	}}
 	o.Recovery = &overview.Recovery{Clean: 48, PGs: 128, Rate: 96 * storage.MiB}
@@ -185,14 +185,14 @@ func deadDiskCluster(t testing.TB) overview.Overview {
 
 func fullCluster(t testing.TB) overview.Overview {
 	o := fineCluster(t)
-	o.RawUsed, o.FullInDays, o.Health = o.Raw/100*95, 0, localapi.HealthErr
+	o.RawUsed, o.FullInDays, o.Health = o.Raw/100*95, 0, health.Err
 	o.Pools[0].Stored = o.RawUsed/3 - o.Pools[1].Stored
 	o.Storage.Volumes[2].Size, o.Targets[0].Error = 6*storage.TiB, "the mail server refused the password"
 	for i := range o.OSDs {
 		o.Pools[i].Available, o.Pools[i].Full, o.OSDs[i].Used = 0, true, o.RawUsed/3
 	}
-	o.Checks = []localapi.Check{{
-		Code: string(codes.PoolFull), Severity: localapi.HealthErr, Message: "3 full osd(s)",
+	o.Checks = []health.Check{{
+		Code: string(codes.PoolFull), Severity: health.Err, Message: "3 full osd(s)",
 		Action: "delete volumes, or delete files and run `holdfast volume reclaim NAME --full`",
 	}}
 	o.Verdict = verdictOf(&o, health.PGs{State: "active+clean", Count: 128})
@@ -206,7 +206,7 @@ func withGrowth(t testing.TB, phase executor.Phase) overview.Overview {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shown := overview.Plan{ID: p.ID, Node: "nas-1", Subject: p.Subject, What: p.What, Phase: phase, Body: overview.Brief(p)}
+	shown := agentapi.PlanReport{ID: p.ID, Node: "nas-1", Subject: p.Subject, What: p.What, Phase: phase, Body: agentapi.Brief(p)}
 	shown.Status.Steps, shown.Changed = len(p.Steps), time.Now()
 	if phase == executor.Running {
 		s := &o.Nodes[0].Stacks[0]
@@ -216,7 +216,7 @@ func withGrowth(t testing.TB, phase executor.Phase) overview.Overview {
 		shown.Status.Progress = executor.Progress{Done: 82, Total: 100, Rate: 143e6}
 		shown.Status.Moved, shown.Status.Ahead = time.Now(), &executor.Forecast{Low: 8 * 3600, High: 10 * 3600}
 	}
-	o.Plans = []overview.Plan{shown}
+	o.Plans = []agentapi.PlanReport{shown}
 	return o
 }
 
@@ -224,11 +224,11 @@ func withGrowth(t testing.TB, phase executor.Phase) overview.Overview {
 func largeCluster(t testing.TB, osds int) overview.Overview {
 	o := fineCluster(t)
 	o.Name, o.Namespace, o.Command, o.Nodes, o.OSDs, o.Storage.Volumes = "ceph", "holdfast-system", "kubectl holdfast", nil, nil, nil
-	o.Raw, o.RawUsed, o.Health = storage.Bytes(osds)*8*layout.TB, storage.Bytes(osds)*3*layout.TB, localapi.HealthWarn
+	o.Raw, o.RawUsed, o.Health = storage.Bytes(osds)*8*layout.TB, storage.Bytes(osds)*3*layout.TB, health.Warn
 	o.Pools[0].Stored, o.Pools[0].Available = o.RawUsed/3, o.Raw/6
 	for id := range osds {
 		if id%20 == 0 {
-			o.Nodes = append(o.Nodes, overview.Node{Name: fmt.Sprintf("node-%02d.storage.example.org", id/20)})
+			o.Nodes = append(o.Nodes, agentapi.Node{Name: fmt.Sprintf("node-%02d.storage.example.org", id/20)})
 		}
 		node, disk := &o.Nodes[id/20], exampleDisk(id%20+1, fmt.Sprintf("ZA-%05d", id), 8)
 		disk.OSDs = []int{id}
@@ -243,7 +243,7 @@ func largeCluster(t testing.TB, osds int) overview.Overview {
 			})
 		}
 	}
-	o.Checks = []localapi.Check{{Code: string(codes.OSDDown), Severity: localapi.HealthWarn, Message: "1 osds down", Action: "check node-00"}}
+	o.Checks = []health.Check{{Code: string(codes.OSDDown), Severity: health.Warn, Message: "1 osds down", Action: "check node-00"}}
 	o.Verdict = verdictOf(&o, health.PGs{State: "active+clean", Count: 32000}, health.PGs{State: "active+undersized+degraded", Count: 96})
 	return o
 }

@@ -7,14 +7,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 const noRule = overview.NoRule
 
 type backupRow struct {
-	localapi.Protected
+	statusapi.Protected
 	Badge badge
 }
 
@@ -26,7 +26,7 @@ func (v *view) nameInLists(volume overview.Volume) string {
 	return volume.Name
 }
 
-func (v *view) isAbout(p localapi.Protected, volume overview.Volume) bool {
+func (v *view) isAbout(p statusapi.Protected, volume overview.Volume) bool {
 	return v.nameInLists(volume) == p.Volume && volume.Shared == (p.Type == "cephfs")
 }
 
@@ -37,7 +37,7 @@ func (v *view) KnowsBackups() bool { return v.Lost == "" && v.BackupsError == ""
 func (v *view) Backups() listOf[backupRow] {
 	var good, others []backupRow
 	of := v.Volume()
-	for _, p := range matching(v, v.Protected, func(p localapi.Protected) string { return p.Volume }) {
+	for _, p := range matching(v, v.Protected, func(p statusapi.Protected) string { return p.Volume }) {
 		switch row := (backupRow{Protected: p, Badge: v.backupState(p)}); {
 		case of != nil && !v.isAbout(p, *of):
 		case row.Badge.Tone == fine:
@@ -59,7 +59,7 @@ func (v *view) Backups() listOf[backupRow] {
 }
 
 // backupState returns a badge with the key of its text.
-func (v *view) backupState(p localapi.Protected) badge {
+func (v *view) backupState(p statusapi.Protected) badge {
 	switch {
 	case p.Error != "" || p.TestError != "" || p.SnapshotError != "":
 		return badge{bad, "backup.failed"}
@@ -153,9 +153,9 @@ func (v *view) USBChoices() (list []usbChoice) {
 }
 
 // Mirror returns the mirror of the volume's page, or nil.
-func (v *view) Mirror() *localapi.Mirror {
+func (v *view) Mirror() *statusapi.Mirror {
 	volume := v.Volume()
-	if i := slices.IndexFunc(v.Mirrors, func(m localapi.Mirror) bool {
+	if i := slices.IndexFunc(v.Mirrors, func(m statusapi.Mirror) bool {
 		return (m.Volume == volume.Name || m.Volume == volume.Claim) && (m.Type == "cephfs") == volume.Shared
 	}); i >= 0 {
 		return &v.Mirrors[i]

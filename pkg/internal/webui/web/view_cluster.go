@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -89,15 +89,15 @@ func (v *view) Hosts() (list []hostView) {
 // MachineBadge shows the state of a machine. The supervisors report it also without a quorum.
 func (v *view) MachineBadge(state string) badge {
 	known, exists := map[string]badge{
-		localapi.MachineUp:          v.badge(fine, "machine.up"),
-		localapi.MachineDown:        v.badge(bad, "machine.down"),
-		localapi.MachineRefusing:    v.badge(bad, "machine.refusing"),
-		localapi.MachineStarting:    v.badge(careful, "machine.starting"),
-		localapi.MachineJoining:     v.badge(careful, "machine.joining"),
-		localapi.MachineWaiting:     v.badge(careful, "machine.waiting"),
-		localapi.MachineMaintenance: v.badge(careful, "machine.maintenance"),
-		localapi.MachineLeaving:     v.badge(careful, "machine.leaving"),
-		localapi.MachineRemoved:     v.badge(careful, "machine.removed"),
+		statusapi.MachineUp:          v.badge(fine, "machine.up"),
+		statusapi.MachineDown:        v.badge(bad, "machine.down"),
+		statusapi.MachineRefusing:    v.badge(bad, "machine.refusing"),
+		statusapi.MachineStarting:    v.badge(careful, "machine.starting"),
+		statusapi.MachineJoining:     v.badge(careful, "machine.joining"),
+		statusapi.MachineWaiting:     v.badge(careful, "machine.waiting"),
+		statusapi.MachineMaintenance: v.badge(careful, "machine.maintenance"),
+		statusapi.MachineLeaving:     v.badge(careful, "machine.leaving"),
+		statusapi.MachineRemoved:     v.badge(careful, "machine.removed"),
 	}[state]
 	if !exists || v.Lost != "" {
 		return v.badge(unknown, "state.unknown")
@@ -141,8 +141,8 @@ func (v *view) SortedDaemons() listOf[overview.Daemon] {
 // InMaintenance lists the nodes that the coordinators or the machines' roster have in maintenance, or that wait for it.
 func (v *view) InMaintenance() []overview.Maintenance {
 	list := slices.DeleteFunc(slices.Clone(v.Maintenance), func(m overview.Maintenance) bool { return m.Why == "" })
-	for _, m := range cmp.Or(v.Machines, &localapi.Machines{}).List {
-		if (m.State == localapi.MachineWaiting || m.State == localapi.MachineMaintenance) &&
+	for _, m := range cmp.Or(v.Machines, &statusapi.Machines{}).List {
+		if (m.State == statusapi.MachineWaiting || m.State == statusapi.MachineMaintenance) &&
 			!slices.ContainsFunc(list, func(has overview.Maintenance) bool { return has.Node == m.Name }) {
 			list = append(list, overview.Maintenance{Node: m.Name, Why: v.MachineBadge(m.State).Word})
 		}

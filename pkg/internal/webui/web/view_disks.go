@@ -7,12 +7,13 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/smart"
 )
 
 // diskView holds the data that the page shows for a disk in its bay.
 type diskView struct {
-	overview.Disk
+	agentapi.Disk
 	badge
 	Node  string
 	Title string // the user's name for the disk, or else the text on its label
@@ -20,21 +21,24 @@ type diskView struct {
 	Kind  string // osd, stack, free or other
 }
 
+// Settings returns the settings that the disk's form shows.
+func (d diskView) Settings() overview.Settings { return overview.DiskSettings(d.Disk) }
+
 // URL returns the disk's page. A disk without an ID is found by its kernel name.
 func (d diskView) URL() string {
 	return link("disk", "node", d.Node, "id", cmp.Or(string(d.ID), d.Device))
 }
 
-func diskTitle(d overview.Disk) string {
+func diskTitle(d agentapi.Disk) string {
 	return cmp.Or(d.Label, d.Serial, string(d.ID), d.Path, d.Device)
 }
 
-func (v *view) hasDownOSD(d overview.Disk) bool {
+func (v *view) hasDownOSD(d agentapi.Disk) bool {
 	return len(d.OSDs) > 0 && v.IsCurrent(overview.FromCeph) &&
 		slices.ContainsFunc(v.OSDs, func(o overview.OSD) bool { return !o.Up && slices.Contains(d.OSDs, o.ID) })
 }
 
-func (v *view) diskTone(n overview.Node, d overview.Disk) (tone, key string) {
+func (v *view) diskTone(n agentapi.Node, d agentapi.Disk) (tone, key string) {
 	switch {
 	case !n.SilentSince.IsZero():
 		return unknown, "disk.unknown"
@@ -56,7 +60,7 @@ func (v *view) diskTone(n overview.Node, d overview.Disk) (tone, key string) {
 	return unknown, "disk.no-smart"
 }
 
-func (v *view) diskView(n overview.Node, d overview.Disk) diskView {
+func (v *view) diskView(n agentapi.Node, d agentapi.Disk) diskView {
 	shown := diskView{Disk: d, badge: v.badge(v.diskTone(n, d)), Node: n.Name, Title: diskTitle(d)}
 	switch {
 	case d.Stack != "":
@@ -77,7 +81,7 @@ func (v *view) diskView(n overview.Node, d overview.Disk) diskView {
 
 // chassis is a node with its disks. A collapsed chassis lists only the disks that need attention.
 type chassis struct {
-	overview.Node
+	agentapi.Node
 	Bays      []diskView
 	Collapsed bool
 	Count     int
@@ -114,8 +118,8 @@ func (v *view) Chassis() (list []chassis) {
 }
 
 // sortedDisks orders a node's disks by bay, with "2" before "10".
-func sortedDisks(n overview.Node) []overview.Disk {
-	return slices.SortedStableFunc(slices.Values(n.Disks), func(a, b overview.Disk) int {
+func sortedDisks(n agentapi.Node) []agentapi.Disk {
+	return slices.SortedStableFunc(slices.Values(n.Disks), func(a, b agentapi.Disk) int {
 		return cmp.Or(cmp.Compare(len(a.Bay), len(b.Bay)), cmp.Compare(a.Bay, b.Bay), cmp.Compare(a.Path, b.Path))
 	})
 }
@@ -123,7 +127,7 @@ func sortedDisks(n overview.Node) []overview.Disk {
 // diskPage is the page of one disk.
 type diskPage struct {
 	diskView
-	Host overview.Node
+	Host agentapi.Node
 	// Others lists the node's other free disks.
 	Others []diskView
 	Plans  listOf[planView] // the unfinished plans that add or remove the disk
@@ -133,7 +137,7 @@ type diskPage struct {
 func (v *view) Disk() *diskPage {
 	n, _ := v.Node(v.Query.Get("node"))
 	id := v.Query.Get("id")
-	i := slices.IndexFunc(n.Disks, func(d overview.Disk) bool { return id != "" && cmp.Or(string(d.ID), d.Device) == id })
+	i := slices.IndexFunc(n.Disks, func(d agentapi.Disk) bool { return id != "" && cmp.Or(string(d.ID), d.Device) == id })
 	if i < 0 {
 		return nil
 	}
@@ -152,7 +156,7 @@ func (v *view) Disk() *diskPage {
 }
 
 // concernsDisk reports whether a plan adds or removes a disk, or replaces its OSD.
-func (v *view) concernsDisk(p overview.Plan, d overview.Disk) bool {
+func (v *view) concernsDisk(p agentapi.PlanReport, d agentapi.Disk) bool {
 	return slices.ContainsFunc(d.OSDs, func(id int) bool { return p.Subject == fmt.Sprint("osd ", id) }) ||
 		slices.ContainsFunc(v.Stakes(p), func(s overview.Stake) bool { return string(s.ID) == string(d.ID) })
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // The visual styles (tones) in which a state is shown. Each has a colour and a shape.
@@ -34,11 +33,11 @@ func (v *view) Headline() badge {
 		return v.badge(unknown, "headline.absent")
 	case v.IsEmpty():
 		return v.badge(neutral, "headline.empty")
-	case v.Health == localapi.HealthErr:
+	case v.Health == health.Err:
 		return v.badge(bad, "headline.bad")
-	case v.Health == localapi.HealthWarn:
+	case v.Health == health.Warn:
 		return v.badge(careful, "headline.careful")
-	case v.Health != localapi.HealthOK:
+	case v.Health != health.OK:
 		return v.badge(unknown, "headline.unknown")
 	case !v.KnowsAllDisks():
 		return v.badge(unknown, "headline.partly")
@@ -55,7 +54,7 @@ func (v *view) hasFinding(key health.Key) bool {
 
 // IsEmpty reports whether a cluster without faults has neither pools nor stacks.
 func (v *view) IsEmpty() bool {
-	return v.Health == localapi.HealthOK && v.hasFinding(health.DataNone) && v.KnowsAllDisks() && len(v.Stacks()) == 0
+	return v.Health == health.OK && v.hasFinding(health.DataNone) && v.KnowsAllDisks() && len(v.Stacks()) == 0
 }
 
 // Causes returns the titles of up to three of the most severe problems. The start page shows them under its health headline.

@@ -10,13 +10,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/layout"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // planView is a plan with its state and progress.
 type planView struct {
-	overview.Plan
+	agentapi.PlanReport
 	badge
 	Percent     int
 	Done, Total storage.Bytes
@@ -25,12 +26,14 @@ type planView struct {
 	view             *view
 }
 
-func (v *view) planView(p overview.Plan) planView {
+func (v *view) planView(p agentapi.PlanReport) planView {
 	tone := map[executor.Phase]string{
 		executor.Proposed: careful, executor.Waiting: busy, executor.Running: busy, executor.Held: careful, executor.Failed: bad,
 		executor.Succeeded: fine,
 	}[p.Phase]
-	shown := planView{Plan: p, badge: badge{cmp.Or(tone, neutral), v.language.textOr("phase."+string(p.Phase), string(p.Phase))}, view: v}
+	shown := planView{
+		PlanReport: p, badge: badge{cmp.Or(tone, neutral), v.language.textOr("phase."+string(p.Phase), string(p.Phase))}, view: v,
+	}
 	source := overview.FromCoordinators
 	if p.Local {
 		source = overview.FromAgents
@@ -53,7 +56,7 @@ func (v *view) planView(p overview.Plan) planView {
 
 // progress measures the whole plan by bytes, so that the progress does not drop when a new step starts. For a plan that copies nothing, it
 // counts steps instead.
-func progress(p overview.Plan) (done, total storage.Bytes, inPercent int) {
+func progress(p agentapi.PlanReport) (done, total storage.Bytes, inPercent int) {
 	if p.Body == nil {
 		return 0, 0, 0
 	}
@@ -134,7 +137,7 @@ type stakeView struct {
 // AtStake returns the disks that the plan adds or removes.
 func (p planView) AtStake() (list []stakeView) {
 	node, _ := p.view.Node(p.Node)
-	for _, s := range p.view.Stakes(p.Plan) {
+	for _, s := range p.view.Stakes(p.PlanReport) {
 		if s.Disk.ID == "" {
 			s.Disk.ID = storage.DiskID(s.ID)
 		}
@@ -171,7 +174,7 @@ func (p planView) Comparison() *comparison {
 	return p.view.compare(before, after.Layout, node, added)
 }
 
-func (v *view) compare(before, after layout.Layout, node overview.Node, added []string) *comparison {
+func (v *view) compare(before, after layout.Layout, node agentapi.Node, added []string) *comparison {
 	scale := max(largestDisk(before), largestDisk(after))
 	c := &comparison{After: v.columns(after, node, scale, added)}
 	if len(before.Disks) > 0 {
@@ -193,8 +196,8 @@ func (p planView) CapacityBars() []bar {
 	return []bar{one("plan.before", p.Body.Before), one("plan.after", p.Body.After)}
 }
 
-func (v *view) plansWhere(is func(overview.Plan) bool, limit int) (list listOf[planView]) {
-	first := firstOf(slices.DeleteFunc(slices.Clone(v.Plans), func(p overview.Plan) bool { return !is(p) }), limit)
+func (v *view) plansWhere(is func(agentapi.PlanReport) bool, limit int) (list listOf[planView]) {
+	first := firstOf(slices.DeleteFunc(slices.Clone(v.Plans), func(p agentapi.PlanReport) bool { return !is(p) }), limit)
 	for _, p := range first.Items {
 		list.Items = append(list.Items, v.planView(p))
 	}
@@ -203,11 +206,11 @@ func (v *view) plansWhere(is func(overview.Plan) bool, limit int) (list listOf[p
 }
 
 func (v *view) OpenPlans(limit int) listOf[planView] {
-	return v.plansWhere(func(p overview.Plan) bool { return !p.Over }, limit)
+	return v.plansWhere(func(p agentapi.PlanReport) bool { return !p.Over }, limit)
 }
 
 func (v *view) FinishedPlans() listOf[planView] {
-	return v.plansWhere(func(p overview.Plan) bool { return p.Over }, maxRows/5)
+	return v.plansWhere(func(p agentapi.PlanReport) bool { return p.Over }, maxRows/5)
 }
 
 // ThePlan returns the plan in the query, or nil.

@@ -7,15 +7,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/smart"
 )
 
 // problem is a failing health check.
 type problem struct {
-	localapi.Check
+	health.Check
 	badge
 	Advice string     // a general next step in the user's language, or ""
 	Since  time.Time  // zero if no event records it
@@ -24,14 +24,14 @@ type problem struct {
 
 const maxProblemsShown = 12
 
-func severityRank(severity string) int {
-	return slices.Index([]string{localapi.HealthErr, localapi.HealthUnknown, localapi.HealthWarn, localapi.SeverityInfo}, severity)
+func severityRank(severity health.Level) int {
+	return slices.Index([]health.Level{health.Err, health.Unknown, health.Warn, health.Info}, severity)
 }
 
 // Problems returns the most severe checks, and how many it left out.
 func (v *view) Problems() listOf[problem] {
 	checks := slices.Clone(v.Checks)
-	slices.SortStableFunc(checks, func(a, b localapi.Check) int { return cmp.Compare(severityRank(a.Severity), severityRank(b.Severity)) })
+	slices.SortStableFunc(checks, func(a, b health.Check) int { return cmp.Compare(severityRank(a.Severity), severityRank(b.Severity)) })
 	limit := maxProblemsShown
 	if v.Page == "help" {
 		limit = maxRows
@@ -44,7 +44,7 @@ func (v *view) Problems() listOf[problem] {
 	return list
 }
 
-func (v *view) problem(c localapi.Check) problem {
+func (v *view) problem(c health.Check) problem {
 	tone := []string{unknown, bad, careful, careful, neutral}[severityRank(c.Severity)+1]
 	p := problem{Check: c, badge: badge{tone, v.CodeTitle(c.Code)}, Advice: v.language.textOr("advice."+c.Code, ""), Disks: v.disksOf(c)}
 	if i := slices.IndexFunc(v.Events, func(e overview.Event) bool { return e.Code == c.Code }); i >= 0 {
@@ -73,7 +73,7 @@ func (v *view) problem(c localapi.Check) problem {
 }
 
 // disksOf returns up to three disks that a check is about.
-func (v *view) disksOf(c localapi.Check) (list []diskView) {
+func (v *view) disksOf(c health.Check) (list []diskView) {
 	for _, n := range v.Nodes {
 		for _, d := range n.Disks {
 			named := d.ID != "" && strings.Contains(c.Message, string(d.ID)) || len(d.Serial) > 4 && strings.Contains(c.Message, d.Serial)

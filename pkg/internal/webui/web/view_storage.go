@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
 	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/smart"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -89,10 +90,10 @@ func (v *view) DataPools() (list []poolView) {
 }
 
 type stackView struct {
-	overview.Stack
+	agentapi.Stack
 	badge
 	Node string
-	host overview.Node
+	host agentapi.Node
 	view *view
 }
 
@@ -104,7 +105,7 @@ func (v *view) Stacks() (list []stackView) {
 	for _, n := range v.Nodes {
 		for _, s := range n.Stacks {
 			shown := stackView{Stack: s, Node: n.Name, host: n, view: v}
-			changing := slices.ContainsFunc(v.Plans, func(p overview.Plan) bool { return p.ID == s.Plan && p.Phase.Moves() })
+			changing := slices.ContainsFunc(v.Plans, func(p agentapi.PlanReport) bool { return p.ID == s.Plan && p.Phase.Moves() })
 			switch {
 			case !n.SilentSince.IsZero():
 				shown.badge = v.badge(unknown, "state.unknown")
@@ -116,7 +117,7 @@ func (v *view) Stacks() (list []stackView) {
 				shown.badge = v.badge(bad, "stack.degraded#", s.Survives)
 			case s.Survives == 0:
 				shown.badge = v.badge(careful, "stack.unprotected")
-			case slices.ContainsFunc(n.Disks, func(d overview.Disk) bool { return d.Stack == s.Name && d.Health == smart.Failing }):
+			case slices.ContainsFunc(n.Disks, func(d agentapi.Disk) bool { return d.Stack == s.Name && d.Health == smart.Failing }):
 				shown.badge = v.badge(bad, "stack.failing")
 			case changing:
 				shown.badge = v.badge(busy, "stack.changing-survives#", s.Survives)

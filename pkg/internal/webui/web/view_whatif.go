@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
 	"github.com/holdfast-storage/holdfast/pkg/layout"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -79,7 +79,7 @@ func (w *whatIf) compute(v *view) (err error) {
 	if w.Now, err = layout.Fresh(have, layout.Policy{Tolerance: w.Tolerance, Reserve: layout.DefaultReserve}); err != nil {
 		return err
 	}
-	w.Comparison = v.compare(layout.Layout{}, w.Now, overview.Node{}, nil)
+	w.Comparison = v.compare(layout.Layout{}, w.Now, agentapi.Node{}, nil)
 	last := w.Now
 	if added := disksOf(w.Add, len(have)); len(added) > 0 {
 		after, step, err := w.Now.Grow(layout.Change{Add: added}, syncRate)
@@ -90,7 +90,7 @@ func (w *whatIf) compute(v *view) (err error) {
 		for _, d := range added {
 			names = append(names, d.ID)
 		}
-		last, w.Growth, w.Comparison = after, &step, v.compare(w.Now, after, overview.Node{}, names)
+		last, w.Growth, w.Comparison = after, &step, v.compare(w.Now, after, agentapi.Node{}, names)
 	}
 	sizes := []storage.Bytes{2 * layout.TB, 4 * layout.TB, 8 * layout.TB, 12 * layout.TB, 20 * layout.TB}
 	advice, err := layout.Advise(last, 1, sizes, syncRate)

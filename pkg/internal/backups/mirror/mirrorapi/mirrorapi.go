@@ -6,10 +6,10 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -21,11 +21,11 @@ const (
 	Set     peer.Method[PeerRequest, Change]     = "/v1/mirror/set"
 	Remove  peer.Method[PeerRequest, Overview]   = "/v1/mirror/remove" // returns the peer and its mirrors
 
-	Protect peer.Method[VolumeRequest, []localapi.Mirror] = "/v1/mirror/protect"
-	Unlock  peer.Method[UnlockRequest, localapi.Mirror]   = "/v1/mirror/unlock"
-	Run     peer.Stream[VolumeRequest, localapi.Mirror]   = "/v1/mirror/run"
-	Promote peer.Stream[VolumeRequest, localapi.Mirror]   = "/v1/mirror/promote"
-	Demote  peer.Stream[VolumeRequest, localapi.Mirror]   = "/v1/mirror/demote"
+	Protect peer.Method[VolumeRequest, []statusapi.Mirror] = "/v1/mirror/protect"
+	Unlock  peer.Method[UnlockRequest, statusapi.Mirror]   = "/v1/mirror/unlock"
+	Run     peer.Stream[VolumeRequest, statusapi.Mirror]   = "/v1/mirror/run"
+	Promote peer.Stream[VolumeRequest, statusapi.Mirror]   = "/v1/mirror/promote"
+	Demote  peer.Stream[VolumeRequest, statusapi.Mirror]   = "/v1/mirror/demote"
 )
 
 // NoPeer stops a volume's mirror.
@@ -92,8 +92,8 @@ type Invitation struct {
 
 // Overview has the peers and the mirrors of a cluster.
 type Overview struct {
-	Peers   []Peer            `json:"peers"`
-	Mirrors []localapi.Mirror `json:"mirrors"`
+	Peers   []Peer             `json:"peers"`
+	Mirrors []statusapi.Mirror `json:"mirrors"`
 }
 
 // VolumeRequest names a volume.
@@ -138,7 +138,7 @@ func (c Claim) IsValid() bool {
 
 // Details is what the operator needs of a mirror.
 type Details struct {
-	localapi.Mirror
+	statusapi.Mirror
 
 	// WasNeverACopy is set for a volume of this cluster that has not failed over.
 	WasNeverACopy bool

@@ -1,4 +1,4 @@
-package localapi
+package statusapi
 
 import (
 	"time"

@@ -1,4 +1,4 @@
-package localapi
+package health
 
 import (
 	"fmt"
@@ -8,26 +8,26 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 )
 
-// Findings collects the problems of many objects, for a status that has one check for each code.
-type Findings map[codes.Code]finding
+// Problems collects the problems of many objects, for a status that has one check for each code.
+type Problems map[codes.Code]problem
 
-type finding struct{ messages, subjects []string }
+type problem struct{ messages, subjects []string }
 
 // Add records a problem of a subject; see Check.Subjects.
-func (f Findings) Add(code codes.Code, subject, format string, args ...any) {
+func (f Problems) Add(code codes.Code, subject, format string, args ...any) {
 	add := func(list []string, text string) []string {
 		if slices.Contains(list, text) {
 			return list
 		}
 		return append(list, text)
 	}
-	f[code] = finding{add(f[code].messages, fmt.Sprintf(format, args...)), add(f[code].subjects, subject)}
+	f[code] = problem{add(f[code].messages, fmt.Sprintf(format, args...)), add(f[code].subjects, subject)}
 }
 
 // Checks returns a warning without an action for each code. It has the first message, and all subjects.
-func (f Findings) Checks() (list []Check) {
+func (f Problems) Checks() (list []Check) {
 	for _, code := range slices.Sorted(maps.Keys(f)) {
-		c := Check{Code: string(code), Severity: HealthWarn, Message: f[code].messages[0], Subjects: f[code].subjects}
+		c := Check{Code: string(code), Severity: Warn, Message: f[code].messages[0], Subjects: f[code].subjects}
 		if more := len(f[code].messages) - 1; more > 0 {
 			c.Message += fmt.Sprintf(" (and %d more)", more)
 		}

@@ -1,8 +1,10 @@
-package localapi
+package statusapi
 
 import (
 	"slices"
 	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/health"
 )
 
 // Machines describes a cluster that spans several machines, or is ready to.
@@ -51,7 +53,7 @@ type Machine struct {
 	// Refusal explains the state MachineRefusing.
 	Refusal string `json:"refusal,omitempty"`
 	// AgentChecks lists the problems that the agent of another machine reports, such as a failing disk.
-	AgentChecks []Check `json:"agent_checks,omitempty"`
+	AgentChecks []health.Check `json:"agent_checks,omitempty"`
 }
 
 // States of a Machine.

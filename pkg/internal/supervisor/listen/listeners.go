@@ -1,4 +1,4 @@
-package preflight
+package listen
 
 import (
 	"errors"

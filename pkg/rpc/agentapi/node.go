@@ -1,41 +1,30 @@
-package overview
+package agentapi
 
 import (
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/executor"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/layout"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/smart"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // Node is an agent's report on its machine.
 type Node struct {
-	Name   string           `json:"name"`
-	Disks  []Disk           `json:"disks"`
-	Stacks []Stack          `json:"stacks,omitempty"`
-	Checks []localapi.Check `json:"checks,omitempty"`
+	Name   string         `json:"name"`
+	Disks  []Disk         `json:"disks"`
+	Stacks []Stack        `json:"stacks,omitempty"`
+	Checks []health.Check `json:"checks,omitempty"`
 	// Plans is set only by an agent without coordinators.
-	Plans []Plan `json:"plans,omitempty"`
+	Plans []PlanReport `json:"plans,omitempty"`
 	// Partial means that the agent has not examined all disks and arrays yet, so checks may be missing.
 	Partial bool `json:"partial,omitempty"`
 	// SilentSince is set if the agent has stopped reporting. The other fields are from that time.
 	SilentSince time.Time `json:"silent_since,omitzero"`
-}
-
-// KnowsAllDisks reports whether every agent's report is current and complete. If not, a disk without a failing check may still be faulty.
-func (o *Overview) KnowsAllDisks() bool {
-	return o.Source(FromAgents).Current() && !slices.ContainsFunc(o.Nodes, func(n Node) bool { return n.Partial || !n.SilentSince.IsZero() })
-}
-
-// Node returns the node with the given name.
-func (o *Overview) Node(name string) (Node, bool) {
-	if i := slices.IndexFunc(o.Nodes, func(n Node) bool { return n.Name == name }); i >= 0 {
-		return o.Nodes[i], true
-	}
-	return Node{}, false
 }
 
 // Disk is a disk of a node.
@@ -88,7 +77,7 @@ func (n Node) Disk(name string) (Disk, bool) {
 type Stack struct {
 	Name   string        `json:"name"`
 	Layout layout.Layout `json:"layout"`
-	// Plan is the last plan that changed the stack, and Earlier is the layout that this plan started from.
+	// PlanReport is the last plan that changed the stack, and Earlier is the layout that this plan started from.
 	Plan    plan.ID       `json:"plan"`
 	Earlier layout.Layout `json:"earlier"`
 	// Capacity is the size of the arrays that are running.
@@ -100,4 +89,46 @@ type Stack struct {
 	OSD      bool          `json:"osd,omitempty"`
 	Used     storage.Bytes `json:"used_bytes,omitempty"` // the used space of the mounted file system
 	Size     storage.Bytes `json:"size_bytes,omitempty"` // the size of the mounted file system; 0 if it is not mounted
+}
+
+// PlanReport is a plan with its progress.
+type PlanReport struct {
+	ID      plan.ID        `json:"id"`
+	Node    string         `json:"node,omitempty"`
+	Subject string         `json:"subject"`
+	What    string         `json:"what"`
+	Phase   executor.Phase `json:"phase"`
+	// Over is set if the plan can no longer run. It is not set for a cancelled plan that has already made changes, because that plan can be
+	// resumed.
+	Over bool `json:"over,omitempty"`
+	// Body holds the plan without the arguments of its steps. It is nil for a plan that finished long ago.
+	Body       *plan.Plan      `json:"body,omitempty"`
+	Status     executor.Status `json:"status"`
+	Changed    time.Time       `json:"changed"` // when it was proposed, approved or finished
+	ApprovedBy string          `json:"approved_by,omitempty"`
+	PausedWhy  string          `json:"paused_why,omitempty"`
+	// Superseded gives the reason why another plan replaced this one.
+	Superseded string `json:"superseded,omitempty"`
+	// Approval is set if the plan cannot be approved on the web page. It tells the user how to approve the plan instead.
+	Approval string `json:"approval,omitempty"`
+	// Local means that an agent without coordinators manages the plan.
+	Local bool `json:"local,omitempty"`
+}
+
+// FormattedDisk returns the disk of a plan that formats one for backups.
+func (p PlanReport) FormattedDisk() (storage.DiskID, bool) {
+	id, formats := strings.CutPrefix(p.Subject, "backup-disk ")
+	return storage.DiskID(id), formats
+}
+
+// Brief returns a plan without the arguments of its steps, which the page does not show and which can be large.
+func Brief(p plan.Plan) *plan.Plan {
+	p.Steps = slices.Clone(p.Steps)
+	for i := range p.Steps {
+		p.Steps[i].Args = nil
+	}
+	if !strings.HasPrefix(p.Subject, "stack ") {
+		p.State = nil
+	}
+	return &p
 }
