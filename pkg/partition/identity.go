@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"unicode/utf16"
+	"strings"
 )
 
 // Identity has the stable names of a partition.
@@ -29,21 +29,14 @@ func Identities(r io.ReaderAt, size, sector int64) (map[int64]Identity, error) {
 		return mbrIdentities(first, sector), nil
 	}
 	found := map[int64]Identity{}
-	c := Copy{State: Absent}
-	entries, err := c.read(r, size, sector, sector)
-	for _, entry := range entries {
-		le, id, name := binary.LittleEndian, entry[16:32], []uint16{}
-		for unit := range slices.Chunk(entry[56:entrySize], 2) {
-			if le.Uint16(unit) == 0 {
-				break
-			}
-			name = append(name, le.Uint16(unit))
-		}
-		if start := le.Uint64(entry[32:]); start < uint64(size/sector) {
-			found[int64(start)*sector] = Identity{
-				UUID: fmt.Sprintf("%08x-%04x-%04x-%x-%x", le.Uint32(id), le.Uint16(id[4:]), le.Uint16(id[6:]), id[8:10], id[10:]),
-				Name: string(utf16.Decode(name)), Size: int64(le.Uint64(entry[40:])+1-start) * sector,
-			}
+	c, err := ReadCopy(r, size, sector, 1)
+	if err != nil || c.State != Intact {
+		return found, err
+	}
+	list, err := c.Partitions()
+	for _, p := range list {
+		if p.Start < uint64(size/sector) {
+			found[int64(p.Start)*sector] = Identity{UUID: strings.ToLower(p.GUID), Name: p.Name, Size: int64(p.End+1-p.Start) * sector}
 		}
 	}
 	return found, err

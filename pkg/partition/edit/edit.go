@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/partition"
 )
 
 // ErrPastTheEnd is wrapped by the error for a partition that does not fit on its disk.
@@ -161,7 +162,7 @@ func MendPrimary(disk Device, size int64) error {
 	if err != nil || t.Kind != GPT {
 		return err
 	}
-	if g, err := findGPT(disk, size); err != nil || g.primary.intact() {
+	if g, err := findGPT(disk, size); err != nil || g.primary.State == partition.Intact {
 		return err
 	}
 	return t.resize(disk, Partition{}, 0)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/partition"
 	"github.com/holdfast-storage/holdfast/pkg/partition/edit"
 )
 
@@ -67,6 +68,20 @@ func TestTheBootLoaderOfABoardSurvives(t *testing.T) {
 				t.Error(out)
 			}
 		})
+	}
+}
+
+// ZFS writes nine entries, which do not fill their last sector. sgdisk rounds such a table up, so the test shortens one itself.
+func TestAGPTOfNineEntriesGrows(t *testing.T) {
+	path := disk(t, 16*mib, "label: gpt\n2048,8192\n")
+	primary, err := partition.ReadCopy(bytes.NewReader(contents(t, path)), 16*mib, 512, 1)
+	must(t, err)
+	primary.Header[80], primary.Entries = 9, primary.Entries[:9*128]
+	poke(t, path, 512, primary.With(nil).Header)
+	table, err := grow(t, path, 32*mib, 1)
+	must(t, err)
+	if p := sfdisk(t, path); len(table.Trouble) > 0 || len(p) != 1 || p[0].Size != 30*mib/512 {
+		t.Errorf("%+v; sfdisk reads %+v", table, p)
 	}
 }
 

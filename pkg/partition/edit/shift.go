@@ -155,12 +155,7 @@ func shiftLinks(ch *change, first, unit int64, s Shift) error {
 }
 
 func shiftGPT(ch *change, t *Table, s Shift, want []Partition) error {
-	g, err := stageGPT(ch, t, func(c *gptCopy) {
-		for _, p := range want {
-			le.PutUint64(c.entry(p.Number)[atFirstLBA:], uint64(p.Start/t.SectorSize))
-			le.PutUint64(c.entry(p.Number)[atLastLBA:], uint64(p.End()/t.SectorSize-1))
-		}
-	})
+	g, err := stageGPT(ch, t, want)
 	if err != nil {
 		return err
 	}
