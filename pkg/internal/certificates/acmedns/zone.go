@@ -4,12 +4,12 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"net/netip"
-	"os"
+	"net"
 	"slices"
+	"strconv"
 	"strings"
 
-	"golang.org/x/net/dns/dnsmessage"
+	"github.com/miekg/dns"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
@@ -86,18 +86,18 @@ func (n nameServer) verify(ctx context.Context, record Record) (alias string, er
 	responded := false
 	err = fault.New(fault.Unavailable, "no address")
 	for _, address := range n.addresses {
-		var records []dnsmessage.ResourceBody
-		if records, err = query(ctx, address, record.Name, dnsmessage.TypeTXT); err != nil {
+		var records []dns.RR
+		if records, err = query(ctx, address, record.Name, dns.TypeTXT); err != nil {
 			continue
 		}
 		responded = true
 		found, why := false, "no TXT record"
 		for _, r := range records {
 			switch r := r.(type) {
-			case *dnsmessage.CNAMEResource:
-				found, alias = true, strings.ToLower(r.CNAME.String())
-			case *dnsmessage.TXTResource:
-				found, why = found || strings.Join(r.TXT, "") == record.Value, "only other values"
+			case *dns.CNAME:
+				found, alias = true, strings.ToLower(r.Target)
+			case *dns.TXT:
+				found, why = found || strings.Join(r.Txt, "") == record.Value, "only other values"
 			}
 		}
 		if !found {
@@ -118,13 +118,13 @@ func (z zones) nameServers(ctx context.Context, name string) (servers []nameServ
 	}
 	// A top-level domain is not the user's zone.
 	for zone := name; len(servers) == 0 && strings.Count(zone, ".") > 1; _, zone, _ = strings.Cut(zone, ".") {
-		records, err := z.resolve(ctx, zone, dnsmessage.TypeNS)
+		records, err := z.resolve(ctx, zone, dns.TypeNS)
 		if err != nil {
 			return nil, fmt.Errorf("find the name servers of %s: %w; --resolver selects another resolver", zone, err)
 		}
 		for _, r := range records {
-			if ns, ok := r.(*dnsmessage.NSResource); ok {
-				servers = append(servers, z.locate(ctx, ns.NS.String()))
+			if ns, ok := r.(*dns.NS); ok {
+				servers = append(servers, z.locate(ctx, ns.Ns))
 			}
 		}
 	}
@@ -137,14 +137,11 @@ func (z zones) nameServers(ctx context.Context, name string) (servers []nameServ
 
 func (z zones) locate(ctx context.Context, host string) nameServer {
 	server := nameServer{name: strings.TrimSuffix(host, ".")}
-	for _, kind := range []dnsmessage.Type{dnsmessage.TypeAAAA, dnsmessage.TypeA} {
+	for _, kind := range []uint16{dns.TypeAAAA, dns.TypeA} {
 		records, _ := z.resolve(ctx, host, kind) // a server without an address is reported by verify
 		for _, r := range records {
-			switch r := r.(type) {
-			case *dnsmessage.AResource:
-				server.addresses = append(server.addresses, netip.AddrPortFrom(netip.AddrFrom4(r.A), z.port(host)).String())
-			case *dnsmessage.AAAAResource:
-				server.addresses = append(server.addresses, netip.AddrPortFrom(netip.AddrFrom16(r.AAAA), z.port(host)).String())
+			if r.Header().Rrtype == kind {
+				server.addresses = append(server.addresses, net.JoinHostPort(dns.Field(r, 1), strconv.Itoa(int(z.port(host)))))
 			}
 		}
 	}
@@ -152,11 +149,14 @@ func (z zones) locate(ctx context.Context, host string) nameServer {
 }
 
 // resolve returns the response of the first resolver that works.
-func (z zones) resolve(ctx context.Context, name string, kind dnsmessage.Type) (records []dnsmessage.ResourceBody, err error) {
+func (z zones) resolve(ctx context.Context, name string, kind uint16) (records []dns.RR, err error) {
 	resolvers := []string{z.Resolver}
 	if z.Resolver == "" {
-		text, _ := os.ReadFile("/etc/resolv.conf") // a missing file is reported below
-		resolvers = parseResolvConf(string(text))
+		config, err := dns.ClientConfigFromFile("/etc/resolv.conf")
+		if err != nil {
+			return nil, err
+		}
+		resolvers = config.Servers
 	}
 	err = fault.New(fault.NotFound, "/etc/resolv.conf names no resolver")
 	for _, resolver := range resolvers {
@@ -166,15 +166,4 @@ func (z zones) resolve(ctx context.Context, name string, kind dnsmessage.Type) (
 		}
 	}
 	return records, err
-}
-
-func parseResolvConf(text string) (resolvers []string) {
-	for line := range strings.Lines(text) {
-		if fields := strings.Fields(line); len(fields) > 1 && fields[0] == "nameserver" {
-			if _, ok := serverAddress(fields[1]); ok {
-				resolvers = append(resolvers, fields[1])
-			}
-		}
-	}
-	return resolvers
 }

@@ -164,23 +164,6 @@ func TestAWildcardCNAMEIsNotADelegation(t *testing.T) {
 	}
 }
 
-func TestResolversComeFromResolvConf(t *testing.T) {
-	got := parseResolvConf("# nameserver 127.0.0.2\nsearch lan\nnameserver 127.0.0.53\nnameserver\nnameserver x\nnameserver\t::1 # six")
-	if !slices.Equal(got, []string{"127.0.0.53", "::1"}) {
-		t.Error(got)
-	}
-}
-
-func FuzzParseResponse(f *testing.F) {
-	server := &fakeDNS{}
-	server.addTXT("a.", "v")
-	question := dnsmessage.Message{Questions: []dnsmessage.Question{{Name: dnsmessage.MustNewName("a."), Type: dnsmessage.TypeTXT}}}
-	request, _ := question.Pack()
-	f.Add(server.respond(request, 512))
-	f.Add(request)
-	f.Fuzz(func(_ *testing.T, response []byte) { parseResponse(response, 0, "a.") })
-}
-
 func FuzzParseName(f *testing.F) {
 	for text, want := range map[string]string{
 		"NAS.Example.org.": "nas.example.org", "사진.example.org": "xn--vf4bi0o.example.org", "nas": "", "*.example.org": "", "../a.b": "",
