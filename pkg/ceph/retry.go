@@ -31,21 +31,11 @@ func Order(ctx context.Context, c Cluster, command map[string]any, data []byte) 
 // Patiently calls try, and retries it after temporary errors for up to two minutes. After each temporary error, it calls its second
 // callback. It returns the last error, or the context's error.
 func Patiently(ctx context.Context, failed func(), try func() error) error {
-	limited, cancel := context.WithTimeout(ctx, electionTimeout)
-	defer cancel()
-	var last error
-	err := poll.Until(limited, retryInterval, func() (bool, error) {
-		if last = try(); last == nil {
-			return true, nil
-		}
-		if !Passing(last) {
-			return false, last
+	return poll.Retry(ctx, retryInterval, electionTimeout, try, func(err error) bool {
+		if !Passing(err) {
+			return false
 		}
 		failed()
-		return false, nil
+		return true
 	})
-	if err != nil && ctx.Err() == nil && last != nil {
-		return last
-	}
-	return err
 }

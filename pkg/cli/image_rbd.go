@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk"
@@ -100,28 +101,24 @@ const (
 
 // retryTransfer retries a transfer while the services are unavailable, as long as it makes progress between failures.
 func retryTransfer(ctx context.Context, output io.Writer, moved func() bool, attempt func(context.Context) error) error {
-	last, reported := time.Now(), false
-	for {
-		err := attempt(ctx)
-		if err == nil || !errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
-			return err
+	last, reported, hasStalled := time.Now(), false, false
+	err := poll.Retry(ctx, transferRetryDelay, 0, func() error { return attempt(ctx) }, func(err error) bool {
+		if !errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
+			return false
 		}
 		if moved() {
 			last, reported = time.Now(), false
 		}
-		if time.Since(last) > transferStallTimeout {
-			return fmt.Errorf("%w; repeat the command to continue", err)
-		}
-		if !reported {
+		if hasStalled = time.Since(last) > transferStallTimeout; !hasStalled && !reported {
 			fmt.Fprintf(output, "\nthe CSI services are unavailable (%v): waiting for them\n", err)
 			reported = true
 		}
-		select {
-		case <-time.After(transferRetryDelay):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+		return !hasStalled
+	})
+	if hasStalled {
+		return fmt.Errorf("%w; repeat the command to continue", err)
 	}
+	return err
 }
 
 // isImportComplete reports whether an image is a complete import of the requested source.

@@ -1,9 +1,12 @@
-// Package poll waits for a condition by polling. It imports only the standard library.
+// Package poll waits for a condition by polling, and retries what has failed.
 package poll
 
 import (
+	"cmp"
 	"context"
 	"time"
+
+	"github.com/cenkalti/backoff/v5"
 )
 
 // Until calls the done function immediately and then once per interval, until it returns true or an error. If ctx is done first, Until
@@ -22,4 +25,21 @@ func Until(ctx context.Context, interval time.Duration, done func() (bool, error
 		case <-ticker.C:
 		}
 	}
+}
+
+// Retry calls try, and again after each interval while isTemporary accepts its error, for at most the limit. A limit of 0 means none. It
+// returns the last error, or ctx's error.
+func Retry(ctx context.Context, interval, limit time.Duration, try func() error, isTemporary func(error) bool) error {
+	var isFinal bool
+	_, err := backoff.Retry(ctx, func() (none struct{}, _ error) {
+		err := try()
+		if isFinal = err == nil || !isTemporary(err); isFinal {
+			return none, backoff.Permanent(err)
+		}
+		return none, err
+	}, backoff.WithBackOff(backoff.NewConstantBackOff(interval)), backoff.WithMaxElapsedTime(limit))
+	if isFinal {
+		return err
+	}
+	return cmp.Or(ctx.Err(), err)
 }

@@ -229,15 +229,11 @@ func (x *session) register(ctx context.Context, p peerState, token link.Token) e
 
 // retryFor returns the error of the last attempt.
 func retryFor(ctx context.Context, limit time.Duration, attempt func(context.Context) error) error {
-	deadline := time.Now().Add(limit)
-	return poll.Until(ctx, 200*time.Millisecond, func() (bool, error) {
+	return poll.Retry(ctx, 200*time.Millisecond, limit, func() error {
 		ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
 		defer cancel()
-		if err := attempt(ctx); err == nil || time.Now().After(deadline) {
-			return true, err
-		}
-		return false, nil
-	})
+		return attempt(ctx)
+	}, func(error) bool { return true })
 }
 
 func (x *session) errNoPeer(name string) error {
