@@ -3,6 +3,8 @@ package operator
 import (
 	"testing"
 
+	"github.com/moby/sys/mountinfo"
+
 	"github.com/holdfast-storage/holdfast/deploy"
 )
 
@@ -11,7 +13,7 @@ func TestKubeletsDirectoryIsRecognisedInTheMounts(t *testing.T) {
 		"/var/lib/kubelet": deploy.Kubelet, "/lib/kubelet": deploy.Kubelet, "/@/var/lib/k0s/kubelet": "/var/lib/k0s/kubelet",
 		"/snap/microk8s/common/var/lib/kubelet": "/var/snap/microk8s/common/var/lib/kubelet",
 	} {
-		mounts := "1 0 0:5 / / rw - overlay overlay rw\n9 1 8:1 " + root + "/pods/0a/etc-hosts /etc/hosts rw - ext4 /dev/sda1 rw\n"
+		mounts := []*mountinfo.Info{{Root: "/"}, {Root: root + "/pods/0a/etc-hosts"}}
 		if got := kubeletDirIn(mounts); got != want {
 			t.Errorf("%s: got %s", root, got)
 		}

@@ -16,10 +16,6 @@ import (
 // memory has the totals of /proc/meminfo.
 type memory struct{ total, swap storage.Bytes }
 
-func parseMemory(meminfo string) memory {
-	return memory{total: sizing.Meminfo(meminfo, "MemTotal"), swap: sizing.Meminfo(meminfo, "SwapTotal")}
-}
-
 // judgeSharedMemory is judgeMemory for a machine without Kubernetes, whose OSDs fit their caches to the memory.
 func judgeSharedMemory(m sizing.Memory) Finding {
 	if m.Total == 0 || m.OSDs == 0 {

@@ -84,10 +84,10 @@ func (cfg Config) hardware(ctx context.Context, kubernetes bool) []Finding {
 	} else {
 		findings, blank, all = judgeDisks(inventory.Disks, os.Geteuid() == 0)
 	}
-	if meminfo, err := os.ReadFile(filepath.Join(cfg.Root, "proc/meminfo")); err != nil {
+	if installed, swap, err := sizing.Meminfo(cfg.Root); err != nil {
 		findings = append(findings, unreadableFinding("memory", "/proc/meminfo", err))
 	} else {
-		m := parseMemory(string(meminfo))
+		m := memory{total: installed, swap: swap}
 		enough := judgeMemory(m, all)
 		if limit, err := sizing.ReadLimit(filepath.Join(cfg.Root, cfg.DataDir)); err != nil {
 			enough = unreadableFinding("memory", "the limit", err)

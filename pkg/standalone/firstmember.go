@@ -1,14 +1,12 @@
 package standalone
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -163,7 +161,7 @@ func networkAddress(v6 bool) (address, name string, err error) {
 	if err != nil {
 		return "", "", fmt.Errorf("list this machine's interfaces: %w", err)
 	}
-	routes, _ := os.ReadFile("/proc/net/route") // without it, there is no default route
+	routed := listen.DefaultInterfaces()
 	var found []string
 	for _, i := range interfaces {
 		addresses, _ := i.Addrs() // the interface may be gone
@@ -176,7 +174,7 @@ func networkAddress(v6 bool) (address, name string, err error) {
 				continue
 			}
 			address, name = prefix.Addr().String(), i.Name
-			if bytes.Contains(routes, []byte("\n"+i.Name+"\t00000000\t")) {
+			if slices.Contains(routed, i.Index) {
 				return address, name, nil
 			}
 			found = append(found, address+" ("+name+")")

@@ -1,6 +1,7 @@
 package sizing
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,6 +9,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/prometheus/procfs"
 
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -71,21 +74,20 @@ func ReadLimit(dir string) (limit storage.Bytes, err error) {
 	return limit, nil
 }
 
-// Meminfo returns a figure of /proc/meminfo, such as MemTotal, or 0 if the text lacks it.
-func Meminfo(text, name string) storage.Bytes {
-	for line := range strings.Lines(text) {
-		var kib int64
-		if n, _ := fmt.Sscanf(line, name+": %d kB", &kib); n == 1 {
-			return storage.Bytes(kib) * storage.KiB
-		}
+// Meminfo returns the memory and the swap space of the machine whose file system is at root.
+func Meminfo(root string) (total, swap storage.Bytes, err error) {
+	proc, err := procfs.NewFS(filepath.Join(root, "proc"))
+	if err != nil {
+		return 0, 0, err
 	}
-	return 0
+	info, err := proc.Meminfo()
+	none := new(uint64)
+	return storage.Bytes(*cmp.Or(info.MemTotalBytes, none)), storage.Bytes(*cmp.Or(info.SwapTotalBytes, none)), err
 }
 
 // TotalMemory returns the machine's memory, or the limit of this process's cgroup if that is lower. The daemons inherit the cgroup.
 func TotalMemory(root string) (storage.Bytes, error) {
-	meminfo, err := os.ReadFile(filepath.Join(root, "proc/meminfo"))
-	total := Meminfo(string(meminfo), "MemTotal")
+	total, _, err := Meminfo(root)
 	if total <= 0 {
 		return 0, errors.Join(errors.New("/proc/meminfo does not show the machine's memory"), err)
 	}

@@ -2,9 +2,9 @@ package gateway
 
 import (
 	"net"
-	"os"
 	"slices"
-	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
 )
 
 // remoteEndpoint returns the URL for other machines if the gateway listens on all addresses and has a certificate from the cluster's CA.
@@ -39,14 +39,8 @@ func bestAddress(listen net.IP, addresses, preferred []net.IP) net.IP {
 
 // defaultRouteAddresses returns the addresses of the interfaces that have a default route for IPv4; none if they cannot be read.
 func defaultRouteAddresses() (list []net.IP) {
-	table, _ := os.ReadFile("/proc/net/route")
-	for line := range strings.Lines(string(table)) {
-		const destination, mask, anywhere = 1, 7, "00000000"
-		fields := strings.Fields(line)
-		if len(fields) <= mask || fields[destination] != anywhere || fields[mask] != anywhere {
-			continue
-		}
-		link, err := net.InterfaceByName(fields[0])
+	for _, index := range listen.DefaultInterfaces() {
+		link, err := net.InterfaceByIndex(index)
 		if err != nil {
 			continue
 		}
