@@ -7,11 +7,12 @@ import (
 	"reflect"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // decode reads the entries of a config.json, each with its line. Errors have the line and the field, in the file's terms instead of Go's.
 func decode(data []byte) ([]entry, error) {
-	data = bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))
+	data = userfile.Text(data)
 	lineAt := func(offset int64) int {
 		return 1 + bytes.Count(data[:min(max(offset, 0), int64(len(data)))], []byte("\n"))
 	}

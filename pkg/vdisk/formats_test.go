@@ -116,7 +116,7 @@ func TestDescriptorsAreReadInTheirEncodings(t *testing.T) {
 		{"Shift_JIS", "表", "", japanese.ShiftJIS},
 		{"windows-1252", "Büro", "", unicode.UTF8BOM},
 		{"windows-1252", "Büro", "", unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)},
-		{"UTF-8", "Büro", "", unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)},
+		{"UTF-8", "Büro", "", unicode.UTF16(unicode.BigEndian, unicode.UseBOM)},
 		{"UTF-8", "Büro", "bu\u0308RO", unicode.UTF8},
 	} {
 		t.Chdir(t.TempDir())
@@ -128,6 +128,18 @@ func TestDescriptorsAreReadInTheirEncodings(t *testing.T) {
 		if i := open(t, "d.vmdk"); i.Size() != mib {
 			t.Errorf("%+v: grown, it has %d bytes", c, i.Size())
 		}
+	}
+}
+
+func TestDescriptorInUTF16WithoutAMarkIsNoDisk(t *testing.T) {
+	t.Chdir(t.TempDir())
+	text, err := unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewEncoder().String(
+		"# Disk DescriptorFile\ncreateType=\"vmfs\"\nRW 8 VMFS \"d-flat.vmdk\"\n")
+	must(t, errors.Join(err, os.WriteFile("d.vmdk", []byte(text), 0o600), os.WriteFile("d-flat.vmdk", noise()[:4096], 0o600)))
+	if err := vdisk.Grow("d.vmdk", vdisk.Options{}, mib); err == nil {
+		t.Error("it was taken for a raw disk")
+	} else {
+		t.Log(err)
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -17,16 +16,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/internal/osfile"
 )
 
-// sameName reports whether two names are the same file on Windows or macOS, which ignore letter case and, on macOS, the Unicode form. A
-// name that is not UTF-8 is taken for Windows-1252, VMware's default.
+// sameName reports whether two names are the same file on Windows or macOS, which ignore letter case and, on macOS, the Unicode form.
 func sameName(a, b string) bool {
-	fold := func(name string) string {
-		if !utf8.ValidString(name) {
-			name, _ = charmap.Windows1252.NewDecoder().String(name) // never fails
-		}
-		return norm.NFC.String(name)
-	}
-	return a == b || strings.EqualFold(fold(a), fold(b))
+	return a == b || utf8.ValidString(a) && utf8.ValidString(b) && strings.EqualFold(norm.NFC.String(a), norm.NFC.String(b))
 }
 
 // matchName returns the entry of names that matches a file name from an image, or "". An exact match wins, and several inexact matches are

@@ -8,16 +8,12 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/text/encoding"
-
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // maxDescriptor limits the size of a descriptor, in bytes. Real descriptors are shorter than a thousand bytes.
 const maxDescriptor = 1 << 20
-
-// byteOrderMark is added by editors on Windows.
-const byteOrderMark = "\ufeff"
 
 // noParent is the parentCID of a disk that has no parent.
 const noParent = 0xffffffff
@@ -39,9 +35,9 @@ type Descriptor struct {
 	Extents        []Extent
 	Settings       map[string]string // ddb.*
 
-	text   []byte
-	wide   encoding.Encoding // the file's encoding if it is UTF-16; text is then in UTF-8
-	stored map[string]string // the extents' file names before decoding, by their decoded names
+	text      []byte
+	isUnicode bool              // the file has a byte order mark; text is then in UTF-8
+	stored    map[string]string // the extents' file names before decoding, by their decoded names
 }
 
 // HasParent reports whether the disk has a parent, which supplies the data for the disk's holes.
@@ -53,13 +49,13 @@ var extentLine = regexp.MustCompile(`^(RW|RDONLY|NOACCESS)\s+(\d+)\s+([A-Z0-9]+)
 
 // parseDescriptor parses the text, which may be padded with zeros. Errors name the line.
 func parseDescriptor(text []byte) (*Descriptor, error) {
-	text, wide := plainText(text)
+	text, isUnicode := plainText(text)
 	if len(text) > maxDescriptor {
 		return nil, fault.New(fault.Invalid, "the VMDK descriptor has %d bytes, and at most %d are supported", len(text), maxDescriptor)
 	}
-	d := &Descriptor{ParentCID: noParent, Settings: map[string]string{}, text: bytes.Clone(text), wide: wide}
+	d := &Descriptor{ParentCID: noParent, Settings: map[string]string{}, text: bytes.Clone(text), isUnicode: isUnicode}
 	charset := ""
-	lines := bufio.NewScanner(bytes.NewReader(bytes.TrimPrefix(text, []byte(byteOrderMark))))
+	lines := bufio.NewScanner(bytes.NewReader(text))
 	lines.Buffer(nil, maxDescriptor)
 	for number := 1; lines.Scan(); number++ {
 		line := strings.TrimSpace(lines.Text())
@@ -168,7 +164,7 @@ func sectors(text string) (int64, error) {
 // as "windows-949-2000" on a Korean Windows.
 func (d *Descriptor) decode(charset string) (err error) {
 	known := charsetOf(charset)
-	if known == nil || d.wide != nil || bytes.HasPrefix(d.text, []byte(byteOrderMark)) { // an editor has converted the text
+	if known == nil || d.isUnicode {
 		return nil
 	}
 	decoder := known.NewDecoder()
@@ -208,9 +204,8 @@ func (d *Descriptor) Resized(size int64) []byte {
 			lines[n] = line[:lead+match[4]] + strconv.FormatInt(size/SectorSize, 10) + line[lead+match[5]:]
 		}
 	}
-	text := []byte(strings.Join(lines, "\n"))
-	if d.wide != nil {
-		text, _ = d.wide.NewEncoder().Bytes(text) // never fails: the text was decoded from this encoding
+	if d.isUnicode {
+		lines[0] = userfile.ByteOrderMark + lines[0]
 	}
-	return text
+	return []byte(strings.Join(lines, "\n"))
 }

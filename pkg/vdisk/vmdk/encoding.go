@@ -7,40 +7,21 @@ import (
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/htmlindex"
-	"golang.org/x/text/encoding/unicode"
+
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
-// utf16Of returns the encoding of a text that an editor has saved as UTF-16, or nil. Without a byte order mark, the text must start with
-// two ASCII characters.
-func utf16Of(text []byte) encoding.Encoding {
-	switch {
-	case len(text) < 4:
-		return nil
-	case text[0] == 0xff && text[1] == 0xfe:
-		return unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)
-	case text[0] == 0xfe && text[1] == 0xff:
-		return unicode.UTF16(unicode.BigEndian, unicode.UseBOM)
-	case text[0] != 0 && text[1] == 0 && text[2] != 0 && text[3] == 0:
-		return unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
-	case text[0] == 0 && text[1] != 0 && text[2] == 0 && text[3] != 0:
-		return unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
-	}
-	return nil
-}
-
-// plainText converts a descriptor from UTF-16, removes its padding and normalises its line endings. It also returns the UTF-16 encoding,
-// or nil.
-func plainText(text []byte) ([]byte, encoding.Encoding) {
-	wide := utf16Of(text)
-	if wide != nil {
-		text, _ = wide.NewDecoder().Bytes(text) // never fails: invalid units become U+FFFD
-	}
+// plainText returns a descriptor without its byte order mark and padding, and with normalised line endings. A text that had such a mark
+// was saved by an editor, and is returned in UTF-8 whatever character set it names.
+func plainText(stored []byte) (text []byte, isUnicode bool) {
+	text = userfile.Text(stored)
+	isUnicode = !bytes.Equal(text, stored)
 	text, _, _ = bytes.Cut(text, []byte{0})
-	return withLineFeeds(text), wide
+	return withLineFeeds(text), isUnicode
 }
 
 // requiredLine matches the start of a line that every descriptor has near its beginning.
-var requiredLine = regexp.MustCompile(`(?im)^[\x{feff} \t]*(# ?Disk Descriptor ?File|createType[ \t]*=|parentCID[ \t]*=)`)
+var requiredLine = regexp.MustCompile(`(?im)^[ \t]*(# ?Disk Descriptor ?File|createType[ \t]*=|parentCID[ \t]*=)`)
 
 // binaryByte matches a control character that no descriptor contains.
 var binaryByte = regexp.MustCompile(`[\x01-\x08\x0e-\x19]`)

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"io"
 	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // Peek reads as much of a file's descriptor as it can, without opening any extent. It is used to find dependencies between files. It skips
@@ -18,14 +20,14 @@ func Peek(file io.ReaderAt) *Descriptor {
 		if at = h.Descriptor * SectorSize; at <= 0 {
 			return d
 		}
-	} else if !IsDescriptor(head) && utf16Of(head) == nil && bytes.IndexByte(bytes.TrimRight(head, "\x00"), 0) >= 0 {
+	} else if !IsDescriptor(head) && bytes.IndexByte(bytes.TrimRight(userfile.Text(head), "\x00"), 0) >= 0 {
 		return d // not text
 	}
 	text := make([]byte, maxDescriptor)
 	_, _ = file.ReadAt(text, at)
-	d.text, d.wide = plainText(text)
+	d.text, d.isUnicode = plainText(text)
 	charset := ""
-	for line := range strings.Lines(strings.TrimPrefix(string(d.text), byteOrderMark)) {
+	for line := range strings.Lines(string(d.text)) {
 		if line = strings.TrimSpace(line); !strings.HasPrefix(line, "#") {
 			_ = d.line(line, &charset)
 		}

@@ -23,7 +23,7 @@ func FuzzPeek(f *testing.F) {
 
 func TestADescriptorIsReadAsEditorsSaveIt(t *testing.T) {
 	const text = "# Disk DescriptorFile\nparentCID=2\ncreateType=\"vmfs\"\nRW 8 VMFS \"b\"\n"
-	for _, saved := range []string{byteOrderMark + text, strings.ReplaceAll(text, "\n", "\r\n"), strings.ReplaceAll(text, "\n", "\r")} {
+	for _, saved := range []string{"\ufeff" + text, strings.ReplaceAll(text, "\n", "\r\n"), strings.ReplaceAll(text, "\n", "\r")} {
 		d, err := parseDescriptor([]byte(saved))
 		if err != nil || d.ParentCID != 2 || Peek(strings.NewReader(saved)).ParentCID != 2 || !bytes.Contains(d.Resized(8192), []byte("RW 16 ")) {
 			t.Errorf("%q: %+v, %v", saved, d, err)

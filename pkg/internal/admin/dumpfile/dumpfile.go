@@ -12,6 +12,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -102,12 +103,9 @@ func decode(data []byte, limit storage.Bytes) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if order, is := utf16Order(data); is {
-		return expand(data, limit, "UTF-16", func(r io.Reader) (io.ReadCloser, error) {
-			return io.NopCloser(unicode.UTF16(order, unicode.UseBOM).NewDecoder().Reader(r)), nil
-		})
-	}
-	return bytes.TrimPrefix(data, []byte("\xef\xbb\xbf")), nil
+	return expand(data, limit, "text", func(r io.Reader) (io.ReadCloser, error) {
+		return io.NopCloser(transform.NewReader(r, unicode.BOMOverride(transform.Nop))), nil
+	})
 }
 
 func openZstd(r io.Reader) (io.ReadCloser, error) {
@@ -116,19 +114,6 @@ func openZstd(r io.Reader) (io.ReadCloser, error) {
 		return nil, err
 	}
 	return decoder.IOReadCloser(), nil
-}
-
-// utf16Order recognizes UTF-16 by its byte order mark, or by two ASCII characters at the start. A binary CRUSH map starts with two zeros.
-func utf16Order(data []byte) (unicode.Endianness, bool) {
-	isText := func(c byte) bool { return c >= '\t' && c <= '~' }
-	switch {
-	case len(data) < 4:
-		return unicode.LittleEndian, false
-	case data[0] == 0xfe && data[1] == 0xff, data[0] == 0 && data[2] == 0 && isText(data[1]) && isText(data[3]):
-		return unicode.BigEndian, true
-	default:
-		return unicode.LittleEndian, data[0] == 0xff && data[1] == 0xfe || data[1] == 0 && data[3] == 0 && isText(data[0]) && isText(data[2])
-	}
 }
 
 // expand decompresses data. It makes two passes, the first of which only measures the size of the result.

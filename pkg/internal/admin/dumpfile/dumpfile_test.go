@@ -27,8 +27,8 @@ func forms() map[string][]byte {
 	big, _ := unicode.UTF16(unicode.BigEndian, unicode.UseBOM).NewEncoder().Bytes([]byte(dump))
 	encoder, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
 	return map[string][]byte{
-		"plain": []byte(dump), "BOM": []byte("\xef\xbb\xbf" + dump), "UTF-16LE": little, "UTF-16BE": big, "UTF-16LE without BOM": little[2:],
-		"UTF-16BE without BOM": big[2:], "gzip": gzipped([]byte(dump)), "gzip of UTF-16": gzipped(little),
+		"plain": []byte(dump), "BOM": []byte("\xef\xbb\xbf" + dump), "UTF-16LE": little, "UTF-16BE": big,
+		"gzip": gzipped([]byte(dump)), "gzip of UTF-16": gzipped(little),
 		"zstd": encoder.EncodeAll([]byte(dump), nil),
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // Token invites one machine.
@@ -79,7 +80,7 @@ func (t Token) Reveal() string {
 // quote the text.
 func ParseToken(text string) (Token, error) {
 	const origin = "`holdfast invite` prints a token that starts with " + tokenPrefix
-	text = strings.TrimPrefix(strings.Join(strings.Fields(text), ""), "\ufeff")
+	text = string(userfile.Text([]byte(strings.Join(strings.Fields(text), ""))))
 	encoded, ok := strings.CutPrefix(strings.ToLower(text), tokenPrefix)
 	switch {
 	case text == "":
