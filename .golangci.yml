@@ -31,8 +31,8 @@ linters:
         - (net.Listener).Close
         - (io.Closer).Close
         - (*os.File).Close
-        - (*github.com/holdfast-storage/holdfast/pkg/internal/files/filelock.File).Close
-        - (*github.com/holdfast-storage/holdfast/pkg/internal/files/filelock.File).CloseInherited
+        - (*github.com/holdfast-storage/holdfast/pkg/base/filelock.File).Close
+        - (*github.com/holdfast-storage/holdfast/pkg/base/filelock.File).CloseInherited
         - (net.Conn).Close
         - (*google.golang.org/grpc.ClientConn).Close
         - (*github.com/ceph/go-ceph/rbd.Image).Close

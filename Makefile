@@ -92,7 +92,7 @@ image-index: build ## write that image for amd64 and arm64, with one index, to .
 SHOTS := ^(fine-start-en-light|failing-start-en-light|proposed-plan-en-light|dead-disk-en-light|protected-volume-schedule-en-light|fine-what-if-en-dark)-1280$$
 screenshots: ## take the pictures of the web page in docs/pictures; SHOTS=. INTO=DIR takes all pages in all states
 	@tests/deps.sh test
-	go test -count=1 -timeout 1h -run TestScreenshots ./pkg/internal/webui/web -screenshots $(abspath $(or $(INTO),docs/pictures)) -shots '$(SHOTS)'
+	go test -count=1 -timeout 1h -run TestScreenshots ./pkg/web -screenshots $(abspath $(or $(INTO),docs/pictures)) -shots '$(SHOTS)'
 
 lint: $(GOLANGCI_LINT) $(ACTIONLINT) ## run actionlint and golangci-lint, and look for known vulnerabilities
 	$(ACTIONLINT) .github/workflows/*.yaml
@@ -111,7 +111,7 @@ test-unit: ## tests without root and without a cluster, with the race detector
 	@tests/deps.sh unit
 	$(UNIT_ENV) go test -race -timeout 30m $$(go list ./... | grep -v /tests/) ./tests/arch
 	$(UNIT_ENV) go test -timeout 30m ./pkg/placement
-	$(UNIT_ENV) go test -run TestAllMembersMove ./pkg/coordinator/raftnode
+	$(UNIT_ENV) go test -run TestAllMembersMove ./pkg/control/coordinator/raftnode
 
 test: ## static checks, all unit tests, and the main job on real Ceph (as root); PARTS="lint race" runs some parts
 	@tests/deps.sh unit
@@ -132,23 +132,23 @@ test-again: build ## repeat TEST=TestName for TIMES (20) times with all processo
 bench: build ## ratios to bare librbd and the manager, of disk images to cp and qemu-img, of CRUSH to crushtool's, of placement plans to osdmaptool's, interleaved; and the operator beside the API server
 	@tests/deps.sh run
 	go run ./tests/bench/images -holdfast bin/holdfast
-	go test -run '^$$' -benchtime 1x -timeout 30m -bench Crushtool ./pkg/crush
+	go test -run '^$$' -benchtime 1x -timeout 30m -bench Crushtool ./pkg/placement/crush
 	go test -run '^$$' -benchtime 1x -timeout 1h -bench 'Balance|Change' ./pkg/placement
-	go test -run '^$$' -benchtime 5x -bench SmallCluster ./tests/placement
-	go test -run '^$$' -bench ThousandOSDs -benchtime 1x ./pkg/internal/webui/web
+	go test -run '^$$' -benchtime 5x -bench SmallCluster ./tests/machine/placement
+	go test -run '^$$' -bench ThousandOSDs -benchtime 1x ./pkg/web
 	go test -run '^$$' -bench Up -benchtime 3x ./tests/bench/start
 	go test -run '^$$' -bench . -benchtime 1x -timeout 1h ./tests/bench/settings
 	@tests/deps.sh test
-	go test -run '^$$' -bench Shares -benchtime 1x -timeout 30m ./tests/machines
-	go test -run '^$$' -bench Backup -benchtime 1x -timeout 3h ./tests/machines
-	go test -run '^$$' -bench Mirror -benchtime 1x -timeout 30m ./tests/standalone
+	go test -run '^$$' -bench Shares -benchtime 1x -timeout 30m ./tests/machine/cluster
+	go test -run '^$$' -bench Backup -benchtime 1x -timeout 3h ./tests/machine/cluster
+	go test -run '^$$' -bench Mirror -benchtime 1x -timeout 30m ./tests/machine/single
 	HOLDFAST_TEST_LONG=1 HOLDFAST_TEST_SYSTEM=1 HOLDFAST_BACKUP_FILES=2048 go test -v -timeout 1h -run 'TestBackupsOfClaims/only_changed' ./tests/kube/backup
 	@tests/bench.sh
 	@tests/bench.sh -parts growth
 	@tests/idle.sh
-	go test -run '^$$' -bench Commits -benchtime 1x ./pkg/coordinator/raftnode
-	go test -run '^$$' -bench Memory -benchtime 1x ./pkg/coordinator/fsm
-	go test -run '^$$' -bench 'Recovery|Watchers' -benchtime 1x -timeout 20m ./tests/coordinator
+	go test -run '^$$' -bench Commits -benchtime 1x ./pkg/control/coordinator/raftnode
+	go test -run '^$$' -bench Memory -benchtime 1x ./pkg/control/coordinator/fsm
+	go test -run '^$$' -bench 'Recovery|Watchers' -benchtime 1x -timeout 20m ./tests/machine/coordinator
 
 ##@ Clean
 clean: ## remove what building made

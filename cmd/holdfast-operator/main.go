@@ -16,11 +16,11 @@ import (
 
 	ctrl "sigs.k8s.io/controller-runtime"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/operator"
+	"github.com/holdfast-storage/holdfast/pkg/kube/operator"
 )
 
 // version is set by the linker.
@@ -53,14 +53,14 @@ func run(ctx context.Context) (err error) {
 	flag.StringVar(&format, "log-format", "text", "log format")
 	flag.StringVar(&level, "log-level", "info", "log level")
 	flag.Parse()
-	if o.Log, err = obs.NewLogger(os.Stderr, format, level); err != nil {
+	if o.Log, err = logging.NewLogger(os.Stderr, format, level); err != nil {
 		return err
 	}
 	o.Log.Info("the operator is starting", "version", version)
 	if o.API, err = ctrl.GetConfig(); err != nil {
 		return fmt.Errorf("find Kubernetes: %w", err)
 	}
-	if o.Ceph, err = daemon.Installed(ctx, o.Runner); err != nil {
+	if o.Ceph, err = config.Installed(ctx, o.Runner); err != nil {
 		return err
 	}
 	dialer := native.NewDialerWith(native.Timeouts{Superseded: time.Minute})

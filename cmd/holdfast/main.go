@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"github.com/holdfast-storage/holdfast/pkg/cli"
-	"github.com/holdfast-storage/holdfast/pkg/manual"
+	"github.com/holdfast-storage/holdfast/pkg/cli/manual"
 )
 
 //go:generate go run ./manual -docs ../../docs -monitoring ../../deploy/monitoring

@@ -10,20 +10,20 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/agent"
-	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/runner"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
-	"github.com/holdfast-storage/holdfast/pkg/executor"
-	"github.com/holdfast-storage/holdfast/pkg/machine"
-	"github.com/holdfast-storage/holdfast/pkg/osd"
-	"github.com/holdfast-storage/holdfast/pkg/smart"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/disk/smart"
 )
 
 // Compile-time checks that the implementations satisfy their consumers' interfaces.
 var (
-	_ agent.Worker = (*machine.Machine)(nil)
-	_ agent.OSDs   = (*machine.OSDs)(nil)
+	_ agent.Worker = (*runner.Machine)(nil)
+	_ agent.OSDs   = (*runner.OSDs)(nil)
 	_ disk.Events  = (*disk.Uevents)(nil)
 )
 
@@ -143,11 +143,11 @@ func (f *agentFlags) diskSelection(monitor *agent.Monitor) (*agent.Selection, er
 }
 
 // identity opens the certificate that identifies this node to the coordinators. It returns nil without --coordinators and --join.
-func (f *agentFlags) identity(ctx context.Context, log *slog.Logger) (*certs.Store, error) {
+func (f *agentFlags) identity(ctx context.Context, log *slog.Logger) (*pki.Store, error) {
 	if len(f.coordinators) == 0 && f.join == "" {
 		return nil, nil
 	}
-	store, err := identify(ctx, f.certs, f.join, certs.Identity{Role: certs.Agent, Name: f.node}, log)
+	store, err := identify(ctx, f.certs, f.join, pki.Identity{Role: pki.Agent, Name: f.node}, log)
 	if err == nil && len(f.coordinators) == 0 {
 		f.coordinators, err = endpoints(f.certs, f.join)
 	}
@@ -155,7 +155,7 @@ func (f *agentFlags) identity(ctx context.Context, log *slog.Logger) (*certs.Sto
 }
 
 // read validates the flags.
-func (f *agentFlags) read() (limits machine.Limits, err error) {
+func (f *agentFlags) read() (limits runner.Limits, err error) {
 	if limits.Throttle, err = executor.ParseThrottle(f.limit, f.hours); err != nil {
 		return limits, err
 	}

@@ -18,28 +18,28 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/csi/server"
-	"github.com/holdfast-storage/holdfast/pkg/agent"
-	"github.com/holdfast-storage/holdfast/pkg/agent/uplink"
-	"github.com/holdfast-storage/holdfast/pkg/cephd"
-	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/journal"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/cli/manual"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/runner"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/uplink"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
-	"github.com/holdfast-storage/holdfast/pkg/executor"
-	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/disk/md"
+	"github.com/holdfast-storage/holdfast/pkg/disk/smart"
 	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/ledger"
-	"github.com/holdfast-storage/holdfast/pkg/machine"
-	"github.com/holdfast-storage/holdfast/pkg/manual"
-	"github.com/holdfast-storage/holdfast/pkg/md"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/smart"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 // agentProcess holds the parts of a running agent.
@@ -47,12 +47,12 @@ type agentProcess struct {
 	*agentFlags
 	log *slog.Logger
 
-	certificate        *certs.Store // identifies the node to the coordinators; nil without them
-	metricsCertificate *certs.Store // nil if neither the coordinators nor the metrics need one
+	certificate        *pki.Store   // identifies the node to the coordinators; nil without them
+	metricsCertificate *pki.Store   // nil if neither the coordinators nor the metrics need one
 	socket, metrics    net.Listener // metrics may be nil
 
-	paths   daemon.Paths
-	osds    *machine.OSDs
+	paths   config.Paths
+	osds    *runner.OSDs
 	records ledger.Ledger
 	watcher *disk.Watcher
 	health  *agent.Monitor
@@ -65,7 +65,7 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	ctx := cmd.Context()
-	p := &agentProcess{agentFlags: f, log: log.With(obs.KeyDaemon, "agent"), paths: daemon.Paths{Dir: f.dataDir}}
+	p := &agentProcess{agentFlags: f, log: log.With(logging.KeyDaemon, "agent"), paths: config.Paths{Dir: f.dataDir}}
 	limits, err := f.read()
 	if err != nil {
 		return err
@@ -77,12 +77,12 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	if err := needsCeph(); err != nil {
-		p.log.Warn("this agent cannot manage OSDs; it manages only storage stacks", obs.KeyError, err)
+		p.log.Warn("this agent cannot manage OSDs; it manages only storage stacks", logging.KeyError, err)
 	}
 	dialer := newDialer()
 	defer dialer.Close()
 	if f.ceph != "" {
-		if err := cephd.Join(ctx, command.System{}, p.paths, f.ceph, f.node); err != nil {
+		if err := daemon.Join(ctx, command.System{}, p.paths, f.ceph, f.node); err != nil {
 			return err
 		}
 	}
@@ -90,8 +90,8 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 	if f.osdRequestDir == "" {
 		f.disks.Asked = append(f.disks.Asked, loopsOfOSDs(f.dataDir)...)
 	}
-	p.osds = &machine.OSDs{
-		Paths: p.paths, Supervisor: localapi.NewClient(p.paths.Dir), Disks: f.disks, Dial: machine.Administrator(dialer, p.paths),
+	p.osds = &runner.OSDs{
+		Paths: p.paths, Supervisor: supervisorapi.NewClient(p.paths.Dir), Disks: f.disks, Dial: runner.Administrator(dialer, p.paths),
 	}
 	if err := p.assemble(ctx, limits); err != nil {
 		return err
@@ -102,7 +102,7 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 // listen opens the agent's socket and the port of its metrics.
 func (p *agentProcess) listen(ctx context.Context) (err error) {
 	p.socket, err = server.ListenUnix(ctx, agentapi.Socket(p.dataDir))
-	if errors.Is(err, fault.Busy) && localapi.NewClient(p.dataDir).YieldAgent(ctx) == nil {
+	if errors.Is(err, fault.Busy) && supervisorapi.NewClient(p.dataDir).YieldAgent(ctx) == nil {
 		p.log.Info("taking over from the agent that `holdfast up` started, until the cluster is restarted")
 		p.socket, err = server.ListenUnix(ctx, agentapi.Socket(p.dataDir))
 	}
@@ -110,15 +110,15 @@ func (p *agentProcess) listen(ctx context.Context) (err error) {
 		return err
 	}
 	p.metricsCertificate = p.certificate
-	p.metrics, err = listenMetrics(ctx, p.metricsListen, func() (_ *certs.Store, err error) {
+	p.metrics, err = listenMetrics(ctx, p.metricsListen, func() (_ *pki.Store, err error) {
 		if p.metricsCertificate == nil {
-			p.metricsCertificate, err = identify(ctx, p.certs, "", certs.Identity{Role: certs.Agent, Name: p.node}, p.log)
+			p.metricsCertificate, err = identify(ctx, p.certs, "", pki.Identity{Role: pki.Agent, Name: p.node}, p.log)
 		}
 		return p.metricsCertificate, err
 	})
 	// Another cluster's agent may be using the address. OSDs and stacks still need this agent, so it keeps running.
 	if errors.Is(err, unix.EADDRINUSE) {
-		p.log.Error("metrics are off: the address is in use", obs.KeyError, err)
+		p.log.Error("metrics are off: the address is in use", logging.KeyError, err)
 		return nil
 	}
 	if err != nil {
@@ -128,9 +128,9 @@ func (p *agentProcess) listen(ctx context.Context) (err error) {
 }
 
 // assemble creates the agent and its parts, and starts none of them.
-func (p *agentProcess) assemble(ctx context.Context, limits machine.Limits) (err error) {
+func (p *agentProcess) assemble(ctx context.Context, limits runner.Limits) (err error) {
 	p.records = p.ledger(ctx, p.osds)
-	p.osds.Volumes = func() ([]string, error) { return machine.VolumesOf(p.records) }
+	p.osds.Volumes = func() ([]string, error) { return runner.VolumesOf(p.records) }
 	var expires func() time.Time
 	if p.certificate != nil {
 		expires = p.certificate.Expires
@@ -140,16 +140,16 @@ func (p *agentProcess) assemble(ctx context.Context, limits machine.Limits) (err
 		p.agent.DisksChanged()
 	}})
 	if p.osdRequestDir != "" {
-		p.osds.Runs, p.osds.Host = cephd.Wishes{Dir: p.osdRequestDir}, p.node
-		p.osds.Requested = func(id int) { p.log.Info("requested the start of an OSD from its pod", obs.KeyOSD, id) }
+		p.osds.Runs, p.osds.Host = daemon.Wishes{Dir: p.osdRequestDir}, p.node
+		p.osds.Requested = func(id int) { p.log.Info("requested the start of an OSD from its pod", logging.KeyOSD, id) }
 	} else {
 		p.osds.Generation = func() uint64 { return p.watcher.Inventory().Generation }
 	}
 	steps := p.osds.Registry()
 	maps.Copy(steps, formatterOf(p.osds).Registry())
-	worker := &machine.Machine{
-		Ledger: p.records, Devices: machine.NewDisks(p.disks), Limits: limits, More: steps,
-		Warn: func(err error) { p.log.Warn("cannot write the stack's metadata to a disk", obs.KeyError, err) },
+	worker := &runner.Machine{
+		Ledger: p.records, Devices: runner.NewDisks(p.disks), Limits: limits, More: steps,
+		Warn: func(err error) { p.log.Warn("cannot write the stack's metadata to a disk", logging.KeyError, err) },
 	}
 	p.health = p.monitor(p.records, p.watcher, p.log)
 	p.health.Remember = worker.Remember
@@ -176,7 +176,7 @@ func (p *agentProcess) serve(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return a.Serve(ctx, p.socket) })
 	if p.ceph != "" {
-		group.Go(func() error { return cephd.Follow(ctx, command.System{}, p.paths, p.ceph, p.node, p.log) })
+		group.Go(func() error { return daemon.Follow(ctx, command.System{}, p.paths, p.ceph, p.node, p.log) })
 	}
 	group.Go(func() error { return a.Run(ctx) })
 	group.Go(func() error { return a.KeepOSDs(ctx) })
@@ -200,7 +200,7 @@ func (p *agentProcess) serve(ctx context.Context) error {
 	}
 	if p.metricsCertificate != nil {
 		group.Go(func() error {
-			warn := func(err error) { p.log.Warn("cannot load the new certificate", obs.KeyError, err) }
+			warn := func(err error) { p.log.Warn("cannot load the new certificate", logging.KeyError, err) }
 			p.metricsCertificate.Follow(ctx, certReloadInterval, warn)
 			return nil
 		})
@@ -211,7 +211,7 @@ func (p *agentProcess) serve(ctx context.Context) error {
 // loopsOfOSDs returns the loop devices that back the OSDs in dir. The agent treats these devices as disks, so that their OSDs start after a
 // reboot.
 func loopsOfOSDs(dir string) (devices []string) {
-	stores, _ := filepath.Glob(filepath.Join(dir, "osd.*", daemon.BlockFile)) // fails only for a bad pattern
+	stores, _ := filepath.Glob(filepath.Join(dir, "osd.*", config.BlockFile)) // fails only for a bad pattern
 	for _, store := range stores {
 		if device, err := filepath.EvalSymlinks(store); err == nil && strings.HasPrefix(device, "/dev/loop") {
 			devices = append(devices, device)
@@ -243,10 +243,10 @@ func journalReader(records ledger.Ledger) func(plan.ID) ([]executor.Record, erro
 }
 
 // formatterOf returns a formatter for the disks that the OSDs can use.
-func formatterOf(osds *machine.OSDs) machine.Formatter { return machine.NewFormatter(osds.Disks) }
+func formatterOf(osds *runner.OSDs) runner.Formatter { return runner.NewFormatter(osds.Disks) }
 
 // stateReader returns a function that reads the current state of a plan's subject.
-func stateReader(records ledger.Ledger, osds *machine.OSDs) func(context.Context, plan.Plan) (json.RawMessage, error) {
+func stateReader(records ledger.Ledger, osds *runner.OSDs) func(context.Context, plan.Plan) (json.RawMessage, error) {
 	return func(ctx context.Context, p plan.Plan) (json.RawMessage, error) {
 		var now any
 		var err error
@@ -255,7 +255,7 @@ func stateReader(records ledger.Ledger, osds *machine.OSDs) func(context.Context
 		switch kind, _ := ledger.Subject(p); kind {
 		case ledger.Stacks:
 			now, err = records.Now(p)
-		case machine.BackupDisks:
+		case runner.BackupDisks:
 			now, err = formatterOf(osds).Now(ctx, p)
 		default:
 			now, err = osds.Now(ctx, p)
@@ -271,12 +271,12 @@ func stateReader(records ledger.Ledger, osds *machine.OSDs) func(context.Context
 const clusterStateTimeout = 30 * time.Second
 
 // ledger returns the data directory's ledger, which checks OSD plans against the cluster.
-func (f *agentFlags) ledger(ctx context.Context, osds *machine.OSDs) ledger.Ledger {
+func (f *agentFlags) ledger(ctx context.Context, osds *runner.OSDs) ledger.Ledger {
 	records := ledger.Of(f.dataDir)
 	records.Fresh = func(p plan.Plan) error {
 		ctx, cancel := context.WithTimeout(ctx, clusterStateTimeout)
 		defer cancel()
-		if kind, _ := ledger.Subject(p); kind == machine.BackupDisks {
+		if kind, _ := ledger.Subject(p); kind == runner.BackupDisks {
 			return formatterOf(osds).Fresh(ctx, p)
 		}
 		return osds.Fresh(ctx, p)
@@ -308,7 +308,7 @@ func (f *agentFlags) monitor(records ledger.Ledger, watcher *disk.Watcher, log *
 func watchDisks(ctx context.Context, watcher *disk.Watcher, log *slog.Logger) error {
 	uevents, err := disk.OpenUevents()
 	if err != nil {
-		log.Warn("cannot receive kernel events: disk changes will be detected by the next full scan", obs.KeyError, err)
+		log.Warn("cannot receive kernel events: disk changes will be detected by the next full scan", logging.KeyError, err)
 		return watcher.Run(ctx, noEvents{})
 	}
 	return errors.Join(watcher.Run(ctx, uevents), uevents.Close())

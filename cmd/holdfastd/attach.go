@@ -6,12 +6,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/csi/attach/keeper"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/csi/attach/attachd"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 )
 
 func attachCommand() *cobra.Command {
-	var cfg keeper.Config
+	var cfg attachd.Config
 	cmd := &cobra.Command{
 		Use:   "attach",
 		Short: "Run the userspace Ceph clients for volumes that are not attached through the kernel",
@@ -21,12 +21,12 @@ func attachCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			format, _ := cmd.Flags().GetString("log-format")
 			level, _ := cmd.Flags().GetString("log-level")
-			log, err := obs.NewLogger(os.Stderr, format, level)
+			log, err := logging.NewLogger(os.Stderr, format, level)
 			if err != nil {
 				return err
 			}
-			cfg.Log = log.With(obs.KeyDaemon, "attach")
-			return keeper.Run(cmd.Context(), cfg)
+			cfg.Log = log.With(logging.KeyDaemon, "attach")
+			return attachd.Run(cmd.Context(), cfg)
 		},
 	}
 	flags := cmd.Flags()

@@ -7,12 +7,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/coordinator/raftnode"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/raftnode"
 )
 
 // memberQueryTimeout is the timeout for querying the other members. At the very first start they may not be listening yet.
@@ -21,7 +21,7 @@ const memberQueryTimeout = time.Second
 // checkBootstrap returns a check to run before a new cluster is created. The check fails if one of the members already belongs to another
 // cluster that excludes this coordinator, as happens after --recover. The new cluster would outvote that member, and the member's state
 // would be lost.
-func (f *coordinatorFlags) checkBootstrap(ctx context.Context, store *certs.Store) func([]raftnode.Member) error {
+func (f *coordinatorFlags) checkBootstrap(ctx context.Context, store *pki.Store) func([]raftnode.Member) error {
 	return func(members []raftnode.Member) error {
 		ctx, cancel := context.WithTimeout(ctx, memberQueryTimeout)
 		defer cancel()
@@ -58,5 +58,5 @@ func checkMemberStatus(s *coordinatorv1.Status, name string) error {
 		return nil
 	}
 	return fault.New(fault.Precondition, "coordinator %s already belongs to a cluster that does not include %s: start %s without --members "+
-		"and --members-dns, then add it with `holdfast coordinator add %s HOST:PORT`", s.GetName(), name, name, command.Quote(name))
+		"and --members-dns, then add it with `holdfast coordinator add %s HOST:PORT`", s.GetName(), name, name, shell.Quote(name))
 }

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 )
 
 func TestANewClusterIsNotMadeBesideOneThatIsThere(t *testing.T) {

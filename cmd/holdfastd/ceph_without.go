@@ -5,8 +5,8 @@ package main
 import (
 	"context"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
 // needsCeph returns the error for roles that need Ceph's libraries. `go install` builds this program without them, because it sets no build

@@ -12,13 +12,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/cephd"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/process"
-	"github.com/holdfast-storage/holdfast/pkg/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/process"
+	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
 )
 
 // cephProbeTimeout is how long a Ceph daemon may take to respond to a probe. It is below the pod's probe timeout.
@@ -30,7 +30,7 @@ const osdParentGCPercent = 25
 // cephOptions are the flags of `holdfastd ceph`.
 type cephOptions struct {
 	dir, cluster, keyring, address, node, osdRequestDir, restored string
-	gateway                                                       cephd.Gateway
+	gateway                                                       daemon.Gateway
 	claim                                                         claimOptions
 	publicNetwork, clusterNetwork                                 []string
 }
@@ -55,7 +55,7 @@ func cephCommand() *cobra.Command {
 			if o.address, err = localAddress(o.publicNetwork, o.address); err != nil {
 				return fmt.Errorf("public network: %w", err)
 			}
-			if r.Kind == daemon.OSD {
+			if r.Kind == config.OSD {
 				return o.osd(cmd, r)
 			}
 			c, err := o.container(r)
@@ -67,13 +67,13 @@ func cephCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			program.Args = append(program.Args, cephd.MemoryArguments(r.Kind, os.Getenv(cephd.MemoryLimitVariable))...)
+			program.Args = append(program.Args, daemon.MemoryArguments(r.Kind, os.Getenv(daemon.MemoryLimitVariable))...)
 			return command.Become(program)
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.cluster, "cluster", "/etc/holdfast/ceph/cluster.json", "file with the cluster's ID and the addresses of its monitors")
-	f.StringVar(&o.keyring, "keyring", daemon.PodKeyring,
+	f.StringVar(&o.keyring, "keyring", config.PodKeyring,
 		"keyring file of the daemon; a monitor needs the keyring with all keys of the new cluster")
 	f.StringVar(&o.address, "address", "", "IP address of this container")
 	f.StringSliceVar(&o.publicNetwork, "public-network", nil, "listen on this machine's address in these `CIDRS` instead of --address")
@@ -88,13 +88,13 @@ func cephCommand() *cobra.Command {
 	f.IntVar(&o.gateway.PlainPort, "s3-port", 0, "for an S3 gateway: its plain HTTP port; 0 for none")
 	f.StringVar(&o.osdRequestDir, "osd-wishes", "", "for an OSD: directory in which the node's agent lists the OSDs to run")
 	o.claim.addFlags(cmd)
-	cmd.PersistentFlags().StringVar(&o.dir, "dir", daemon.PodDir, "directory of the daemon's data, sockets and configuration")
+	cmd.PersistentFlags().StringVar(&o.dir, "dir", config.PodDir, "directory of the daemon's data, sockets and configuration")
 	cmd.AddCommand(cephProbeCommand(&o), rescueCommand(&o))
 	return cmd
 }
 
 // osd runs an OSD for as long as the node's agent lists it among the OSDs to run.
-func (o cephOptions) osd(cmd *cobra.Command, r daemon.Ref) error {
+func (o cephOptions) osd(cmd *cobra.Command, r config.Ref) error {
 	log, err := loggerOf(cmd)
 	if err != nil {
 		return err
@@ -106,24 +106,24 @@ func (o cephOptions) osd(cmd *cobra.Command, r daemon.Ref) error {
 		return fault.New(fault.Invalid, "to run an OSD, set --osd-wishes to the directory in which the node's agent lists its OSDs, "+
 			"and --address to this container's IP address (--address is %q)", o.address)
 	}
-	if err := cephd.AdmitRelease(cmd.Context(), command.System{}, daemon.Paths{Dir: o.dir}, r); err != nil {
+	if err := daemon.AdmitRelease(cmd.Context(), command.System{}, config.Paths{Dir: o.dir}, r); err != nil {
 		return err
 	}
-	return o.runOSD(cmd.Context(), log, r, cephd.Wishes{Dir: o.osdRequestDir})
+	return o.runOSD(cmd.Context(), log, r, daemon.Wishes{Dir: o.osdRequestDir})
 }
 
 // runOSD runs an OSD whose data directory exists, for as long as it is requested.
-func (o cephOptions) runOSD(ctx context.Context, log *slog.Logger, r daemon.Ref, requests cephd.Wishes) error {
+func (o cephOptions) runOSD(ctx context.Context, log *slog.Logger, r config.Ref, requests daemon.Wishes) error {
 	replication, err := localAddress(o.clusterNetwork, o.address)
 	if err != nil {
 		return fmt.Errorf("cluster network: %w", err)
 	}
-	program := cephd.OSD(daemon.Paths{Dir: o.dir}, r, o.address, replication)
-	program.Args = append(program.Args, cephd.MemoryArguments(r.Kind, os.Getenv(cephd.MemoryLimitVariable))...)
-	program.Args = append(program.Args, cephd.StoreArguments(daemon.Paths{Dir: o.dir}, r)...)
+	program := daemon.OSD(config.Paths{Dir: o.dir}, r, o.address, replication)
+	program.Args = append(program.Args, daemon.MemoryArguments(r.Kind, os.Getenv(daemon.MemoryLimitVariable))...)
+	program.Args = append(program.Args, daemon.StoreArguments(config.Paths{Dir: o.dir}, r)...)
 	debug.SetGCPercent(osdParentGCPercent)
 	if err := process.TrimSelf(); err != nil {
-		log.Debug("could not release unused memory", obs.KeyError, err)
+		log.Debug("could not release unused memory", logging.KeyError, err)
 	}
 	return requests.Keep(ctx, r, program, func(reason string) {
 		log.Info("the OSD is not running", "why", reason)
@@ -132,34 +132,34 @@ func (o cephOptions) runOSD(ctx context.Context, log *slog.Logger, r daemon.Ref,
 
 // localAddress returns this machine's address in the CIDRs, or fallback if there are no CIDRs.
 func localAddress(cidrs []string, fallback string) (string, error) {
-	ranges, err := cephd.ParseRanges(cidrs)
+	ranges, err := daemon.ParseRanges(cidrs)
 	if err != nil {
 		return "", err
 	}
 	return ranges.Local(fallback)
 }
 
-func (o cephOptions) container(ref daemon.Ref) (cephd.Container, error) {
+func (o cephOptions) container(ref config.Ref) (daemon.Container, error) {
 	data, err := userfile.ReadText(o.cluster)
 	if err != nil {
-		return cephd.Container{}, fmt.Errorf("read the cluster's connection details: %w", err)
+		return daemon.Container{}, fmt.Errorf("read the cluster's connection details: %w", err)
 	}
-	cluster, err := cephd.ParseCluster(data)
+	cluster, err := daemon.ParseCluster(data)
 	if err != nil {
-		return cephd.Container{}, fmt.Errorf("%s: %w", o.cluster, err)
+		return daemon.Container{}, fmt.Errorf("%s: %w", o.cluster, err)
 	}
-	return cephd.Container{
+	return daemon.Container{
 		Ref: ref, Address: o.address, Node: o.node, Dir: o.dir, Keyring: o.keyring, Cluster: cluster, Gateway: o.gateway,
 		Runner: command.System{},
 	}, nil
 }
 
 // parseDaemonName parses a daemon's name, such as "mon.a".
-func parseDaemonName(name string) (daemon.Ref, error) {
+func parseDaemonName(name string) (config.Ref, error) {
 	kind, id, _ := strings.Cut(name, ".")
-	r := daemon.Ref{Kind: daemon.Kind(kind), ID: id}
+	r := config.Ref{Kind: config.Kind(kind), ID: id}
 	switch r.Kind {
-	case daemon.Mon, daemon.Mgr, daemon.MDS, daemon.OSD, daemon.RGW:
+	case config.Mon, config.Mgr, config.MDS, config.OSD, config.RGW:
 		if id != "" && !strings.ContainsAny(id, "/ ") {
 			return r, nil
 		}
@@ -183,16 +183,16 @@ func cephProbeCommand(o *cephOptions) *cobra.Command {
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), cephProbeTimeout)
 			defer cancel()
-			paths := daemon.Paths{Dir: o.dir}
+			paths := config.Paths{Dir: o.dir}
 			if live {
-				return cephd.Live(ctx, paths, r)
+				return daemon.Live(ctx, paths, r)
 			}
-			if c, err := o.container(r); err == nil && r.Kind != daemon.OSD { // an OSD shares its configuration with the node's agent
-				if err := cephd.Refresh(paths, c.Cluster); err != nil {
+			if c, err := o.container(r); err == nil && r.Kind != config.OSD { // an OSD shares its configuration with the node's agent
+				if err := daemon.Refresh(paths, c.Cluster); err != nil {
 					return err
 				}
 			}
-			return cephd.Ready(ctx, paths, r)
+			return daemon.Ready(ctx, paths, r)
 		},
 	}
 	cmd.Flags().BoolVar(&live, "live", false, "only check that the daemon responds")

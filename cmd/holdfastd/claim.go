@@ -12,14 +12,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/cephd"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/osd"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/pkg/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 )
 
 // claimOptions are the flags for an OSD on a PersistentVolumeClaim.
@@ -52,13 +52,13 @@ func (c *claimOptions) attached(fsid, dir string) (osd.Attached, error) {
 		return osd.Attached{}, fmt.Errorf("read the LUKS key: %w", err)
 	}
 	return osd.Attached{
-		UUID: c.uuid, FSID: fsid, Device: c.device, DB: c.db, Key: storage.NewSecret(string(key)), Paths: daemon.Paths{Dir: dir},
+		UUID: c.uuid, FSID: fsid, Device: c.device, DB: c.db, Key: storage.NewSecret(string(key)), Paths: config.Paths{Dir: dir},
 		Run: command.System{},
 	}, nil
 }
 
 // claimOSD formats the OSD on a claim, or runs it. No process does both, so a pod that may format never has an OSD with data.
-func (o cephOptions) claimOSD(ctx context.Context, log *slog.Logger, r daemon.Ref) (err error) {
+func (o cephOptions) claimOSD(ctx context.Context, log *slog.Logger, r config.Ref) (err error) {
 	c, err := o.container(r)
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func (o cephOptions) claimOSD(ctx context.Context, log *slog.Logger, r daemon.Re
 		if err := a.Format(ctx, o.claim.keyFile != "", o.claim.fresh); err != nil {
 			return err
 		}
-		if err := os.WriteFile(filepath.Join(o.dir, cephd.FormattedFile), nil, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(o.dir, daemon.FormattedFile), nil, 0o600); err != nil {
 			return err
 		}
 		log.Info("the claim is formatted; waiting for the operator to start the OSD")
@@ -89,9 +89,9 @@ func (o cephOptions) claimOSD(ctx context.Context, log *slog.Logger, r daemon.Re
 		return err
 	}
 	if err := a.Expand(context.WithoutCancel(ctx), storage.Bytes(o.claim.expandTo)); err != nil { // the operator reports the old size
-		log.Error("cannot expand the OSD; starting it with its old size", obs.KeyError, err)
+		log.Error("cannot expand the OSD; starting it with its old size", logging.KeyError, err)
 	}
-	requests := cephd.Wishes{Dir: a.Paths.Run()}
+	requests := daemon.Wishes{Dir: a.Paths.Run()}
 	if err := requests.Start(ctx, a.ID); err != nil {
 		return err
 	}

@@ -16,21 +16,21 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
-	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/coordinator"
-	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
-	"github.com/holdfast-storage/holdfast/pkg/coordinator/raftnode"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/pools"
-	"github.com/holdfast-storage/holdfast/pkg/rebalance"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/pkg/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/raftnode"
+	"github.com/holdfast-storage/holdfast/pkg/control/pools"
+	"github.com/holdfast-storage/holdfast/pkg/control/rebalance"
 )
 
 // certReloadInterval is how often a process checks for a renewed certificate.
@@ -126,14 +126,14 @@ func (f *coordinatorFlags) currentMonitors() ([]string, error) {
 func (f *coordinatorFlags) run(cmd *cobra.Command) error {
 	format, _ := cmd.Flags().GetString("log-format")
 	level, _ := cmd.Flags().GetString("log-level")
-	log, err := obs.NewLogger(os.Stderr, format, level)
+	log, err := logging.NewLogger(os.Stderr, format, level)
 	if err != nil {
 		return err
 	}
 	if err := needsCeph(); err != nil && f.hasCeph() {
 		return err
 	}
-	store, err := identify(cmd.Context(), f.certs, f.join, certs.Identity{Role: certs.Coordinator, Name: f.name}, log)
+	store, err := identify(cmd.Context(), f.certs, f.join, pki.Identity{Role: pki.Coordinator, Name: f.name}, log)
 	if err != nil {
 		return err
 	}
@@ -152,13 +152,13 @@ func (f *coordinatorFlags) run(cmd *cobra.Command) error {
 			return err
 		}
 	}
-	return f.serve(cmd.Context(), store, log.With(obs.KeyDaemon, "coordinator", "member", f.name))
+	return f.serve(cmd.Context(), store, log.With(logging.KeyDaemon, "coordinator", "member", f.name))
 }
 
-func (f *coordinatorFlags) serve(ctx context.Context, store *certs.Store, log *slog.Logger) error {
-	everybody := []certs.Role{certs.Coordinator, certs.Agent, certs.Admin, certs.Operator}
-	port, err := store.Listen(ctx, f.listen, map[certs.Protocol][]certs.Role{
-		certs.GRPC: everybody, certs.Raft: {certs.Coordinator}, certs.Join: nil,
+func (f *coordinatorFlags) serve(ctx context.Context, store *pki.Store, log *slog.Logger) error {
+	everybody := []pki.Role{pki.Coordinator, pki.Agent, pki.Admin, pki.Operator}
+	port, err := store.Listen(ctx, f.listen, map[pki.Protocol][]pki.Role{
+		pki.GRPC: everybody, pki.Raft: {pki.Coordinator}, pki.Join: nil,
 	})
 	if err != nil {
 		return err
@@ -166,18 +166,18 @@ func (f *coordinatorFlags) serve(ctx context.Context, store *certs.Store, log *s
 	defer func() { _ = port.Close() }()
 	var metrics net.Listener
 	if f.metrics != "" {
-		if metrics, err = listenMetrics(ctx, f.metrics, func() (*certs.Store, error) { return store, nil }); err != nil {
+		if metrics, err = listenMetrics(ctx, f.metrics, func() (*pki.Store, error) { return store, nil }); err != nil {
 			return err
 		}
 		log.Info("metrics", "address", metrics.Addr().String())
 	}
 	work, ctx := errgroup.WithContext(ctx)
 	node, err := raftnode.Start(raftnode.Config{
-		Name: f.name, Dir: f.dir, Address: f.address, Listener: port.For(certs.Raft), Certs: store, Members: f.initialMembers(),
+		Name: f.name, Dir: f.dir, Address: f.address, Listener: port.For(pki.Raft), Certs: store, Members: f.initialMembers(),
 		Discover: f.discover(ctx, log), Vet: f.checkBootstrap(ctx, store), Moved: f.moved, History: f.history,
 		Heartbeat: f.heartbeat, Stall: f.stall, Log: log,
 		Stalled: func(err error) { // a graceful shutdown would also block on the disk
-			log.Error("exit", obs.KeyError, err)
+			log.Error("exit", logging.KeyError, err)
 			os.Exit(3)
 		},
 	})
@@ -206,28 +206,28 @@ func (f *coordinatorFlags) serve(ctx context.Context, store *certs.Store, log *s
 	server := coordinator.New(node, node, store, planner, keeper, log)
 	server.Watch = watch
 	if f.ca != "" {
-		ca, err := certs.ReadCA(f.ca)
+		ca, err := pki.ReadCA(f.ca)
 		if err != nil {
 			return errors.Join(err, node.Close())
 		}
 		server.CA = &ca
 	}
 	if metrics != nil {
-		work.Go(func() error { return unixhttp.Serve(ctx, metrics, server.MetricsHandler()) })
+		work.Go(func() error { return jsonrpc.Serve(ctx, metrics, server.MetricsHandler()) })
 	}
 	api, joining := server.GRPC(), server.Joining()
 	work.Go(func() error {
-		store.Follow(ctx, certReloadInterval, func(err error) { log.Warn("cannot load the new certificate", obs.KeyError, err) })
+		store.Follow(ctx, certReloadInterval, func(err error) { log.Warn("cannot load the new certificate", logging.KeyError, err) })
 		return nil
 	})
-	work.Go(func() error { return api.Serve(port.For(certs.GRPC)) })
+	work.Go(func() error { return api.Serve(port.For(pki.GRPC)) })
 	work.Go(func() error {
 		<-ctx.Done()
 		api.Stop()
 		return joining.Close()
 	})
 	work.Go(func() error {
-		if err := joining.Serve(coordinator.Plain(port.For(certs.Join))); !errors.Is(err, http.ErrServerClosed) {
+		if err := joining.Serve(coordinator.Plain(port.For(pki.Join))); !errors.Is(err, http.ErrServerClosed) {
 			return fmt.Errorf("serve join requests: %w", err)
 		}
 		return nil
@@ -248,10 +248,10 @@ func (f *coordinatorFlags) work(
 	ctx context.Context, node *raftnode.Node, dialer ceph.Dialer, planner *rebalance.Planner, log *slog.Logger,
 ) error {
 	var cluster ceph.Cluster
-	err := poll.Until(ctx, cephRetryInterval, func() (bool, error) {
+	err := wait.Until(ctx, cephRetryInterval, func() (bool, error) {
 		var err error
 		if cluster, err = f.ceph(ctx, dialer); err != nil && ctx.Err() == nil {
-			log.Warn("the Ceph cluster is not responding", obs.KeyError, err)
+			log.Warn("the Ceph cluster is not responding", logging.KeyError, err)
 		}
 		return err == nil, nil
 	})
@@ -297,11 +297,11 @@ func (f *coordinatorFlags) discover(ctx context.Context, log *slog.Logger) func(
 		return nil
 	}
 	return func() (list []raftnode.Member, err error) {
-		return list, poll.Until(ctx, dnsRetryInterval, func() (bool, error) {
+		return list, wait.Until(ctx, dnsRetryInterval, func() (bool, error) {
 			found, err := coordinatorapi.Lookup(ctx, net.DefaultResolver, f.membersDNS)
 			if len(found) != f.membersCount {
 				log.Info("waiting for the DNS SRV records to list all coordinators",
-					"name", f.membersDNS, "named", len(found), "want", f.membersCount, obs.KeyError, err)
+					"name", f.membersDNS, "named", len(found), "want", f.membersCount, logging.KeyError, err)
 				return false, nil
 			}
 			for _, m := range found {

@@ -20,19 +20,16 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/cephfs"
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/controller"
-	"github.com/holdfast-storage/holdfast/csi/identity"
 	"github.com/holdfast-storage/holdfast/csi/imageio"
 	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/csi/node"
-	"github.com/holdfast-storage/holdfast/csi/nodelabels"
 	"github.com/holdfast-storage/holdfast/csi/rbd"
-	"github.com/holdfast-storage/holdfast/csi/registration"
 	"github.com/holdfast-storage/holdfast/csi/server"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/manual"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/cli/manual"
 )
 
 // Compile-time checks that the implementations satisfy their consumers' interfaces.
@@ -161,7 +158,7 @@ func (f *csiFlags) readTopology(ctx context.Context) error {
 	if len(f.topologyLabels) == 0 || !slices.Contains(f.services, "node") {
 		return nil
 	}
-	api, err := nodelabels.InCluster()
+	api, err := node.LabelsInCluster()
 	if err != nil {
 		return fmt.Errorf("--topology-labels: %w", err)
 	}
@@ -201,11 +198,11 @@ func (f *csiFlags) run(cmd *cobra.Command) error {
 	}
 	clusters.Broken = func(err error) {
 		log.Error("cannot read the cluster map file; still using the previous version, but a restart will fail until the file is fixed",
-			obs.KeyError, err)
+			logging.KeyError, err)
 	}
 	keys, err := kms.Load(filepath.Join(filepath.Dir(f.config), "kms.json"))
 	if err != nil {
-		log.Error("a configured KMS is unusable", obs.KeyError, err)
+		log.Error("a configured KMS is unusable", logging.KeyError, err)
 	}
 	if err := f.readTopology(cmd.Context()); err != nil {
 		return err
@@ -261,7 +258,7 @@ func (p *csiParts) serve(ctx context.Context, driver storage.Driver) error {
 		return err
 	}
 	withController := slices.Contains(p.flags.services, "controller")
-	who := &identity.Server{Driver: driver, Version: p.version, Controller: withController}
+	who := &server.Identity{Driver: driver, Version: p.version, Controller: withController}
 	csi.RegisterIdentityServer(s.Registrar(), who)
 	background := []func(context.Context) error{s.Serve}
 	if withController {
@@ -338,7 +335,7 @@ func (p *csiParts) register(ctx context.Context, driver storage.Driver, endpoint
 	if dir := p.flags.kubeletSocketDir; dir != "" {
 		seen = filepath.Join(dir, filepath.Base(seen))
 	}
-	return registration.Serve(ctx, registration.Config{
+	return node.ServeRegistration(ctx, node.Registration{
 		Registry: p.flags.pluginRegistry, Driver: driver, Endpoint: seen, Log: p.log,
 	})
 }
@@ -346,5 +343,5 @@ func (p *csiParts) register(ctx context.Context, driver storage.Driver, endpoint
 func loggerOf(cmd *cobra.Command) (*slog.Logger, error) {
 	format, _ := cmd.Flags().GetString("log-format")
 	level, _ := cmd.Flags().GetString("log-level")
-	return obs.NewLogger(os.Stderr, format, level)
+	return logging.NewLogger(os.Stderr, format, level)
 }

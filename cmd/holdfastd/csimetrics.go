@@ -7,21 +7,21 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
 // serveMetrics serves /metrics and /healthz until ctx is done. On a non-loopback address, it retries at the given interval if the
 // certificate is missing or the port is busy. These errors are not fatal, because volumes do not depend on the metrics.
 func (p *csiParts) serveMetrics(ctx context.Context, address string, look time.Duration) error {
 	var listener net.Listener
-	var store *certs.Store
+	var store *pki.Store
 	output := ""
-	err := poll.Until(ctx, look, func() (done bool, err error) {
-		listener, err = listenMetrics(ctx, address, func() (_ *certs.Store, err error) {
-			store, err = certs.Open(p.flags.certs)
+	err := wait.Until(ctx, look, func() (done bool, err error) {
+		listener, err = listenMetrics(ctx, address, func() (_ *pki.Store, err error) {
+			store, err = pki.Open(p.flags.certs)
 			return store, err
 		})
 		if err == nil || !remote(address) {
@@ -29,7 +29,7 @@ func (p *csiParts) serveMetrics(ctx context.Context, address string, look time.D
 		}
 		if output != err.Error() {
 			output = err.Error()
-			p.log.Info("other machines cannot read the metrics yet", obs.KeyError, err)
+			p.log.Info("other machines cannot read the metrics yet", logging.KeyError, err)
 		}
 		return false, nil
 	})
@@ -40,10 +40,10 @@ func (p *csiParts) serveMetrics(ctx context.Context, address string, look time.D
 		return err
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return unixhttp.Serve(ctx, listener, p.metrics.Handler()) })
+	group.Go(func() error { return jsonrpc.Serve(ctx, listener, p.metrics.Handler()) })
 	if store != nil {
 		group.Go(func() error {
-			store.Follow(ctx, look, func(err error) { p.log.Warn("cannot load the new certificate", obs.KeyError, err) })
+			store.Follow(ctx, look, func(err error) { p.log.Warn("cannot load the new certificate", logging.KeyError, err) })
 			return nil
 		})
 	}
@@ -53,5 +53,5 @@ func (p *csiParts) serveMetrics(ctx context.Context, address string, look time.D
 // remote reports whether HOST:PORT is reachable from other machines.
 func remote(address string) bool {
 	_, _, err := net.SplitHostPort(address)
-	return err == nil && !unixhttp.IsLocal(address)
+	return err == nil && !jsonrpc.IsLocal(address)
 }

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/server"
-	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/certs/certstest"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki/pkitest"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
 func TestTheCSIServicesTellOtherMachinesOnceThereIsACertificate(t *testing.T) {
@@ -24,18 +24,18 @@ func TestTheCSIServicesTellOtherMachinesOnceThereIsACertificate(t *testing.T) {
 	local := free.Addr().String()
 	_, port, _ := net.SplitHostPort(local)
 	// At first, another program is listening on the port.
-	dir, ca := t.TempDir(), certstest.CA(t)
+	dir, ca := t.TempDir(), pkitest.CA(t)
 	p := &csiParts{
 		flags: &csiFlags{certs: dir}, log: slog.New(slog.DiscardHandler), metrics: server.NewMetrics("1", func() error { return nil }),
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- p.serveMetrics(ctx, ":"+port, 10*time.Millisecond) }()
-	read := func(who certs.Role) (string, error) {
+	read := func(who pki.Role) (string, error) {
 		client := &http.Client{
 			Transport: &http.Transport{
 				DisableKeepAlives: true,
-				TLSClientConfig:   certstest.Store(t, ca, certs.Identity{Role: who, Name: "a"}).Client(certs.HTTP, certs.CSI, ""),
+				TLSClientConfig:   pkitest.Store(t, ca, pki.Identity{Role: who, Name: "a"}).Client(pki.HTTP, pki.CSI, ""),
 			},
 		}
 		response, err := client.Get("https://" + local + "/metrics")
@@ -47,23 +47,23 @@ func TestTheCSIServicesTellOtherMachinesOnceThereIsACertificate(t *testing.T) {
 		return string(text), err
 	}
 	_ = free.Close()
-	if text, err := read(certs.Viewer); err == nil {
+	if text, err := read(pki.Viewer); err == nil {
 		t.Errorf("without a certificate it tells %s", text)
 	}
-	pair, err := ca.Issue(certs.Identity{Role: certs.CSI, Name: "metrics"}, time.Now(), certs.Life)
+	pair, err := ca.Issue(pki.Identity{Role: pki.CSI, Name: "metrics"}, time.Now(), pki.Life)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := certs.Write(dir, ca.Cert, pair); err != nil {
+	if err := pki.Write(dir, ca.Cert, pair); err != nil {
 		t.Fatal(err)
 	}
-	if err := poll.Until(t.Context(), 10*time.Millisecond, func() (bool, error) {
-		text, err := read(certs.Viewer)
+	if err := wait.Until(t.Context(), 10*time.Millisecond, func() (bool, error) {
+		text, err := read(pki.Viewer)
 		return err == nil && strings.Contains(text, `holdfast_build_info{version="1"} 1`), nil
 	}); err != nil {
 		t.Error(err)
 	}
-	for _, who := range []certs.Role{certs.Agent, certs.CSI} {
+	for _, who := range []pki.Role{pki.Agent, pki.CSI} {
 		if _, err := read(who); err == nil {
 			t.Errorf("%s reads the metrics", who)
 		}

@@ -13,8 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"sigs.k8s.io/yaml"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/tests/manual"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/tests/harness/manual"
 )
 
 const nodeFiles = "../../deploy/node"
@@ -151,7 +151,7 @@ func TestTheManifestSaysWhatTheAgentNeeds(t *testing.T) {
 }
 
 func TestTheManualGivesTheUsersThatUpMakes(t *testing.T) {
-	told := map[string]daemon.Caps{}
+	told := map[string]config.Caps{}
 	for page, section := range map[string]string{"docs/coordinators.md": "The Ceph user", "docs/ceph-users.md": "Commands"} {
 		script := manual.Script(t, page, section, "ceph ")
 		script = strings.ReplaceAll(script, "/etc/holdfast/ceph.key", "/dev/stdout")
@@ -165,17 +165,17 @@ func TestTheManualGivesTheUsersThatUpMakes(t *testing.T) {
 			if len(words) < 3 || words[0] != "auth" {
 				continue
 			}
-			caps := daemon.Caps{}
+			caps := config.Caps{}
 			for pair := range slices.Chunk(words[3:], 2) {
 				caps[pair[0]] = pair[1]
 			}
 			told[words[2]] = caps
 		}
 	}
-	want := map[string]daemon.Caps{
-		daemon.Coordinator: daemon.CoordinatorCaps(),
-		daemon.Provisioner: daemon.ProvisionerCaps(daemon.FirstVolumes()),
-		daemon.Node:        daemon.NodeCaps(daemon.FirstVolumes()),
+	want := map[string]config.Caps{
+		config.Coordinator: config.CoordinatorCaps(),
+		config.Provisioner: config.ProvisionerCaps(config.FirstVolumes()),
+		config.Node:        config.NodeCaps(config.FirstVolumes()),
 	}
 	if diff := cmp.Diff(want, told); diff != "" {
 		t.Errorf("`holdfast up` makes others than the manual (-up +manual):\n%s", diff)

@@ -7,11 +7,11 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	"github.com/holdfast-storage/holdfast/pkg/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 )
 
 // joinTimeout is how long a join waits for the coordinators.
@@ -19,8 +19,8 @@ const joinTimeout = time.Minute
 
 // identify opens this process's certificate for id. If the certificate is missing or expired, identify requests a new one with the join
 // token, which may be given as a file name. If the request fails, it uses the expired certificate, so that the node's local work continues.
-func identify(ctx context.Context, dir, join string, id certs.Identity, log *slog.Logger) (*certs.Store, error) {
-	store, err := certs.Open(dir)
+func identify(ctx context.Context, dir, join string, id pki.Identity, log *slog.Logger) (*pki.Store, error) {
+	store, err := pki.Open(dir)
 	none := errors.Is(err, fault.NotFound)
 	if expired := err == nil && time.Now().After(store.Expires()); join != "" && (none || expired) {
 		joined := joinWithToken(ctx, dir, join, id)
@@ -28,9 +28,9 @@ func identify(ctx context.Context, dir, join string, id certs.Identity, log *slo
 			return nil, joined
 		}
 		if joined != nil {
-			log.Error("the certificate has expired and was not renewed", obs.KeyError, joined)
+			log.Error("the certificate has expired and was not renewed", logging.KeyError, joined)
 		}
-		store, err = certs.Open(dir)
+		store, err = pki.Open(dir)
 	}
 	if err != nil {
 		return nil, err
@@ -57,22 +57,22 @@ func endpoints(dir, join string) ([]string, error) {
 }
 
 // tokenOf parses --join: a token, or the name of a file that contains one.
-func tokenOf(join string) (certs.Token, error) {
-	if !certs.IsToken(join) {
+func tokenOf(join string) (pki.Token, error) {
+	if !pki.IsToken(join) {
 		data, err := userfile.ReadText(join)
 		if err != nil {
-			return certs.Token{}, fmt.Errorf("--join is neither a token nor a file that contains one: %w", err)
+			return pki.Token{}, fmt.Errorf("--join is neither a token nor a file that contains one: %w", err)
 		}
 		join = string(data)
 	}
-	token, err := certs.ParseToken(join)
+	token, err := pki.ParseToken(join)
 	if err != nil {
-		return certs.Token{}, fmt.Errorf("--join: %w", err)
+		return pki.Token{}, fmt.Errorf("--join: %w", err)
 	}
 	return token, nil
 }
 
-func joinWithToken(ctx context.Context, dir, join string, id certs.Identity) error {
+func joinWithToken(ctx context.Context, dir, join string, id pki.Identity) error {
 	token, err := tokenOf(join)
 	if err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/manual"
+	"github.com/holdfast-storage/holdfast/pkg/cli/manual"
 )
 
 // version is set by the linker.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/manual"
+	"github.com/holdfast-storage/holdfast/pkg/cli/manual"
 )
 
 //go:generate env HOLDFAST_GOLDEN=write go test -count=1 -run TestTheGeneratedPagesOfTheServicesAreUpToDate .

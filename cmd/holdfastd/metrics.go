@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/csi/server"
-	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/metrics"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/health/metrics"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 // metricsAddress is the help text of --metrics-listen.
@@ -17,7 +17,7 @@ const metricsAddress = "address for /metrics and /healthz: HOST:PORT or unix:///
 	"needs a certificate in --certs, and clients need one with the role viewer, admin, operator or coordinator"
 
 // listenMetrics listens on a --metrics-listen address. The identity function opens this process's certificate.
-func listenMetrics(ctx context.Context, address string, identity func() (*certs.Store, error)) (net.Listener, error) {
+func listenMetrics(ctx context.Context, address string, identity func() (*pki.Store, error)) (net.Listener, error) {
 	if path, isUnix := strings.CutPrefix(address, "unix://"); isUnix {
 		return server.ListenUnix(ctx, path)
 	}
@@ -31,11 +31,11 @@ func metricsURL(listener net.Listener, dataDir string) string {
 		return ""
 	}
 	if listener.Addr().Network() != "unix" {
-		return localapi.MetricsURL(listener.Addr().String())
+		return supervisorapi.MetricsURL(listener.Addr().String())
 	}
-	id, err := daemon.ReadIdentity(dataDir)
+	id, err := config.ReadIdentity(dataDir)
 	if err != nil || id.Listen == "" {
 		return ""
 	}
-	return localapi.MetricsURL(id.Listen)
+	return supervisorapi.MetricsURL(id.Listen)
 }

@@ -7,15 +7,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/cephd"
-	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/rescue"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/runner"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
-	"github.com/holdfast-storage/holdfast/pkg/ledger"
-	"github.com/holdfast-storage/holdfast/pkg/machine"
-	"github.com/holdfast-storage/holdfast/pkg/rescue"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
 // rescueCommand returns the command `holdfastd ceph rescue`.
@@ -32,27 +32,27 @@ func rescueCommand(o *cephOptions) *cobra.Command {
 		Example: "  holdfastd ceph rescue --fsid FSID --dir /var/lib/holdfast/FSID --listen 10.244.1.7:7480",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			store, err := certs.Open(certificates)
+			store, err := pki.Open(certificates)
 			if err != nil {
 				return err
 			}
-			port, err := store.Listen(cmd.Context(), listen, map[certs.Protocol][]certs.Role{rescue.Protocol: {rescue.Role}})
+			port, err := store.Listen(cmd.Context(), listen, map[pki.Protocol][]pki.Role{rescue.Protocol: {rescue.Role}})
 			if err != nil {
 				return err
 			}
 			defer func() { _ = port.Close() }()
 			disks.FSID = fsid
-			if disks.Volumes, err = machine.VolumesOf(ledger.Of(o.dir)); err != nil {
+			if disks.Volumes, err = runner.VolumesOf(ledger.Of(o.dir)); err != nil {
 				return err
 			}
 			node := &rescue.Node{
-				FSID: fsid, Paths: daemon.Paths{Dir: o.dir}, Runner: command.System{}, Certs: store, Wishes: cephd.Wishes{Dir: o.osdRequestDir},
+				FSID: fsid, Paths: config.Paths{Dir: o.dir}, Runner: command.System{}, Certs: store, Wishes: daemon.Wishes{Dir: o.osdRequestDir},
 				OSDs: rescue.OSDs(disk.NewScanner(disks), fsid),
 			}
 			if noDisks {
 				return o.claim.rescue(cmd.Context(), node, port.For(rescue.Protocol))
 			}
-			return unixhttp.Serve(cmd.Context(), port.For(rescue.Protocol), node.Handler())
+			return jsonrpc.Serve(cmd.Context(), port.For(rescue.Protocol), node.Handler())
 		},
 	}
 	cmd.Flags().StringVar(&listen, "listen", "", "HOST:PORT to listen on")
@@ -79,5 +79,5 @@ func (c *claimOptions) rescue(ctx context.Context, node *rescue.Node, listener n
 		return err
 	}
 	node.OSDs = rescue.OnClaim(a)
-	return errors.Join(unixhttp.Serve(ctx, listener, node.Handler()), a.Close(context.WithoutCancel(ctx)))
+	return errors.Join(jsonrpc.Serve(ctx, listener, node.Handler()), a.Close(context.WithoutCancel(ctx)))
 }

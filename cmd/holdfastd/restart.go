@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/process"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/replaced"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 func restartCommand() *cobra.Command {
@@ -45,7 +45,7 @@ type restarter struct {
 var services = []string{"csi", "coordinator", "agent"}
 
 func (r restarter) run(ctx context.Context) error {
-	old, err := replaced.Find(r.program)
+	old, err := process.FindReplaced(r.program)
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (r restarter) run(ctx context.Context) error {
 			fmt.Fprintf(r.out, "cannot restart the services in %s: %v\n", p.Flag("--data-dir"), err)
 		}
 	}
-	left, err := replaced.Find(r.program)
+	left, err := process.FindReplaced(r.program)
 	for _, p := range left {
 		what := "restart it when you can"
 		if serves := map[string]string{"attach": "attached volumes", "shares": "the shares"}[p.Role()]; serves != "" {
@@ -75,8 +75,8 @@ const (
 )
 
 // cluster first restarts the services of a supervisor one after another, then the supervisor itself.
-func (r restarter) cluster(ctx context.Context, supervisor replaced.Process, old []replaced.Process) error {
-	client := localapi.NewClient(supervisor.Flag("--data-dir"))
+func (r restarter) cluster(ctx context.Context, supervisor process.Replaced, old []process.Replaced) error {
+	client := supervisorapi.NewClient(supervisor.Flag("--data-dir"))
 	status, err := client.Status(ctx)
 	if err != nil {
 		return err
@@ -85,7 +85,7 @@ func (r restarter) cluster(ctx context.Context, supervisor replaced.Process, old
 		return nil // the supervisor's services are stopping anyway
 	}
 	for _, d := range status.Daemons {
-		i := slices.IndexFunc(old, func(p replaced.Process) bool { return p.PID == d.PID })
+		i := slices.IndexFunc(old, func(p process.Replaced) bool { return p.PID == d.PID })
 		if i < 0 || !slices.Contains(services, old[i].Role()) {
 			continue
 		}
@@ -94,8 +94,8 @@ func (r restarter) cluster(ctx context.Context, supervisor replaced.Process, old
 		}
 	}
 	return r.signal(ctx, supervisor, unix.SIGUSR2, func() (bool, error) {
-		left, err := replaced.Find(r.program)
-		if err != nil || slices.ContainsFunc(left, func(p replaced.Process) bool { return p.PID == supervisor.PID }) {
+		left, err := process.FindReplaced(r.program)
+		if err != nil || slices.ContainsFunc(left, func(p process.Replaced) bool { return p.PID == supervisor.PID }) {
 			return false, err
 		}
 		status, err := client.Status(ctx)
@@ -104,7 +104,7 @@ func (r restarter) cluster(ctx context.Context, supervisor replaced.Process, old
 }
 
 // hasRestarted reports whether the supervisor has restarted a daemon.
-func hasRestarted(ctx context.Context, client *localapi.Client, before statusapi.Daemon) (bool, error) {
+func hasRestarted(ctx context.Context, client *supervisorapi.Client, before statusapi.Daemon) (bool, error) {
 	status, err := client.Status(ctx)
 	if err != nil {
 		return false, err
@@ -115,7 +115,7 @@ func hasRestarted(ctx context.Context, client *localapi.Client, before statusapi
 }
 
 // signal sends a signal to a process and waits until done returns true.
-func (r restarter) signal(ctx context.Context, p replaced.Process, sig os.Signal, done func() (bool, error)) error {
+func (r restarter) signal(ctx context.Context, p process.Replaced, sig os.Signal, done func() (bool, error)) error {
 	process, err := os.FindProcess(p.PID)
 	if err == nil {
 		err = process.Signal(sig)
@@ -125,7 +125,7 @@ func (r restarter) signal(ctx context.Context, p replaced.Process, sig os.Signal
 	}
 	ctx, cancel := context.WithTimeout(ctx, restartTimeout)
 	defer cancel()
-	if err := poll.Until(ctx, restartPollInterval, done); err != nil {
+	if err := wait.Until(ctx, restartPollInterval, done); err != nil {
 		return fmt.Errorf("holdfastd %s did not restart: %w", p.Role(), err)
 	}
 	fmt.Fprintf(r.out, "restarted: holdfastd %s\n", p.Role())

@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/standalone"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor"
 )
 
 func sharesCommand() *cobra.Command {
@@ -19,9 +19,9 @@ func sharesCommand() *cobra.Command {
 				return err
 			}
 			if address != "" {
-				return standalone.ServeSharesInPod(cmd.Context(), address, certsDir, log)
+				return supervisor.ServeSharesInPod(cmd.Context(), address, certsDir, log)
 			}
-			return standalone.ServeShares(cmd.Context(), socket, log)
+			return supervisor.ServeShares(cmd.Context(), socket, log)
 		},
 	}
 	cmd.Flags().StringVar(&socket, "socket", "/run/holdfast/shares.sock", "unix socket for the supervisor; only root can open it")

@@ -13,24 +13,24 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/standalone"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 // standaloneFlags are the options that `holdfast up` passes to the supervisor.
 type standaloneFlags struct {
-	options                standalone.Options
+	options                supervisor.Options
 	osdSize                string
 	csi, agent             bool
 	s3, encryptNetwork     bool
 	progressFD             int
 	clientFD, clientKeysFD int
 	joinFD                 int
-	request                localapi.DownRequest
+	request                supervisorapi.DownRequest
 }
 
 func standaloneCommand() *cobra.Command {
@@ -78,13 +78,13 @@ func standaloneCommand() *cobra.Command {
 }
 
 func (f *standaloneFlags) run(cmd *cobra.Command) error {
-	report := func(localapi.Event) error { return nil }
+	report := func(supervisorapi.Event) error { return nil }
 	if f.progressFD > 0 {
 		unix.CloseOnExec(f.progressFD)
 		pipe := os.NewFile(uintptr(f.progressFD), "progress")
 		defer pipe.Close()
 		encoder := json.NewEncoder(pipe)
-		report = func(e localapi.Event) error { return encoder.Encode(e) }
+		report = func(e supervisorapi.Event) error { return encoder.Encode(e) }
 	}
 	again, stop := signal.NotifyContext(cmd.Context(), unix.SIGUSR2)
 	defer stop()
@@ -93,7 +93,7 @@ func (f *standaloneFlags) run(cmd *cobra.Command) error {
 		err = reexec()
 	}
 	if err != nil {
-		_ = report(localapi.Event{State: localapi.EventFail, Text: err.Error(), Locked: standalone.IsLocked(err)})
+		_ = report(supervisorapi.Event{State: supervisorapi.EventFail, Text: err.Error(), Locked: supervisor.IsLocked(err)})
 	}
 	return err
 }
@@ -116,7 +116,7 @@ func reexec() error {
 	return fmt.Errorf("re-execute %s: %w", program, unix.Exec(program, args, os.Environ()))
 }
 
-func (f *standaloneFlags) supervise(ctx context.Context, cmd *cobra.Command, report func(localapi.Event) error) error {
+func (f *standaloneFlags) supervise(ctx context.Context, cmd *cobra.Command, report func(supervisorapi.Event) error) error {
 	if err := needsCeph(); err != nil {
 		return err
 	}
@@ -142,7 +142,7 @@ func (f *standaloneFlags) supervise(ctx context.Context, cmd *cobra.Command, rep
 }
 
 // open opens the directory. It closes the files to import before any child can inherit them.
-func (f *standaloneFlags) open(ctx context.Context, tools standalone.Tools) (*standalone.Supervisor, error) {
+func (f *standaloneFlags) open(ctx context.Context, tools supervisor.Tools) (*supervisor.Supervisor, error) {
 	options := f.options
 	for into, fd := range map[*io.Reader]int{
 		&options.ClientFile: f.clientFD, &options.ClientKeys: f.clientKeysFD, &options.Join.Token: f.joinFD,
@@ -153,14 +153,14 @@ func (f *standaloneFlags) open(ctx context.Context, tools standalone.Tools) (*st
 			*into = file
 		}
 	}
-	return standalone.Open(ctx, options, tools)
+	return supervisor.Open(ctx, options, tools)
 }
 
-func (f *standaloneFlags) tools(cmd *cobra.Command) (standalone.Tools, func(), error) {
+func (f *standaloneFlags) tools(cmd *cobra.Command) (supervisor.Tools, func(), error) {
 	if f.osdSize != "" {
 		size, err := storage.ParseBytes(f.osdSize)
 		if err != nil {
-			return standalone.Tools{}, nil, fmt.Errorf("--osd-size: %w", err)
+			return supervisor.Tools{}, nil, fmt.Errorf("--osd-size: %w", err)
 		}
 		f.options.OSDSize = size
 	}
@@ -178,23 +178,23 @@ func (f *standaloneFlags) tools(cmd *cobra.Command) (standalone.Tools, func(), e
 	}
 	executable, err := os.Executable()
 	if err != nil {
-		return standalone.Tools{}, nil, fmt.Errorf("find the path of this executable: %w", err)
+		return supervisor.Tools{}, nil, fmt.Errorf("find the path of this executable: %w", err)
 	}
 	format, _ := cmd.Flags().GetString("log-format")
 	level, _ := cmd.Flags().GetString("log-level")
-	log, err := obs.NewLogger(os.Stderr, format, level)
+	log, err := logging.NewLogger(os.Stderr, format, level)
 	if err != nil {
-		return standalone.Tools{}, nil, err
+		return supervisor.Tools{}, nil, err
 	}
 	dialer := newDialer()
-	tools := standalone.Tools{Dialer: dialer, Runner: command.System{}, Log: log, Executable: executable}
+	tools := supervisor.Tools{Dialer: dialer, Runner: command.System{}, Log: log, Executable: executable}
 	tools.RestartSignal = unix.SIGUSR2
 	return tools, dialer.Close, nil
 }
 
 // logTo redirects this process's standard output and error, including crash stack traces, to the log file in dir.
 func logTo(dir string) error {
-	path := filepath.Join(daemon.Paths{Dir: dir}.Log(), "holdfastd.log")
+	path := filepath.Join(config.Paths{Dir: dir}.Log(), "holdfastd.log")
 	log, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o640)
 	if err != nil {
 		return fmt.Errorf("open log: %w", err)

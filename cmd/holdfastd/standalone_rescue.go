@@ -7,14 +7,14 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/standalone"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 // machineRescueCommand returns the command `holdfastd rescue`.
 func machineRescueCommand() *cobra.Command {
-	var o standalone.RescueOptions
+	var o supervisor.RescueOptions
 	var progressFD int
 	cmd := &cobra.Command{
 		Use:   "rescue",
@@ -23,19 +23,19 @@ func machineRescueCommand() *cobra.Command {
 			"restores the data directory. It does not start the cluster.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			notify := func(localapi.Event) {}
+			notify := func(supervisorapi.Event) {}
 			if progressFD > 0 {
 				unix.CloseOnExec(progressFD)
 				pipe := os.NewFile(uintptr(progressFD), "progress")
 				defer pipe.Close()
-				notify = func(e localapi.Event) { _ = json.NewEncoder(pipe).Encode(e) } // the rescue continues even if nothing reads the pipe
+				notify = func(e supervisorapi.Event) { _ = json.NewEncoder(pipe).Encode(e) } // the rescue continues even if nothing reads the pipe
 			}
-			report, err := standalone.Rescue(cmd.Context(), o, standalone.Tools{Runner: command.System{}}, notify)
+			report, err := supervisor.Rescue(cmd.Context(), o, supervisor.Tools{Runner: command.System{}}, notify)
 			if err != nil {
-				notify(localapi.Event{State: localapi.EventFail, Text: err.Error()})
+				notify(supervisorapi.Event{State: supervisorapi.EventFail, Text: err.Error()})
 				return err
 			}
-			notify(localapi.Event{State: localapi.EventReady})
+			notify(supervisorapi.Event{State: supervisorapi.EventReady})
 			return json.NewEncoder(cmd.OutOrStdout()).Encode(report)
 		},
 	}

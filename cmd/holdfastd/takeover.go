@@ -5,12 +5,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/rescue"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/osd"
-	"github.com/holdfast-storage/holdfast/pkg/rescue"
 )
 
 func takeoverCommand() *cobra.Command {
@@ -26,13 +26,13 @@ func takeoverCommand() *cobra.Command {
 			if m.Ref, err = parseDaemonName(args[1]); err != nil {
 				return err
 			}
-			if m.Ref.Kind == daemon.Mon && m.RookDir != "" && m.Dir != "" {
+			if m.Ref.Kind == config.Mon && m.RookDir != "" && m.Dir != "" {
 				return m.Run(args[0])
 			}
-			if e.ID, err = strconv.Atoi(m.Ref.ID); err != nil || m.Ref.Kind != daemon.OSD || e.UUID == "" || e.FSID == "" || m.Dir == "" {
+			if e.ID, err = strconv.Atoi(m.Ref.ID); err != nil || m.Ref.Kind != config.OSD || e.UUID == "" || e.FSID == "" || m.Dir == "" {
 				return fault.New(fault.Invalid, "set --dir, and name a monitor with --rook-dir, or an OSD with --uuid and --fsid")
 			}
-			e.Paths, e.Disks = daemon.Paths{Dir: m.Dir}, disk.NewScanner(disk.Config{Asked: devices})
+			e.Paths, e.Disks = config.Paths{Dir: m.Dir}, disk.NewScanner(disk.Config{Asked: devices})
 			return e.Run(cmd.Context(), args[0])
 		},
 	}

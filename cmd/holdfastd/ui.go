@@ -5,16 +5,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/manual"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/ui"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/cli/manual"
+	"github.com/holdfast-storage/holdfast/pkg/web"
 )
 
 // uiGCPercent trades a little CPU time for memory. Each overview replaces the last one, so most of the heap is garbage.
 const uiGCPercent = 25
 
 func uiCommand() *cobra.Command {
-	o := ui.Options{Version: manual.Version(version)}
+	o := web.Options{Version: manual.Version(version)}
 	cmd := &cobra.Command{
 		Use: "ui", Short: "Serve the web page",
 		Long: "The process needs neither root nor Ceph's keys: it gets its data from the supervisor or the operator. " +
@@ -27,7 +27,7 @@ func uiCommand() *cobra.Command {
 				return err
 			}
 			debug.SetGCPercent(uiGCPercent)
-			return ui.Run(cmd.Context(), o, log.With(obs.KeyDaemon, "ui"))
+			return web.Run(cmd.Context(), o, log.With(logging.KeyDaemon, "ui"))
 		},
 	}
 	f := cmd.Flags()

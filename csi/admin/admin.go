@@ -12,12 +12,12 @@ import (
 	"net/http"
 	"sync"
 
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // Controller is the administrative interface of a driver's controller service.
@@ -85,7 +85,7 @@ const bodyLimit = 4 << 20
 
 // Serve handles requests on listener until ctx is done.
 func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
-	return unixhttp.Serve(ctx, listener, s.Handler())
+	return jsonrpc.Serve(ctx, listener, s.Handler())
 }
 
 // Handler routes the API's paths.
@@ -118,12 +118,12 @@ func handle[A any](s *Server, fn func(*http.Request) (A, error)) http.HandlerFun
 		var body any = response
 		w.Header().Set("Content-Type", "application/json")
 		if err != nil {
-			s.log.Warn("admin call failed", "method", r.URL.Path, obs.KeyError, err)
+			s.log.Warn("admin call failed", "method", r.URL.Path, logging.KeyError, err)
 			w.WriteHeader(statusOf(err))
-			body = unixhttp.FailureOf(err)
+			body = jsonrpc.FailureOf(err)
 		}
 		if err := json.NewEncoder(w).Encode(body); err != nil {
-			s.log.Debug("admin call was cancelled", "method", r.URL.Path, obs.KeyError, err)
+			s.log.Debug("admin call was cancelled", "method", r.URL.Path, logging.KeyError, err)
 		}
 	}
 }

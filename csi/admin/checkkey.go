@@ -3,7 +3,7 @@ package admin
 import (
 	"net/http"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 )
 
 func (s *Server) checkKey(r *http.Request) (struct{}, error) {

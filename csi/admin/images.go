@@ -8,10 +8,10 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 )
 
 // Images imports disks into RBD images and exports them.
@@ -38,11 +38,11 @@ func (s *Server) routeImages(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+volumeapi.PathImport, s.session(func(ctx context.Context, r *http.Request) (any, string, error) {
 		response, err := jsonHandler(s.images.Import)(r.WithContext(ctx))
 		return response, response.Session, err
-	}, func(f *unixhttp.Failure) any { return volumeapi.ImportSession{Failure: f} }))
+	}, func(f *jsonrpc.Failure) any { return volumeapi.ImportSession{Failure: f} }))
 	mux.HandleFunc("POST "+volumeapi.PathExport, s.session(func(ctx context.Context, r *http.Request) (any, string, error) {
 		response, err := jsonHandler(s.images.Export)(r.WithContext(ctx))
 		return response, response.Session, err
-	}, func(f *unixhttp.Failure) any { return volumeapi.ExportSession{Failure: f} }))
+	}, func(f *jsonrpc.Failure) any { return volumeapi.ExportSession{Failure: f} }))
 	mux.HandleFunc("PUT "+volumeapi.PathImageData, handle(s, s.writeImage))
 	mux.HandleFunc("GET "+volumeapi.PathImageData, s.readImage)
 	mux.HandleFunc("GET "+volumeapi.PathExtents, handle(s, s.extents))
@@ -74,7 +74,7 @@ func jsonHandler[Q, A any](fn func(context.Context, Q) (A, error)) func(*http.Re
 
 // session handles a request that opens a session. It responds with one line of JSON, and closes the session when the caller disconnects.
 func (s *Server) session(
-	begin func(context.Context, *http.Request) (response any, id string, err error), failed func(*unixhttp.Failure) any,
+	begin func(context.Context, *http.Request) (response any, id string, err error), failed func(*jsonrpc.Failure) any,
 ) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx := r.Context()
@@ -82,13 +82,13 @@ func (s *Server) session(
 		response, id, err := begin(ctx, r)
 		_, _ = io.Copy(io.Discard, r.Body) // the server notices a disconnect only after the body has been read
 		if err != nil {
-			s.log.Warn("admin call failed", "method", r.URL.Path, obs.KeyError, err)
-			failure := unixhttp.FailureOf(err)
+			s.log.Warn("admin call failed", "method", r.URL.Path, logging.KeyError, err)
+			failure := jsonrpc.FailureOf(err)
 			response = failed(&failure)
 		} else {
 			defer func() {
 				if err := s.images.End(id); err != nil {
-					s.log.Warn("cannot close the image", obs.KeyError, err)
+					s.log.Warn("cannot close the image", logging.KeyError, err)
 				}
 			}()
 		}
@@ -148,7 +148,7 @@ func (s *Server) readImage(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Length", strconv.Itoa(len(data)))
 	w.Header().Set("Content-Type", "application/octet-stream")
 	if _, err := w.Write(data); err != nil { //nolint:gosec // G705: raw disk data, sent to a program over a private socket
-		s.log.Debug("admin call was cancelled", "method", r.URL.Path, obs.KeyError, err)
+		s.log.Debug("admin call was cancelled", "method", r.URL.Path, logging.KeyError, err)
 	}
 }
 

@@ -3,8 +3,8 @@ package admin
 import (
 	"net/http"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 func (s *Server) records(r *http.Request) (volumeapi.Inventory, error) {

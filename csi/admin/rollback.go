@@ -3,7 +3,7 @@ package admin
 import (
 	"net/http"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 )
 
 func (s *Server) rollback(r *http.Request) (volumeapi.RolledBack, error) {

@@ -10,9 +10,9 @@ import (
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/csi/attach/keeper"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/csi/attach/attachd"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 )
 
 // Adopt recovers from a lost record or a lost mount at target. It looks for a running ceph-fuse that still has the directory mounted on
@@ -48,13 +48,13 @@ func (d *Directories) Adopt(ctx context.Context, dir Directory, target string) (
 	if err := unix.Unmount(status.Path, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); ignore(ignore(err, unix.EINVAL), unix.ENOENT) != nil {
 		return Mount{}, false, fmt.Errorf("hand over %s: %w", status.Path, err)
 	}
-	d.log.Info("adopted a working mount", obs.KeyVolume, dir.Volume, obs.KeyPath, target, "pid", status.PID)
+	d.log.Info("adopted a working mount", logging.KeyVolume, dir.Volume, logging.KeyPath, target, "pid", status.PID)
 	return Mount{Mounter: UserFS, Volume: dir.Volume, Target: target}, true, nil
 }
 
 // fuseMounts lists the mounts of an attachment's ceph-fuse. It reads only the mount table, so a dead file system cannot block it. The
 // kernel reuses device numbers, so the mount's source must match too.
-func fuseMounts(status keeper.Status) ([]*mountinfo.Info, error) {
+func fuseMounts(status attachd.Status) ([]*mountinfo.Info, error) {
 	if status.Device == "" {
 		return nil, nil
 	}
@@ -65,8 +65,8 @@ func fuseMounts(status keeper.Status) ([]*mountinfo.Info, error) {
 	return list, nil
 }
 
-func isMountOf(m *mountinfo.Info, status keeper.Status) bool {
-	return fmt.Sprintf("%d:%d", m.Major, m.Minor) == status.Device && m.Source == keeper.Source(status.Spec.ID)
+func isMountOf(m *mountinfo.Info, status attachd.Status) bool {
+	return fmt.Sprintf("%d:%d", m.Major, m.Minor) == status.Device && m.Source == attachd.Source(status.Spec.ID)
 }
 
 // topmost returns the visible mount at path, or nil if there is none.
@@ -83,7 +83,7 @@ func topmost(path string) (*mountinfo.Info, error) {
 
 // rebindMount bind-mounts one of the mounts in list to target. All mounts in list must have the given root. It returns false if none of
 // them is still mounted.
-func rebindMount(status keeper.Status, list []*mountinfo.Info, root, target string) (bool, error) {
+func rebindMount(status attachd.Status, list []*mountinfo.Info, root, target string) (bool, error) {
 	at, err := topmost(target)
 	if err != nil {
 		return false, err
@@ -152,6 +152,6 @@ func (d *Directories) Release(ctx context.Context, volume, mounter string) error
 
 // Discard stops a ceph-fuse whose mount is known to be dead because its client was fenced, even if the mount is still in use.
 func (d *Directories) Discard(ctx context.Context, volume string) error {
-	d.log.Warn("stopping a ceph-fuse process whose mount is dead", obs.KeyVolume, volume)
+	d.log.Warn("stopping a ceph-fuse process whose mount is dead", logging.KeyVolume, volume)
 	return d.keeper.Discard(ctx, ID(volume))
 }

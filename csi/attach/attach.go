@@ -11,12 +11,12 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/csi/attach/keeper"
+	"github.com/holdfast-storage/holdfast/csi/attach/attachd"
 	"github.com/holdfast-storage/holdfast/csi/luks"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // The values of the StorageClass parameter "mounter".
@@ -132,7 +132,7 @@ type Config struct {
 
 // ID returns the name that identifies a volume's attachment in the attach daemon, in state files and in the loop device's tag. It consists
 // of 16 hex digits of a SHA-256 hash.
-func ID(volume string) string { return keeper.ID(volume) }
+func ID(volume string) string { return attachd.ID(volume) }
 
 // ErrLost is returned by Check if an attachment is permanently unusable and the volume must be staged again. Any other error means that the
 // state is unknown, for example because the attach daemon is not responding.

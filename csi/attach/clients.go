@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/csi/attach/keeper"
+	"github.com/holdfast-storage/holdfast/csi/attach/attachd"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
 // Client returns the address of the device's Ceph client. It returns "" if this machine does not expose the address; the caller then finds
@@ -53,7 +53,7 @@ func (d *Devices) Living(ctx context.Context, volume, mounter string, client cep
 
 // isHelperAlive reports whether the attach daemon's response shows a running helper. An attachment has only one helper at a time: the
 // previous helper has always exited before the next one starts.
-func isHelperAlive(status keeper.Status, err error) (bool, error) {
+func isHelperAlive(status attachd.Status, err error) (bool, error) {
 	if errors.Is(err, fault.NotFound) {
 		return false, nil
 	}

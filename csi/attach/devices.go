@@ -11,19 +11,19 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/csi/attach/keeper"
+	"github.com/holdfast-storage/holdfast/csi/attach/attachd"
 	"github.com/holdfast-storage/holdfast/csi/luks"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
 // Devices attaches RBD images as block devices.
 type Devices struct {
 	krbd         *krbd
-	keeper       *keeper.Client
+	keeper       *attachd.Client
 	runner       command.Runner
 	log          *slog.Logger
 	rbdMissingAt atomic.Int64 // the Unix time at which modprobe last failed to find the rbd module
@@ -31,7 +31,7 @@ type Devices struct {
 
 // NewDevices returns the attacher of block devices.
 func NewDevices(cfg Config) *Devices {
-	return &Devices{krbd: newKrbd(), keeper: keeper.NewClient(cfg.Socket), runner: cfg.Runner, log: cfg.Log}
+	return &Devices{krbd: newKrbd(), keeper: attachd.NewClient(cfg.Socket), runner: cfg.Runner, log: cfg.Log}
 }
 
 // Close waits for sysfs writes that are still running after their callers gave up.
@@ -63,7 +63,7 @@ func (d *Devices) Attach(ctx context.Context, img Image) (Device, error) {
 	if err != nil {
 		return Device{}, err
 	}
-	d.log.Debug("mounter chosen", obs.KeyVolume, img.Volume, "mounter", mounter, "reason", reason)
+	d.log.Debug("mounter chosen", logging.KeyVolume, img.Volume, "mounter", mounter, "reason", reason)
 	var path string
 	switch mounter {
 	case Krbd:
@@ -200,8 +200,8 @@ func (d *Devices) attachLoop(ctx context.Context, img Image) (string, error) {
 	if path, err := d.reuse(ctx, id, img.ReadOnly); path != "" || err != nil {
 		return path, err
 	}
-	spec := keeper.Spec{
-		ID: id, Kind: keeper.KindRBD, Volume: img.Volume, FSID: img.FSID, Monitors: img.Endpoint.Monitors,
+	spec := attachd.Spec{
+		ID: id, Kind: attachd.KindRBD, Volume: img.Volume, FSID: img.FSID, Monitors: img.Endpoint.Monitors,
 		User: img.Credentials.User, Key: img.Credentials.Key.Reveal(), ReadOnly: img.ReadOnly,
 		Pool: img.Pool, Namespace: img.Namespace, Image: img.Name, Passphrase: img.Passphrase.Reveal(),
 	}
@@ -272,7 +272,8 @@ func (d *Devices) free(ctx context.Context, s loopStatus, alive bool) error {
 	defer cancel()
 	err := loopDetach(short, s.path, s.tag)
 	if errors.Is(err, fault.Busy) && ctx.Err() == nil {
-		d.log.Warn("cannot remove a failed loop device yet, because it is in use; it will be removed when it is closed", obs.KeyDevice, s.path)
+		d.log.Warn("cannot remove a failed loop device yet, because it is in use; it will be removed when it is closed", logging.KeyDevice,
+			s.path)
 		return nil
 	}
 	return err
@@ -309,7 +310,7 @@ func (d *Devices) Detach(ctx context.Context, dev Device) error {
 // lock closes the dm-crypt device of an encrypted image, if there is one. It waits until the device's last user has closed it.
 func (d *Devices) lock(ctx context.Context, id string) error {
 	var last error
-	err := poll.Until(ctx, pollInterval, func() (bool, error) {
+	err := wait.Until(ctx, pollInterval, func() (bool, error) {
 		last = luks.Close(ctx, d.runner, id)
 		if errors.Is(last, fault.Busy) {
 			return false, nil
@@ -356,7 +357,7 @@ func (d *Devices) Grow(ctx context.Context, dev Device, want storage.Bytes) (sto
 	if _, err := d.keeper.Resize(ctx, ID(dev.Volume), int64(want)); err != nil {
 		return 0, err
 	}
-	err = poll.Until(ctx, pollInterval, func() (bool, error) {
+	err = wait.Until(ctx, pollInterval, func() (bool, error) {
 		if err := loopRefresh(dev.Path); err != nil {
 			return false, err
 		}

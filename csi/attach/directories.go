@@ -11,15 +11,15 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/csi/attach/keeper"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/csi/attach/attachd"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 )
 
 // Directories mounts CephFS directories.
 type Directories struct {
-	keeper *keeper.Client
+	keeper *attachd.Client
 	runner command.Runner
 	log    *slog.Logger
 	mounts sync.WaitGroup
@@ -27,7 +27,7 @@ type Directories struct {
 
 // NewDirectories returns the attacher of CephFS directories.
 func NewDirectories(cfg Config) *Directories {
-	return &Directories{keeper: keeper.NewClient(cfg.Socket), runner: cfg.Runner, log: cfg.Log}
+	return &Directories{keeper: attachd.NewClient(cfg.Socket), runner: cfg.Runner, log: cfg.Log}
 }
 
 // Close waits for mount calls that are still running after their callers gave up.
@@ -39,7 +39,7 @@ func (d *Directories) Mount(ctx context.Context, dir Directory, target string) (
 	if err != nil {
 		return Mount{}, err
 	}
-	d.log.Debug("mounter chosen", obs.KeyVolume, dir.Volume, "mounter", mounter, "reason", reason)
+	d.log.Debug("mounter chosen", logging.KeyVolume, dir.Volume, "mounter", mounter, "reason", reason)
 	if mounter == KernelFS {
 		err = d.mountKernel(ctx, dir, target)
 	} else {
@@ -205,8 +205,8 @@ func kernelMountError(err error) error {
 func (d *Directories) mountUser(ctx context.Context, dir Directory, target string) error {
 	mounted, inside := source(dir.Path)
 	options := append([]string{dir.FuseOptions}, dir.Options...)
-	spec := keeper.Spec{
-		ID: ID(dir.Volume), Kind: keeper.KindCephFS, Volume: dir.Volume, FSID: dir.FSID, Monitors: dir.Endpoint.Monitors,
+	spec := attachd.Spec{
+		ID: ID(dir.Volume), Kind: attachd.KindCephFS, Volume: dir.Volume, FSID: dir.FSID, Monitors: dir.Endpoint.Monitors,
 		User: dir.Credentials.User, Key: dir.Credentials.Key.Reveal(), ReadOnly: dir.ReadOnly,
 		Filesystem: dir.Filesystem, Directory: mounted, Options: fuseOptions(options),
 	}
@@ -247,11 +247,11 @@ func (d *Directories) fence(ctx context.Context, dir Directory, id string) error
 	command := map[string]any{"prefix": "osd blocklist", "blocklistop": "add", "addr": status.Client} // for an hour, Ceph's default
 	if _, err := dir.Cluster.Mon(ctx, command, nil); err != nil {
 		d.log.Warn("cannot blocklist a dead CephFS client; other clients may have to wait a minute for its session to expire",
-			obs.KeyVolume, dir.Volume, "client", status.Client,
-			obs.KeyError, err)
+			logging.KeyVolume, dir.Volume, "client", status.Client,
+			logging.KeyError, err)
 		return nil
 	}
-	d.log.Info("dead client fenced", obs.KeyVolume, dir.Volume, "client", status.Client)
+	d.log.Info("dead client fenced", logging.KeyVolume, dir.Volume, "client", status.Client)
 	return nil
 }
 

@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
 // krbd maps images by writing to sysfs: https://docs.kernel.org/admin-guide/abi-testing.html (sysfs-bus-rbd). The key is passed only in
@@ -160,7 +160,7 @@ func (k *krbd) attach(ctx context.Context, img Image) (string, error) {
 		}
 	}
 	path := filepath.Join(k.dev, "rbd"+m.id)
-	err = poll.Until(ctx, pollInterval, func() (bool, error) {
+	err = wait.Until(ctx, pollInterval, func() (bool, error) {
 		_, err := os.Stat(path)
 		return err == nil, nil
 	})
@@ -198,7 +198,7 @@ func writeLine(path, line string) error {
 
 // detach removes all mappings of the image.
 func (k *krbd) detach(ctx context.Context, d Device) error {
-	return poll.Until(ctx, pollInterval, func() (bool, error) {
+	return wait.Until(ctx, pollInterval, func() (bool, error) {
 		list, err := k.all(d.FSID, d.Pool, d.Namespace, d.Image)
 		for _, m := range list {
 			if err := k.remove(ctx, m.id, d.UnmapOption); err != nil {
@@ -215,7 +215,7 @@ func (k *krbd) remove(ctx context.Context, id, options string) error {
 	if hasOption(strings.Split(strings.TrimPrefix(options, "krbd:"), ","), "force") {
 		line += " force"
 	}
-	err := poll.Until(ctx, 100*time.Millisecond, func() (bool, error) {
+	err := wait.Until(ctx, 100*time.Millisecond, func() (bool, error) {
 		err := k.write(ctx, k.bus("remove_single_major"), line)
 		if errors.Is(err, unix.EBUSY) {
 			return false, nil
@@ -236,7 +236,7 @@ func (k *krbd) remove(ctx context.Context, id, options string) error {
 func (k *krbd) grow(ctx context.Context, d Device, want storage.Bytes) (storage.Bytes, error) {
 	id := strings.TrimPrefix(filepath.Base(d.Path), "rbd")
 	size := int64(0)
-	err := poll.Until(ctx, 200*time.Millisecond, func() (bool, error) {
+	err := wait.Until(ctx, 200*time.Millisecond, func() (bool, error) {
 		if err := k.write(ctx, k.bus("devices", id, "refresh"), "1"); err != nil {
 			return false, fmt.Errorf("refresh rbd%s: %w", id, err)
 		}

@@ -13,10 +13,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 )
 
 func testImage() Image {
@@ -73,7 +73,7 @@ func TestAKernelThatMayNotKnowTheKeyIsNamed(t *testing.T) {
 	if err := explainKey(refused, img.Credentials); !errors.Is(err, fault.Invalid) {
 		t.Errorf("a key that every kernel knows: %v", err)
 	}
-	key, err := daemon.NewKey(rand.Reader, time.Now(), daemon.AES256K)
+	key, err := config.NewKey(rand.Reader, time.Now(), config.AES256K)
 	if err != nil {
 		t.Fatal(err)
 	}

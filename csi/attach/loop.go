@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
 // This file manages loop devices; see loop(4). Each device that Holdfast creates has a tag in lo_file_name, so it can be found even if its
@@ -37,7 +37,7 @@ func loopAttach(ctx context.Context, file, tag string, readOnly bool) (string, e
 	}
 	defer control.Close()
 	path := ""
-	err = poll.Until(ctx, 20*time.Millisecond, func() (bool, error) {
+	err = wait.Until(ctx, 20*time.Millisecond, func() (bool, error) {
 		n, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
 		if err != nil {
 			return false, fmt.Errorf("find a free loop device: %w", err)
@@ -137,7 +137,7 @@ func (s loopStatus) isBackedBy(file string) bool {
 // loopDetach frees the device if it still has the tag, and waits until it is free. If the device is still mounted or open when ctx is done,
 // the error is fault.Busy, and the kernel frees the device on its last close (see loopCancelAutoclear).
 func loopDetach(ctx context.Context, path, tag string) error {
-	err := poll.Until(ctx, pollInterval, func() (bool, error) {
+	err := wait.Until(ctx, pollInterval, func() (bool, error) {
 		s, err := loopGet(path)
 		if errors.Is(err, unix.ENXIO) || errors.Is(err, os.ErrNotExist) {
 			return true, nil

@@ -10,11 +10,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/tests/system"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 func TestTheLoopDeviceOfAnotherNodeIsIgnored(t *testing.T) {
-	system.OnlyAsRoot(t)
+	tier.SystemAsRoot(t)
 	dir, id := t.TempDir(), rand.Text()
 	export := filepath.Join(dir, id)
 	if err := os.WriteFile(export, make([]byte, 1<<20), 0o600); err != nil {

@@ -6,7 +6,7 @@ import (
 	"net"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
 // monitorAddrs are a cluster's monitor addresses by protocol. An address with no protocol and no well-known port is in both lists.

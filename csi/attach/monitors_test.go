@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
 func TestMonitorAddressesAreReadInEveryFormThatCephTakes(t *testing.T) {

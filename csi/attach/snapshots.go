@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
 // snapDir is the snapshot directory inside every CephFS directory. Clients synthesize it, and the MDS cannot resolve a path through it, so

@@ -12,12 +12,12 @@ import (
 	"sync"
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
-	"github.com/holdfast-storage/holdfast/csi/parameter"
 	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/csi/request/parameter"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // granule is the size to which quotas are rounded. Kernel and FUSE clients round a quota to 4 MiB for df (Ceph: doc/cephfs/quota.rst).

@@ -9,10 +9,10 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // clonePollInterval is the interval for polling the progress of a clone.
@@ -151,7 +151,7 @@ func (b *Backend) copy(ctx context.Context, site clustermap.Site, r *record.Reco
 // waitSourceReleased waits until Ceph no longer lists r as a pending clone of its source. This happens shortly after the clone is complete.
 // If the clone were deleted earlier, the source's snapshot could never be removed.
 func waitSourceReleased(ctx context.Context, from ceph.Subvolumes, name string, r *record.Record) error {
-	return poll.Until(ctx, clonePollInterval, func() (bool, error) {
+	return wait.Until(ctx, clonePollInterval, func() (bool, error) {
 		copies, err := from.Copies(ctx, name, r.SourceSnapshot())
 		if errors.Is(err, fault.NotFound) {
 			return true, nil
@@ -183,7 +183,7 @@ func (b *Backend) startClone(
 
 // wait returns when the clone is complete. A failed clone is not restarted under the same name; its remains are removed with the volume.
 func (b *Backend) wait(ctx context.Context, site clustermap.Site, r *record.Record, status ceph.CloneStatus) error {
-	err := poll.Until(ctx, clonePollInterval, func() (done bool, err error) {
+	err := wait.Until(ctx, clonePollInterval, func() (done bool, err error) {
 		switch status.State {
 		case ceph.CloneComplete:
 			return true, nil

@@ -7,20 +7,20 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/csi/cephcsi"
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
-	"github.com/holdfast-storage/holdfast/csi/journal"
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // The volumes of ceph-csi are ordinary subvolumes. Their names are in ceph-csi's journal.
 
 // journalOf opens ceph-csi's journal in a file system's metadata pool, and also returns that pool's ID. The error is fault.NotFound if the
 // file system is gone.
-func journalOf(ctx context.Context, site clustermap.Site, id int64) (*journal.Journal, ceph.Filesystem, int64, error) {
+func journalOf(ctx context.Context, site clustermap.Site, id int64) (*cephcsi.Journal, ceph.Filesystem, int64, error) {
 	list, err := site.Cluster.Filesystems(ctx)
 	if err != nil {
 		return nil, ceph.Filesystem{}, 0, err
@@ -32,7 +32,7 @@ func journalOf(ctx context.Context, site clustermap.Site, id int64) (*journal.Jo
 	for _, fs := range list {
 		for _, p := range pools {
 			if fs.ID == id && p.Name == fs.MetadataPool {
-				return journal.Open(site.Cluster, []ceph.PoolInfo{p}, site.Entry.CephCSI.Namespace, site.Entry.CephCSI.Instance), fs, p.ID, nil
+				return cephcsi.Open(site.Cluster, []ceph.PoolInfo{p}, site.Entry.CephCSI.Namespace, site.Entry.CephCSI.Instance), fs, p.ID, nil
 			}
 		}
 	}
@@ -40,11 +40,11 @@ func journalOf(ctx context.Context, site clustermap.Site, id int64) (*journal.Jo
 }
 
 // kindOf returns the journal's name for a record's kind.
-func kindOf(kind string) journal.Kind {
+func kindOf(kind string) cephcsi.Kind {
 	if kind == record.KindSnapshot {
-		return journal.Snapshots
+		return cephcsi.Snapshots
 	}
-	return journal.Volumes
+	return cephcsi.Volumes
 }
 
 // Adopt builds a record from ceph-csi's journal and the subvolume.
@@ -90,7 +90,7 @@ func (b *Backend) Adopt(ctx context.Context, site clustermap.Site, kind string, 
 
 // adoptSnapshot describes a snapshot of a subvolume. The subvolume may be deleted, and retained only for its snapshots.
 func adoptSnapshot(
-	ctx context.Context, site clustermap.Site, fs ceph.Filesystem, h volumeid.Handle, e *journal.Entry,
+	ctx context.Context, site clustermap.Site, fs ceph.Filesystem, h volumeid.Handle, e *cephcsi.Entry,
 ) (*record.Record, error) {
 	subvolumes := site.Cluster.Subvolumes(fs.Name, site.Entry.SubvolumeGroup)
 	list, err := subvolumes.Snapshots(ctx, e.Source)
@@ -156,7 +156,7 @@ func (b *Backend) deleteForeign(ctx context.Context, site clustermap.Site, r *re
 		known, err = j.Confirm(ctx, kindOf(r.Kind), r.Foreign)
 	}
 	if err != nil {
-		return fault.As(journal.ErrUntouched, err)
+		return fault.As(cephcsi.ErrUntouched, err)
 	}
 	if known && r.Kind == record.KindSnapshot {
 		if err := dropForeignSnapshot(ctx, site, j, pool, r); err != nil {
@@ -172,7 +172,7 @@ func (b *Backend) deleteForeign(ctx context.Context, site clustermap.Site, r *re
 }
 
 // dropForeignSnapshot removes a snapshot, unless snapshot-backed volumes of ceph-csi use it: they would lose their files.
-func dropForeignSnapshot(ctx context.Context, site clustermap.Site, j *journal.Journal, pool int64, r *record.Record) error {
+func dropForeignSnapshot(ctx context.Context, site clustermap.Site, j *cephcsi.Journal, pool int64, r *record.Record) error {
 	handles := candidateHandles(site.Entry, r.Foreign)
 	volumes, err := j.Showing(ctx, pool, handles)
 	if err == nil && len(volumes) > 0 {
@@ -181,7 +181,7 @@ func dropForeignSnapshot(ctx context.Context, site clustermap.Site, j *journal.J
 			r.Name, strings.Join(volumes, ", "))
 	}
 	if err != nil {
-		return fault.As(journal.ErrUntouched, err)
+		return fault.As(cephcsi.ErrUntouched, err)
 	}
 	if err := subvolumes(site, r).RemoveSnapshot(ctx, r.Origin.Backend, r.Origin.Snapshot); err != nil && !errors.Is(err, fault.NotFound) {
 		return err
@@ -191,7 +191,7 @@ func dropForeignSnapshot(ctx context.Context, site clustermap.Site, j *journal.J
 
 // candidateHandles returns the handles that ceph-csi may have given a snapshot. A handle contains the clusterID, and it is unknown which of
 // the cluster's aliases ceph-csi used at the time.
-func candidateHandles(entry clustermap.Cluster, e *journal.Entry) []string {
+func candidateHandles(entry clustermap.Cluster, e *cephcsi.Entry) []string {
 	list := []string{e.Handle}
 	f, err := volumeid.ParseForeign(e.Handle)
 	if err != nil {

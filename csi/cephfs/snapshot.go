@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
-	"github.com/holdfast-storage/holdfast/csi/parameter"
 	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/csi/request/parameter"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
 // Snapshot takes a snapshot of the volume's subvolume and records its path. Ceph no longer reports the path once the volume is deleted.

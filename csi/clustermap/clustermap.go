@@ -17,13 +17,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/csi/cephcsi"
 	"github.com/holdfast-storage/holdfast/csi/fence"
-	"github.com/holdfast-storage/holdfast/csi/journal"
 	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // DefaultSubvolumeGroup is the subvolume group for CephFS volumes if the cluster map does not name one.
@@ -138,8 +138,8 @@ func Parse(data []byte) ([]Cluster, error) {
 			CreateDirectly: e.CephFS.CreateDirectly, WhenNamed: e.WhenNamed, ReadLocations: e.ReadLocations, Isolated: e.Isolated,
 			CephCSI: CephCSI{
 				Aliases:   e.CephCSI.ClusterIDs,
-				Instance:  cmp.Or(e.CephCSI.InstanceID, journal.DefaultInstance),
-				Namespace: cmp.Or(e.CephFS.RadosNamespace, journal.DefaultNamespace),
+				Instance:  cmp.Or(e.CephCSI.InstanceID, cephcsi.DefaultInstance),
+				Namespace: cmp.Or(e.CephFS.RadosNamespace, cephcsi.DefaultNamespace),
 			},
 		}
 		if c.RadosNamespace == "" {

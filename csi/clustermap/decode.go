@@ -6,8 +6,8 @@ import (
 	"errors"
 	"reflect"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
 )
 
 // decode reads the entries of a config.json, each with its line. Errors have the line and the field, in the file's terms instead of Go's.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfast-storage/holdfast/csi/journal"
+	"github.com/holdfast-storage/holdfast/csi/cephcsi"
 )
 
 // TestTheMapOfTheReleasedVersionIsRead reads the files that the released version's `holdfast up` wrote for the services. Never edit the
@@ -21,7 +21,7 @@ func TestTheMapOfTheReleasedVersionIsRead(t *testing.T) {
 	}
 	want := []Cluster{{
 		ID: "66383b5f-f61b-4a93-b7e6-319ece2d09ed", Monitors: []string{"[v2:127.0.0.1:24400,v1:127.0.0.1:24401]"}, SubvolumeGroup: "csi",
-		CephCSI: CephCSI{Instance: journal.DefaultInstance, Namespace: journal.DefaultNamespace},
+		CephCSI: CephCSI{Instance: cephcsi.DefaultInstance, Namespace: cephcsi.DefaultNamespace},
 	}}
 	if diff := cmp.Diff(want, list); diff != "" {
 		t.Error(diff)

@@ -6,7 +6,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // Backend stores the volumes of one driver. Its methods are idempotent: after a crash, each is called again with the same record.
@@ -30,7 +30,7 @@ type Backend interface {
 
 	// Delete makes the record's volume inaccessible, and leaves slow work to Reap. It succeeds if the volume is already gone, but fails if
 	// the pool or file system is unreadable. Snapshots, and volumes created from them, survive. Two errors mean that nothing was removed:
-	// fault.Busy while clients use the volume, and journal.ErrUntouched if the volume could not be confirmed to match ceph-csi's journal.
+	// fault.Busy while clients use the volume, and cephcsi.ErrUntouched if the volume could not be confirmed to match ceph-csi's journal.
 	Delete(ctx context.Context, site clustermap.Site, r *record.Record) error
 
 	// Adopt builds the record of a volume or snapshot that ceph-csi created, and changes nothing. The error is fault.NotFound if ceph-csi's
@@ -49,7 +49,7 @@ type Backend interface {
 	Snapshot(ctx context.Context, site clustermap.Site, r *record.Record) (crowded bool, err error)
 
 	// DeleteSnapshot removes the snapshot; volumes created from it survive. It succeeds if the snapshot is already gone. It removes nothing
-	// and returns fault.Busy while the snapshot is being cloned. It removes nothing and returns journal.ErrUntouched if the snapshot could
+	// and returns fault.Busy while the snapshot is being cloned. It removes nothing and returns cephcsi.ErrUntouched if the snapshot could
 	// not be confirmed to match ceph-csi's journal, or if ceph-csi's snapshot-backed volumes use it.
 	DeleteSnapshot(ctx context.Context, site clustermap.Site, r *record.Record) error
 

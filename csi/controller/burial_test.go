@@ -10,9 +10,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/luks"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // A crash during the rename to a tombstone leaves the image with both names.

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/holdfast-storage/holdfast/csi/luks"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // told collects the messages that the server sends on a stream.

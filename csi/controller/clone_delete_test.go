@@ -3,9 +3,9 @@ package controller_test
 import (
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // The deletion has already moved the clone's image to the trash when it finds that the clone's source snapshot is in use.

@@ -15,9 +15,9 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/flight"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/keylock"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // DefaultSize is a volume's size when the request names none.
@@ -42,7 +42,7 @@ func (s *Server) createVolume(ctx context.Context, request *csi.CreateVolumeRequ
 		return nil, err
 	}
 	key := volumeid.Hash(fresh.Driver, fresh.Kind, fresh.Name)
-	r, err := flight.Do(ctx, s.flights, key, func(ctx context.Context) (*record.Record, error) {
+	r, err := keylock.Do(ctx, s.flights, key, func(ctx context.Context) (*record.Record, error) {
 		return retryWithNewCaps(ctx, s, cluster, request.GetSecrets(), func(site clustermap.Site) (*record.Record, error) {
 			attempt := *fresh
 			attempt.Incarnation = newIncarnation()

@@ -8,13 +8,13 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
+	"github.com/holdfast-storage/holdfast/csi/cephcsi"
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
-	"github.com/holdfast-storage/holdfast/csi/journal"
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/flight"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/keylock"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 )
 
 // DeleteVolume removes a volume. It succeeds if the volume does not exist, if its name now belongs to a different incarnation, or if this
@@ -27,7 +27,7 @@ func (s *Server) DeleteVolume(ctx context.Context, request *csi.DeleteVolumeRequ
 	if err != nil {
 		return nil, err
 	}
-	return flight.Do(ctx, s.flights, h.NameHash, func(ctx context.Context) (*csi.DeleteVolumeResponse, error) {
+	return keylock.Do(ctx, s.flights, h.NameHash, func(ctx context.Context) (*csi.DeleteVolumeResponse, error) {
 		return retryWithNewCaps(ctx, s, h.Cluster, request.GetSecrets(), func(site clustermap.Site) (*csi.DeleteVolumeResponse, error) {
 			return &csi.DeleteVolumeResponse{}, s.deleteVolume(ctx, site, h)
 		})
@@ -78,7 +78,7 @@ func (s *Server) finishDelete(ctx context.Context, site clustermap.Site, held *r
 	if errors.Is(err, fault.Denied) && held.Record.Unmade {
 		// This Ceph user may not create anything in the volume's location. If an earlier call did create something, the orphan search finds
 		// it.
-		s.log(held.Record).Info("removed the metadata record of a volume whose creation never finished", obs.KeyError, err)
+		s.log(held.Record).Info("removed the metadata record of a volume whose creation never finished", logging.KeyError, err)
 		err = nil
 	}
 	if err == nil && held.Record.ReadOnly {
@@ -93,5 +93,5 @@ func (s *Server) finishDelete(ctx context.Context, site clustermap.Site, held *r
 
 // untouched reports whether a deletion failed before it removed anything.
 func untouched(err error) bool {
-	return errors.Is(err, fault.Busy) || errors.Is(err, journal.ErrUntouched)
+	return errors.Is(err, fault.Busy) || errors.Is(err, cephcsi.ErrUntouched)
 }

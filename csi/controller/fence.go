@@ -12,10 +12,10 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/fence"
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // FenceObserver counts fences. It is called concurrently.
@@ -45,7 +45,7 @@ func (s *Server) fenceNode(ctx context.Context, site clustermap.Site, held *reco
 		if mounter := note.Value.Unknown; mounter != "" {
 			s.log(held.Record).
 				Warn("cannot fence the node's Ceph client, because its address is unknown; it can write to the volume until the node is powered off",
-					obs.KeyNode, node, "mounter", mounter)
+					logging.KeyNode, node, "mounter", mounter)
 		}
 		// The node is still attaching and has not used the attachment yet. Changing the node's note stops the node from ever using that
 		// attachment.
@@ -100,7 +100,7 @@ func (s *Server) blocklistClients(ctx context.Context, site clustermap.Site, r *
 	if err := s.barrier(ctx, site, r); err != nil {
 		return err
 	}
-	s.log(r).Warn("fenced a node that did not release the volume", obs.KeyNode, node, "clients", f.Clients)
+	s.log(r).Warn("fenced a node that did not release the volume", logging.KeyNode, node, "clients", f.Clients)
 	s.countFence(false)
 	return nil
 }
@@ -207,7 +207,7 @@ func (s *Server) lift(ctx context.Context, site clustermap.Site, held *record.He
 			return false, err
 		}
 	}
-	s.Log.Info("unfenced a node that has released the volume", obs.KeyNode, node, obs.KeyVolume, volume, "clients", clients)
+	s.Log.Info("unfenced a node that has released the volume", logging.KeyNode, node, logging.KeyVolume, volume, "clients", clients)
 	s.countFence(true)
 	return true, nil
 }
@@ -221,7 +221,7 @@ func (s *Server) WatchFences(ctx context.Context) error {
 	defer ticker.Stop()
 	for {
 		if err := s.SweepFences(ctx); err != nil && ctx.Err() == nil {
-			s.Log.Warn("cannot check the fenced nodes; they remain fenced", obs.KeyDriver, s.Backend.Driver(), obs.KeyError, err)
+			s.Log.Warn("cannot check the fenced nodes; they remain fenced", logging.KeyDriver, s.Backend.Driver(), logging.KeyError, err)
 		}
 		select {
 		case <-ctx.Done():

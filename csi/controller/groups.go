@@ -14,9 +14,9 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/flight"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/keylock"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // GroupSnapshots implements csi.GroupControllerServer: snapshots of several volumes at one point in time.
@@ -80,7 +80,7 @@ func (g *GroupSnapshots) CreateVolumeGroupSnapshot(
 		return nil, err
 	}
 	key := volumeid.Hash(fresh.Driver, fresh.Kind, fresh.Name)
-	taken, err := flight.Do(ctx, s.flights, key, func(ctx context.Context) (groupRecords, error) {
+	taken, err := keylock.Do(ctx, s.flights, key, func(ctx context.Context) (groupRecords, error) {
 		site, err := s.connect(ctx, cluster, request.GetSecrets())
 		if err != nil {
 			return groupRecords{}, err
@@ -217,7 +217,7 @@ func (g *GroupSnapshots) DeleteVolumeGroupSnapshot(
 	if err != nil {
 		return nil, err
 	}
-	return flight.Do(ctx, s.flights, h.NameHash, func(ctx context.Context) (*csi.DeleteVolumeGroupSnapshotResponse, error) {
+	return keylock.Do(ctx, s.flights, h.NameHash, func(ctx context.Context) (*csi.DeleteVolumeGroupSnapshotResponse, error) {
 		site, err := s.connect(ctx, h.Cluster, request.GetSecrets())
 		if err != nil {
 			return nil, err

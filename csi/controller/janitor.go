@@ -12,8 +12,8 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // janitor does the background work that no caller needs to wait for: it frees the space of deleted volumes, and finds clones to flatten. It
@@ -183,7 +183,7 @@ func (s *Server) tidy(ctx context.Context) {
 func (s *Server) findLeftoverChores(ctx context.Context) {
 	clusters, err := s.Clusters.Clusters()
 	if err != nil {
-		s.Log.Error("the background cleanup cannot start", obs.KeyError, err)
+		s.Log.Error("the background cleanup cannot start", logging.KeyError, err)
 		return
 	}
 	for _, cluster := range clusters {
@@ -191,13 +191,13 @@ func (s *Server) findLeftoverChores(ctx context.Context) {
 		if err != nil {
 			s.Log.Warn("cannot connect to the cluster to clean up incomplete volumes; "+
 				"the cleanup will run the next time a volume is deleted there", "cluster", cluster.ID,
-				obs.KeyError, err)
+				logging.KeyError, err)
 			continue
 		}
 		s.janitor.wake(site)
 		keys, err := s.filterVolumes(ctx, site, func(r *record.Record) bool { return r.Flatten && r.State == record.Ready })
 		if err != nil && ctx.Err() == nil {
-			s.Log.Warn("cannot list the clones that need flattening", "cluster", cluster.ID, obs.KeyError, err)
+			s.Log.Warn("cannot list the clones that need flattening", "cluster", cluster.ID, logging.KeyError, err)
 		}
 		for _, key := range keys {
 			s.flattener.enqueue(site, key)
@@ -292,7 +292,8 @@ func (s *Server) retryOnce(site clustermap.Site, err error, what string, query f
 
 func (s *Server) logChoreError(ctx context.Context, err error, what, of string) {
 	if err != nil && ctx.Err() == nil {
-		s.Log.Warn("a background task failed and will be retried", obs.KeyDriver, s.Backend.Driver(), "work", what, "of", of, obs.KeyError, err)
+		s.Log.Warn("a background task failed and will be retried", logging.KeyDriver, s.Backend.Driver(), "work", what, "of", of,
+			logging.KeyError, err)
 	}
 }
 

@@ -7,9 +7,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // A call into Ceph's libraries cannot be cancelled. It continues even if its controller has given up on it, or has stalled until its lease
@@ -73,8 +73,8 @@ func (s *Server) scheduleRecheck(ctx context.Context, site clustermap.Site, held
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), repairTimeout)
 	defer cancel()
 	if err := s.restoreQuota(ctx, site, c); err != nil {
-		s.Log.Warn("cannot read the size of a volume; will retry", obs.KeyDriver, s.Backend.Driver(), obs.KeyName, c.record.Name,
-			obs.KeyError, err)
+		s.Log.Warn("cannot read the size of a volume; will retry", logging.KeyDriver, s.Backend.Driver(), logging.KeyName, c.record.Name,
+			logging.KeyError, err)
 	}
 }
 
@@ -145,7 +145,7 @@ func (s *Server) rollBack(ctx context.Context, site clustermap.Site, c creation)
 	switch {
 	case c.failed >= maxFailedChecks:
 		s.Log.Warn("cannot check whether a timed-out create request left data behind; giving up: run `holdfast volume orphans`",
-			obs.KeyDriver, s.Backend.Driver(), obs.KeyName, c.record.Name, obs.KeyVolume, c.record.BackendName(), obs.KeyError, err)
+			logging.KeyDriver, s.Backend.Driver(), logging.KeyName, c.record.Name, logging.KeyVolume, c.record.BackendName(), logging.KeyError, err)
 	case c.checks < lateCheckCount:
 		s.retry(site, err, func() { s.janitor.addLateCreate(site, c) })
 	}

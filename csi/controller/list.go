@@ -11,9 +11,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // tokenPattern matches <cluster>/<name hash>, the start of the next page.
@@ -117,7 +117,7 @@ func (p *pager[E]) add(ctx context.Context, id storage.ClusterID, from string) e
 
 // logDamaged logs a record that is skipped because it cannot be read.
 func (s *Server) logDamaged(key string, err error) {
-	s.Log.Error("skipped a volume record that cannot be read", obs.KeyDriver, s.Backend.Driver(), "key", key, obs.KeyError, err)
+	s.Log.Error("skipped a volume record that cannot be read", logging.KeyDriver, s.Backend.Driver(), "key", key, logging.KeyError, err)
 }
 
 // entries converts records to list entries. It skips volumes that are being created, or that belong to another entry of the cluster map.

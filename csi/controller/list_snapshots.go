@@ -8,7 +8,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
 // ListSnapshots lists the snapshots of all clusters, like ListVolumes. The request can limit the list to one volume's snapshots, or to one

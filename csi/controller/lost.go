@@ -7,9 +7,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // LostObserver receives the number of volumes and snapshots whose data is missing. The first call follows a search that has found one,
@@ -117,7 +117,7 @@ func (s *Server) isAnyLossResolved(ctx context.Context) bool {
 			return true
 		}
 		if err != nil && ctx.Err() == nil {
-			s.Log.Warn("cannot check the volumes whose data is missing", obs.KeyDriver, s.Backend.Driver(), obs.KeyError, err)
+			s.Log.Warn("cannot check the volumes whose data is missing", logging.KeyDriver, s.Backend.Driver(), logging.KeyError, err)
 		}
 	}
 	return false

@@ -9,10 +9,10 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 )
 
 // The operator cannot call the controllers, so they list the lost volumes and snapshots in the cluster. Each controller adds what it has
@@ -28,7 +28,7 @@ type notedLoss struct {
 // noteLost updates a cluster's list of losses. After a failure, or while the list is not empty, WatchOrphans repeats that.
 func (s *Server) noteLost(ctx context.Context, site clustermap.Site) {
 	cluster := site.Entry.ID
-	notes := site.Cluster.Notes(daemon.PoolRecords, daemon.NamespaceLost)
+	notes := site.Cluster.Notes(config.PoolRecords, config.NamespaceLost)
 	name := string(s.Backend.Driver()) + "/" + site.Entry.RadosNamespace // not the entry's ID, which the administrator may change
 	lost := s.census.lostByCluster()[cluster]
 	old, err := notes.Read(ctx, name)
@@ -44,7 +44,7 @@ func (s *Server) noteLost(ctx context.Context, site clustermap.Site) {
 		lost, err = nil, nil
 	}
 	if err != nil && ctx.Err() == nil {
-		s.Log.Warn("cannot list the lost volumes in the cluster; will retry", obs.KeyDriver, s.Backend.Driver(), obs.KeyError, err)
+		s.Log.Warn("cannot list the lost volumes in the cluster; will retry", logging.KeyDriver, s.Backend.Driver(), logging.KeyError, err)
 	}
 	s.census.setNoted(cluster, err != nil || len(lost) > 0)
 }

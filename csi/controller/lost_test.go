@@ -13,14 +13,14 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
 	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/tests/bubble"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
@@ -68,7 +68,7 @@ func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
 // notedLosses counts the entries that the operator reads.
 func (b *bench) notedLosses(t *testing.T) (n int) {
 	t.Helper()
-	notes := b.fake.Connect().Notes(daemon.PoolRecords, daemon.NamespaceLost)
+	notes := b.fake.Connect().Notes(config.PoolRecords, config.NamespaceLost)
 	names, err := notes.List(t.Context())
 	b.must(t, err)
 	for _, name := range names {
@@ -168,7 +168,7 @@ func (b *bench) expectLostAfter(t *testing.T, wait time.Duration, lost int) {
 
 func TestOnlyLostVolumesAreCheckedBetweenSearches(t *testing.T) {
 	for _, driver := range []storage.Driver{storage.RBD, storage.CephFS} {
-		bubble.Test(t, func(t *testing.T) {
+		fakeclock.Test(t, func(t *testing.T) {
 			b := newBench(t, driver, cephtest.NewFake())
 			restore, deleted, replaced := b.lose(t, b.make(t, "restored")), b.make(t, "deleted"), b.make(t, "replaced")
 			b.lose(t, deleted)
@@ -207,7 +207,7 @@ func TestOnlyLostVolumesAreCheckedBetweenSearches(t *testing.T) {
 }
 
 func TestAFailedSearchIsRetried(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	fakeclock.Test(t, func(t *testing.T) {
 		b := newBench(t, storage.RBD, cephtest.NewFake())
 		b.lose(t, b.make(t, "v"))
 		b.failing("", fault.Unavailable)
@@ -270,7 +270,7 @@ func TestTheMetricOfLostVolumesIsAbsentWhileUnknown(t *testing.T) {
 }
 
 func TestTheLossesOfARemovedClusterAreCleared(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	fakeclock.Test(t, func(t *testing.T) {
 		b := newBench(t, storage.RBD, cephtest.NewFake())
 		b.lose(t, b.make(t, "v"))
 		defer b.watchOrphans(t)()

@@ -10,11 +10,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // An orphan is an image, subvolume or snapshot without a record. A record is an orphan too if its object is gone or its operation was
@@ -79,7 +79,7 @@ func (s *Server) DeleteOrphans(ctx context.Context, ids []string) ([]volumeapi.D
 			outcome.Error = err.Error()
 		} else {
 			s.census.forgetLost(o.ID)
-			s.Log.Info("orphan deleted", obs.KeyDriver, o.Driver, "kind", o.Kind, obs.KeyName, o.Name, "where", o.Where)
+			s.Log.Info("orphan deleted", logging.KeyDriver, o.Driver, "kind", o.Kind, logging.KeyName, o.Name, "where", o.Where)
 		}
 		done = append(done, outcome)
 	}

@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/csi/record"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/flight"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/keylock"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // stale returns the records whose object is gone or whose operation was abandoned.
@@ -154,7 +154,7 @@ func explainLoss(r *record.Record, v *survey) staleCause {
 	switch trashed := v.trash.entryOf(r); {
 	case trashed != nil:
 		cause.reason += "its image was moved to the RBD trash"
-		cause.kept = "`rbd trash restore " + command.Quote(trashed.Location.String()+"/"+trashed.ID) + "` recovers it"
+		cause.kept = "`rbd trash restore " + shell.Quote(trashed.Location.String()+"/"+trashed.ID) + "` recovers it"
 		if trashed.Incarnation == "" {
 			cause.kept += ", unless ceph-csi has deleted it"
 		} else {
@@ -230,7 +230,7 @@ func (s *Server) deleteStale(ctx context.Context, k storedRecord) error {
 		return fault.New(fault.Busy, "the controller %s is currently working on this volume or snapshot", lease.Holder)
 	}
 	if err == nil {
-		_, err = flight.Do(ctx, s.flights, k.key, func(ctx context.Context) (struct{}, error) { return struct{}{}, s.undoStale(ctx, k) })
+		_, err = keylock.Do(ctx, s.flights, k.key, func(ctx context.Context) (struct{}, error) { return struct{}{}, s.undoStale(ctx, k) })
 	}
 	if errors.Is(err, fault.NotFound) {
 		return nil

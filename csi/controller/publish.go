@@ -12,15 +12,15 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
-	"github.com/holdfast-storage/holdfast/csi/capability"
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/fence"
 	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/csi/request/capability"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // ControllerPublishVolume grants a node access to the volume, and records that. With a single-node access mode, only one node at a time has
@@ -85,7 +85,7 @@ func (s *Server) ControllerPublishVolume(
 			if err := held.Finish(ctx); err != nil {
 				return nil, err
 			}
-			s.log(r).Info("volume published", obs.KeyNode, node)
+			s.log(r).Info("volume published", logging.KeyNode, node)
 			return publishContext(r, wanted, moved), nil
 		})
 }
@@ -100,7 +100,7 @@ func (s *Server) republish(
 	if moved != "" && moved != r.MovedTo {
 		r.MovedTo = moved
 		if err := held.Finish(ctx); err != nil {
-			s.log(r).Warn("cannot record the volume's new path", obs.KeyError, err)
+			s.log(r).Warn("cannot record the volume's new path", logging.KeyError, err)
 		}
 	}
 	return publishContext(r, p, moved)
@@ -116,7 +116,7 @@ func (s *Server) movedPath(ctx context.Context, site clustermap.Site, r *record.
 	defer cancel()
 	path, err := s.Backend.Locate(ctx, site, r)
 	if err != nil {
-		s.log(r).Warn("cannot look up the volume's current location; using its original location", obs.KeyError, err)
+		s.log(r).Warn("cannot look up the volume's current location; using its original location", logging.KeyError, err)
 	}
 	if err != nil || path == r.Context["subvolumePath"] {
 		return ""
@@ -166,7 +166,7 @@ func admit(r *record.Record, node storage.NodeID, mode capability.Mode, wanted r
 // unpublishAdvice returns advice for the case where Kubernetes has lost the VolumeAttachment and so will never unpublish the volume.
 func unpublishAdvice(r *record.Record, node storage.NodeID) string {
 	return fmt.Sprintf("; if that node cannot release the volume, run `holdfast volume unpublish %s %s`",
-		command.Quote(r.Name), command.Quote(string(node)))
+		shell.Quote(r.Name), shell.Quote(string(node)))
 }
 
 // Unpublish is the administrator's variant of ControllerUnpublishVolume. It uses the service's own credentials.
@@ -215,7 +215,7 @@ func (s *Server) ControllerUnpublishVolume(
 			if err := held.Finish(ctx); err != nil {
 				return nil, err
 			}
-			s.log(r).Info("volume unpublished", obs.KeyNode, node)
+			s.log(r).Info("volume unpublished", logging.KeyNode, node)
 			return done, nil
 		})
 	if errors.Is(err, fault.NotFound) {

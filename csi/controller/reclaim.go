@@ -9,10 +9,10 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // ReclaimObserver counts reclaimed space.
@@ -104,7 +104,7 @@ func (s *Server) SparsifyAll(ctx context.Context) {
 				return ctx.Err()
 			}
 			if err != nil && !errors.Is(err, fault.NotFound) {
-				s.Log.Warn("volume could not be sparsified", obs.KeyDriver, s.Backend.Driver(), "key", key, obs.KeyError, err)
+				s.Log.Warn("volume could not be sparsified", logging.KeyDriver, s.Backend.Driver(), "key", key, logging.KeyError, err)
 			}
 		}
 		return nil

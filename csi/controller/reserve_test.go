@@ -5,10 +5,10 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/csi/parameter"
+	"github.com/holdfast-storage/holdfast/csi/request/parameter"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 func TestSnapshotsOfUsersLeaveAReserve(t *testing.T) {

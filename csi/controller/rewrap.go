@@ -6,10 +6,10 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/flight"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/keylock"
 )
 
 // Rewrap wraps the key of an encrypted volume or snapshot with the current passphrase from the secrets or the KMS. It updates the image
@@ -20,7 +20,7 @@ func (s *Server) Rewrap(ctx context.Context, id string, secrets map[string]strin
 	if err != nil {
 		return done, err
 	}
-	return flight.Do(ctx, s.flights, h.NameHash, func(ctx context.Context) (volumeapi.Rewrapped, error) {
+	return keylock.Do(ctx, s.flights, h.NameHash, func(ctx context.Context) (volumeapi.Rewrapped, error) {
 		site, err := s.connect(ctx, h.Cluster, secrets)
 		if err != nil {
 			return done, err

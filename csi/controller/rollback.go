@@ -13,11 +13,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // A rollback changes no data in place. It takes a snapshot of the present state, builds a successor from the wanted snapshot, and then
@@ -181,7 +181,7 @@ func (s *Server) finishRollback(
 	s.log(next).Info("volume rolled back", "snapshot", next.Origin.Handle)
 	s.cancelRollback(ctx, site, held)
 	if err := held.Finish(ctx); err != nil {
-		s.log(next).Warn("cannot record the cleanup after a rollback", obs.KeyError, err)
+		s.log(next).Warn("cannot record the cleanup after a rollback", logging.KeyError, err)
 	}
 	if next.Flatten {
 		s.flattener.enqueue(site, next.Handle(site.Entry.ID).NameHash)
@@ -205,7 +205,7 @@ func (s *Server) cancelRollback(ctx context.Context, site clustermap.Site, held 
 	}
 	r.Abandoned = remains.Abandoned
 	if err != nil {
-		s.log(r).Warn("cannot remove the remains of a rollback; the next use of the volume tries again", obs.KeyError, err)
+		s.log(r).Warn("cannot remove the remains of a rollback; the next use of the volume tries again", logging.KeyError, err)
 	}
 }
 

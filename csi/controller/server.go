@@ -15,11 +15,11 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/keylock"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/flight"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // Clusters is the cluster map.
@@ -54,7 +54,7 @@ type Config struct {
 type Server struct {
 	csi.UnimplementedControllerServer
 	Config
-	flights   *flight.Group
+	flights   *keylock.Group
 	janitor   *janitor
 	flattener *flattener
 	refused   refusals
@@ -76,7 +76,7 @@ func New(config Config) *Server {
 	if config.LookAgain == 0 {
 		config.LookAgain = choreRetryInterval
 	}
-	return &Server{Config: config, flights: flight.New(workTimeout), janitor: newJanitor(), flattener: newFlattener()}
+	return &Server{Config: config, flights: keylock.NewGroup(workTimeout), janitor: newJanitor(), flattener: newFlattener()}
 }
 
 // Close waits for the operations in progress.
@@ -180,7 +180,8 @@ func (s *Server) evicting(site clustermap.Site, store *record.Store) *record.Sto
 		return s.evictions.once(string(site.Entry.ID)+" "+string(client), s.Now(), func() error {
 			err := record.Evict(ctx, site.Cluster, client)
 			if err == nil {
-				s.Log.Info("blocklisted another CSI controller whose lock on a volume had expired", obs.KeyDriver, s.Backend.Driver(), "client", client)
+				s.Log.Info("blocklisted another CSI controller whose lock on a volume had expired", logging.KeyDriver, s.Backend.Driver(), "client",
+					client)
 			}
 			return err
 		})
@@ -240,7 +241,7 @@ func edit[T any](
 	ctx context.Context, s *Server, h volumeid.Handle, secrets map[string]string,
 	fn func(context.Context, clustermap.Site, *record.Held) (T, error),
 ) (T, error) {
-	return flight.Do(ctx, s.flights, h.NameHash, func(ctx context.Context) (T, error) {
+	return keylock.Do(ctx, s.flights, h.NameHash, func(ctx context.Context) (T, error) {
 		var zero T
 		site, err := s.connect(ctx, h.Cluster, secrets)
 		if err != nil {
@@ -263,5 +264,5 @@ func edit[T any](
 }
 
 func (s *Server) log(r *record.Record) *slog.Logger {
-	return s.Log.With(obs.KeyDriver, r.Driver, obs.KeyName, r.Name, obs.KeyVolume, r.BackendName())
+	return s.Log.With(logging.KeyDriver, r.Driver, logging.KeyName, r.Name, logging.KeyVolume, r.BackendName())
 }

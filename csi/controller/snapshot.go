@@ -12,9 +12,9 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/flight"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/keylock"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // CreateSnapshot takes a snapshot, completes a partly created one, or returns the existing one.
@@ -30,7 +30,7 @@ func (s *Server) createSnapshot(ctx context.Context, request *csi.CreateSnapshot
 		return nil, err
 	}
 	key := volumeid.Hash(fresh.Driver, fresh.Kind, fresh.Name)
-	r, err := flight.Do(ctx, s.flights, key, func(ctx context.Context) (*record.Record, error) {
+	r, err := keylock.Do(ctx, s.flights, key, func(ctx context.Context) (*record.Record, error) {
 		site, err := s.connect(ctx, source.Cluster, request.GetSecrets())
 		if err != nil {
 			return nil, err
@@ -210,7 +210,7 @@ func (s *Server) DeleteSnapshot(ctx context.Context, request *csi.DeleteSnapshot
 	if err != nil {
 		return nil, err
 	}
-	return flight.Do(ctx, s.flights, h.NameHash, func(ctx context.Context) (*csi.DeleteSnapshotResponse, error) {
+	return keylock.Do(ctx, s.flights, h.NameHash, func(ctx context.Context) (*csi.DeleteSnapshotResponse, error) {
 		site, err := s.connect(ctx, h.Cluster, request.GetSecrets())
 		if err != nil {
 			return nil, err

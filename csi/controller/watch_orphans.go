@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // OrphanObserver receives the number of orphans of each kind.
@@ -66,9 +66,9 @@ func (s *Server) WatchOrphans(ctx context.Context) error {
 		case <-timer.C:
 		}
 		if found, err := s.Orphans(ctx); err != nil && ctx.Err() == nil {
-			s.Log.Warn("cannot search for orphans", obs.KeyDriver, s.Backend.Driver(), obs.KeyError, err)
+			s.Log.Warn("cannot search for orphans", logging.KeyDriver, s.Backend.Driver(), logging.KeyError, err)
 		} else if len(found.Problems) > 0 {
-			s.Log.Warn("the search for orphans was incomplete", obs.KeyDriver, s.Backend.Driver(), obs.KeyError, found.Problems[0])
+			s.Log.Warn("the search for orphans was incomplete", logging.KeyDriver, s.Backend.Driver(), logging.KeyError, found.Problems[0])
 		}
 		if complete = s.Summary().LostKnown; complete {
 			timer.Reset(orphanScanInterval)

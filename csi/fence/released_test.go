@@ -6,7 +6,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/fence"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
-	"github.com/holdfast-storage/holdfast/tests/kept/fields"
+	"github.com/holdfast-storage/holdfast/tests/upgrade/holdfast/fields"
 )
 
 // TestANoteOfTheReleasedVersionIsRead reads a node's note as the released version wrote it. Never edit that note.

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
 // The snapshot of an interrupted export grows with every write to its image, so it must expire.
@@ -36,7 +36,7 @@ func (s *Server) Run(ctx context.Context, log *slog.Logger) {
 		case <-time.After(wait):
 		}
 		if err := s.Expire(ctx, time.Now()); err != nil && ctx.Err() == nil {
-			log.Warn("cannot remove all snapshots of interrupted exports; will retry in a day", obs.KeyError, err)
+			log.Warn("cannot remove all snapshots of interrupted exports; will retry in a day", logging.KeyError, err)
 		}
 	}
 }

@@ -7,9 +7,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/imageio"
 	"github.com/holdfast-storage/holdfast/csi/imageio/imageiotest"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
 func TestNoSnapshotOfAnExportStaysForEver(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
 // Export starts a session that reads a snapshot of an image, and takes the snapshot if it does not exist. The caller must call End.

@@ -9,11 +9,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/imageio"
 	"github.com/holdfast-storage/holdfast/csi/imageio/imageiotest"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // striped reports extents in the order that librbd uses for a striped image. librbd walks such an image object by object, so the offsets

@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/csi/imageio/imageiotest"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
 // bed is the test fixture: a server on a socket, backed by the fake cluster.

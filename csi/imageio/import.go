@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/content"
 )
 
 // hole is the minimum length of a run of zeros that is skipped when a chunk is written. It equals BlueStore's largest allocation unit.

@@ -3,8 +3,8 @@ package imageio_test
 import (
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
 // TestAnImportThatTheReleasedVersionBeganIsGoneOnWith uses the progress record that the released version left in the metadata of a partly

@@ -8,8 +8,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // Default is the KMS for volumes whose StorageClass does not name one. It uses the passphrase in the call's secrets.

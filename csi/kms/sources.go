@@ -5,8 +5,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // These are the keys under which a call's secrets store passphrases. Passphrase is the same key that ceph-csi uses. OldPassphrase is tried

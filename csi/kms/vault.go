@@ -16,8 +16,8 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // vault wraps keys using HashiCorp Vault's transit engine. The transit key never leaves Vault. A config entry looks like this:

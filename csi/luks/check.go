@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // Check returns fault.Denied unless key unlocks the header, which is the first HeaderSize bytes of an image. It does not need dm-crypt.

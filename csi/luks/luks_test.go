@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/csi/luks"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 func TestAHeaderIsOfItsKeyAndFitsInFrontOfTheData(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 
 	"github.com/holdfast-storage/holdfast/csi/kms"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // volumeKey returns the key of an encrypted volume. It unwraps the key using the call's secrets or a KMS from the node's own config.

@@ -7,13 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/keylock"
-	"github.com/holdfast-storage/holdfast/tests/bubble"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/keylock"
+	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestACallThatHangsInTheKernelIsAnsweredAndOthersWait(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	fakeclock.Test(t, func(t *testing.T) {
 		s := &Server{locks: keylock.New()}
 		kernel := make(chan struct{})
 		call := func(volume string, work func() error) error {

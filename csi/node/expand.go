@@ -11,10 +11,10 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/attach"
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // NodeExpandVolume grows the device and the file system to the size of the image, online. For CephFS it does nothing, because the new quota
@@ -78,7 +78,7 @@ func (s *Server) expand(
 			return 0, err
 		}
 	}
-	s.cfg.Log.Info("volume expanded", obs.KeyVolume, v.Volume, "size", size.String(), obs.KeyTook, time.Since(start))
+	s.cfg.Log.Info("volume expanded", logging.KeyVolume, v.Volume, "size", size.String(), logging.KeyTook, time.Since(start))
 	return size, nil
 }
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
 )
 
 func TestAnXFSIsMadeWithoutWhatTheKernelDoesNotKnow(t *testing.T) {

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/imageio"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // The keys of an image's metadata that record the progress of mkfs. The state is set to "done" before the image is first mounted.
@@ -163,6 +163,6 @@ func (f *formatting) make(ctx context.Context, images ceph.Images, force bool) (
 	if err := images.SetMetadata(ctx, f.image, map[string]string{metaState: stateDone}); err != nil {
 		return "", err
 	}
-	f.s.cfg.Log.Info("file system created", obs.KeyPool, f.pool, "image", f.image, "fs", fs, obs.KeyTook, time.Since(start))
+	f.s.cfg.Log.Info("file system created", logging.KeyPool, f.pool, "image", f.image, "fs", fs, logging.KeyTook, time.Since(start))
 	return fs, nil
 }

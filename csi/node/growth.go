@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // mountGrown mounts an image on its staging path and grows the file system to fill it. The image can be larger than its file system if it
@@ -39,14 +39,15 @@ func (s *Server) mountGrown(ctx context.Context, v *staged, flags []string, size
 	if dropped := s.mounts.Drop(v.Staging); dropped != nil || v.FS == "xfs" { // xfs grows only while mounted
 		return errors.Join(err, dropped)
 	}
-	s.cfg.Log.Warn("this ext4 file system has features that prevent online resizing; resizing it before mounting", obs.KeyVolume, v.Volume,
-		obs.KeyError, err)
+	s.cfg.Log.Warn("this ext4 file system has features that prevent online resizing; resizing it before mounting", logging.KeyVolume, v.Volume,
+		logging.KeyError, err)
 	return s.growAndMount(ctx, v, flags)
 }
 
 // growAndMount grows an ext4 file system that cannot grow online, and then mounts it. Growing offline requires a full check first.
 func (s *Server) growAndMount(ctx context.Context, v *staged, flags []string) error {
-	s.cfg.Log.Info("checking and resizing ext4 before mounting; a large file system can take minutes", obs.KeyVolume, v.Volume, obs.KeyDevice,
+	s.cfg.Log.Info("checking and resizing ext4 before mounting; a large file system can take minutes", logging.KeyVolume, v.Volume,
+		logging.KeyDevice,
 		v.Device.Path)
 	if err := s.fs.growUnmounted(ctx, v.Device.Path); err != nil {
 		return err

@@ -14,14 +14,14 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
 	"github.com/holdfast-storage/holdfast/csi/attach"
-	"github.com/holdfast-storage/holdfast/csi/capability"
 	"github.com/holdfast-storage/holdfast/csi/fence"
+	"github.com/holdfast-storage/holdfast/csi/request/capability"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/tests/bubble"
+	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 const (
@@ -153,7 +153,7 @@ func TestErrorsThatFsckCannotMendAreNotMounted(t *testing.T) {
 }
 
 func TestAnotherClientOfTheImageIsNamed(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	fakeclock.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		r.ceph.Watch("rbd", "", r.image, ceph.Watcher{Address: "192.0.2.7:0/123", Client: 9})
 		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
@@ -171,7 +171,7 @@ func TestAnotherClientOfTheImageIsNamed(t *testing.T) {
 
 func TestANodeWithANewAddressWaitsForTheWatchOfItsDeadClient(t *testing.T) {
 	for _, boot := range []string{"", "another boot"} {
-		bubble.Test(t, func(t *testing.T) {
+		fakeclock.Test(t, func(t *testing.T) {
 			const dead = "192.0.2.7:0/123"
 			r := newRig(t)
 			r.must(r.stageAs(mounted("", rwo)))

@@ -10,11 +10,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/attach"
 	"github.com/holdfast-storage/holdfast/csi/fence"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 const (
@@ -45,8 +45,8 @@ func (s *Server) announce(ctx context.Context, st *staging) error {
 	if errors.Is(err, fault.Denied) {
 		s.cfg.Log.Warn("this node cannot be fenced if it fails, because its Ceph user is not allowed to record volume attachments: "+
 			"add the caps listed in docs/ceph-users.md",
-			obs.KeyVolume,
-			st.volume, obs.KeyError, err)
+			logging.KeyVolume,
+			st.volume, logging.KeyError, err)
 		return nil
 	}
 	if err != nil {
@@ -128,7 +128,7 @@ func (s *Server) imageClient(
 	ctx, cancel := context.WithTimeout(ctx, watcherTimeout)
 	defer cancel()
 	images := st.conn.Images(st.context.Pool, st.context.RadosNamespace)
-	err = poll.Until(ctx, 200*time.Millisecond, func() (bool, error) {
+	err = wait.Until(ctx, 200*time.Millisecond, func() (bool, error) {
 		_, users, err := usersOf(ctx, images, st.context.Image) // skip controllers: fencing must not blocklist one on this machine
 		mine = newLocalWatchers(before, users, own)
 		return len(mine) == 1, err
@@ -266,7 +266,7 @@ func (s *Server) settle(ctx context.Context, volume string, now time.Time) error
 // settleLater calls settle. If that fails, it schedules a Sweep to retry.
 func (s *Server) settleLater(ctx context.Context, volume string, now time.Time) {
 	if err := s.settle(ctx, volume, now); err != nil {
-		s.cfg.Log.Info("cannot record in Ceph that the volume was detached; will retry", obs.KeyVolume, volume, obs.KeyError, err)
+		s.cfg.Log.Info("cannot record in Ceph that the volume was detached; will retry", logging.KeyVolume, volume, logging.KeyError, err)
 		s.unsettled.Store(true)
 	}
 }
@@ -285,7 +285,7 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 		if s.unsettled.Swap(false) {
 			if err := s.Sweep(ctx); err != nil && ctx.Err() == nil {
-				s.cfg.Log.Debug("cannot check in Ceph which volumes are recorded as attached to this node; will retry", obs.KeyError, err)
+				s.cfg.Log.Debug("cannot check in Ceph which volumes are recorded as attached to this node; will retry", logging.KeyError, err)
 				s.unsettled.Store(true)
 			}
 		}

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/csi/attach"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 )
 
 // NodePublishVolume bind-mounts a staged volume at a pod's target path.
@@ -80,7 +80,7 @@ func (s *Server) publish(ctx context.Context, volume, staging, target string, c 
 	if err := s.bindTarget(v, target, want); err != nil {
 		return err
 	}
-	s.cfg.Log.Info("volume published", obs.KeyVolume, volume, obs.KeyPath, target, "readonly", want.ReadOnly)
+	s.cfg.Log.Info("volume published", logging.KeyVolume, volume, logging.KeyPath, target, "readonly", want.ReadOnly)
 	return nil
 }
 
@@ -221,6 +221,6 @@ func (s *Server) unpublish(volume, target string) error {
 	}
 	delete(v.Published, target)
 	v.Created = slices.DeleteFunc(v.Created, func(path string) bool { return path == target })
-	s.cfg.Log.Info("volume unpublished", obs.KeyVolume, volume, obs.KeyPath, target)
+	s.cfg.Log.Info("volume unpublished", logging.KeyVolume, volume, logging.KeyPath, target)
 	return s.state.save(v)
 }

@@ -9,12 +9,12 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/attach"
 	"github.com/holdfast-storage/holdfast/csi/node/nodetest"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/tests/realceph"
-	"github.com/holdfast-storage/holdfast/tests/scratch"
-	"github.com/holdfast-storage/holdfast/tests/system"
+	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
+	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // nodeUser returns the node's Ceph user, whose caps are narrower than the provisioner's and partly different. It returns empty credentials
@@ -33,9 +33,9 @@ func nodeUser(t *testing.T, cluster realceph.Cluster) ceph.Credentials {
 	return ceph.Credentials{User: user, Key: storage.NewSecret(string(key[1]))}
 }
 
-// This runs the suite with only the user-space attachers, which work on any host with FUSE. tests/uml runs it with the kernel clients.
+// This runs the suite with only the user-space attachers, which work on any host with FUSE. tests/kernel runs it with the kernel clients.
 func TestNodeSuiteOnThisHost(t *testing.T) {
-	system.OnlyAsRoot(t)
+	tier.SystemAsRoot(t)
 	cluster := realceph.Need(t)
 	dialer := native.NewDialer()
 	t.Cleanup(dialer.Close)

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/tests/kept/fields"
+	"github.com/holdfast-storage/holdfast/tests/upgrade/holdfast/fields"
 )
 
 // TestStagedVolumesOfTheReleasedVersionAreFound reads the released version's state files for an encrypted volume, a raw volume and a CephFS

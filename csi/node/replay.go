@@ -7,8 +7,8 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 
 // In a snapshot of a volume in use, the latest changes, including fsynced files, are only in the file system's journal. A read-only mount
@@ -39,8 +39,9 @@ func (s *Server) stageImage(ctx context.Context, st *staging, v *staged) error {
 			return err
 		}
 		if err != nil { // for example on a full cluster; reading most of the data is better than reading none
-			s.cfg.Log.Warn("mounting a volume without replaying its file system's journal: the most recent changes will be missing", obs.KeyVolume,
-				st.volume, obs.KeyName, st.context.Name, obs.KeyError, err)
+			s.cfg.Log.Warn("mounting a volume without replaying its file system's journal: the most recent changes will be missing",
+				logging.KeyVolume,
+				st.volume, logging.KeyName, st.context.Name, logging.KeyError, err)
 			v.withoutLog = true
 		}
 		return s.attachImage(ctx, st, v)
@@ -57,7 +58,7 @@ func (s *Server) replay(ctx context.Context, st *staging, v staged) error {
 	if err != nil {
 		return err
 	}
-	s.cfg.Log.Info("replayed a file system's journal before a read-only mount", obs.KeyVolume, st.volume, obs.KeyName, st.context.Name)
+	s.cfg.Log.Info("replayed a file system's journal before a read-only mount", logging.KeyVolume, st.volume, logging.KeyName, st.context.Name)
 	return errors.Join(unmountOne(s.mounts, v.Staging), s.cfg.Devices.Detach(ctx, *v.Device))
 }
 

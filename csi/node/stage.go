@@ -14,10 +14,10 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/fence"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // staging holds the parsed and validated arguments of a NodeStageVolume call.
@@ -63,8 +63,8 @@ func (s *Server) NodeStageVolume(ctx context.Context, req *csi.NodeStageVolumeRe
 		return nil, fmt.Errorf("stage volume %s: %w", st.volume, err)
 	}
 	if v != nil {
-		s.cfg.Log.Info("volume staged", obs.KeyVolume, st.volume, obs.KeyName, st.context.Name, "mounter", v.mounter(),
-			"fs", v.FS, obs.KeyPath, st.target, obs.KeyTook, time.Since(start))
+		s.cfg.Log.Info("volume staged", logging.KeyVolume, st.volume, logging.KeyName, st.context.Name, "mounter", v.mounter(),
+			"fs", v.FS, logging.KeyPath, st.target, logging.KeyTook, time.Since(start))
 	}
 	return &csi.NodeStageVolumeResponse{}, nil
 }
@@ -196,7 +196,7 @@ func (s *Server) restage(ctx context.Context, st *staging, old *staged, fenced *
 	case !errors.Is(problem, attach.ErrLost):
 		return false, problem // the state is unknown, and a working mount must not be torn down
 	}
-	s.cfg.Log.Warn("staged volume is broken; staging it again", obs.KeyVolume, st.volume, obs.KeyError, problem)
+	s.cfg.Log.Warn("staged volume is broken; staging it again", logging.KeyVolume, st.volume, logging.KeyError, problem)
 	if err := s.mounts.Drop(old.Staging); err != nil {
 		return false, err
 	}
@@ -302,7 +302,7 @@ func (s *Server) claimDirectory(ctx context.Context, st *staging, m attach.Mount
 	client, err := s.cfg.Directories.Client(ctx, m)
 	if err == nil && client == "" {
 		s.cfg.Log.Warn("the kernel does not report the address of its Ceph client, so this mount cannot be fenced if the node fails",
-			obs.KeyVolume, st.volume)
+			logging.KeyVolume, st.volume)
 	}
 	if err != nil {
 		return err

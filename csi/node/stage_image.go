@@ -13,12 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/csi/attach"
-	"github.com/holdfast-storage/holdfast/csi/capability"
+	"github.com/holdfast-storage/holdfast/csi/request/capability"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
 // These timeouts limit the wait for other clients to close an image. A dead client's watch lasts 30 s (osd_client_watch_timeout). It is
@@ -101,8 +101,9 @@ func (s *Server) undoAttach(ctx context.Context, dev attach.Device) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 20*time.Second)
 	defer cancel()
 	if err := s.cfg.Devices.Detach(ctx, dev); err != nil {
-		s.cfg.Log.Warn("cannot detach the volume after a failed stage; the next call will retry", obs.KeyVolume, dev.Volume, obs.KeyDevice,
-			dev.Path, obs.KeyError, err)
+		s.cfg.Log.Warn("cannot detach the volume after a failed stage; the next call will retry", logging.KeyVolume, dev.Volume,
+			logging.KeyDevice,
+			dev.Path, logging.KeyError, err)
 	}
 	return nil
 }
@@ -186,7 +187,7 @@ func awaitFree(
 ) (watchers []ceph.Watcher, err error) {
 	own := ownAddresses()
 	start := time.Now()
-	err = poll.Until(ctx, 500*time.Millisecond, func() (bool, error) {
+	err = wait.Until(ctx, 500*time.Millisecond, func() (bool, error) {
 		all, users, err := usersOf(ctx, images, image)
 		watchers = all
 		if err != nil || len(users) == 0 {

@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/csi/attach"
-	"github.com/holdfast-storage/holdfast/pkg/durable"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/durable"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // staged holds the state of a staged volume. The state is needed by the calls that receive no secrets and no volume context. It contains no

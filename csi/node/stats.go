@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/holdfast-storage/holdfast/csi/attach"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
 // statfsTimeout bounds a statfs call on a file system whose server may be dead.

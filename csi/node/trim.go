@@ -14,10 +14,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/durable"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/durable"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // trimStride is how much of a file system is trimmed at a time. Other calls for the volume can run between two strides.
@@ -150,7 +150,7 @@ func (s *Server) TrimEvery(ctx context.Context, every time.Duration) error {
 func (s *Server) TrimDue(ctx context.Context, now time.Time, every time.Duration) {
 	volumes, err := s.state.volumes()
 	if err != nil {
-		s.cfg.Log.Warn("cannot list the volumes to trim", obs.KeyError, err)
+		s.cfg.Log.Warn("cannot list the volumes to trim", logging.KeyError, err)
 		return
 	}
 	path := filepath.Join(s.cfg.StateDir, trimRecords)
@@ -168,9 +168,9 @@ func (s *Server) TrimDue(ctx context.Context, now time.Time, every time.Duration
 			trimmed, err := s.Trim(ctx, volume)
 			switch {
 			case err == nil:
-				s.cfg.Log.Info("volume trimmed", obs.KeyVolume, volume, "bytes", int64(trimmed))
+				s.cfg.Log.Info("volume trimmed", logging.KeyVolume, volume, "bytes", int64(trimmed))
 			case !errors.Is(err, fault.Unsupported) && !errors.Is(err, fault.NotFound):
-				s.cfg.Log.Warn("volume could not be trimmed", obs.KeyVolume, volume, obs.KeyError, err)
+				s.cfg.Log.Warn("volume could not be trimmed", logging.KeyVolume, volume, logging.KeyError, err)
 			}
 			at = now
 		}
@@ -181,7 +181,7 @@ func (s *Server) TrimDue(ctx context.Context, now time.Time, every time.Duration
 		err = durable.WriteFile(path, data, 0o600)
 	}
 	if err != nil {
-		s.cfg.Log.Warn("cannot store the time of the last trim", obs.KeyError, err)
+		s.cfg.Log.Warn("cannot store the time of the last trim", logging.KeyError, err)
 	}
 }
 

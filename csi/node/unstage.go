@@ -10,9 +10,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/attach"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // NodeUnstageVolume unmounts the staging path and detaches the volume.
@@ -58,7 +58,7 @@ func (s *Server) unstage(ctx context.Context, volume string, handle volumeid.Han
 	}
 	s.settleLater(ctx, volume, time.Time{})
 	if v != nil {
-		s.cfg.Log.Info("volume unstaged", obs.KeyVolume, volume, "mounter", v.mounter(), obs.KeyPath, target)
+		s.cfg.Log.Info("volume unstaged", logging.KeyVolume, volume, "mounter", v.mounter(), logging.KeyPath, target)
 	}
 	return s.state.remove(volume)
 }

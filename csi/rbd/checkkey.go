@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/csi/luks"
 	"github.com/holdfast-storage/holdfast/csi/record"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
 // CheckKey verifies that an encrypted volume can be unlocked. The wrapped key is stored twice: in the volume's record, and in the image's

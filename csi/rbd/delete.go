@@ -14,8 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/luks"
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
 // The image of a deleted volume is moved to the trash. If it still has snapshots, it is renamed instead, and is then called a tombstone.

@@ -8,33 +8,33 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/holdfast-storage/holdfast/csi/cephcsi"
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
-	"github.com/holdfast-storage/holdfast/csi/journal"
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // The volumes of ceph-csi are ordinary images. Their names are in ceph-csi's journal.
 
 // journalOf opens ceph-csi's journal, which is in the pools and the namespace of the images.
-func journalOf(ctx context.Context, site clustermap.Site) (*journal.Journal, error) {
+func journalOf(ctx context.Context, site clustermap.Site) (*cephcsi.Journal, error) {
 	pools, err := site.Cluster.Pools(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return journal.Open(site.Cluster, pools, site.Entry.RadosNamespace, site.Entry.CephCSI.Instance), nil
+	return cephcsi.Open(site.Cluster, pools, site.Entry.RadosNamespace, site.Entry.CephCSI.Instance), nil
 }
 
 // kindOf returns the journal's name for a record's kind.
-func kindOf(kind string) journal.Kind {
+func kindOf(kind string) cephcsi.Kind {
 	if kind == record.KindSnapshot {
-		return journal.Snapshots
+		return cephcsi.Snapshots
 	}
-	return journal.Volumes
+	return cephcsi.Volumes
 }
 
 // Adopt builds a record from ceph-csi's journal and the image. A ceph-csi snapshot is a separate image, cloned from the volume's image.
@@ -153,12 +153,12 @@ func checkAdoptable(ctx context.Context, site clustermap.Site, r *record.Record,
 	e := r.Foreign
 	if e.ImageID != "" && info.ID != e.ImageID {
 		return fmt.Errorf("%w: image %s/%s has the ID %s, but ceph-csi's journal records %s",
-			journal.ErrDiffers, pool, e.Image, info.ID, e.ImageID)
+			cephcsi.ErrDiffers, pool, e.Image, info.ID, e.ImageID)
 	}
 	if slices.Contains(info.Features, "journaling") {
 		return fault.New(fault.Precondition,
 			"image %s/%s has the journaling feature, which can crash Ceph's library when the image is removed: if it is no longer mirrored, "+
-				"disable the feature with `rbd feature disable %s/%s journaling`", pool, e.Image, command.Quote(pool), command.Quote(e.Image))
+				"disable the feature with `rbd feature disable %s/%s journaling`", pool, e.Image, shell.Quote(pool), shell.Quote(e.Image))
 	}
 	return checkNotMirrored(ctx, site.Cluster.Omaps(pool, r.Context["radosNamespace"]), pool+"/"+e.Image, info.ID)
 }
@@ -173,7 +173,7 @@ func checkNotMirrored(ctx context.Context, objects ceph.Omaps, image, id string)
 	}
 	if _, exists := listed[key]; err == nil && exists {
 		return fault.New(fault.Precondition, "image %s is mirrored, which Holdfast does not support: keep ceph-csi for it, "+
-			"or stop mirroring with `rbd mirror image disable %s`", image, command.Quote(image))
+			"or stop mirroring with `rbd mirror image disable %s`", image, shell.Quote(image))
 	}
 	return err
 }
@@ -202,7 +202,7 @@ func (b *Backend) deleteForeign(ctx context.Context, site clustermap.Site, r *re
 		known, err = j.Confirm(ctx, kindOf(r.Kind), r.Foreign)
 	}
 	if err != nil {
-		return fault.As(journal.ErrUntouched, err)
+		return fault.As(cephcsi.ErrUntouched, err)
 	}
 	if known {
 		if err := buryForeign(ctx, site, r); err != nil && !errors.Is(err, errNoPool) {
@@ -221,7 +221,7 @@ func buryForeign(ctx context.Context, site clustermap.Site, r *record.Record) er
 		exists, err = checkForeign(ctx, site, images, pool, r)
 	}
 	if err != nil {
-		return fault.As(journal.ErrUntouched, err)
+		return fault.As(cephcsi.ErrUntouched, err)
 	}
 	if exists {
 		err = buryImage(ctx, images, r)

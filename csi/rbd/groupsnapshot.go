@@ -7,9 +7,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
 // Group snapshots are taken through an RBD group, which exists for as long as the snapshots do. The group has members only while the
@@ -63,7 +63,7 @@ func (s source) lockable(ctx context.Context) error {
 	info, err := s.images.Info(ctx, s.name)
 	if err == nil && !slices.Contains(info.Features, "exclusive-lock") {
 		return fault.New(fault.Precondition, "image %s/%s lacks the exclusive-lock feature, which is needed to pause writes while the "+
-			"snapshots are taken; unmount it and run `rbd feature enable %[1]s/%[2]s exclusive-lock`", command.Quote(s.pool), command.Quote(s.name))
+			"snapshots are taken; unmount it and run `rbd feature enable %[1]s/%[2]s exclusive-lock`", shell.Quote(s.pool), shell.Quote(s.name))
 	}
 	return err
 }

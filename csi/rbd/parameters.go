@@ -4,10 +4,10 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/holdfast-storage/holdfast/csi/parameter"
+	"github.com/holdfast-storage/holdfast/csi/request/parameter"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // Limits of an image's layout (Ceph: doc/man/8/rbd.rst: an object is 4 KiB to 32 MiB).

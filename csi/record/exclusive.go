@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
 const (
@@ -33,7 +33,7 @@ func Alone(ctx context.Context, c ceph.Cluster, w Work, work func(context.Contex
 	lease := ceph.Lease{Name: w.Name, Cookie: rand.Text(), Description: w.Owner, TTL: leaseTTL}
 	waiting, cancel := context.WithTimeout(ctx, exclusiveTimeout)
 	defer cancel()
-	err = poll.Until(waiting, exclusiveRetryInterval, func() (bool, error) {
+	err = wait.Until(waiting, exclusiveRetryInterval, func() (bool, error) {
 		err := takeOver(waiting, w.Objects, w.Object, lease, func(ctx context.Context, client ceph.ClientAddress) error {
 			return Evict(ctx, c, client)
 		})

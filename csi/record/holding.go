@@ -3,7 +3,7 @@ package record
 import (
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // Holding is an object in Ceph whose name follows Holdfast's naming scheme. Holdings are found by listing Ceph, not by reading the records.

@@ -14,12 +14,12 @@ import (
 	"maps"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/csi/journal"
+	"github.com/holdfast-storage/holdfast/csi/cephcsi"
 	"github.com/holdfast-storage/holdfast/csi/kms"
-	"github.com/holdfast-storage/holdfast/csi/topology"
+	"github.com/holdfast-storage/holdfast/csi/request/topology"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // Pool is the pool that holds the records.
@@ -108,7 +108,7 @@ type Record struct {
 	Fences map[storage.NodeID]Fence `json:"fences,omitempty"`
 	// Foreign holds the journal entry of a volume or snapshot that ceph-csi created, and nil for Holdfast's own. Such a record is created on
 	// first use, and stores the state for which ceph-csi's journal has no fields.
-	Foreign *journal.Entry `json:"foreign,omitempty"`
+	Foreign *cephcsi.Entry `json:"foreign,omitempty"`
 	// Place is the volume's pool, if the parameters select pools by topology. Places lists the candidate pools while the volume is being
 	// created.
 	Place  *topology.Place  `json:"place,omitempty"`

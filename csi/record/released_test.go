@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
-	"github.com/holdfast-storage/holdfast/tests/kept/fields"
+	"github.com/holdfast-storage/holdfast/tests/upgrade/holdfast/fields"
 )
 
 // TestRecordsOfTheReleasedVersionAreRead reads objects written by the released version, each stored under its own name. Never edit them.

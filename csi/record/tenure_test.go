@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 func TestATenureLastsWhileOneNodeUsesTheVolumeWithoutAFence(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 )
 
 // margin is how long before the caller's deadline the service sends its response. Responding early lets the caller see UNAVAILABLE with an
@@ -33,12 +33,12 @@ func (i *interceptor) intercept(
 	ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler,
 ) (response any, _ error) {
 	method := path.Base(info.FullMethod)
-	log := i.log.With(obs.KeyMethod, method, obs.KeyRequest, rand.Text()[:8])
+	log := i.log.With(logging.KeyMethod, method, logging.KeyRequest, rand.Text()[:8])
 	if r, ok := request.(identified); ok && r.GetVolumeId() != "" {
-		log = log.With(obs.KeyVolume, r.GetVolumeId())
+		log = log.With(logging.KeyVolume, r.GetVolumeId())
 	}
 	if r, ok := request.(named); ok && r.GetName() != "" {
-		log = log.With(obs.KeyName, r.GetName())
+		log = log.With(logging.KeyName, r.GetName())
 	}
 	err := i.watch(log, method, func() (err error) {
 		response, err = call(ctx, request, next)
@@ -51,7 +51,7 @@ func (i *interceptor) intercept(
 // stream is useful.
 func (i *interceptor) interceptStream(service any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 	method := path.Base(info.FullMethod)
-	log := i.log.With(obs.KeyMethod, method, obs.KeyRequest, rand.Text()[:8])
+	log := i.log.With(logging.KeyMethod, method, logging.KeyRequest, rand.Text()[:8])
 	return fault.Status(i.watch(log, method, func() error { return next(service, stream) }))
 }
 
@@ -63,14 +63,14 @@ func (i *interceptor) watch(log *slog.Logger, method string, handle func() error
 	took := time.Since(start)
 	code := fault.Code(err)
 	finish(code, took)
-	log = log.With(obs.KeyTook, took.Round(time.Microsecond))
+	log = log.With(logging.KeyTook, took.Round(time.Microsecond))
 	switch {
 	case err == nil:
 		log.Debug("call succeeded")
 	case code == codes.Internal || code == codes.Unknown:
-		log.Error("call failed", "code", code.String(), obs.KeyError, err)
+		log.Error("call failed", "code", code.String(), logging.KeyError, err)
 	default:
-		log.Warn("call refused", "code", code.String(), obs.KeyError, err)
+		log.Warn("call refused", "code", code.String(), logging.KeyError, err)
 	}
 	return err
 }

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/holdfast-storage/holdfast/tests/bubble"
+	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // hanging is a fake controller whose calls block until their context is done.
@@ -60,7 +60,7 @@ func serveInMemory(t *testing.T, socket string, controller csi.ControllerServer)
 
 func TestAHangingCallIsUnavailableBeforeItsDeadline(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
-	bubble.Test(t, func(t *testing.T) {
+	fakeclock.Test(t, func(t *testing.T) {
 		client := serveInMemory(t, socket, hanging{})
 		for timeout, want := range map[time.Duration]time.Duration{time.Minute: 59 * time.Second, time.Second: 750 * time.Millisecond} {
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)

@@ -16,8 +16,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 )
 
 // Server is one CSI endpoint.
@@ -39,7 +39,7 @@ func Listen(ctx context.Context, endpoint string, log *slog.Logger, metrics *Met
 	if err != nil {
 		return nil, err
 	}
-	calls := &interceptor{log: log.With(obs.KeyDriver, driver), metrics: metrics, driver: driver}
+	calls := &interceptor{log: log.With(logging.KeyDriver, driver), metrics: metrics, driver: driver}
 	return &Server{
 		grpc: grpc.NewServer(grpc.UnaryInterceptor(calls.intercept), grpc.StreamInterceptor(calls.interceptStream)), listener: listener, log: log,
 	}, nil
@@ -99,7 +99,7 @@ func (s *Server) Registrar() grpc.ServiceRegistrar { return s.grpc }
 
 // Serve handles calls until ctx is done, and then waits for the calls in progress.
 func (s *Server) Serve(ctx context.Context) error {
-	s.log.Info("listening", obs.KeyPath, s.listener.Addr().String())
+	s.log.Info("listening", logging.KeyPath, s.listener.Addr().String())
 	return ServeGRPC(ctx, s.grpc, s.listener)
 }
 

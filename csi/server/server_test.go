@@ -20,8 +20,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/holdfast-storage/holdfast/csi/server"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 )
 
 // busy is a fake controller whose volumes are in use.
@@ -58,7 +58,7 @@ func serve(t *testing.T) (csi.ControllerClient, *strings.Builder, string) {
 	serving.Go(func() {
 		listener, err := server.ListenUnix(ctx, filepath.Join(dir, "m.sock"))
 		if err == nil {
-			err = unixhttp.Serve(ctx, listener, metrics.Handler())
+			err = jsonrpc.Serve(ctx, listener, metrics.Handler())
 		}
 		if err != nil {
 			t.Error(err)

@@ -5,7 +5,7 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
 // Context describes a volume to the node. It is CSI's volume_context, which is stored in the PersistentVolume and passed to node calls. It

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // Foreign represents a ceph-csi handle of a volume or a snapshot. It encodes neither the kind nor the driver; the receiver of a call

@@ -3,7 +3,7 @@ package volumeid
 import (
 	"encoding/json"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
 // The keys of CSI's publish_context, which the controller passes to the node.

@@ -1,6 +1,6 @@
 package volumeid
 
-import "github.com/holdfast-storage/holdfast/pkg/fault"
+import "github.com/holdfast-storage/holdfast/pkg/base/fault"
 
 // These keys of a volume's context mark the standby copy of a volume in another cluster. Its snapshots inherit them.
 const (

@@ -1,4 +1,4 @@
-# `make generate` writes this file from pkg/obs/alerts. docs/monitoring.md explains how to use it.
+# `make generate` writes this file from pkg/health/alerts. docs/monitoring.md explains how to use it.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:

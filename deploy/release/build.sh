@@ -21,7 +21,7 @@ grep -qx VERSION_CODENAME=bookworm /etc/os-release || echo "warning: this is not
 
 tests/deps.sh deb
 tests/deps.sh cross
-helm=$(tests/helm/install.sh)
+helm=$(tests/harness/helm/install.sh)
 umask 022
 mkdir -p "${out%/*}"
 work=$(mktemp -d "$out.partial.XXXXXX")

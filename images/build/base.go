@@ -22,8 +22,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/images/archive"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 )
 
 // omittedPaths and emptiedDirs list the content that the base layer omits: package caches, documentation, and runtime directories. The
@@ -63,7 +63,7 @@ const createdBy = "mmdebstrap "
 // base is the layer, and the version of Ceph in it.
 type base struct {
 	archive.Layer
-	ceph daemon.Version
+	ceph config.Version
 }
 
 // layer returns the cached layer for the package list. It builds the layer if it is missing or older than maxAge (0: no limit). The
@@ -83,7 +83,7 @@ func (b baseBuilder) layer(ctx context.Context, maxAge time.Duration) (base, err
 		recorded, err := os.ReadFile(digestPath)
 		if err == nil {
 			digest, version, _ := strings.Cut(string(recorded), "\n")
-			ceph, err := daemon.ParseVersion(version)
+			ceph, err := config.ParseVersion(version)
 			return base{archive.Layer{Path: file, Digest: digest, CreatedBy: createdBy + b.suite}, ceph}, err
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
@@ -105,7 +105,7 @@ func (b baseBuilder) layer(ctx context.Context, maxAge time.Duration) (base, err
 	if err != nil {
 		return base{}, fmt.Errorf("read the version of Ceph in the base system: %w", err)
 	}
-	ceph, err := daemon.ParseVersion(string(version.Stdout))
+	ceph, err := config.ParseVersion(string(version.Stdout))
 	if err == nil && ceph.Major != b.release {
 		err = fmt.Errorf("%s has Ceph %s, but Ceph %d was requested", b.suite, ceph, b.release)
 	}

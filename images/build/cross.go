@@ -9,7 +9,7 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
 )
 
 // architecture has the other names of a processor architecture.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
 // ClientAddress identifies a client as the blocklist does, by IP address and nonce: "10.0.0.1:0/123" or "[fd00::1]:0/123". ParseClient

@@ -13,7 +13,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // Endpoint is the address of a cluster.

@@ -3,7 +3,7 @@ package ceph
 import (
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
+	"github.com/holdfast-storage/holdfast/pkg/health/pgstate"
 )
 
 func TestWhichPGsAreAtRest(t *testing.T) {

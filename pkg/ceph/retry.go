@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
 // electionTimeout is how long a cluster may take for an election.
@@ -31,7 +31,7 @@ func Order(ctx context.Context, c Cluster, command map[string]any, data []byte) 
 // Patiently calls try, and retries it after temporary errors for up to two minutes. After each temporary error, it calls its second
 // callback. It returns the last error, or the context's error.
 func Patiently(ctx context.Context, failed func(), try func() error) error {
-	return poll.Retry(ctx, retryInterval, electionTimeout, try, func(err error) bool {
+	return wait.Retry(ctx, retryInterval, electionTimeout, try, func(err error) bool {
 		if !Passing(err) {
 			return false
 		}

@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
+	"github.com/holdfast-storage/holdfast/pkg/backup"
+	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 )
 
 func backupCommand() *cobra.Command {
@@ -54,7 +54,9 @@ func firstArg(args []string) string {
 const quietProgressInterval = 30 * time.Second
 
 // streamSupervisor makes a long call, and shows its progress.
-func streamSupervisor[Request, Response any](cmd *cobra.Command, call peer.Stream[Request, Response], request Request) (Response, error) {
+func streamSupervisor[Request, Response any](
+	cmd *cobra.Command, call jsonrpc.Stream[Request, Response], request Request,
+) (Response, error) {
 	show := newProgress(cmd.ErrOrStderr())
 	defer show.close()
 	var printed time.Time

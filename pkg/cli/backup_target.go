@@ -15,12 +15,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
 )
 
 func backupTargetCommand() *cobra.Command {
@@ -31,7 +31,7 @@ func backupTargetCommand() *cobra.Command {
 
 func completeBackupTargets(cmd *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
 	if len(args) == 0 {
-		list, _ := callSupervisor(cmd, backupapi.Targets, peer.None{})
+		list, _ := callSupervisor(cmd, backupapi.Targets, jsonrpc.None{})
 		for _, t := range list {
 			names = append(names, t.Name)
 		}
@@ -202,7 +202,7 @@ func backupTargetList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the targets", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			list, err := callSupervisor(cmd, backupapi.Targets, peer.None{})
+			list, err := callSupervisor(cmd, backupapi.Targets, jsonrpc.None{})
 			if err != nil {
 				return err
 			}

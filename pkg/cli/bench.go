@@ -10,13 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/bench"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/machine/bench"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 func benchCommand() *cobra.Command {
@@ -74,12 +74,12 @@ func runBench(cmd *cobra.Command, _ []string) error {
 
 // runningStatus returns the status of a running cluster that can mount volumes on this machine.
 func runningStatus(cmd *cobra.Command, dir string) (*statusapi.Status, error) {
-	if id, err := daemon.ReadIdentity(dir); err != nil {
+	if id, err := config.ReadIdentity(dir); err != nil {
 		return nil, err
 	} else if !id.CSI {
 		return nil, fault.New(fault.Precondition, "the benchmark needs a volume, but this machine was set up with --no-csi")
 	}
-	return localapi.NewClient(dir).Status(cmd.Context())
+	return supervisorapi.NewClient(dir).Status(cmd.Context())
 }
 
 func printBench(w io.Writer, r bench.Result, program string) {

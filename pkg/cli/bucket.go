@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/objectstore"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
 )
 
 func bucketCommand() *cobra.Command {
@@ -27,16 +27,16 @@ func bucketCommand() *cobra.Command {
 }
 
 // withStore calls the given function with the object store of the cluster in --data-dir.
-func withStore(cmd *cobra.Command, do func(context.Context, *objectstore.Store) error) error {
+func withStore(cmd *cobra.Command, do func(context.Context, *s3.Store) error) error {
 	dir, err := dataDir(cmd)
 	if err != nil {
 		return err
 	}
-	access, err := objectstore.Load(dir)
+	access, err := s3.Load(dir)
 	if err != nil {
 		return err
 	}
-	store, err := objectstore.Open(access)
+	store, err := s3.Open(access)
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ type bucketOutput struct {
 	URL          string     `json:"url"`
 }
 
-func bucketOutputOf(store *objectstore.Store, b objectstore.Bucket) bucketOutput {
+func bucketOutputOf(store *s3.Store, b s3.Bucket) bucketOutput {
 	out := bucketOutput{
 		Name: b.Name, Owner: b.Owner, Objects: b.Objects, Bytes: int64(b.Bytes), QuotaBytes: int64(b.Quota.Bytes), QuotaObjects: b.Quota.Objects,
 		URL: store.Endpoint() + "/" + b.Name,
@@ -68,9 +68,9 @@ func bucketOutputOf(store *objectstore.Store, b objectstore.Bucket) bucketOutput
 }
 
 // quotaText formats a quota.
-func quotaText(q objectstore.Quota) string {
+func quotaText(q s3.Quota) string {
 	switch {
-	case q == objectstore.Quota{}:
+	case q == s3.Quota{}:
 		return "none"
 	case q.Bytes == 0:
 		return fmt.Sprintf("%d objects", q.Objects)
@@ -91,7 +91,7 @@ func (f *quotaFlags) add(cmd *cobra.Command, of string) {
 	cmd.Flags().Int64Var(&f.objects, "quota-objects", 0, "maximum number of objects in "+of+"; 0: no limit")
 }
 
-func (f *quotaFlags) quota() (q objectstore.Quota, err error) {
+func (f *quotaFlags) quota() (q s3.Quota, err error) {
 	if q.Bytes, err = parseBytes(f.bytes); err != nil {
 		return q, fmt.Errorf("--quota: %w", err)
 	}
@@ -117,12 +117,12 @@ func bucketCreate() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return withStore(cmd, func(ctx context.Context, store *objectstore.Store) error {
+			return withStore(cmd, func(ctx context.Context, store *s3.Store) error {
 				owner, err := ownerOf(ctx, store, user)
 				if err != nil {
 					return err
 				}
-				b, err := store.CreateBucketWith(ctx, owner, args[0], objectstore.BucketOptions{Versions: versions, Locks: locks, Quota: bounds})
+				b, err := store.CreateBucketWith(ctx, owner, args[0], s3.BucketOptions{Versions: versions, Locks: locks, Quota: bounds})
 				if err != nil {
 					return err
 				}
@@ -141,7 +141,7 @@ func bucketCreate() *cobra.Command {
 }
 
 // ownerOf returns the given user. If that is "", it returns the store's only user.
-func ownerOf(ctx context.Context, store *objectstore.Store, user string) (string, error) {
+func ownerOf(ctx context.Context, store *s3.Store, user string) (string, error) {
 	if user != "" {
 		return user, nil
 	}
@@ -162,7 +162,7 @@ func bucketList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List buckets and their usage", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withStore(cmd, func(ctx context.Context, store *objectstore.Store) error {
+			return withStore(cmd, func(ctx context.Context, store *s3.Store) error {
 				list, err := store.Buckets(ctx, user)
 				if err != nil {
 					return err
@@ -185,7 +185,7 @@ func bucketShow() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "show NAME", Short: "Show a bucket", Args: cobra.ExactArgs(1), Example: "  holdfast bucket show holidays",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withStore(cmd, func(ctx context.Context, store *objectstore.Store) error {
+			return withStore(cmd, func(ctx context.Context, store *s3.Store) error {
 				b, err := store.Bucket(ctx, args[0])
 				if err != nil {
 					return err
@@ -212,7 +212,7 @@ func bucketSet() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return withStore(cmd, func(ctx context.Context, store *objectstore.Store) error {
+			return withStore(cmd, func(ctx context.Context, store *s3.Store) error {
 				b, err := store.Bucket(ctx, args[0])
 				if err != nil {
 					return err
@@ -248,7 +248,7 @@ func bucketDelete() *cobra.Command {
 		Long: "An empty bucket is deleted at once. If the bucket contains objects, the command shows what would be destroyed and asks for " +
 			"its name. In a script, confirm with the --token that --dry-run prints.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withStore(cmd, func(ctx context.Context, store *objectstore.Store) error {
+			return withStore(cmd, func(ctx context.Context, store *s3.Store) error {
 				b, err := store.Bucket(ctx, args[0])
 				if err != nil {
 					return err

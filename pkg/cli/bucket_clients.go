@@ -10,9 +10,9 @@ import (
 	"os"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/objectstore"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
 )
 
 // printClientLines prints a shell script that sets up the user's S3 access on any machine, and lists the user's buckets with well-known
@@ -20,12 +20,12 @@ import (
 func printClientLines(w io.Writer, program string, u userOutput) {
 	fmt.Fprintf(w, "# The S3 key of user %s. It is only shown once.\n", strings.Trim(fmt.Sprintf("%q", u.Name), `"`))
 	fmt.Fprintf(w, "export AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s AWS_DEFAULT_REGION=us-east-1 %s=%s\n",
-		shell.Quote(u.AccessKey), shell.Quote(u.SecretKey), objectstore.ChecksumVariable, objectstore.ChecksumValue)
+		shell.Quote(u.AccessKey), shell.Quote(u.SecretKey), s3.ChecksumVariable, s3.ChecksumValue)
 	at, err := url.Parse(u.Remote)
 	if err != nil {
 		return
 	}
-	if unixhttp.IsLocal(at.Host) {
+	if jsonrpc.IsLocal(at.Host) {
 		fmt.Fprintf(w, "# The gateway is only reachable from this machine. To let other machines connect, run: %s up --s3-listen 0.0.0.0:7480\n",
 			program)
 	}

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/objectstore"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
 )
 
 func bucketUserCommand() *cobra.Command {
@@ -38,7 +38,7 @@ type userOutput struct {
 }
 
 // printKey prints a new key with example client commands. None of the commands takes the key as an argument.
-func printKey(cmd *cobra.Command, store *objectstore.Store, user string, key objectstore.Key) error {
+func printKey(cmd *cobra.Command, store *s3.Store, user string, key s3.Key) error {
 	ca := ""
 	if dir, err := dataDir(cmd); err == nil {
 		if status, err := currentStatus(cmd.Context(), dir); err == nil && status.S3 != nil {
@@ -62,7 +62,7 @@ func bucketUserCreate() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return withStore(cmd, func(ctx context.Context, store *objectstore.Store) error {
+			return withStore(cmd, func(ctx context.Context, store *s3.Store) error {
 				u, err := store.CreateUser(ctx, args[0], display)
 				if err != nil {
 					return err
@@ -71,7 +71,7 @@ func bucketUserCreate() *cobra.Command {
 					return fault.New(fault.Unavailable, "the S3 gateway returned no key for user %s: create one with `holdfast bucket user rotate %s`",
 						u.Name, shell.Quote(u.Name))
 				}
-				if bounds != (objectstore.Quota{}) {
+				if bounds != (s3.Quota{}) {
 					if err := store.SetUserQuota(ctx, u.Name, bounds); err != nil {
 						return errors.Join(err, printKey(cmd, store, u.Name, u.Keys[0])) // this is the only time that the key is shown
 					}
@@ -90,7 +90,7 @@ func bucketUserList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List S3 users and their access key IDs", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withStore(cmd, func(ctx context.Context, store *objectstore.Store) error {
+			return withStore(cmd, func(ctx context.Context, store *s3.Store) error {
 				names, err := store.Users(ctx)
 				if err != nil {
 					return err
@@ -124,7 +124,7 @@ func bucketUserDelete() *cobra.Command {
 		Use: "delete NAME", Short: "Delete a user that has no buckets", Args: cobra.ExactArgs(1),
 		Example: "  holdfast bucket user delete photos",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withStore(cmd, func(ctx context.Context, store *objectstore.Store) error { return store.DeleteUser(ctx, args[0]) })
+			return withStore(cmd, func(ctx context.Context, store *s3.Store) error { return store.DeleteUser(ctx, args[0]) })
 		},
 	}
 }
@@ -138,13 +138,13 @@ func bucketUserRotate() *cobra.Command {
 			"so that you can change the clients one after another; afterwards, --revoke revokes an old key without creating a new one.",
 		Example: "  holdfast bucket user rotate photos --keep-old\n  holdfast bucket user rotate photos --revoke 0PN5J17HBGZHT7JJ3X82",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withStore(cmd, func(ctx context.Context, store *objectstore.Store) error {
+			return withStore(cmd, func(ctx context.Context, store *s3.Store) error {
 				before, err := store.User(ctx, args[0])
 				if err != nil {
 					return err
 				}
 				if revoke != "" {
-					if !slices.ContainsFunc(before.Keys, func(k objectstore.Key) bool { return k.ID == revoke }) {
+					if !slices.ContainsFunc(before.Keys, func(k s3.Key) bool { return k.ID == revoke }) {
 						return fault.New(fault.NotFound, "user %s has no key %s", args[0], revoke)
 					}
 					return store.RemoveKey(ctx, args[0], revoke)

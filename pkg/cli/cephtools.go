@@ -9,15 +9,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/kube/kubectl"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 // cephToolCommands returns the commands that run Ceph's own programs as the cluster's administrator.
@@ -43,17 +43,17 @@ func cephToolCommands() (list []*cobra.Command) {
 }
 
 // adminPaths returns the files of this machine's cluster, if it runs and the user may administer it.
-func adminPaths(cmd *cobra.Command) (paths daemon.Paths, _ error) {
+func adminPaths(cmd *cobra.Command) (paths config.Paths, _ error) {
 	dir, err := dataDir(cmd)
 	if err != nil {
 		return paths, err
 	}
-	status, err := localapi.Offline(dir)
+	status, err := supervisorapi.Offline(dir)
 	if err != nil {
 		return paths, err
 	}
-	paths = daemon.Paths{Dir: dir}
-	keyring, err := os.Open(paths.Keyring(daemon.Admin))
+	paths = config.Paths{Dir: dir}
+	keyring, err := os.Open(paths.Keyring(config.Admin))
 	if err != nil {
 		return paths, fmt.Errorf("read the administrator's key: %w", err)
 	}
@@ -72,7 +72,7 @@ func runCephToolHere(cmd *cobra.Command, args []string) error {
 	if conf, err := os.ReadFile(paths.Conf()); err == nil && cmd.Name() == "ceph" { // otherwise the program reports the error
 		warnOfOverride(cmd.ErrOrStderr(), args, string(conf))
 	}
-	args = forceSkippedModule(args, cluster.ModulesDir, func() ([]cephadmin.Module, error) { return loadedModules(cmd.Context(), paths) })
+	args = forceSkippedModule(args, admin.ModulesDir, func() ([]commands.Module, error) { return loadedModules(cmd.Context(), paths) })
 	if err := passThrough(cmd, command.Cmd{Name: cmd.Name(), Args: args, Env: paths.AdminEnvironment()}); err != nil || cmd.Name() != "ceph" {
 		return err
 	}
@@ -91,7 +91,7 @@ func runCephToolInPod(cmd *cobra.Command, client kubectl.Client, args []string) 
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: no monitor pod is ready, so Ceph may not respond: see `%s`\n", pluginCommand(client, "status"))
 	}
 	if cmd.Name() == "ceph" {
-		warnOfOverride(cmd.ErrOrStderr(), args, daemon.Config{Gateway: daemon.Ref{Kind: daemon.RGW, ID: "a"}}.PodConf())
+		warnOfOverride(cmd.ErrOrStderr(), args, config.Config{Gateway: config.Ref{Kind: config.RGW, ID: "a"}}.PodConf())
 	}
 	flags := []string{"--stdin"}
 	if allTerminals(cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()) {

@@ -12,11 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephconf"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config/cephconf"
 )
 
 const connectCheckTimeout = 30 * time.Second
@@ -53,7 +53,7 @@ func warnOfOverride(w io.Writer, args []string, conf string) {
 	if !ok {
 		return
 	}
-	gateway := "[client.rgw]\n" + strings.ReplaceAll(strings.Join(daemon.GatewayOptions(), "\n"), "--", "")
+	gateway := "[client.rgw]\n" + strings.ReplaceAll(strings.Join(config.GatewayOptions(), "\n"), "--", "")
 	var scopes []string
 	for _, source := range []struct{ text, scope string }{{conf, ""}, {gateway, "the S3 gateway"}, {attacherOptions, "volumes"}} {
 		for _, o := range cephconf.Parse(source.text) {
@@ -74,7 +74,7 @@ func warnOfOverride(w io.Writer, args []string, conf string) {
 
 // checkStillConnects returns an error if a stored setting keeps the administrator from connecting. A plain `ceph config rm` then fails too,
 // so the error has the command that works: an option among the arguments comes before the stored one.
-func checkStillConnects(cmd *cobra.Command, paths daemon.Paths, args []string) error {
+func checkStillConnects(cmd *cobra.Command, paths config.Paths, args []string) error {
 	who, name, ok := parseConfigSet(args)
 	name = cephconf.Normalize(name)
 	if !ok || !(cephconf.Option{Section: "client.admin", Name: name}).Overrides(who, name) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 )
 
 func TestSettingAnOptionThatHoldfastOverridesGivesAWarning(t *testing.T) {
@@ -24,7 +24,7 @@ func TestSettingAnOptionThatHoldfastOverridesGivesAWarning(t *testing.T) {
 		"config set osd": "",
 	} {
 		var out strings.Builder
-		warnOfOverride(&out, strings.Fields(command), daemon.Config{}.CephConf())
+		warnOfOverride(&out, strings.Fields(command), config.Config{}.CephConf())
 		if !strings.HasSuffix(out.String(), want) || want == "" && out.Len() > 0 {
 			t.Errorf("%s: %q", command, out.String())
 		}
@@ -32,7 +32,7 @@ func TestSettingAnOptionThatHoldfastOverridesGivesAWarning(t *testing.T) {
 }
 
 func TestTheWarningKnowsAllOptionsOfAttachers(t *testing.T) {
-	source, err := os.ReadFile("../../csi/attach/keeper/helpers.go")
+	source, err := os.ReadFile("../../csi/attach/attachd/helpers.go")
 	options := regexp.MustCompile(`(?:"|\\n)((?:[a-z]+ ){2,})= (?:%d|[0-9]+|true|false)`).FindAllStringSubmatch(string(source), -1)
 	if err != nil || len(options) == 0 {
 		t.Fatalf("found no options: %v", err)

@@ -10,17 +10,17 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cluster"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 )
 
 // forceSkippedModule adds --force to `mgr module enable NAME` and to `config set WHO mgr/NAME/OPTION` if the module is installed in dir but
 // a manager may have skipped it. Without --force, Ceph would reject the module or its option as unknown.
-func forceSkippedModule(args []string, dir string, loaded func() ([]cephadmin.Module, error)) []string {
+func forceSkippedModule(args []string, dir string, loaded func() ([]commands.Module, error)) []string {
 	name, enables := moduleIn(args)
-	if name == "" || slices.Contains(args, "--force") || !cluster.IsSkippableModule(dir, name) {
+	if name == "" || slices.Contains(args, "--force") || !admin.IsSkippableModule(dir, name) {
 		return args
 	}
 	modules, err := loaded()
@@ -29,7 +29,7 @@ func forceSkippedModule(args []string, dir string, loaded func() ([]cephadmin.Mo
 	}
 	// Ceph enables a module only if the standbys have loaded it too, but it takes the options from the active manager. With --force, it
 	// would also enable a module that cannot run.
-	if i := slices.IndexFunc(modules, func(m cephadmin.Module) bool { return m.Name == name }); i >= 0 && (!enables || !modules[i].CanRun) {
+	if i := slices.IndexFunc(modules, func(m commands.Module) bool { return m.Name == name }); i >= 0 && (!enables || !modules[i].CanRun) {
 		return args
 	}
 	return append(slices.Clone(args), "--force")
@@ -38,7 +38,7 @@ func forceSkippedModule(args []string, dir string, loaded func() ([]cephadmin.Mo
 const moduleQueryTimeout = 20 * time.Second
 
 // loadedModules returns the modules that the active manager has loaded.
-func loadedModules(ctx context.Context, paths daemon.Paths) ([]cephadmin.Module, error) {
+func loadedModules(ctx context.Context, paths config.Paths) ([]commands.Module, error) {
 	ctx, cancel := context.WithTimeout(ctx, moduleQueryTimeout)
 	defer cancel()
 	dump := command.Cmd{Name: "ceph", Args: []string{"mgr", "dump", "--format", "json"}, Env: paths.AdminEnvironment()}
@@ -46,7 +46,7 @@ func loadedModules(ctx context.Context, paths daemon.Paths) ([]cephadmin.Module,
 	if err != nil {
 		return nil, err
 	}
-	var modules cephadmin.Modules
+	var modules commands.Modules
 	if err := json.Unmarshal(result.Stdout, &modules); err != nil {
 		return nil, fmt.Errorf("parse the manager map: %w", err)
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 )
 
 func TestOnlySkippedModulesAreForced(t *testing.T) {
@@ -15,8 +15,8 @@ func TestOnlySkippedModulesAreForced(t *testing.T) {
 	if err := os.CopyFS(dir, installed); err != nil {
 		t.Fatal(err)
 	}
-	loaded := func() ([]cephadmin.Module, error) {
-		return []cephadmin.Module{{Name: "alerts", CanRun: true}, {Name: "influx", Error: "influxdb is not installed"}}, nil
+	loaded := func() ([]commands.Module, error) {
+		return []commands.Module{{Name: "alerts", CanRun: true}, {Name: "influx", Error: "influxdb is not installed"}}, nil
 	}
 	for line, added := range map[string]string{
 		"mgr module enable stats": " --force", "mgr module enable stats --force": "", "mgr module disable stats": "",

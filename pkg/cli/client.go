@@ -15,13 +15,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/durable"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/durable"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/clientfile"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/clientfile"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 func clientCommand() *cobra.Command {
@@ -53,7 +53,7 @@ func clientExportCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if _, err := daemon.ParseKeyType(keyType); err != nil && keyType != "" {
+			if _, err := config.ParseKeyType(keyType); err != nil && keyType != "" {
 				return fmt.Errorf("--key-type: %w", err)
 			}
 			if path = cmp.Or(path, args[0]+".client.json"); path != "-" {
@@ -85,13 +85,13 @@ func clientExportCommand() *cobra.Command {
 // clientsDir checks a client's name, and returns the directory of an existing cluster.
 func clientsDir(cmd *cobra.Command, names ...string) (string, error) {
 	for _, name := range names {
-		if err := daemon.Client(name).Check(); err != nil {
+		if err := config.Client(name).Check(); err != nil {
 			return "", err
 		}
 	}
 	dir, err := dataDir(cmd)
 	if err == nil {
-		_, err = daemon.ReadIdentity(dir)
+		_, err = config.ReadIdentity(dir)
 	}
 	return dir, err
 }
@@ -105,7 +105,7 @@ func withUpHint(cmd *cobra.Command, err error) error {
 }
 
 func exportClient(cmd *cobra.Command, dir, name, path, keyType string) error {
-	content, err := localapi.NewClient(dir).ExportClient(cmd.Context(), name, keyType)
+	content, err := supervisorapi.NewClient(dir).ExportClient(cmd.Context(), name, keyType)
 	if err != nil {
 		return withUpHint(cmd, err)
 	}
@@ -114,10 +114,10 @@ func exportClient(cmd *cobra.Command, dir, name, path, keyType string) error {
 		return err
 	}
 	w := cmd.ErrOrStderr()
-	switch has, _ := daemon.TypeOfKey(file.NodeKey.Reveal()); { // Parse has checked the key
+	switch has, _ := config.TypeOfKey(file.NodeKey.Reveal()); { // Parse has checked the key
 	case keyType != "" && has.String() != keyType:
 		return fault.New(fault.Unsupported, "the supervisor is older than this program, and ignores --key-type: run `holdfastd restart`")
-	case keyType == "" && has != daemon.AES:
+	case keyType == "" && has != config.AES:
 		fmt.Fprintf(w, "warning: the keys have the type %s, which Debian 12 and 13 cannot use. To replace them, unmount the "+
 			"client's volumes, and add --key-type aes\n", has)
 	}
@@ -203,7 +203,7 @@ const listClientsTimeout = 10 * time.Second
 func listClients(ctx context.Context, dir string) ([]statusapi.ClientInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, listClientsTimeout)
 	defer cancel()
-	list, err := localapi.NewClient(dir).Clients(ctx)
+	list, err := supervisorapi.NewClient(dir).Clients(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return nil, fmt.Errorf("list the clients: Ceph does not respond; `holdfast status` shows why: %w", ctx.Err())
 	}
@@ -229,7 +229,7 @@ func revokeClient(cmd *cobra.Command, dir, name string, apply bool) error {
 			return cmp.Or(err, unconfirmed(cmd))
 		}
 	}
-	revoked, err := localapi.NewClient(dir).RevokeClient(cmd.Context(), name)
+	revoked, err := supervisorapi.NewClient(dir).RevokeClient(cmd.Context(), name)
 	if err != nil {
 		return fmt.Errorf("client %s may still have access, so repeat this command: %w", name, err)
 	}
@@ -258,7 +258,7 @@ func clusterOnly(cmd *cobra.Command) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		_, kubernetes := namespaceOf(cmd)
 		dir, _ := dataDir(cmd) // the command itself reports a bad directory
-		if id, _ := daemon.ReadIdentity(dir); id.Client != "" && !kubernetes && !cmd.Flags().Changed("endpoints") {
+		if id, _ := config.ReadIdentity(dir); id.Client != "" && !kubernetes && !cmd.Flags().Changed("endpoints") {
 			return fault.New(fault.Precondition, "the data directory %s belongs to client %s, which can only use volumes: "+
 				"run `%s` on the cluster's machine",
 				dir, id.Client, cmd.CommandPath())

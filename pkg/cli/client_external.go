@@ -8,15 +8,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephtool"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/externalceph"
-	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
+	"github.com/holdfast-storage/holdfast/csi/manifests"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/kube/externalceph"
 )
 
 func clientExternalCommand() *cobra.Command {
-	var volumes daemon.Volumes
+	var volumes config.Volumes
 	var namespace, clusterID string
 	var printAll bool
 	cmd := &cobra.Command{
@@ -29,7 +29,7 @@ func clientExternalCommand() *cobra.Command {
 		Example: "  holdfast client external --pool rbd --filesystem cephfs | kubectl apply -f -",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			tool := cephtool.Tool{Runner: command.System{}}
+			tool := commands.Tool{Runner: command.System{}}
 			for _, name := range []string{"conf", "keyring", "id"} {
 				if value, _ := cmd.Flags().GetString(name); value != "" {
 					tool.Flags = append(tool.Flags, "--"+name+"="+value)
@@ -58,7 +58,7 @@ func clientExternalCommand() *cobra.Command {
 	f.StringSliceVar(&volumes.Pools, "pool", nil, "existing `pool` for RBD volumes, or for their data; may be repeated")
 	f.StringSliceVar(&volumes.Filesystems, "filesystem", nil, "existing file `system` for CephFS volumes; may be repeated")
 	f.StringVar(&clusterID, "cluster-id", "", "clusterID of the StorageClasses; keep the one that existing volumes have (default: the fsid)")
-	f.StringVarP(&namespace, "namespace", "n", kubejoin.Namespace, "namespace of the CSI driver")
+	f.StringVarP(&namespace, "namespace", "n", manifests.Namespace, "namespace of the CSI driver")
 	f.BoolVar(&printAll, "print-all", false, "print the ConfigMap and the Secrets even if the users exist")
 	f.String("conf", "", "Ceph's configuration `file` (default: /etc/ceph/ceph.conf)")
 	f.String("keyring", "", "`file` with the administrator's key")
@@ -69,16 +69,16 @@ func clientExternalCommand() *cobra.Command {
 }
 
 func printExternalObjects(cmd *cobra.Command, namespace string, access externalceph.Access, printAll bool) error {
-	config, err := kubejoin.Map(nil, access.FSID, access.Monitors)
+	config, err := manifests.Map(nil, access.FSID, access.Monitors)
 	if err != nil {
 		return err
 	}
-	objects := kubejoin.Objects(access.FSID, config, kubejoin.Users{Entities: access.Users})
+	objects := manifests.Objects(access.FSID, config, manifests.Users{Entities: access.Users})
 	if !printAll {
 		fmt.Fprintln(cmd.ErrOrStderr(), "note: the users exist, so their Secrets stay valid; for a new Kubernetes cluster, add --print-all")
-		objects = slices.DeleteFunc(objects, func(o kubejoin.Object) bool { return o.Kind != "Namespace" })
+		objects = slices.DeleteFunc(objects, func(o manifests.Object) bool { return o.Kind != "Namespace" })
 	}
-	manifest, err := kubejoin.Manifest(kubejoin.InNamespace(namespace, objects))
+	manifest, err := manifests.Manifest(manifests.InNamespace(namespace, objects))
 	if err == nil {
 		_, err = cmd.OutOrStdout().Write(manifest)
 	}

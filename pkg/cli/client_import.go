@@ -13,13 +13,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/csi/kms"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/keys/passphrase"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/clientfile"
-	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/csi/kms/passphrase"
+	"github.com/holdfast-storage/holdfast/csi/manifests"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/machine/clientfile"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 type clientImport struct {
@@ -52,7 +52,7 @@ func clientImportCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&c.kubernetes, "kubernetes", false, "print the objects for a Kubernetes cluster")
-	cmd.Flags().StringVarP(&c.namespace, "namespace", "n", kubejoin.Namespace, "with --kubernetes: the namespace of the CSI driver")
+	cmd.Flags().StringVarP(&c.namespace, "namespace", "n", manifests.Namespace, "with --kubernetes: the namespace of the CSI driver")
 	cmd.Flags().StringVar(&c.keys, "keys", "", "`file` from \"holdfast keys export\" on this client, with the passphrase of encrypted volumes")
 	cmd.MarkFlagsMutuallyExclusive("kubernetes", "keys")
 	return cmd
@@ -79,8 +79,8 @@ func (c clientImport) printObjects(cmd *cobra.Command, file clientfile.File) err
 	if err != nil {
 		return err
 	}
-	objects := kubejoin.Objects(file.FSID, config, kubejoin.Users{Entities: file.Users()})
-	manifest, err := kubejoin.Manifest(kubejoin.InNamespace(c.namespace, objects))
+	objects := manifests.Objects(file.FSID, config, manifests.Users{Entities: file.Users()})
+	manifest, err := manifests.Manifest(manifests.InNamespace(c.namespace, objects))
 	if err != nil {
 		return err
 	}
@@ -97,12 +97,12 @@ func (c clientImport) start(cmd *cobra.Command, file clientfile.File) error {
 	if err != nil {
 		return err
 	}
-	if id, err := daemon.ReadIdentity(dir); err == nil && id.Client == "" {
+	if id, err := config.ReadIdentity(dir); err == nil && id.Client == "" {
 		return fault.New(fault.Precondition, "%s contains a cluster, so it cannot also be a client: "+
 			"import the file on another machine, or with another --data-dir", dir)
 	}
 	if isSupervised(cmd.Context(), dir) {
-		if stored, _ := os.ReadFile(localapi.ClientFile(dir)); !bytes.Equal(stored, file.Encode()) || c.keys != "" {
+		if stored, _ := os.ReadFile(supervisorapi.ClientFile(dir)); !bytes.Equal(stored, file.Encode()) || c.keys != "" {
 			return fault.New(fault.Busy, "a client is running in %s: to replace its file, run `%s down`, then repeat this command", dir, self(cmd))
 		}
 		fmt.Fprintln(cmd.ErrOrStderr(), "already imported")

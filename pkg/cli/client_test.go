@@ -10,14 +10,14 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
+	"github.com/holdfast-storage/holdfast/csi/manifests"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/cli"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 )
 
 func runWithClientFile(t *testing.T, dir string, args ...string) (string, error) {
 	t.Helper()
-	file, err := os.ReadFile("../internal/machines/clientfile/testdata/version1.json")
+	file, err := os.ReadFile("../machine/clientfile/testdata/version1.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,15 +34,15 @@ func TestImportForKubernetesPrintsObjectsAndStoresNothing(t *testing.T) {
 	if entries, _ := os.ReadDir(dir); err != nil || len(entries) > 0 {
 		t.Fatalf("%v; the directory has %v", err, entries)
 	}
-	objects := map[string]kubejoin.Object{}
+	objects := map[string]manifests.Object{}
 	for _, text := range strings.Split(out, "---\n")[1:] {
-		var o kubejoin.Object
+		var o manifests.Object
 		if err := yaml.UnmarshalStrict([]byte(text), &o); err != nil || o.Metadata.Namespace != "storage" && o.Metadata.Name != "storage" {
 			t.Errorf("%v:\n%s", err, text)
 		}
 		objects[o.Metadata.Name] = o
 	}
-	if list, err := clustermap.Parse([]byte(objects[kubejoin.ConfigMap].Data[kubejoin.MapFile])); err != nil || !list[0].Isolated {
+	if list, err := clustermap.Parse([]byte(objects[manifests.ConfigMap].Data[manifests.MapFile])); err != nil || !list[0].Isolated {
 		t.Errorf("the cluster map: %+v, %v", list, err)
 	}
 	for _, role := range []string{"provisioner", "node"} {
@@ -55,8 +55,8 @@ func TestImportForKubernetesPrintsObjectsAndStoresNothing(t *testing.T) {
 
 func TestCommandsForTheClusterRefuseAClient(t *testing.T) {
 	dir := t.TempDir()
-	state, _ := json.Marshal(daemon.Identity{Kind: daemon.IdentityKind, Version: 2, Client: "laptop"})
-	if err := os.WriteFile(daemon.StateFile(dir), state, 0o600); err != nil {
+	state, _ := json.Marshal(config.Identity{Kind: config.IdentityKind, Version: 2, Client: "laptop"})
+	if err := os.WriteFile(config.StateFile(dir), state, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, line := range []string{"client export x", "client revoke x", "pool list", "osd list", "bucket list", "ui", "ceph -- -s"} {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
 // linuxOnly returns the replacement for a command that needs Linux. It accepts all subcommands and flags, so that the user gets the reason

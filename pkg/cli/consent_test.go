@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 )
 
 func TestNothingIsDestroyedWithoutItsOwnToken(t *testing.T) {
@@ -59,7 +59,7 @@ func TestYesIsEnoughForAPlanThatDestroysNothing(t *testing.T) {
 func TestTheDryRunOfDownPrintsTheTokenThatWipesTheCluster(t *testing.T) {
 	dir := t.TempDir()
 	const fsid = "6fb7c0a2-4c1f-4c0e-9c55-2f0f5f0c9a11"
-	if err := os.WriteFile(filepath.Join(dir, "cluster.json"), []byte(`{"kind":"`+daemon.IdentityKind+`","fsid":"`+fsid+`"}`),
+	if err := os.WriteFile(filepath.Join(dir, "cluster.json"), []byte(`{"kind":"`+config.IdentityKind+`","fsid":"`+fsid+`"}`),
 		0o600); err != nil {
 		t.Fatal(err)
 	}

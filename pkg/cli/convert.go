@@ -6,15 +6,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/deploy"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/rookconvert"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
-	"github.com/holdfast-storage/holdfast/pkg/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
+	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/kube/rook/convert"
 )
 
 func convertCommand() *cobra.Command {
 	var paths []string
-	var options rookconvert.Options
+	var options convert.Options
 	cmd := &cobra.Command{
 		Use:   "convert -f FILE",
 		Short: "Convert Rook's manifests or chart values to Holdfast's",
@@ -46,12 +46,12 @@ func convertCommand() *cobra.Command {
 	return cmd
 }
 
-func runConvert(cmd *cobra.Command, paths []string, options rookconvert.Options) error {
+func runConvert(cmd *cobra.Command, paths []string, options convert.Options) error {
 	format, _ := cmd.Flags().GetString("output")
 	if format != "" && format != "json" && format != "yaml" {
 		return fault.New(fault.Invalid, "output format %q is not json or yaml", format)
 	}
-	var files []rookconvert.File
+	var files []convert.File
 	for _, path := range paths {
 		data, err := readText(cmd, path, userfile.TextLimit)
 		if err != nil {
@@ -60,9 +60,9 @@ func runConvert(cmd *cobra.Command, paths []string, options rookconvert.Options)
 		if path == "-" {
 			path = "stdin"
 		}
-		files = append(files, rookconvert.File{Name: path, Data: data})
+		files = append(files, convert.File{Name: path, Data: data})
 	}
-	converter, err := rookconvert.New()
+	converter, err := convert.New()
 	if err != nil {
 		return err
 	}
@@ -78,12 +78,12 @@ func runConvert(cmd *cobra.Command, paths []string, options rookconvert.Options)
 	if err == nil && !result.Converted {
 		return fault.New(fault.Invalid,
 			"nothing was converted, because the report lists %s: change these fields in a copy of the input, and convert the copy",
-			plural.Count(result.Count(rookconvert.Refused), "refused field"))
+			plural.Count(result.Count(convert.Refused), "refused field"))
 	}
 	return err
 }
 
-func printConversion(cmd *cobra.Command, format string, result rookconvert.Result) error {
+func printConversion(cmd *cobra.Command, format string, result convert.Result) error {
 	if format != "" {
 		return emit(cmd, result, nil, nil)
 	}

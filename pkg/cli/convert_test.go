@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-const rookSamples = "../internal/kube/rookconvert/testdata/"
+const rookSamples = "../kube/rook/convert/testdata/"
 
 func runConvertWith(input string, args ...string) (out, report string, code int) {
 	var stdout, stderr bytes.Buffer

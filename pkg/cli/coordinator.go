@@ -16,14 +16,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 func coordinatorCommand() *cobra.Command {
@@ -76,7 +76,7 @@ func certsOf(cmd *cobra.Command) (dir string, requested, exists bool) {
 	}
 	requested = cmd.Flags().Changed("endpoints")
 	data, _ := cmd.Flags().GetString("data-dir")
-	for _, dir = range []string{filepath.Join(localapi.CoordinatorDir(data), localapi.AdminDir), defaultCertsDir} {
+	for _, dir = range []string{filepath.Join(supervisorapi.CoordinatorDir(data), supervisorapi.AdminDir), defaultCertsDir} {
 		if _, err := os.Stat(dir); err == nil {
 			return dir, requested, true
 		}
@@ -87,7 +87,7 @@ func certsOf(cmd *cobra.Command) (dir string, requested, exists bool) {
 // coordinators connects to the coordinators that the command's flags name.
 func coordinators(cmd *cobra.Command) (*coordinatorapi.Client, error) {
 	dir, _, _ := certsOf(cmd)
-	store, err := certs.Open(dir)
+	store, err := pki.Open(dir)
 	if errors.Is(err, fault.NotFound) {
 		return nil, fault.New(fault.NotFound, "%w; set --certs to the directory that `holdfast coordinator init` created", err)
 	}
@@ -110,8 +110,8 @@ func coordinators(cmd *cobra.Command) (*coordinatorapi.Client, error) {
 var expiryWarningOnce sync.Once
 
 // certExpiryWarning returns a warning if the certificate in dir expires soon, or "".
-func certExpiryWarning(dir string, id certs.Identity, ends, now time.Time) string {
-	if ends.Sub(now) >= certs.Soon {
+func certExpiryWarning(dir string, id pki.Identity, ends, now time.Time) string {
+	if ends.Sub(now) >= pki.Soon {
 		return ""
 	}
 	verb := "expires"

@@ -14,10 +14,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 )
 
 // The subdirectories that init creates.
@@ -52,24 +52,24 @@ func runCoordinatorInit(cmd *cobra.Command, args []string) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("check %s for a CA: %w", dir, err)
 	}
-	ca, err := certs.NewCA(cluster, time.Now())
+	ca, err := pki.NewCA(cluster, time.Now())
 	if err != nil {
 		return err
 	}
-	if err := certs.WriteCA(filepath.Join(dir, caDir), ca); err != nil {
+	if err := pki.WriteCA(filepath.Join(dir, caDir), ca); err != nil {
 		return err
 	}
 	var addresses, pairs []string
 	for _, m := range members {
-		if err := issueCertificate(ca, certs.Identity{Role: certs.Coordinator, Name: m[0]}, filepath.Join(dir, m[0])); err != nil {
+		if err := issueCertificate(ca, pki.Identity{Role: pki.Coordinator, Name: m[0]}, filepath.Join(dir, m[0])); err != nil {
 			return err
 		}
 		addresses, pairs = append(addresses, m[1]), append(pairs, m[0]+"="+m[1])
 	}
-	if err := issueCertificate(ca, certs.Identity{Role: certs.Admin, Name: "admin"}, filepath.Join(dir, adminDir)); err != nil {
+	if err := issueCertificate(ca, pki.Identity{Role: pki.Admin, Name: "admin"}, filepath.Join(dir, adminDir)); err != nil {
 		return err
 	}
-	if err := certs.WriteSecret(filepath.Join(dir, adminDir, coordinatorapi.EndpointsFile),
+	if err := pki.WriteSecret(filepath.Join(dir, adminDir, coordinatorapi.EndpointsFile),
 		coordinatorapi.EncodeEndpoints(addresses)); err != nil {
 		return fmt.Errorf("write addresses: %w", err)
 	}
@@ -107,20 +107,20 @@ func readMembers(list []string) ([][2]string, error) {
 }
 
 // issueCertificate writes a certificate for an identity into a directory.
-func issueCertificate(ca certs.Pair, id certs.Identity, dir string) error {
-	life := certs.Life
-	if id.Role == certs.Viewer {
-		life = certs.ViewerLife
+func issueCertificate(ca pki.Pair, id pki.Identity, dir string) error {
+	life := pki.Life
+	if id.Role == pki.Viewer {
+		life = pki.ViewerLife
 	}
 	pair, err := ca.Issue(id, time.Now(), life)
 	if err != nil {
 		return err
 	}
-	trusted, err := certs.Trust(dir, ca.Cert)
+	trusted, err := pki.Trust(dir, ca.Cert)
 	if err != nil {
 		return err
 	}
-	return certs.Write(dir, trusted, pair)
+	return pki.Write(dir, trusted, pair)
 }
 
 func coordinatorCertificateCommand() *cobra.Command {
@@ -133,11 +133,11 @@ func coordinatorCertificateCommand() *cobra.Command {
 			from, _ := cmd.Flags().GetString("ca")
 			role, _ := cmd.Flags().GetString("role")
 			name, _ := cmd.Flags().GetString("name")
-			ca, err := certs.ReadCA(from)
+			ca, err := pki.ReadCA(from)
 			if err != nil {
 				return err
 			}
-			return issueCertificate(ca, certs.Identity{Role: certs.Role(role), Name: name}, args[0])
+			return issueCertificate(ca, pki.Identity{Role: pki.Role(role), Name: name}, args[0])
 		},
 	}
 	cmd.Flags().String("ca", "", "directory of the CA")

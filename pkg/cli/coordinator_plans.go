@@ -14,13 +14,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/executor"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
+	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 )
 
 // planView is the JSON output for a plan.

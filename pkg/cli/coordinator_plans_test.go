@@ -3,7 +3,7 @@ package cli
 import (
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 )
 
 func TestAPlanThatIsOverSaysHowItEnded(t *testing.T) {

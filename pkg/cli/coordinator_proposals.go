@@ -9,13 +9,13 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
+	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 // proposalsTimeout limits how long `holdfast status` waits for the coordinator.
@@ -27,8 +27,8 @@ func printProposals(ctx context.Context, w io.Writer, status *statusapi.Status) 
 	if status.State != statusapi.StateUp {
 		return
 	}
-	dir := filepath.Join(localapi.CoordinatorDir(status.DataDir), localapi.AdminDir)
-	store, err := certs.Open(dir)
+	dir := filepath.Join(supervisorapi.CoordinatorDir(status.DataDir), supervisorapi.AdminDir)
+	store, err := pki.Open(dir)
 	if err != nil {
 		return
 	}

@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
+	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 )
 
 // rebalanceFlags are the flags of the commands that plan OSD changes.

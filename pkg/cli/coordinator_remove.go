@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 )
 
 func coordinatorRemoveCommand() *cobra.Command {

@@ -5,12 +5,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
 )
 
 func TestAPersonIsRemindedOfTheCertificate(t *testing.T) {
-	now, id := time.Now(), certs.Identity{Role: certs.Admin, Name: "uma"}
-	for want, left := range map[string]time.Duration{"": certs.Soon, "certificate expires (": time.Hour, "certificate has expired (": 0} {
+	now, id := time.Now(), pki.Identity{Role: pki.Admin, Name: "uma"}
+	for want, left := range map[string]time.Duration{"": pki.Soon, "certificate expires (": time.Hour, "certificate has expired (": 0} {
 		got := certExpiryWarning("/etc/holdfast/admin", id, now.Add(left), now)
 		if (got == "") != (want == "") || !strings.Contains(got, want) {
 			t.Errorf("%v before the end: %q", left, got)

@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
+	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 )
 
 func coordinatorTokenCommand() *cobra.Command {
@@ -24,7 +24,7 @@ func coordinatorTokenCommand() *cobra.Command {
 }
 
 // joinRoles are the roles that may join with a token.
-var joinRoles = map[string]certs.Role{"agent": certs.Agent, "member": certs.Coordinator}
+var joinRoles = map[string]pki.Role{"agent": pki.Agent, "member": pki.Coordinator}
 
 // tokenView is the JSON output for a token.
 type tokenView struct {
@@ -59,7 +59,7 @@ func coordinatorTokenCreate() *cobra.Command {
 				fmt.Fprintf(cmd.ErrOrStderr(), "the join token is for %s/%s; it can be used once and expires at %s\n",
 					who, name, v.Expires.Local().Format(time.DateTime))
 				if file != "" {
-					return certs.WriteSecret(file, []byte(v.Token+"\n"))
+					return pki.WriteSecret(file, []byte(v.Token+"\n"))
 				}
 				return emit(cmd, v, nil, func(out io.Writer) { fmt.Fprintln(out, v.Token) })
 			})

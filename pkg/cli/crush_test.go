@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-// runCrushMap runs `holdfast crush map` on a map of pkg/crush.
+// runCrushMap runs `holdfast crush map` on a map of pkg/placement/crush.
 func runCrushMap(t *testing.T, file string, args string) (string, error) {
 	t.Helper()
-	return runLine(t, "crush map --crush ../crush/testdata/"+file+" "+args)
+	return runLine(t, "crush map --crush ../placement/crush/testdata/"+file+" "+args)
 }
 
 func TestCrushMapPrintsCrushtoolsLines(t *testing.T) {
@@ -41,7 +41,7 @@ func TestCrushMapSaysWhatIsWrong(t *testing.T) {
 
 func TestAWeightForAnUnknownOSDIsReported(t *testing.T) {
 	var stderr strings.Builder
-	_, err := crushMapOptions{file: "../crush/testdata/small.bin", weights: []string{"0=0.5", "999=0"}}.mapper(&stderr)
+	_, err := crushMapOptions{file: "../placement/crush/testdata/small.bin", weights: []string{"0=0.5", "999=0"}}.mapper(&stderr)
 	if got := stderr.String(); err != nil || strings.Count(got, "warning") != 1 || !strings.Contains(got, "osd.999") {
 		t.Errorf("%v: %s", err, got)
 	}

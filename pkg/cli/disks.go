@@ -15,14 +15,14 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
-	"github.com/holdfast-storage/holdfast/pkg/internal/disks/nas"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
-	"github.com/holdfast-storage/holdfast/pkg/ledger"
-	"github.com/holdfast-storage/holdfast/pkg/smart"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/disk/nas"
+	"github.com/holdfast-storage/holdfast/pkg/disk/smart"
 )
 
 func disksCommand() *cobra.Command {
@@ -302,4 +302,4 @@ func (r disksReport) summary(out io.Writer, now time.Time) {
 }
 
 // fsidIn returns the FSID of the cluster in dir, or "".
-func fsidIn(dir string) string { return daemon.Paths{Dir: dir}.FSID() }
+func fsidIn(dir string) string { return config.Paths{Dir: dir}.FSID() }

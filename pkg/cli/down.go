@@ -17,18 +17,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/objectstore"
-	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
+	"github.com/holdfast-storage/holdfast/pkg/share/shareapi"
 )
 
 func downCommand() *cobra.Command {
@@ -59,11 +58,11 @@ func runDown(cmd *cobra.Command, consent destroyConsent) error {
 	if err != nil {
 		return err
 	}
-	var request localapi.DownRequest
+	var request supervisorapi.DownRequest
 	request.Force, _ = cmd.Flags().GetBool("force")
 	request.Wipe, _ = cmd.Flags().GetBool("wipe")
 	request.All, _ = cmd.Flags().GetBool("all")
-	id, err := daemon.ReadIdentity(dir)
+	id, err := config.ReadIdentity(dir)
 	if err != nil {
 		return err
 	}
@@ -115,7 +114,7 @@ func runDown(cmd *cobra.Command, consent destroyConsent) error {
 
 // hasOSDsOnDisks reports whether an OSD's data is outside the data directory.
 func hasOSDsOnDisks(dir string) bool {
-	blocks, _ := fs.Glob(os.DirFS(dir), "osd.*/"+daemon.BlockFile) // fails only for a bad pattern
+	blocks, _ := fs.Glob(os.DirFS(dir), "osd.*/"+config.BlockFile) // fails only for a bad pattern
 	return slices.ContainsFunc(blocks, func(block string) bool {
 		_, err := os.Readlink(filepath.Join(dir, block))
 		return err == nil
@@ -133,10 +132,12 @@ func previewDown(cmd *cobra.Command, subject string, wipe bool, all destroyTarge
 }
 
 // stopCluster passes the request to the running supervisor, or starts one only for the stop.
-func stopCluster(cmd *cobra.Command, dir string, id daemon.Identity, request localapi.DownRequest, progress func(localapi.Event)) error {
-	err := localapi.NewClient(dir).Down(cmd.Context(), request, progress)
+func stopCluster(
+	cmd *cobra.Command, dir string, id config.Identity, request supervisorapi.DownRequest, progress func(supervisorapi.Event),
+) error {
+	err := supervisorapi.NewClient(dir).Down(cmd.Context(), request, progress)
 	switch {
-	case err == nil && request.Wipe && !localapi.IsWiped(dir): // the supervisor was already stopping, and has only finished that stop
+	case err == nil && request.Wipe && !supervisorapi.IsWiped(dir): // the supervisor was already stopping, and has only finished that stop
 	case !errors.Is(err, fault.Unavailable):
 		return err
 	case id.Member != "" && request.All:
@@ -145,7 +146,7 @@ func stopCluster(cmd *cobra.Command, dir string, id daemon.Identity, request loc
 	if err := startSupervisor(cmd.Context(), stopArgs(dir, request), false, progress); err != nil {
 		return err
 	}
-	return localapi.AwaitEnd(cmd.Context(), dir)
+	return supervisorapi.AwaitEnd(cmd.Context(), dir)
 }
 
 // warnOfClients names the clients that are connected. It neither refuses nor waits long, because `down` also runs at shutdown.
@@ -155,7 +156,9 @@ func warnOfClients(cmd *cobra.Command, dir, member string, all bool) {
 	stopsCluster := member == "" || all
 	var shares shareapi.Overview
 	var calls sync.WaitGroup
-	calls.Go(func() { shares, _ = shareapi.List.Call(ctx, unixhttp.NewClient(localapi.Socket(dir)), peer.None{}) })
+	calls.Go(func() {
+		shares, _ = shareapi.List.Call(ctx, jsonrpc.NewUnixClient(supervisorapi.Socket(dir)), jsonrpc.None{})
+	})
 	var clients []statusapi.ClientInfo
 	if stopsCluster {
 		clients, _ = listClients(ctx, dir)
@@ -176,7 +179,7 @@ func warnOfClients(cmd *cobra.Command, dir, member string, all bool) {
 
 // confirmWipe asks for the confirmation, but refuses to remove the only passphrase of volumes that would outlive a client.
 func confirmWipe(cmd *cobra.Command, dir string, consent destroyConsent, all destroyTarget) error {
-	if id, _ := daemon.ReadIdentity(dir); id.Client != "" {
+	if id, _ := config.ReadIdentity(dir); id.Client != "" {
 		status, err := currentStatus(cmd.Context(), dir)
 		if err == nil && slices.ContainsFunc(status.Checks, func(c health.Check) bool { return c.Code == string(codes.KeysNotExported) }) {
 			return fault.New(fault.Precondition, "nothing was removed, because encrypted volumes may need this machine's passphrase: "+
@@ -186,7 +189,7 @@ func confirmWipe(cmd *cobra.Command, dir string, consent destroyConsent, all des
 	return consent.confirm(cmd, all)
 }
 
-func reportDown(cmd *cobra.Command, dir string, id daemon.Identity, request localapi.DownRequest) {
+func reportDown(cmd *cobra.Command, dir string, id config.Identity, request supervisorapi.DownRequest) {
 	switch w, wiped := cmd.ErrOrStderr(), request.Wipe; {
 	case id.Member != "" && wiped && !request.All:
 		fmt.Fprintf(w, "down: the files of machine %s in %s were removed\n", id.Member, dir)
@@ -207,7 +210,7 @@ func reportDown(cmd *cobra.Command, dir string, id daemon.Identity, request loca
 	}
 }
 
-func stopArgs(dir string, request localapi.DownRequest) []string {
+func stopArgs(dir string, request supervisorapi.DownRequest) []string {
 	args := []string{"standalone", "--data-dir", dir, "--stop"}
 	if request.Force {
 		args = append(args, "--force")
@@ -220,7 +223,7 @@ func stopArgs(dir string, request localapi.DownRequest) []string {
 
 // clusterContents describes the data that `down --wipe` destroys.
 func clusterContents(cmd *cobra.Command, dir string) string {
-	status, err := localapi.NewClient(dir).Status(cmd.Context())
+	status, err := supervisorapi.NewClient(dir).Status(cmd.Context())
 	if err != nil {
 		return fmt.Sprintf("the cluster in %s and all its volumes and buckets (they cannot be counted while the cluster is down)", dir)
 	}
@@ -230,8 +233,8 @@ func clusterContents(cmd *cobra.Command, dir string) string {
 	if status.S3 == nil && !hadGateway {
 		return what
 	}
-	var buckets []objectstore.Bucket
-	err = withStore(cmd, func(ctx context.Context, store *objectstore.Store) (err error) {
+	var buckets []s3.Bucket
+	err = withStore(cmd, func(ctx context.Context, store *s3.Store) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, countBucketsTimeout)
 		defer cancel()
 		buckets, err = store.Buckets(ctx, "")
@@ -262,12 +265,12 @@ func clientContents(ctx context.Context, dir string) string {
 const countBucketsTimeout = 10 * time.Second
 
 // describeBuckets summarizes the buckets, giving their total size and the names of the largest ones.
-func describeBuckets(buckets []objectstore.Bucket) string {
+func describeBuckets(buckets []s3.Bucket) string {
 	const named = 10
 	if len(buckets) == 0 {
 		return "no buckets"
 	}
-	slices.SortStableFunc(buckets, func(a, b objectstore.Bucket) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	slices.SortStableFunc(buckets, func(a, b s3.Bucket) int { return cmp.Compare(b.Bytes, a.Bytes) })
 	var total storage.Bytes
 	var names []string
 	for i, b := range buckets {

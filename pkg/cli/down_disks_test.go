@@ -7,13 +7,13 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 )
 
 func TestWipeKnowsWhetherDataStaysOnDisks(t *testing.T) {
-	paths := daemon.Paths{Dir: filepath.Join(t.TempDir(), "a[1]")}
+	paths := config.Paths{Dir: filepath.Join(t.TempDir(), "a[1]")}
 	for id := range 2 {
-		if err := os.MkdirAll(paths.Data(daemon.OSDRef(id)), 0o700); err != nil {
+		if err := os.MkdirAll(paths.Data(config.OSDRef(id)), 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// commands returns the command tree, root first.
-func commands(t *testing.T) []*cobra.Command {
+// allCommands returns the command tree, root first.
+func allCommands(t *testing.T) []*cobra.Command {
 	t.Helper()
 	var all []*cobra.Command
 	var add func(*cobra.Command)
@@ -33,7 +33,7 @@ func commands(t *testing.T) []*cobra.Command {
 }
 
 func TestEveryHelpBeginsWithTheSummary(t *testing.T) {
-	for _, c := range commands(t) {
+	for _, c := range allCommands(t) {
 		line := strings.TrimPrefix(c.CommandPath(), "holdfast")
 		out, err := runLine(t, line+" --help")
 		summary, rest, _ := strings.Cut(out, "\n")
@@ -51,7 +51,7 @@ func TestEveryHelpBeginsWithTheSummary(t *testing.T) {
 }
 
 func TestEveryCommandIsInAGroup(t *testing.T) {
-	for _, c := range commands(t)[0].Commands() {
+	for _, c := range allCommands(t)[0].Commands() {
 		if c.GroupID == "" {
 			t.Errorf("%s is in no group", c.CommandPath())
 		}
@@ -62,7 +62,7 @@ func TestEveryCommandIsInAGroup(t *testing.T) {
 var argument = regexp.MustCompile(`\b[A-Z]{2,}`)
 
 func TestEveryCommandWithArgumentsHasAnExample(t *testing.T) {
-	for _, c := range commands(t) {
+	for _, c := range allCommands(t) {
 		if argument.MatchString(c.Use) && !strings.Contains(c.Example, c.CommandPath()) {
 			t.Errorf("%s has no example", c.CommandPath())
 		}
@@ -70,7 +70,7 @@ func TestEveryCommandWithArgumentsHasAnExample(t *testing.T) {
 }
 
 func TestACommandThatDoesNotExistIsAnErrorEverywhere(t *testing.T) {
-	for _, c := range commands(t) {
+	for _, c := range allCommands(t) {
 		if !c.HasSubCommands() {
 			continue
 		}

@@ -10,14 +10,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/disks/diskgrow"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
-	"github.com/holdfast-storage/holdfast/pkg/partition/edit"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk/inside"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/disk/partition/edit"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/content"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/diskgrow"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/inspect"
 )
 
 func imageCommand() *cobra.Command {
@@ -106,8 +106,8 @@ type imageReport struct {
 	// NotConverted lists what the image holds besides the disk's content.
 	NotConverted []string `json:"not_converted,omitempty"`
 
-	Inside  *inside.Layout `json:"inside,omitempty"`         // only for `image info`
-	Trouble string         `json:"inside_trouble,omitempty"` // why the contents could not be read
+	Inside  *inspect.Layout `json:"inside,omitempty"`         // only for `image info`
+	Trouble string          `json:"inside_trouble,omitempty"` // why the contents could not be read
 }
 
 func reportImage(i *vdisk.Image) (imageReport, error) {
@@ -186,7 +186,7 @@ func partitionPastTheEnd(disk content.Disk) string {
 		return ""
 	}
 	// The boot sector of a file system can look like such a table, which Look detects.
-	if _, err := inside.Look(disk); errors.Is(err, edit.ErrPastTheEnd) {
+	if _, err := inspect.Look(disk); errors.Is(err, edit.ErrPastTheEnd) {
 		return "a partition extends past the end of the disk: the copy or download may be incomplete"
 	}
 	return ""
@@ -234,7 +234,7 @@ func imageInfo() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if report.Inside, err = inside.Look(i); err != nil {
+				if report.Inside, err = inspect.Look(i); err != nil {
 					report.Trouble = cmp.Or(diskgrow.CheckFinished(i, i.Path), err).Error()
 				}
 				return emit(cmd, report, nil, report.print)

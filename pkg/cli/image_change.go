@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/disks/diskgrow"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/content"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/diskgrow"
 )
 
 // conversion holds the flags of `image convert`.

@@ -11,14 +11,14 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/tests/system"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 func TestADeviceIsOverwrittenOnlyWithItsToken(t *testing.T) {
-	system.OnlyAsRoot(t)
+	tier.SystemAsRoot(t)
 	t.Chdir(t.TempDir())
 	old, want := bytes.Repeat([]byte("old!"), 6<<20), make([]byte, 20<<20+512)
 	copy(want[9<<20:], "new")

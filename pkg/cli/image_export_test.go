@@ -13,12 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/csi/imageio/imageiotest"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk"
 )
 
 // exportBed is a data directory with services backed by the fake cluster, and a folder for the exported files.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/vdisk/inside"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/inspect"
 )
 
 // growHelpers are shell functions that create and check disks. Offsets and sizes are MiB.
@@ -137,7 +137,7 @@ func TestALinkedCloneNoticesThatItsParentGrewInPlace(t *testing.T) {
 
 func TestAHalfGrownDiskIsReportedWithItsJournal(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := os.WriteFile("vm.img", append([]byte(inside.UnfinishedMark), make([]byte, 1<<20)...)[:1<<20], 0o600); err != nil {
+	if err := os.WriteFile("vm.img", append([]byte(inspect.UnfinishedMark), make([]byte, 1<<20)...)[:1<<20], 0o600); err != nil {
 		t.Fatal(err)
 	}
 	expect := func(line string, fails bool, want string) {

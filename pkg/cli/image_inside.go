@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/disks/diskgrow"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk/inside"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/diskgrow"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/inspect"
 )
 
 // innerGrowFlags holds the flags that select the partition or LVM volume to grow inside a disk.
@@ -97,17 +97,17 @@ func printInnerPlan(out io.Writer, p *diskgrow.Plan) {
 	g := p.Growth
 	switch {
 	case g == nil:
-	case g.Way == inside.Nothing || g.Way == inside.Never:
+	case g.Way == inspect.Nothing || g.Way == inspect.Never:
 		fmt.Fprintf(out, "not grown: %s; if there is a file system, grow it in the virtual machine with its own tools\n", g.Why)
 	case g.Done && p.Part.Number == 0:
 		fmt.Fprintf(out, "%s fills the disk\n", g.Kind)
 	case g.Done:
 		fmt.Fprintf(out, "%s in %s fills the partition\n", g.Kind, p.Part)
-	case g.Why == "" && g.Way == inside.Mounted:
+	case g.Why == "" && g.Way == inspect.Mounted:
 		fmt.Fprintf(out,
 			"%s in %s would be grown using a loop device on this machine; if that is not possible, run this in the virtual machine: %s\n",
 			g.Kind, p.Part, g.AtBoot)
-	case g.AtBoot != "" && (g.Way != inside.InFile || g.Why != ""):
+	case g.AtBoot != "" && (g.Way != inspect.InFile || g.Why != ""):
 		if g.Why != "" {
 			fmt.Fprintf(out, "the file system was not grown on this machine: %s\n", g.Why)
 		}

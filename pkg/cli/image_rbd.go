@@ -13,13 +13,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk/transfer"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/transfer"
 )
 
 // parseRBD parses rbd:POOL/IMAGE or rbd:POOL/NAMESPACE/IMAGE. If snapshot is true, @SNAPSHOT may follow.
@@ -102,7 +102,7 @@ const (
 // retryTransfer retries a transfer while the services are unavailable, as long as it makes progress between failures.
 func retryTransfer(ctx context.Context, output io.Writer, moved func() bool, attempt func(context.Context) error) error {
 	last, reported, hasStalled := time.Now(), false, false
-	err := poll.Retry(ctx, transferRetryDelay, 0, func() error { return attempt(ctx) }, func(err error) bool {
+	err := wait.Retry(ctx, transferRetryDelay, 0, func() error { return attempt(ctx) }, func(err error) bool {
 		if !errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
 			return false
 		}

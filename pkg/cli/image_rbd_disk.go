@@ -9,8 +9,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/content"
 )
 
 // rbdDisk is an RBD image as a content.Disk. Its session is replaced after a reconnect.

@@ -3,8 +3,8 @@ package cli
 import (
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/content"
 )
 
 func TestTheSpansOfAnImageAreThoseOfItsExtents(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/pkg/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
 )
 
 // readText reads a text file, or the standard input if the path is "-".

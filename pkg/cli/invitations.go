@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
 )
 
 func localMinute(t time.Time) string {

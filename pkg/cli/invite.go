@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 func inviteCommand() *cobra.Command {
@@ -103,8 +103,8 @@ func enableJoining(cmd *cobra.Command, change machineapi.AddressChange, yes bool
 	dir, _ := dataDir(cmd) // the call has checked it
 	ctx, cancel := context.WithTimeout(cmd.Context(), restartTimeout)
 	defer cancel()
-	err := poll.Until(ctx, followMachinesInterval/5, func() (bool, error) {
-		_, err := machineapi.Invite.Call(ctx, unixhttp.NewClient(localapi.Socket(dir)), machineapi.InviteRequest{})
+	err := wait.Until(ctx, followMachinesInterval/5, func() (bool, error) {
+		_, err := machineapi.Invite.Call(ctx, jsonrpc.NewUnixClient(supervisorapi.Socket(dir)), machineapi.InviteRequest{})
 		return errors.Is(err, fault.Invalid), nil // only the new supervisor looks at the request, which has no lifetime
 	})
 	if err != nil {
@@ -112,5 +112,5 @@ func enableJoining(cmd *cobra.Command, change machineapi.AddressChange, yes bool
 	}
 	show := newProgress(cmd.ErrOrStderr())
 	defer show.close()
-	return localapi.NewClient(dir).Follow(cmd.Context(), show.event)
+	return supervisorapi.NewClient(dir).Follow(cmd.Context(), show.event)
 }

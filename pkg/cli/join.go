@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/roster"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 func joinCommand() *cobra.Command {
@@ -67,11 +67,11 @@ func runJoin(cmd *cobra.Command, _ []string) error {
 			err = limitMemory(cmd, dir)
 		}
 		if err == nil {
-			err = localapi.NewClient(dir).Follow(cmd.Context(), show.event)
+			err = supervisorapi.NewClient(dir).Follow(cmd.Context(), show.event)
 		}
 	} else {
 		followed := true
-		err = startOrFollow(cmd.Context(), dir, show.event, func(report func(localapi.Event)) error {
+		err = startOrFollow(cmd.Context(), dir, show.event, func(report func(supervisorapi.Event)) error {
 			err := startJoin(cmd, dir, token, unit, report)
 			followed = err != nil
 			return err
@@ -86,7 +86,7 @@ func runJoin(cmd *cobra.Command, _ []string) error {
 
 // checkSameCluster accepts a running supervisor only if an earlier join to the token's cluster has started it.
 func checkSameCluster(cmd *cobra.Command, dir string, token roster.Token) error {
-	store, err := certs.Open(filepath.Join(localapi.CoordinatorDir(dir), localapi.AdminDir))
+	store, err := pki.Open(filepath.Join(supervisorapi.CoordinatorDir(dir), supervisorapi.AdminDir))
 	if err != nil || memberName(cmd) == "" || !token.IsFor(store.CAs()) {
 		return fault.New(fault.Precondition, "%s already belongs to another cluster, and two clusters cannot be merged: choose another "+
 			"--data-dir, or delete that cluster and its data with `%s down --wipe`", dir, self(cmd))
@@ -95,7 +95,7 @@ func checkSameCluster(cmd *cobra.Command, dir string, token roster.Token) error 
 	return nil
 }
 
-func startJoin(cmd *cobra.Command, dir string, token roster.Token, unit bool, report func(localapi.Event)) error {
+func startJoin(cmd *cobra.Command, dir string, token roster.Token, unit bool, report func(supervisorapi.Event)) error {
 	pipe, err := pipeWith([]byte(token.Reveal()))
 	if err != nil {
 		return err

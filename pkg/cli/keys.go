@@ -15,18 +15,18 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/csiclient"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/csi/kms/keyexport"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
-	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
+	"github.com/holdfast-storage/holdfast/pkg/machine/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 func keysCommand() *cobra.Command {
@@ -110,7 +110,7 @@ func keysConfirmCommand() *cobra.Command {
 func previewExport(cmd *cobra.Command, dir, step, path string) error {
 	ctx, cancel := context.WithTimeout(cmd.Context(), supervisorTimeout)
 	defer cancel()
-	if _, err := localapi.NewClient(dir).Status(ctx); err != nil {
+	if _, err := supervisorapi.NewClient(dir).Status(ctx); err != nil {
 		return withUpHint(cmd, err)
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "~ %s\nnothing was done\n", step)
@@ -153,7 +153,7 @@ func checkExportPlace(path, dir string) error {
 }
 
 func exportKeys(cmd *cobra.Command, dir, path string) error {
-	client, messages := localapi.NewClient(dir), cmd.ErrOrStderr()
+	client, messages := supervisorapi.NewClient(dir), cmd.ErrOrStderr()
 	content, err := client.Keys(cmd.Context())
 	if errors.Is(err, fault.Unavailable) {
 		return fmt.Errorf("%w: the keys of OSDs are stored in the monitors, so run `%s up` first", err, self(cmd))
@@ -208,7 +208,7 @@ func checkPassphraseUnneeded(cmd *cobra.Command, dir, path string, previous, key
 		return nil
 	}
 	next := fmt.Sprintf("`%[1]s down` and `%[1]s rescue --keys %s`", self(cmd), shell.Quote(path))
-	if id, _ := daemon.ReadIdentity(dir); id.Client != "" {
+	if id, _ := config.ReadIdentity(dir); id.Client != "" {
 		next = fmt.Sprintf("`%s client import --keys %s`", self(cmd), shell.Quote(path))
 	}
 	return fault.New(fault.Precondition, "%s was not replaced: it has a passphrase that this machine lacks, and that %s %q needs. "+
@@ -230,7 +230,7 @@ func findVolumeThatNeeds(ctx context.Context, dir string, previous, keys keyexpo
 	return keyexport.Checker{Volumes: client.Admin(), Secrets: secrets}.FindOnlyOpenedBy(ctx, previous, keys)
 }
 
-func warnOfLockedVolumes(cmd *cobra.Command, client *localapi.Client) {
+func warnOfLockedVolumes(cmd *cobra.Command, client *supervisorapi.Client) {
 	status, err := client.Status(cmd.Context())
 	if err != nil {
 		return // the status repeats this warning

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
 )
 
 func keysCleanCommand() *cobra.Command {

@@ -13,12 +13,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
 )
 
 func keysRotateCommand() *cobra.Command {
@@ -52,7 +52,7 @@ func keysRotateCommand() *cobra.Command {
 }
 
 func dismissRotation(cmd *cobra.Command) error {
-	names, err := callSupervisor(cmd, machineapi.DismissRotation, peer.None{})
+	names, err := callSupervisor(cmd, machineapi.DismissRotation, jsonrpc.None{})
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func rotateKeys(cmd *cobra.Command, request machineapi.RotationRequest, yes bool
 	if result.ID == "" {
 		fmt.Fprintln(cmd.ErrOrStderr(), "  giving the new keys to", strings.Join(result.Machines, ", "))
 		result.RotationPlan, err = startRotation(cmd, request)
-		if errors.Is(err, peer.ErrNoResponse) {
+		if errors.Is(err, jsonrpc.ErrNoResponse) {
 			err = fmt.Errorf("%w; then repeat this command", err)
 		}
 	} else {
@@ -172,7 +172,7 @@ func startRotation(cmd *cobra.Command, request machineapi.RotationRequest) (plan
 	ctx, cancel := context.WithTimeout(cmd.Context(), rotationTimeout)
 	defer cancel()
 	var waited time.Time
-	err = poll.Until(ctx, followMachinesInterval, func() (done bool, err error) {
+	err = wait.Until(ctx, followMachinesInterval, func() (done bool, err error) {
 		plan, err = callSupervisor(cmd, machineapi.RotateKeys, request)
 		if errors.Is(err, fault.Busy) && strings.Contains(err.Error(), machineapi.RotationIsStarting) {
 			if waited.IsZero() {
@@ -181,7 +181,7 @@ func startRotation(cmd *cobra.Command, request machineapi.RotationRequest) (plan
 			waited = time.Now()
 			return false, nil
 		}
-		if errors.Is(err, peer.ErrNoResponse) && time.Since(waited) < 2*restartTimeout { // that rotation restarts the supervisor
+		if errors.Is(err, jsonrpc.ErrNoResponse) && time.Since(waited) < 2*restartTimeout { // that rotation restarts the supervisor
 			return false, nil
 		}
 		return true, err
@@ -200,9 +200,9 @@ func followRotation(cmd *cobra.Command, id string) (progress machineapi.Rotation
 	defer cancel()
 	var shown []string
 	responded, busy, reported := time.Now(), time.Now(), time.Now()
-	err = poll.Until(ctx, followMachinesInterval, func() (bool, error) {
+	err = wait.Until(ctx, followMachinesInterval, func() (bool, error) {
 		now, err := callSupervisor(cmd, machineapi.FollowRotation, id)
-		if errors.Is(err, peer.ErrNoResponse) && time.Since(responded) < 2*restartTimeout { // the new supervisor stops the daemons first
+		if errors.Is(err, jsonrpc.ErrNoResponse) && time.Since(responded) < 2*restartTimeout { // the new supervisor stops the daemons first
 			return false, nil
 		}
 		progress, responded = now, time.Now()

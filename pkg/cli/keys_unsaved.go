@@ -9,13 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/machine/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 // This file keeps a user from losing secrets that exist only in the data directory.
@@ -23,7 +22,7 @@ import (
 func findUnsaved(cmd *cobra.Command, dir string) (machineapi.Unsaved, error) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), 10*time.Second)
 	defer cancel()
-	return machineapi.FindUnsaved.Call(ctx, unixhttp.NewClient(localapi.Socket(dir)), peer.None{})
+	return machineapi.FindUnsaved.Call(ctx, jsonrpc.NewUnixClient(supervisorapi.Socket(dir)), jsonrpc.None{})
 }
 
 // withKeyExport makes a command that can create a key ask for an export after it has succeeded on a terminal. Otherwise the status warns.

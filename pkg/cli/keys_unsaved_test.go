@@ -15,20 +15,20 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 // superviseUnsaved returns a data directory whose supervisor only responds to FindUnsaved.
 func superviseUnsaved(t *testing.T, unsaved machineapi.Unsaved) string {
 	t.Helper()
 	dir, mux := t.TempDir(), http.NewServeMux()
-	machineapi.FindUnsaved.Handle(mux, func(context.Context, peer.None) (machineapi.Unsaved, error) { return unsaved, nil })
-	if err := os.MkdirAll(filepath.Dir(localapi.Socket(dir)), 0o700); err != nil {
+	machineapi.FindUnsaved.Handle(mux, func(context.Context, jsonrpc.None) (machineapi.Unsaved, error) { return unsaved, nil })
+	if err := os.MkdirAll(filepath.Dir(supervisorapi.Socket(dir)), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	listener, err := new(net.ListenConfig).Listen(t.Context(), "unix", localapi.Socket(dir))
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "unix", supervisorapi.Socket(dir))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,10 +11,10 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/tests/executable"
-	"github.com/holdfast-storage/holdfast/tests/supportarchive"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/tests/harness/executable"
+	"github.com/holdfast-storage/holdfast/tests/harness/supportarchive"
 )
 
 // fakeKubectl simulates a cluster with a dead node, whose pod mon-a still counts as ready. tests/kube/operator uses the real kubectl.

@@ -7,8 +7,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/layout"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/disk/raid/layout"
 )
 
 // diskNames assigns unique, consecutive names to new disks.

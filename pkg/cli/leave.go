@@ -8,11 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 func leaveCommand() *cobra.Command {
@@ -43,13 +43,13 @@ func leaveCommand() *cobra.Command {
 				return me != nil && me.State == statusapi.MachineUp
 			})
 			dir, _ := dataDir(cmd) // the call has checked it
-			if id, _ := daemon.ReadIdentity(dir); !id.Removed && !localapi.IsWiped(dir) {
+			if id, _ := config.ReadIdentity(dir); !id.Removed && !supervisorapi.IsWiped(dir) {
 				return cmp.Or(err, fault.New(fault.Aborted, "the departure was cancelled, so this machine stays"))
 			}
-			if err := localapi.AwaitEnd(cmd.Context(), dir); err != nil {
+			if err := supervisorapi.AwaitEnd(cmd.Context(), dir); err != nil {
 				return err
 			}
-			if !localapi.IsWiped(dir) {
+			if !supervisorapi.IsWiped(dir) {
 				return fault.New(fault.Precondition, "this machine has left the cluster, but still has its keys: run `%s down --wipe`", self(cmd))
 			}
 			fmt.Fprintln(cmd.ErrOrStderr(), "this machine has left the cluster, and its keys are deleted")

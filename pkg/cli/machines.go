@@ -15,22 +15,23 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
+	"github.com/holdfast-storage/holdfast/pkg/machine/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 // This file has what the commands for a cluster of several machines share.
 
 // callSupervisor makes a call on the supervisor's socket.
-func callSupervisor[Request, Response any](cmd *cobra.Command, method peer.Method[Request, Response], request Request) (Response, error) {
+func callSupervisor[Request, Response any](
+	cmd *cobra.Command, method jsonrpc.Method[Request, Response], request Request,
+) (Response, error) {
 	return viaSupervisor(cmd, func(client *http.Client) (Response, error) { return method.Call(cmd.Context(), client, request) })
 }
 
@@ -40,15 +41,15 @@ func viaSupervisor[Response any](cmd *cobra.Command, call func(*http.Client) (Re
 	if err != nil {
 		return none, err
 	}
-	if _, err := daemon.ReadIdentity(dir); err != nil {
+	if _, err := config.ReadIdentity(dir); err != nil {
 		return none, err
 	}
-	response, err := call(unixhttp.NewClient(localapi.Socket(dir)))
+	response, err := call(jsonrpc.NewUnixClient(supervisorapi.Socket(dir)))
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		err = fault.New(fault.Denied, "the supervisor's socket in %s is for root only: repeat the command with sudo", dir)
-	case errors.Is(err, peer.ErrNoResponse) && cmd.Context().Err() == nil:
-		err = fault.New(fault.Unavailable, "%w from the supervisor of %s: start it with `%s up`", peer.ErrNoResponse, dir, self(cmd))
+	case errors.Is(err, jsonrpc.ErrNoResponse) && cmd.Context().Err() == nil:
+		err = fault.New(fault.Unavailable, "%w from the supervisor of %s: start it with `%s up`", jsonrpc.ErrNoResponse, dir, self(cmd))
 	}
 	return response, err
 }
@@ -56,7 +57,7 @@ func viaSupervisor[Response any](cmd *cobra.Command, call func(*http.Client) (Re
 // memberName returns this machine's name if its cluster may span several machines, and otherwise "".
 func memberName(cmd *cobra.Command) string {
 	dir, _ := dataDir(cmd) // the command itself reports a bad directory
-	id, _ := daemon.ReadIdentity(dir)
+	id, _ := config.ReadIdentity(dir)
 	return id.Member
 }
 
@@ -68,7 +69,7 @@ func addChangeFlags(cmd *cobra.Command) {
 
 // startChange shows a change, asks for the confirmation, and starts it. After a dry run, the result has not started.
 func startChange(
-	cmd *cobra.Command, method peer.Method[machineapi.ChangeRequest, machineapi.Change], machine string,
+	cmd *cobra.Command, method jsonrpc.Method[machineapi.ChangeRequest, machineapi.Change], machine string,
 ) (machineapi.Change, error) {
 	request := machineapi.ChangeRequest{Machine: machine}
 	dryRun, _ := cmd.Flags().GetBool("dry-run")
@@ -112,8 +113,8 @@ const followMachinesInterval = 500 * time.Millisecond
 // followMachines prints the leader's work until the condition holds. The work continues if the command is interrupted.
 func followMachines(cmd *cobra.Command, done func(*statusapi.Machines) bool) error {
 	var shown []string
-	err := poll.Until(cmd.Context(), followMachinesInterval, func() (bool, error) {
-		all, err := callSupervisor(cmd, machineapi.List, peer.None{})
+	err := wait.Until(cmd.Context(), followMachinesInterval, func() (bool, error) {
+		all, err := callSupervisor(cmd, machineapi.List, jsonrpc.None{})
 		if err != nil || done(all) {
 			return true, err
 		}

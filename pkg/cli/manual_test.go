@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/tests/manual"
+	"github.com/holdfast-storage/holdfast/tests/harness/manual"
 )
 
 // TestCommandsOfTheManualExist parses every holdfast command line in the manual without running it.

@@ -13,13 +13,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/csi/kms/keyexport"
+	"github.com/holdfast-storage/holdfast/pkg/backup"
+	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/mirrorapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 func mirrorCommand() *cobra.Command {
@@ -38,7 +38,7 @@ func mirrorStatus() *cobra.Command {
 		Use: "status", Aliases: []string{"list"}, Short: "Show the peers, and the age of each standby copy", Args: cobra.NoArgs,
 		Example: "  holdfast mirror status",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			all, err := callSupervisor(cmd, mirrorapi.Status, peer.None{})
+			all, err := callSupervisor(cmd, mirrorapi.Status, jsonrpc.None{})
 			if err != nil {
 				return err
 			}
@@ -259,7 +259,7 @@ func confirmPreview(cmd *cobra.Command) (bool, error) {
 }
 
 func changeRole(
-	cmd *cobra.Command, call peer.Stream[mirrorapi.VolumeRequest, statusapi.Mirror], request mirrorapi.VolumeRequest,
+	cmd *cobra.Command, call jsonrpc.Stream[mirrorapi.VolumeRequest, statusapi.Mirror], request mirrorapi.VolumeRequest,
 	describe func(statusapi.Mirror) string,
 ) error {
 	preview := request

@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
 )
 
 func networkCommand() *cobra.Command {
@@ -50,14 +50,14 @@ func encryptNetwork(cmd *cobra.Command, request machineapi.EncryptionRequest, is
 	var step machineapi.EncryptionStep
 	asked, waited := request, ""
 	asked.DryRun = isPreview
-	err := poll.Until(cmd.Context(), followMachinesInterval, func() (done bool, err error) {
+	err := wait.Until(cmd.Context(), followMachinesInterval, func() (done bool, err error) {
 		if step, err = callSupervisor(cmd, machineapi.Encrypt, asked); err != nil {
 			return false, err
 		}
 		waited = printRestarts(cmd, step.Restarted, step.Waits, waited)
 		return step.Done || isPreview && step.Waits == "", nil
 	})
-	if errors.Is(err, peer.ErrNoResponse) && !isPreview {
+	if errors.Is(err, jsonrpc.ErrNoResponse) && !isPreview {
 		return fmt.Errorf("%w; repeat this command, because daemons may still need a restart", err)
 	}
 	if err == nil {

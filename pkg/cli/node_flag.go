@@ -12,14 +12,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 // remoteAgentTimeout limits the first call to another machine's agent. That machine may have failed since its last report.
@@ -71,7 +71,7 @@ func addNodeToCommands(text, node string) string {
 
 // requireResponding fails unless the node is a machine of this cluster that responds.
 func requireResponding(cmd *cobra.Command, node string) error {
-	all, err := callSupervisor(cmd, machineapi.List, peer.None{})
+	all, err := callSupervisor(cmd, machineapi.List, jsonrpc.None{})
 	switch m := all.Find(node); {
 	case err != nil:
 		return err
@@ -94,7 +94,7 @@ func remoteAgent(cmd *cobra.Command, dir, node string) (*agentapi.Client, error)
 	if err := requireResponding(cmd, node); err != nil {
 		return nil, err
 	}
-	client := agentapi.NewProxiedClient(localapi.Socket(dir), machineapi.AgentPath(node))
+	client := agentapi.NewProxiedClient(supervisorapi.Socket(dir), machineapi.AgentPath(node))
 	ctx, cancel := context.WithTimeout(cmd.Context(), remoteAgentTimeout)
 	defer cancel()
 	switch _, err := client.Status(ctx); {
@@ -113,12 +113,12 @@ func requireOwnOSD(cmd *cobra.Command, id int) error {
 	if memberName(cmd) == "" {
 		return nil
 	}
-	all, _ := callSupervisor(cmd, machineapi.List, peer.None{}) // the agent also works without the supervisor
+	all, _ := callSupervisor(cmd, machineapi.List, jsonrpc.None{}) // the agent also works without the supervisor
 	if all == nil {
 		return nil
 	}
 	for _, m := range all.List {
-		if m.Name != cmp.Or(remoteNode(cmd), all.This) && m.Ceph != "" && slices.Contains(m.Roles, daemon.OSDRef(id).Name()) {
+		if m.Name != cmp.Or(remoteNode(cmd), all.This) && m.Ceph != "" && slices.Contains(m.Roles, config.OSDRef(id).Name()) {
 			return fault.New(fault.Invalid, "osd.%d is on %s: repeat the command with --node %s", id, m.Name, shell.Quote(m.Name))
 		}
 	}

@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
 )
 
 // inventoryTimeout is how long `nodes list` on a member waits for the coordinators. The list of machines does not depend on them.
@@ -40,7 +40,7 @@ type machineView struct {
 
 // listMachines is `holdfast nodes list` on a member.
 func listMachines(cmd *cobra.Command) error {
-	all, err := callSupervisor(cmd, machineapi.List, peer.None{})
+	all, err := callSupervisor(cmd, machineapi.List, jsonrpc.None{})
 	if err != nil {
 		return err
 	}

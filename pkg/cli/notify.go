@@ -15,11 +15,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/control/notify"
 )
 
 func notifyCommand() *cobra.Command {
@@ -59,7 +59,7 @@ func notifyDirectory(cmd *cobra.Command) (notify.Directory, error) {
 	if err != nil {
 		return notify.Directory{}, err
 	}
-	if _, err := daemon.ReadIdentity(dir); err != nil {
+	if _, err := config.ReadIdentity(dir); err != nil {
 		return notify.Directory{}, err
 	}
 	if format, _ := cmd.Flags().GetString("output"); format != "json" && format != "yaml" {

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
-	"github.com/holdfast-storage/holdfast/pkg/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/control/notify"
 )
 
 type notifyAddFlags struct {

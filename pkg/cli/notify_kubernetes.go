@@ -12,11 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
-	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/control/notify"
+	"github.com/holdfast-storage/holdfast/pkg/kube/kubectl"
 )
 
 const (
@@ -102,7 +102,7 @@ func requestTest(ctx context.Context, client kubectl.Client, cluster, target str
 	if _, err := client.Runner.Run(limited, annotate); err != nil {
 		return fmt.Errorf("request a test notification (this needs permission to patch the CephCluster): %w", err)
 	}
-	err := poll.Until(limited, time.Second, func() (bool, error) {
+	err := wait.Until(limited, time.Second, func() (bool, error) {
 		status, err := readKubernetesStatus(limited, client)
 		if err != nil {
 			return false, err

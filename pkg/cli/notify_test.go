@@ -7,18 +7,18 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/support"
-	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
-	"github.com/holdfast-storage/holdfast/pkg/internal/notify/notifytest"
-	"github.com/holdfast-storage/holdfast/tests/executable"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/control/notify"
+	"github.com/holdfast-storage/holdfast/pkg/control/notify/notifytest"
+	"github.com/holdfast-storage/holdfast/pkg/control/support"
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/tests/harness/executable"
 )
 
 func TestTargetsAreAddedTestedAndRemovedWhileTheClusterIsDown(t *testing.T) {
 	dir := t.TempDir()
 	mail, hook := notifytest.MailServer(t, notify.StartTLS, "PLAIN"), notifytest.Receiver(t)
-	files := map[string]string{"cluster.json": `{"kind": "` + daemon.IdentityKind + `"}`, "ca": mail.CA, "url": hook.Address}
+	files := map[string]string{"cluster.json": `{"kind": "` + config.IdentityKind + `"}`, "ca": mail.CA, "url": hook.Address}
 	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)

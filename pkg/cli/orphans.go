@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // searchTimeout limits the time for searching all images and deleting the orphans found.

@@ -10,17 +10,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
+	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/control/pools"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/pools"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 const (
@@ -45,7 +45,7 @@ func outlookOf(s *statusapi.Status, added storage.Bytes, keepsCopies bool) (o di
 	for _, osd := range s.OSDs.List {
 		if osd.Up && osd.In {
 			sizes = append(sizes, storage.Bytes(osd.Size))
-			if osd.Store != (daemon.Paths{Dir: s.DataDir}).Block(osd.ID) { // a copy in a trial's file would tie the cluster to that file
+			if osd.Store != (config.Paths{Dir: s.DataDir}).Block(osd.ID) { // a copy in a trial's file would tie the cluster to that file
 				disks++
 			}
 		}
@@ -93,7 +93,7 @@ func readStatus(cmd *cobra.Command) (*statusapi.Status, error) {
 	if err != nil {
 		return nil, err
 	}
-	return localapi.NewClient(dir).Status(cmd.Context())
+	return supervisorapi.NewClient(dir).Status(cmd.Context())
 }
 
 // previewNewDisk prints what a new disk does for the pools, and reports whether they get more copies. Without a supervisor, as on
@@ -131,7 +131,7 @@ func policiesNameCopies(cmd *cobra.Command, list []statusapi.Pool) bool {
 func raiseForNewDisk(cmd *cobra.Command) error {
 	ctx, cancel := context.WithTimeout(cmd.Context(), raiseOfferTimeout)
 	defer cancel()
-	_ = poll.Until(ctx, time.Second, func() (bool, error) { // the plan explains why no pool can get more copies
+	_ = wait.Until(ctx, time.Second, func() (bool, error) { // the plan explains why no pool can get more copies
 		status, err := readStatus(cmd)
 		return err == nil && slices.ContainsFunc(status.Checks, func(c health.Check) bool { return c.Code == string(codes.CopiesFew) }), nil
 	})

@@ -5,8 +5,8 @@ package cli
 import (
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 func TestOutlookOfANewDisk(t *testing.T) {

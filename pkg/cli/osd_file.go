@@ -11,15 +11,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/cephd"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/osd/backingfile"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/disks/osdfile"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 func osdRestoreFile() *cobra.Command {
@@ -48,7 +48,7 @@ func restoreOSDFile(cmd *cobra.Command, id int, dryRun bool) error {
 	if err != nil {
 		return err
 	}
-	paths, osd := daemon.Paths{Dir: dir}, daemon.OSDRef(id)
+	paths, osd := config.Paths{Dir: dir}, config.OSDRef(id)
 	out, name, path := cmd.ErrOrStderr(), osd.Name(), paths.Block(id)
 	pid, err := daemonPID(cmd.Context(), dir, name)
 	if err != nil {
@@ -57,14 +57,14 @@ func restoreOSDFile(cmd *cobra.Command, id int, dryRun bool) error {
 	if pid == 0 {
 		return fault.New(fault.Precondition, "%s is not running on a file of this machine: see `%s status`", name, self(cmd))
 	}
-	stray, err := osdfile.Find(pid, path)
+	stray, err := backingfile.Find(pid, path)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: run the command as the user who runs the cluster", err)
 	case stray == nil:
 		fmt.Fprintf(out, "%s has no moved or deleted file open, so nothing was changed\n", name)
 		return nil
-	case !cephd.Made(paths, osd):
+	case !daemon.Made(paths, osd):
 		return fault.New(fault.Precondition, "other files of %s are missing too, so %s could not restart. Move the directory back and repeat "+
 			"the command. If it is gone, keep the OSD running, and copy your files out of the volumes or move its data to a disk: "+
 			"`%s osd prepare NEWDISK`, then `%[3]s osd remove %d`",
@@ -104,7 +104,7 @@ func restoreOSDFile(cmd *cobra.Command, id int, dryRun bool) error {
 
 // daemonPID returns 0 if the supervisor does not run the daemon at present.
 func daemonPID(ctx context.Context, dir, name string) (int, error) {
-	status, err := localapi.NewClient(dir).Status(ctx)
+	status, err := supervisorapi.NewClient(dir).Status(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -118,16 +118,16 @@ func daemonPID(ctx context.Context, dir, name string) (int, error) {
 const osdRestartTimeout = 2 * time.Minute
 
 // awaitOSDFile returns when the OSD has booted from the file at its path.
-func awaitOSDFile(ctx context.Context, paths daemon.Paths, id int) error {
+func awaitOSDFile(ctx context.Context, paths config.Paths, id int) error {
 	ctx, cancel := context.WithTimeout(ctx, osdRestartTimeout)
 	defer cancel()
 	var last error // the supervisor or the OSD may be restarting
-	err := poll.Until(ctx, time.Second, func() (uses bool, _ error) {
+	err := wait.Until(ctx, time.Second, func() (uses bool, _ error) {
 		var pid int
-		if pid, last = daemonPID(ctx, paths.Dir, daemon.OSDRef(id).Name()); pid > 0 {
-			uses, last = osdfile.Uses(pid, paths.Block(id))
+		if pid, last = daemonPID(ctx, paths.Dir, config.OSDRef(id).Name()); pid > 0 {
+			uses, last = backingfile.Uses(pid, paths.Block(id))
 		}
-		return uses && cephd.IsOSDActive(ctx, paths, id), nil
+		return uses && daemon.IsOSDActive(ctx, paths, id), nil
 	})
 	if err != nil {
 		return cmp.Or(last, err)

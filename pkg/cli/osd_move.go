@@ -11,13 +11,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
-	"github.com/holdfast-storage/holdfast/pkg/executor"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/osd"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // osdsInFiles returns this machine's OSDs that are in files, which its agent does not list.
@@ -27,7 +27,7 @@ func osdsInFiles(cmd *cobra.Command) (list []agentapi.OSD, err error) {
 		return nil, err
 	}
 	for _, o := range status.OSDs.List {
-		path := daemon.Paths{Dir: status.DataDir}.Block(o.ID)
+		path := config.Paths{Dir: status.DataDir}.Block(o.ID)
 		if file, err := os.Lstat(path); err == nil && file.Mode().IsRegular() {
 			list = append(list, agentapi.OSD{
 				ID: o.ID, Disk: "file", Device: path, Size: storage.Bytes(file.Size()), In: o.In, FSID: status.FSID, Keeper: "supervisor",

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/csi/server"
-	"github.com/holdfast-storage/holdfast/pkg/executor"
-	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 )
 
 // An agent without coordinators takes orders locally, whatever certificate the user has.

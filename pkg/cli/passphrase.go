@@ -14,15 +14,15 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/csi/kms"
-	"github.com/holdfast-storage/holdfast/pkg/csiclient"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/keys/passphrase"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/pkg/userfile"
+	"github.com/holdfast-storage/holdfast/csi/kms/passphrase"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 )
 
 func volumeChangePassphrase() *cobra.Command {
@@ -100,7 +100,7 @@ func changePassphrase(cmd *cobra.Command, volumes *wrappedVolumes, file string, 
 // passphraseChangeText describes the result of a passphrase change and the next steps. Kubernetes may hold the old passphrase even if it
 // has no volumes yet.
 func passphraseChangeText(dir string, keys int) string {
-	if id, _ := daemon.ReadIdentity(dir); id.Client != "" {
+	if id, _ := config.ReadIdentity(dir); id.Client != "" {
 		return fmt.Sprintf("The new passphrase is active and unlocks %s.\nnext: save it with `holdfast keys export FILE`\n"+
 			"next: on other machines of this client, import the client's file again with --keys FILE; until then they cannot mount these volumes\n",
 			plural.Count(keys, "key"))

@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/csi/kms"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/keys/passphrase"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/csi/kms/passphrase"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 func TestAChangeNamesTheKubernetesSecretAlsoWithoutVolumes(t *testing.T) {

@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/csi/kms"
-	"github.com/holdfast-storage/holdfast/pkg/csiclient"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/keys/keyexport"
-	"github.com/holdfast-storage/holdfast/pkg/internal/keys/passphrase"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/csi/kms/keyexport"
+	"github.com/holdfast-storage/holdfast/csi/kms/passphrase"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 // wrappedVolumes implements passphrase.Volumes with the CSI services and the supervisor of the cluster in dir.
@@ -86,7 +86,7 @@ func (w *wrappedVolumes) call(id string, with passphrase.Pair, send func(volumea
 }
 
 func (w *wrappedVolumes) Publish(ctx context.Context) error {
-	if err := localapi.NewClient(w.dir).WriteCSIFiles(ctx); err != nil {
+	if err := supervisorapi.NewClient(w.dir).WriteCSIFiles(ctx); err != nil {
 		return fmt.Errorf("update the client secrets (after an upgrade, run `holdfast down` and `holdfast up` first): %w", err)
 	}
 	return nil

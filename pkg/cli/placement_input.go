@@ -13,13 +13,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/crush"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/dumpfile"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/cli/dumpfile"
+	"github.com/holdfast-storage/holdfast/pkg/kube/kubectl"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
@@ -191,9 +191,9 @@ func findCeph(cmd *cobra.Command) (ceph func(args []string) command.Cmd, where s
 	}
 	const orDumps = "or specify dumps with --osdmap and --crush"
 	dir, _ := cmd.Flags().GetString("data-dir")
-	paths := daemon.Paths{Dir: cmp.Or(dir, defaultDataDir)}
+	paths := config.Paths{Dir: cmp.Or(dir, defaultDataDir)}
 	var env []string
-	keyring, err := os.Open(paths.Keyring(daemon.Admin))
+	keyring, err := os.Open(paths.Keyring(config.Admin))
 	switch {
 	case err == nil:
 		_ = keyring.Close() // the file was opened only to check access

@@ -13,10 +13,10 @@ import (
 
 	"golang.org/x/text/encoding/unicode"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
-	"github.com/holdfast-storage/holdfast/tests/executable"
-	"github.com/holdfast-storage/holdfast/tests/manual"
+	"github.com/holdfast-storage/holdfast/tests/harness/executable"
+	"github.com/holdfast-storage/holdfast/tests/harness/manual"
 )
 
 // runArgs returns a command's output, and its notes followed by its error.
@@ -124,7 +124,7 @@ func TestARunningClusterAndItsCompressedDumpsGiveTheSamePlan(t *testing.T) {
 	if _, said := runArgs("placement", "balance", "--data-dir", dir); !strings.Contains(said, "there is no cluster in") {
 		t.Errorf("without a cluster: %s", said)
 	}
-	keyring := daemon.Paths{Dir: dir}.Keyring(daemon.Admin)
+	keyring := config.Paths{Dir: dir}.Keyring(config.Admin)
 	if os.MkdirAll(filepath.Dir(keyring), 0o700) != nil || os.WriteFile(keyring, nil, 0o600) != nil {
 		t.Fatal("cannot write", keyring)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 

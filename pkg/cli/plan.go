@@ -12,15 +12,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/runner"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
-	"github.com/holdfast-storage/holdfast/pkg/executor"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/ledger"
-	"github.com/holdfast-storage/holdfast/pkg/machine"
-	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/stack"
-	"github.com/holdfast-storage/holdfast/pkg/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
 )
 
 func planCommand() *cobra.Command {
@@ -66,7 +66,7 @@ func diskConfig(cmd *cobra.Command) disk.Config {
 }
 
 // machineOf returns this machine, with the plans in the data directory.
-func machineOf(cmd *cobra.Command) (*machine.Machine, error) {
+func machineOf(cmd *cobra.Command) (*runner.Machine, error) {
 	dir, err := dataDir(cmd)
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func machineOf(cmd *cobra.Command) (*machine.Machine, error) {
 		}
 		said[err.Error()] = true
 	}
-	return &machine.Machine{Ledger: ledger.Of(dir), Devices: machine.NewDisks(diskConfig(cmd)), Warn: warn}, nil
+	return &runner.Machine{Ledger: ledger.Of(dir), Devices: runner.NewDisks(diskConfig(cmd)), Warn: warn}, nil
 }
 
 // findPlan reads a plan from a file, or looks it up by ID among the local plans and then, on a coordinated node, among the coordinators'

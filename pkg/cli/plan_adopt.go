@@ -11,14 +11,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/filesystem"
-	"github.com/holdfast-storage/holdfast/pkg/ledger"
-	"github.com/holdfast-storage/holdfast/pkg/lvm"
-	"github.com/holdfast-storage/holdfast/pkg/machine"
-	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/stack"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/runner"
+	"github.com/holdfast-storage/holdfast/pkg/disk/filesystem"
+	"github.com/holdfast-storage/holdfast/pkg/disk/lvm"
+	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
 )
 
 // strayRow is the output row for a stack that can be adopted.
@@ -33,7 +33,7 @@ type strayRow struct {
 	Problem  string        `json:"problem,omitempty"`
 }
 
-func strayRowOf(s machine.Stray) strayRow {
+func strayRowOf(s runner.Stray) strayRow {
 	r := strayRow{
 		Name: s.Name(), UUID: s.UUID(), Machine: s.Machine, Capacity: s.Stack.Capacity(), Missing: s.Stack.Lacks(s.Here), Problem: s.Torn,
 	}
@@ -79,7 +79,7 @@ func (o *adoptOptions) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	list, unread, err := k.machine.Strays(cmd.Context(), machine.NewDisks(diskConfig(cmd)))
+	list, unread, err := k.machine.Strays(cmd.Context(), runner.NewDisks(diskConfig(cmd)))
 	if err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (o *adoptOptions) run(cmd *cobra.Command, args []string) error {
 		fmt.Fprintln(cmd.ErrOrStderr(), "\nnothing was done; next:", repeatWithYes(cmd))
 		return unconfirmed(cmd)
 	}
-	return k.run(cmd, p, false, p.Token(), machine.Limits{})
+	return k.run(cmd, p, false, p.Token(), runner.Limits{})
 }
 
 // announceUnadoptable describes the disks of another NAS, which a user may expect to adopt.
@@ -120,7 +120,7 @@ func announceUnadoptable(cmd *cobra.Command) error {
 	return err
 }
 
-func listStrays(cmd *cobra.Command, list []machine.Stray) error {
+func listStrays(cmd *cobra.Command, list []runner.Stray) error {
 	rows := []strayRow{}
 	table := &Table{Header: []string{"NAME", "UUID", "MACHINE", "CAPACITY", "DISKS", "MISSING", "STATE"}}
 	for _, s := range list {
@@ -151,8 +151,8 @@ func listStrays(cmd *cobra.Command, list []machine.Stray) error {
 }
 
 // pickStray returns the stack that args names, or the only stack if args is empty.
-func pickStray(list []machine.Stray, args []string) (machine.Stray, error) {
-	var found []machine.Stray
+func pickStray(list []runner.Stray, args []string) (runner.Stray, error) {
+	var found []runner.Stray
 	var names []string
 	for _, s := range list {
 		names = append(names, fmt.Sprintf("%s (%s, from machine %s)", s.Name(), s.UUID(), s.Machine))
@@ -162,19 +162,19 @@ func pickStray(list []machine.Stray, args []string) (machine.Stray, error) {
 	}
 	switch {
 	case len(list) == 0:
-		return machine.Stray{}, fault.New(fault.NotFound, "no storage stacks to adopt were found on this machine's disks")
+		return runner.Stray{}, fault.New(fault.NotFound, "no storage stacks to adopt were found on this machine's disks")
 	case len(found) == 0:
-		return machine.Stray{}, fault.New(fault.NotFound, "there is no storage stack %s to adopt; found: %s", args[0], strings.Join(names, ", "))
+		return runner.Stray{}, fault.New(fault.NotFound, "there is no storage stack %s to adopt; found: %s", args[0], strings.Join(names, ", "))
 	case len(found) > 1:
-		return machine.Stray{}, fault.New(fault.Invalid, "several storage stacks match: specify one by its UUID: %s", strings.Join(names, ", "))
+		return runner.Stray{}, fault.New(fault.Invalid, "several storage stacks match: specify one by its UUID: %s", strings.Join(names, ", "))
 	case found[0].Torn != "":
-		return machine.Stray{}, fault.New(fault.Precondition, "storage stack %s: %s", found[0].Name(), found[0].Torn)
+		return runner.Stray{}, fault.New(fault.Precondition, "storage stack %s: %s", found[0].Name(), found[0].Torn)
 	}
 	return found[0], nil
 }
 
 // plan creates the adoption plan. It rejects a name or mount point that is in use.
-func (o *adoptOptions) plan(s machine.Stray, records ledger.Ledger) (plan.Plan, error) {
+func (o *adoptOptions) plan(s runner.Stray, records ledger.Ledger) (plan.Plan, error) {
 	p, err := s.Adopt(stack.Adoption{Name: o.as, MountPoint: o.mount, Disks: s.Here})
 	if err != nil {
 		return p, err

@@ -9,13 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/ledger"
-	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 )
 
 // usesCoordinators reports whether plans are managed by coordinators. That is the case if the user chose the coordinators, if they control
@@ -101,7 +101,7 @@ func runByCoordinators(cmd *cobra.Command, p plan.Plan, token string) error {
 	ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 	defer cancel()
 	var phase string
-	err = poll.Until(ctx, handoverPollInterval, func() (bool, error) {
+	err = wait.Until(ctx, handoverPollInterval, func() (bool, error) {
 		m, err := getPlan(ctx, client, string(p.ID))
 		phase = m.GetPhase()
 		if errors.Is(err, fault.NotFound) {

@@ -10,13 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/runner"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/machine"
-	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // planConsent holds the confirmation flags for a plan. For a plan that destroys nothing, --yes is enough, and the token is the plan's ID.
@@ -56,7 +56,7 @@ func (c planConsent) forPlan(cmd *cobra.Command, id, token string) (string, erro
 			continue
 		}
 		if disks == nil {
-			if disks, err = machine.NewDisks(diskConfig(cmd)).List(cmd.Context()); err != nil {
+			if disks, err = runner.NewDisks(diskConfig(cmd)).List(cmd.Context()); err != nil {
 				return "", err
 			}
 		}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/tests/executable"
+	"github.com/holdfast-storage/holdfast/tests/harness/executable"
 )
 
 // TestPlansOnKubernetesAreAskedForInAReadyPod uses a kubectl that prints its arguments. tests/kube/operator uses the real one.

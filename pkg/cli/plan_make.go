@@ -14,14 +14,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/runner"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/layout"
-	"github.com/holdfast-storage/holdfast/pkg/machine"
-	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/stack"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/disk/raid/layout"
+	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
 )
 
 // savePlan writes a plan to --out or proposes it to the agent, and prints it.
@@ -61,7 +61,7 @@ func proposeToAgent(cmd *cobra.Command, p plan.Plan) (next string, err error) {
 
 // resolveDisks resolves disk names on this machine with the given lookup function.
 func resolveDisks(
-	cmd *cobra.Command, disks *machine.Disks, look func(context.Context, string) (storage.Disk, error), names []string,
+	cmd *cobra.Command, disks *runner.Disks, look func(context.Context, string) (storage.Disk, error), names []string,
 ) ([]layout.Disk, error) {
 	var list []layout.Disk
 	for _, name := range names {
@@ -78,7 +78,7 @@ func resolveDisks(
 }
 
 // availableDisksText lists this machine's disks, for error messages.
-func availableDisksText(cmd *cobra.Command, disks *machine.Disks) string {
+func availableDisksText(cmd *cobra.Command, disks *runner.Disks) string {
 	list, err := disks.List(cmd.Context())
 	var names []string
 	for _, d := range list {
@@ -125,12 +125,12 @@ func planNew() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("--rate: %w", err)
 			}
-			known := machine.NewDisks(diskConfig(cmd))
+			known := runner.NewDisks(diskConfig(cmd))
 			list, err := resolveDisks(cmd, known, known.Untaken, disks)
 			if err != nil {
 				return err
 			}
-			_, created, err := stack.New(args[0], machine.FreshUUID(), list, p, v, perSecond)
+			_, created, err := stack.New(args[0], runner.FreshUUID(), list, p, v, perSecond)
 			if err != nil {
 				return err
 			}
@@ -262,7 +262,7 @@ func planGrow() *cobra.Command {
 
 // newDiskLookup returns a function that looks up the disks to add to a stack. The function also accepts disks that are already in the
 // stack. The layout rejects those later, with an error that does not suggest wiping them.
-func newDiskLookup(disks *machine.Disks, s stack.Stack) func(context.Context, string) (storage.Disk, error) {
+func newDiskLookup(disks *runner.Disks, s stack.Stack) func(context.Context, string) (storage.Disk, error) {
 	return func(ctx context.Context, name string) (storage.Disk, error) {
 		d, err := disks.Named(ctx, name)
 		if err != nil || slices.ContainsFunc(s.Layout.Disks, func(own layout.Disk) bool { return own.ID == string(d.ID) }) {
@@ -279,7 +279,7 @@ func parseStackChange(cmd *cobra.Command, s stack.Stack, text string) (layout.Ch
 	if !ok || list == "" {
 		return c, errors.New("want add:SERIAL,..., replace:SERIAL=SERIAL or grow:SERIAL")
 	}
-	known := machine.NewDisks(diskConfig(cmd))
+	known := runner.NewDisks(diskConfig(cmd))
 	look := newDiskLookup(known, s)
 	if kind == layout.StepGrow {
 		look = known.Named

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
 func TestStackOSDBesideEncryptedOSDs(t *testing.T) {
@@ -34,7 +34,7 @@ func TestStackOSDBesideEncryptedOSDs(t *testing.T) {
 		{fsid, "--fs none", nil},
 		{otherFSID, "--osd", nil},
 	} {
-		paths := daemon.Paths{Dir: t.TempDir()}
+		paths := config.Paths{Dir: t.TempDir()}
 		if err := os.WriteFile(paths.Conf(), []byte("[global]\nfsid = "+c.cluster+"\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}

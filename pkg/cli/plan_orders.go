@@ -12,14 +12,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/executor"
-	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/ledger"
-	"github.com/holdfast-storage/holdfast/pkg/machine"
-	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/journal"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/runner"
 )
 
 // plans is the interface for managing this machine's plans. agentapi.Client implements it.
@@ -40,7 +40,7 @@ type planManager struct {
 	plans
 	agent       bool
 	coordinated bool // the agent is controlled by coordinators
-	machine     *machine.Machine
+	machine     *runner.Machine
 }
 
 // planManagerOf checks whether the agent is running, and returns the matching planManager.
@@ -79,7 +79,7 @@ func (k *planManager) printState(cmd *cobra.Command, e agentapi.Plan, next ...st
 }
 
 // localPlans manages plans without an agent.
-type localPlans struct{ machine *machine.Machine }
+type localPlans struct{ machine *runner.Machine }
 
 func agentPlanOf(e ledger.Entry) agentapi.Plan {
 	p := agentapi.Plan{Plan: e.Plan, Status: e.Status, Pausing: e.Pausing, Cancelling: e.Cancelling}

@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/layout"
-	"github.com/holdfast-storage/holdfast/pkg/machine"
-	"github.com/holdfast-storage/holdfast/pkg/stack"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/runner"
+	"github.com/holdfast-storage/holdfast/pkg/disk/raid/layout"
+	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
 )
 
 // minIDSuffixLen is the minimum length of an ID suffix, so that a typo does not select a disk.
@@ -19,7 +19,7 @@ const minIDSuffixLen = 4
 
 // findReplacedDisk returns the ID of the stack's disk to replace. An attached disk can also be named by serial number or WWN. A dead disk
 // cannot be queried, so it is matched by a suffix of its ID. For a disk without a WWN, that suffix is the serial number.
-func findReplacedDisk(ctx context.Context, disks *machine.Disks, s stack.Stack, name string) (string, error) {
+func findReplacedDisk(ctx context.Context, disks *runner.Disks, s stack.Stack, name string) (string, error) {
 	here, err := disks.Named(ctx, name)
 	if err != nil && !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Precondition) {
 		return "", err

@@ -10,15 +10,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/executor"
-	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/ledger"
-	"github.com/holdfast-storage/holdfast/pkg/machine"
-	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/stack"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/journal"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/runner"
+	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
 )
 
 func planRun() *cobra.Command {
@@ -56,7 +56,7 @@ func planRun() *cobra.Command {
 			if err != nil || isDryRun(cmd) || !approved && token == "" {
 				return err
 			}
-			return k.run(cmd, p, approved, token, machine.Limits{Throttle: throttle, Latency: latency})
+			return k.run(cmd, p, approved, token, runner.Limits{Throttle: throttle, Latency: latency})
 		},
 	}
 	consent.addFlags(cmd)
@@ -85,11 +85,11 @@ func confirmRun(cmd *cobra.Command, p plan.Plan, name string, approved bool) (st
 }
 
 // run executes a plan, through the agent if one is running.
-func (k *planManager) run(cmd *cobra.Command, p plan.Plan, approved bool, token string, limits machine.Limits) error {
+func (k *planManager) run(cmd *cobra.Command, p plan.Plan, approved bool, token string, limits runner.Limits) error {
 	if !k.agent {
 		return runPlanLocally(cmd, k, p, approved, token, limits)
 	}
-	if limits != (machine.Limits{}) {
+	if limits != (runner.Limits{}) {
 		return fault.New(fault.Unsupported,
 			"plans on this machine are run by the agent, which uses its own speed limits: start `holdfastd agent` with --limit, "+
 				"--full-speed or --latency")
@@ -168,7 +168,7 @@ func rejectAgentOnlyPlan(p plan.Plan) error {
 }
 
 // runPlanLocally runs a plan in this process.
-func runPlanLocally(cmd *cobra.Command, k *planManager, p plan.Plan, approved bool, token string, limits machine.Limits) error {
+func runPlanLocally(cmd *cobra.Command, k *planManager, p plan.Plan, approved bool, token string, limits runner.Limits) error {
 	if err := errors.Join(rejectAgentOnlyPlan(p), k.machine.Ledger.Own()); err != nil {
 		return err
 	}

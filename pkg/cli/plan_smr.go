@@ -8,12 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/runner"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
-	"github.com/holdfast-storage/holdfast/pkg/layout"
-	"github.com/holdfast-storage/holdfast/pkg/ledger"
-	"github.com/holdfast-storage/holdfast/pkg/machine"
-	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/stack"
+	"github.com/holdfast-storage/holdfast/pkg/disk/raid/layout"
+	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
 )
 
 // warnOfSMR warns of the plan's disks that are known SMR models and will be in a parity array. The warning is not added to the plan's
@@ -23,7 +23,7 @@ func warnOfSMR(cmd *cobra.Command, p plan.Plan) {
 	if kind, _ := ledger.Subject(p); err != nil || kind != ledger.Stacks {
 		return
 	}
-	disks, _ := machine.NewDisks(diskConfig(cmd)).List(cmd.Context()) // the plan can be shown without its disks
+	disks, _ := runner.NewDisks(diskConfig(cmd)).List(cmd.Context()) // the plan can be shown without its disks
 	for _, used := range p.Disks {
 		d, err := disk.Named(disks, string(used.ID))
 		hasParity := slices.ContainsFunc(after.Layout.Slices, func(s layout.Slice) bool {

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/journal"
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
-	"github.com/holdfast-storage/holdfast/pkg/executor"
-	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
 
 // fakeDisks returns the root of a fake machine with disks D1, D2 and so on, of the given sizes in GiB.

@@ -15,18 +15,18 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
 
-	"github.com/holdfast-storage/holdfast/pkg/executor"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/osd"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
+	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/control/pools"
+	"github.com/holdfast-storage/holdfast/pkg/control/rebalance"
+	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stacksteps"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
-	"github.com/holdfast-storage/holdfast/pkg/plan"
-	"github.com/holdfast-storage/holdfast/pkg/pools"
-	"github.com/holdfast-storage/holdfast/pkg/rebalance"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/stack/live"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/pkg/userfile"
 )
 
 // policyFile is the format of a policy file. A pool's policy inherits unset fields from its device class, then from the cluster, then from
@@ -108,7 +108,7 @@ func (p *policySpec) check(name string) error {
 func stepKinds() []plan.Kind {
 	all := executor.Registry{}
 	for _, each := range []executor.Registry{
-		rebalance.Steps(nil, nil), pools.Steps(nil), osd.Registry(nil), osd.VolumeRegistry(nil), (&live.Machine{}).Registry(),
+		rebalance.Steps(nil, nil), pools.Steps(nil), osd.Registry(nil), osd.VolumeRegistry(nil), (&stacksteps.Machine{}).Registry(),
 	} {
 		maps.Copy(all, each)
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"sigs.k8s.io/yaml"
 
+	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
-	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
 const policyText = `

@@ -12,14 +12,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
+	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
-	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 func poolCommand() *cobra.Command {
@@ -293,7 +293,7 @@ func grantCSIPoolAccess(cmd *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := localapi.NewClient(dir).AdmitPools(cmd.Context()); err != nil {
+	if err := supervisorapi.NewClient(dir).AdmitPools(cmd.Context()); err != nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "note: Holdfast could not give the CSI users access to pool %[1]s (%[2]v). To use it for volumes, add "+
 			"`profile rbd pool=%[1]s` to the OSD capabilities of both CSI users (`ceph auth caps`)\n", name, err)
 	}

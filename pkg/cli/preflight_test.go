@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/control/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/preflight"
 )
 
 func TestPreflightFailsWhereSomethingStopsACluster(t *testing.T) {

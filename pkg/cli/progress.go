@@ -14,7 +14,7 @@ import (
 	"github.com/mattn/go-runewidth"
 	"golang.org/x/term"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 // progress prints a line for each finished step. On a terminal it also shows the running step on the last line. It uses no colours or
@@ -80,19 +80,19 @@ func (p *progress) close() {
 	p.draw()
 }
 
-func (p *progress) event(e localapi.Event) {
+func (p *progress) event(e supervisorapi.Event) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch e.State {
-	case localapi.EventStart:
+	case supervisorapi.EventStart:
 		p.running = append(p.running, runningStep{e.Step, time.Now()})
-	case localapi.EventDone:
+	case supervisorapi.EventDone:
 		p.line(e.Step, "  %-16s done  %5.1f s", e.Step, e.Took)
-	case localapi.EventSkip:
+	case supervisorapi.EventSkip:
 		p.line(e.Step, "  %-16s already done", e.Step)
-	case localapi.EventNote:
+	case supervisorapi.EventNote:
 		p.line("", "  note: %s", e.Text)
-	case localapi.EventReady, localapi.EventFail:
+	case supervisorapi.EventReady, supervisorapi.EventFail:
 		p.running = nil
 	}
 	p.draw()

@@ -5,29 +5,29 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/tests/bubble"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
+	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
-// steps simulates a bring-up in which time passes while a step runs.
-func steps(p *progress) {
-	p.event(localapi.Event{Step: "keys", State: localapi.EventStart})
-	p.event(localapi.Event{Step: "keys", State: localapi.EventSkip})
-	p.event(localapi.Event{Step: "monitors", State: localapi.EventStart})
+// showSteps simulates a bring-up in which time passes while a step runs.
+func showSteps(p *progress) {
+	p.event(supervisorapi.Event{Step: "keys", State: supervisorapi.EventStart})
+	p.event(supervisorapi.Event{Step: "keys", State: supervisorapi.EventSkip})
+	p.event(supervisorapi.Event{Step: "monitors", State: supervisorapi.EventStart})
 	time.Sleep(600 * time.Millisecond)
-	p.event(localapi.Event{State: localapi.EventNote, Text: "slow"})
-	p.event(localapi.Event{Step: "monitors", State: localapi.EventDone, Took: 0.6})
-	p.event(localapi.Event{Step: "stop osd.0", State: localapi.EventStart})
-	p.event(localapi.Event{Step: "stop osd.1", State: localapi.EventStart})
+	p.event(supervisorapi.Event{State: supervisorapi.EventNote, Text: "slow"})
+	p.event(supervisorapi.Event{Step: "monitors", State: supervisorapi.EventDone, Took: 0.6})
+	p.event(supervisorapi.Event{Step: "stop osd.0", State: supervisorapi.EventStart})
+	p.event(supervisorapi.Event{Step: "stop osd.1", State: supervisorapi.EventStart})
 	p.close()
 }
 
 const steady = "  keys             already done\n  note: slow\n  monitors         done    0.6 s\n"
 
 func TestProgressWithoutATerminalIsPlainLines(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	fakeclock.Test(t, func(t *testing.T) {
 		var out strings.Builder
-		steps(startProgress(&out, 0))
+		showSteps(startProgress(&out, 0))
 		if out.String() != steady {
 			t.Errorf("got %q", out.String())
 		}
@@ -35,9 +35,9 @@ func TestProgressWithoutATerminalIsPlainLines(t *testing.T) {
 }
 
 func TestProgressOnATerminalShowsTheRunningStepInPlace(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	fakeclock.Test(t, func(t *testing.T) {
 		var out strings.Builder
-		steps(startProgress(&out, 80))
+		showSteps(startProgress(&out, 80))
 		text := out.String()
 		for _, want := range []string{
 			"\r  keys             ...     0.0 s", "\r  monitors         ...     0.0 s", "\r  monitors         ...     0.2 s",
@@ -57,10 +57,10 @@ func TestProgressOnATerminalShowsTheRunningStepInPlace(t *testing.T) {
 }
 
 func TestProgressFitsANarrowTerminal(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	fakeclock.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		p := startProgress(&out, 12)
-		p.event(localapi.Event{Step: "file system", State: localapi.EventStart})
+		p.event(supervisorapi.Event{Step: "file system", State: supervisorapi.EventStart})
 		p.close()
 		for piece := range strings.FieldsFuncSeq(out.String(), func(r rune) bool { return r == '\r' || r == '\n' }) {
 			if len(piece) > 11 {

@@ -13,12 +13,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/headroom"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/headroom"
 )
 
 const (
@@ -66,7 +66,7 @@ func adminCephTool(cmd *cobra.Command) (cephTool, error) {
 	if err != nil {
 		return t, err
 	}
-	if id, _ := daemon.ReadIdentity(dir); id.Client != "" { // Ceph's default configuration may be that of another cluster
+	if id, _ := config.ReadIdentity(dir); id.Client != "" { // Ceph's default configuration may be that of another cluster
 		return t, fault.New(fault.Precondition, "--full needs the key of the cluster's administrator, which a client does not have: "+
 			"free space on the cluster's machine first, or delete a volume")
 	}
@@ -122,7 +122,7 @@ func asPercent(ratio float64) string { return fmt.Sprintf("%.4g %%", 100*ratio) 
 func reclaimAll(ctx context.Context, reclaim func(context.Context) (volumeapi.Reclaimed, error)) (volumeapi.Reclaimed, error) {
 	var all volumeapi.Reclaimed
 	idle := 0
-	err := poll.Until(ctx, reclaimInterval, func() (bool, error) {
+	err := wait.Until(ctx, reclaimInterval, func() (bool, error) {
 		done, err := reclaim(ctx)
 		switch {
 		case errors.Is(err, fault.Exhausted): // the services have not seen the new ratio yet
@@ -147,7 +147,7 @@ func reclaimAll(ctx context.Context, reclaim func(context.Context) (volumeapi.Re
 func awaitFreeSpace(ctx context.Context, cmd *cobra.Command, c headroom.Cluster, old float64) error {
 	fmt.Fprintf(cmd.ErrOrStderr(), "you can now delete files and run fstrim; this command exits when every OSD is less than %s full\n",
 		asPercent(old))
-	err := poll.Until(ctx, reclaimInterval, func() (bool, error) {
+	err := wait.Until(ctx, reclaimInterval, func() (bool, error) {
 		now, err := headroom.Look(ctx, c)
 		return err == nil && now.Fullest < old, err
 	})

@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 func rescueCommand() *cobra.Command {
@@ -110,7 +110,7 @@ func rescueArgs(cmd *cobra.Command, dir string) []string {
 	return args[:len(args):len(args)]
 }
 
-func surveyRescue(cmd *cobra.Command, args []string) (found localapi.Rescue, err error) {
+func surveyRescue(cmd *cobra.Command, args []string) (found supervisorapi.Rescue, err error) {
 	program, err := findDaemon()
 	if err != nil {
 		return found, err
@@ -144,7 +144,7 @@ func confirmRescue(cmd *cobra.Command, given, token string) error {
 		"use --token %s", given, shell.Quote(token))
 }
 
-func printRescue(w io.Writer, found localapi.Rescue) {
+func printRescue(w io.Writer, found supervisorapi.Rescue) {
 	fmt.Fprintf(w, "cluster %s: %s\n", found.FSID, found.Reason)
 	if found.Restored {
 		return

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/settings"
+	"github.com/holdfast-storage/holdfast/pkg/machine/settingscopy"
 )
 
 // storesNoSetting lists the commands that leave nothing in the cluster which a user would have to configure again. An entry includes the
@@ -26,7 +26,7 @@ var storesNoSetting = []string{
 
 func TestARescueKeepsEachSettingOrListsItAsLost(t *testing.T) {
 	var names []string
-	for _, c := range commands(t) {
+	for _, c := range allCommands(t) {
 		name := strings.TrimPrefix(c.CommandPath(), "holdfast ")
 		switch {
 		case name == "up" || name == "join":
@@ -40,7 +40,7 @@ func TestARescueKeepsEachSettingOrListsItAsLost(t *testing.T) {
 		}
 	}
 	known := slices.Clone(storesNoSetting)
-	for _, s := range settings.All() {
+	for _, s := range settingscopy.All() {
 		known = append(known, s.Commands...)
 	}
 	covers := func(entry, name string) bool { return strings.HasPrefix(name+" ", entry+" ") }

@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/share"
+	"github.com/holdfast-storage/holdfast/pkg/share/shareapi"
 )
 
 const (
@@ -31,7 +31,7 @@ func shareCommand() *cobra.Command {
 }
 
 func completeShares(cmd *cobra.Command, _ []string, _ string) (names []string, _ cobra.ShellCompDirective) {
-	o, _ := callSupervisor(cmd, shareapi.List, peer.None{}) // a completion shows no error
+	o, _ := callSupervisor(cmd, shareapi.List, jsonrpc.None{}) // a completion shows no error
 	for _, e := range o.Shares {
 		names = append(names, e.Name)
 	}
@@ -44,7 +44,7 @@ func shareList() *cobra.Command {
 		Example: "  holdfast share list\n  holdfast share list photos",
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: completeFirst(completeShares),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := callSupervisor(cmd, shareapi.List, peer.None{})
+			o, err := callSupervisor(cmd, shareapi.List, jsonrpc.None{})
 			if err != nil {
 				return err
 			}
@@ -123,7 +123,7 @@ func addShareWarningFlags(cmd *cobra.Command) {
 
 // warnOfShareChange prints the warnings of a request's dry run, whose field is dryRun. On a terminal, the user must then agree.
 func warnOfShareChange[Request any](
-	cmd *cobra.Command, method peer.Method[Request, shareapi.Overview], request *Request, dryRun *bool,
+	cmd *cobra.Command, method jsonrpc.Method[Request, shareapi.Overview], request *Request, dryRun *bool,
 ) error {
 	*dryRun = true
 	o, err := callSupervisor(cmd, method, *request)
@@ -139,7 +139,7 @@ func warnOfShareChange[Request any](
 }
 
 func warnAndChangeShares[Request any](
-	cmd *cobra.Command, method peer.Method[Request, shareapi.Overview], request *Request, dryRun *bool, change string,
+	cmd *cobra.Command, method jsonrpc.Method[Request, shareapi.Overview], request *Request, dryRun *bool, change string,
 ) error {
 	if err := warnOfShareChange(cmd, method, request, dryRun); err != nil {
 		return err
@@ -148,7 +148,9 @@ func warnAndChangeShares[Request any](
 }
 
 // changeShares makes a call, and prints the change unless it was refused.
-func changeShares[Request any](cmd *cobra.Command, method peer.Method[Request, shareapi.Overview], request Request, change string) error {
+func changeShares[Request any](
+	cmd *cobra.Command, method jsonrpc.Method[Request, shareapi.Overview], request Request, change string,
+) error {
 	o, err := callSupervisor(cmd, method, request)
 	if err != nil {
 		return err

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/share"
+	"github.com/holdfast-storage/holdfast/pkg/share/shareapi"
 )
 
 // shareFlags are the flags of `share add`.

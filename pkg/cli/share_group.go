@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/share"
+	"github.com/holdfast-storage/holdfast/pkg/share/shareapi"
 )
 
 func shareGroupCommand() *cobra.Command {
@@ -74,7 +74,7 @@ func shareGroupList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the groups, their members and their shares", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			groups, err := callSupervisor(cmd, shareapi.ListGroups, peer.None{})
+			groups, err := callSupervisor(cmd, shareapi.ListGroups, jsonrpc.None{})
 			if err != nil {
 				return err
 			}

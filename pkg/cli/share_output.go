@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/share/shareapi"
 )
 
 func shareTable(o shareapi.Overview) *Table {

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/share"
+	"github.com/holdfast-storage/holdfast/pkg/share/shareapi"
 )
 
 func shareGrant() *cobra.Command {

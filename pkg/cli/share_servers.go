@@ -8,11 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/debianservers"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/share"
+	"github.com/holdfast-storage/holdfast/pkg/share/debianservers"
+	"github.com/holdfast-storage/holdfast/pkg/share/shareapi"
 )
 
 const disableServersFlag = "disable-default-servers"
@@ -30,7 +30,7 @@ func offerToDisableServers(cmd *cobra.Command, protocols []share.Protocol) (woul
 	if len(units) == 0 {
 		return false, nil
 	}
-	o, err := callSupervisor(cmd, shareapi.List, peer.None{})
+	o, err := callSupervisor(cmd, shareapi.List, jsonrpc.None{})
 	if err != nil {
 		return false, err
 	}

@@ -11,13 +11,13 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/share"
-	"github.com/holdfast-storage/holdfast/pkg/internal/shares/shareapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/pkg/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
+	"github.com/holdfast-storage/holdfast/pkg/share"
+	"github.com/holdfast-storage/holdfast/pkg/share/shareapi"
 )
 
 func shareUserCommand() *cobra.Command {
@@ -89,7 +89,7 @@ func shareUserList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the users and their shares", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			users, err := callSupervisor(cmd, shareapi.ListUsers, peer.None{})
+			users, err := callSupervisor(cmd, shareapi.ListUsers, jsonrpc.None{})
 			if err != nil {
 				return err
 			}

@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/sizes"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/cli/sizes"
 )
 
 // checkAbsolute refuses a leading plus, which other tools read as "this much more".

@@ -12,13 +12,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/members"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/members"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 func statusCommand() *cobra.Command {
@@ -109,7 +109,7 @@ func exitByHealth(cmd *cobra.Command, level health.Level) error {
 func currentStatus(ctx context.Context, dir string) (*statusapi.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, supervisorTimeout)
 	defer cancel()
-	status, err := localapi.NewClient(dir).Status(ctx)
+	status, err := supervisorapi.NewClient(dir).Status(ctx)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return nil, fault.New(fault.Unavailable, "the supervisor has not responded for %s, so the health is unknown: kill the process "+
 			"`holdfastd standalone`, and run `holdfast up`; Ceph keeps running meanwhile", supervisorTimeout)
@@ -117,7 +117,7 @@ func currentStatus(ctx context.Context, dir string) (*statusapi.Status, error) {
 	if !errors.Is(err, fault.Unavailable) {
 		return status, err
 	}
-	return localapi.Offline(dir)
+	return supervisorapi.Offline(dir)
 }
 
 // addAgentChecks adds the health checks for disks, stacks and plans of the agents that are running.

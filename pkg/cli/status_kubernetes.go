@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/kube/kubectl"
 )
 
 // healthReport holds the fields that a CephCluster's status shares with `holdfast status -o json`.

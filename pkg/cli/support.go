@@ -11,14 +11,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
+	"github.com/holdfast-storage/holdfast/pkg/control/support"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/support"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
+	"github.com/holdfast-storage/holdfast/pkg/kube/kubectl"
 	"github.com/holdfast-storage/holdfast/pkg/kube/kubesupport"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 func supportCommand() *cobra.Command {
@@ -48,7 +48,7 @@ func runSupportHere(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return fmt.Errorf("find the path of this executable: %w", err)
 	}
-	offline, err := localapi.Offline(dir) // a damaged directory is still worth collecting
+	offline, err := supervisorapi.Offline(dir) // a damaged directory is still worth collecting
 	isDown := err == nil && offline.State == statusapi.StateDown
 	source, err := support.Machine{Dir: dir, Holdfast: program, Runner: command.System{}, IsDown: isDown}.Source()
 	if err != nil {

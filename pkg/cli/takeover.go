@@ -8,14 +8,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/rookconvert"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/takeover"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/takeoversteps"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/kube/kubectl"
+	"github.com/holdfast-storage/holdfast/pkg/kube/rook/check"
+	"github.com/holdfast-storage/holdfast/pkg/kube/rook/convert"
+	"github.com/holdfast-storage/holdfast/pkg/kube/rook/steps"
 )
 
 const takeoverNotice = "This feature is experimental: it has not run with real ceph-csi on several nodes. Have a backup."
@@ -72,7 +72,7 @@ func rookClient(cmd *cobra.Command) kubectl.Client {
 }
 
 func checkNoTakeover(cmd *cobra.Command) error {
-	t, err := takeoversteps.Find(cmd.Context(), rookClient(cmd))
+	t, err := steps.Find(cmd.Context(), rookClient(cmd))
 	switch {
 	case errors.Is(err, fault.NotFound):
 		return nil
@@ -88,17 +88,17 @@ func checkNoTakeover(cmd *cobra.Command) error {
 }
 
 // checkRook returns an error if there is an obstacle. It then prints the report in any case.
-func checkRook(cmd *cobra.Command, printsReport bool) (report takeover.Report, err error) {
-	converter, err := rookconvert.New()
+func checkRook(cmd *cobra.Command, printsReport bool) (report check.Report, err error) {
+	converter, err := convert.New()
 	if err != nil {
 		return report, err
 	}
 	fmt.Fprintln(cmd.ErrOrStderr(), "reading Rook's objects and Ceph's maps")
-	cluster, err := takeover.Survey(cmd.Context(), rookClient(cmd))
+	cluster, err := check.Survey(cmd.Context(), rookClient(cmd))
 	if err != nil {
 		return report, err
 	}
-	report = takeover.Check(cluster, converter)
+	report = check.Check(cluster, converter)
 	if printsReport || len(report.Obstacles) > 0 {
 		err = emit(cmd, report, nil, func(w io.Writer) { printTakeoverReport(w, report) })
 	}
@@ -108,14 +108,14 @@ func checkRook(cmd *cobra.Command, printsReport bool) (report takeover.Report, e
 	return report, err
 }
 
-func printNextTakeoverStep(cmd *cobra.Command, report takeover.Report) {
+func printNextTakeoverStep(cmd *cobra.Command, report check.Report) {
 	fmt.Fprintf(cmd.ErrOrStderr(), "No obstacle was found, and nothing was changed. %s\nnext: kubectl holdfast takeover start -n %s "+
 		"--token %s\n",
 		takeoverNotice, shell.Quote(report.Namespace), shell.Quote(report.Token))
 }
 
 // printTakeoverReport prints the obstacles last, where they stay on the screen.
-func printTakeoverReport(w io.Writer, r takeover.Report) {
+func printTakeoverReport(w io.Writer, r check.Report) {
 	fmt.Fprintf(w, "Rook's cluster in the namespace %s, with the ID %s\n", r.Namespace, cmp.Or(r.FSID, "unknown"))
 	if len(r.Restarts) > 0 {
 		fmt.Fprintln(w, "\nThese daemons would restart, one at a time; the monitors and some others restart again at the end:")

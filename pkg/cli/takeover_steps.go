@@ -10,15 +10,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/takeover"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/takeoverstate"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/takeoversteps"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/kube/rook/check"
+	"github.com/holdfast-storage/holdfast/pkg/kube/rook/state"
+	"github.com/holdfast-storage/holdfast/pkg/kube/rook/steps"
 )
 
-func findTakeover(cmd *cobra.Command) (*takeoversteps.Takeover, error) {
-	t, err := takeoversteps.Find(cmd.Context(), rookClient(cmd))
+func findTakeover(cmd *cobra.Command) (*steps.Takeover, error) {
+	t, err := steps.Find(cmd.Context(), rookClient(cmd))
 	if err == nil {
 		t.Progress = func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), text) }
 	}
@@ -95,11 +95,11 @@ func beginTakeover(cmd *cobra.Command, token string) error {
 	}
 	client := rookClient(cmd)
 	client.Namespace = report.Namespace
-	return takeoversteps.Create(cmd.Context(), client, report.Plan)
+	return steps.Create(cmd.Context(), client, report.Plan)
 }
 
 // printTakeoverState does nothing if t is nil.
-func printTakeoverState(cmd *cobra.Command, t *takeoversteps.Takeover, would string) (err error) {
+func printTakeoverState(cmd *cobra.Command, t *steps.Takeover, would string) (err error) {
 	if t != nil {
 		_, err = fmt.Fprintf(cmd.OutOrStdout(), "Holdfast runs %d of %d daemons in the namespace %s. The command would %s.\n",
 			t.Status.Swapped, len(t.Plan.Daemons), t.Namespace(), would)
@@ -122,7 +122,7 @@ func takeoverBack() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if isDryRun(cmd) || !yes && t.Request != takeoverstate.Back {
+			if isDryRun(cmd) || !yes && t.Request != state.Back {
 				if err := printTakeoverState(cmd, t, "restart them under Rook, one at a time"); err != nil || isDryRun(cmd) {
 					return err
 				}
@@ -157,7 +157,7 @@ func takeoverFinish() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if isDryRun(cmd) || t.Request != takeoverstate.Finish {
+			if isDryRun(cmd) || t.Request != state.Finish {
 				if confirmed, err := confirmFinish(cmd, t, token); !confirmed {
 					return err
 				}
@@ -175,8 +175,8 @@ func takeoverFinish() *cobra.Command {
 	return cmd
 }
 
-func confirmFinish(cmd *cobra.Command, t *takeoversteps.Takeover, given string) (bool, error) {
-	token := takeover.TokenOf(t.Plan, takeoverstate.Finish)
+func confirmFinish(cmd *cobra.Command, t *steps.Takeover, given string) (bool, error) {
+	token := check.TokenOf(t.Plan, state.Finish)
 	fmt.Fprintln(cmd.ErrOrStderr(), "This cannot be undone. Stop any GitOps tool from applying Rook's resources and classes first.")
 	if !isDryRun(cmd) {
 		err := confirmTakeover(cmd, given, token, t.Namespace())
@@ -184,13 +184,13 @@ func confirmFinish(cmd *cobra.Command, t *takeoversteps.Takeover, given string) 
 	}
 	return false, emit(cmd, map[string]any{"token": token, "objects": t.Plan.Objects}, nil, func(w io.Writer) {
 		for _, o := range t.Plan.Objects {
-			fmt.Fprintln(w, "Holdfast would manage", o["kind"], takeover.NameOf(o))
+			fmt.Fprintln(w, "Holdfast would manage", o["kind"], check.NameOf(o))
 		}
 		fmt.Fprintf(cmd.ErrOrStderr(), "next: repeat the command with --token %s and without --dry-run\n", shell.Quote(token))
 	})
 }
 
-func printRookRemains(w io.Writer, r takeoversteps.Remains) {
+func printRookRemains(w io.Writer, r steps.Remains) {
 	if len(r.HelmClasses) > 0 {
 		fmt.Fprintf(w, "These classes still use Rook's drivers. Uninstall their Helm release, and then repeat `takeover finish`:\n  %s\n",
 			strings.Join(r.HelmClasses, "\n  "))
@@ -237,7 +237,7 @@ func takeoverVolumes() *cobra.Command {
 			if err == nil {
 				err = emitMovedVolumes(cmd, outcomes, &remains)
 			}
-			if left := slices.DeleteFunc(outcomes, func(o takeoversteps.Outcome) bool { return o.Stays == "" }); err == nil && len(left) > 0 {
+			if left := slices.DeleteFunc(outcomes, func(o steps.Outcome) bool { return o.Stays == "" }); err == nil && len(left) > 0 {
 				err = fault.New(fault.Precondition, "%d could not move", len(left))
 			}
 			return err
@@ -250,7 +250,7 @@ func takeoverVolumes() *cobra.Command {
 }
 
 // emitMovedVolumes prints a preview if remains is nil.
-func emitMovedVolumes(cmd *cobra.Command, outcomes []takeoversteps.Outcome, remains *takeoversteps.Remains) error {
+func emitMovedVolumes(cmd *cobra.Command, outcomes []steps.Outcome, remains *steps.Remains) error {
 	table, moves := &Table{Header: []string{"OBJECT", "CLAIM", "RESULT"}}, "moved"
 	if remains == nil {
 		moves = "would move"
@@ -262,7 +262,7 @@ func emitMovedVolumes(cmd *cobra.Command, outcomes []takeoversteps.Outcome, rema
 		}
 		table.Rows = append(table.Rows, []string{o.Object, cmp.Or(o.Claim, "-"), result})
 	}
-	return emit(cmd, map[string]any{"volumes": append([]takeoversteps.Outcome{}, outcomes...), "remains": remains}, nil, func(w io.Writer) {
+	return emit(cmd, map[string]any{"volumes": append([]steps.Outcome{}, outcomes...), "remains": remains}, nil, func(w io.Writer) {
 		if len(outcomes) == 0 {
 			fmt.Fprintln(w, "ceph-csi has no volume or snapshot in this cluster.")
 		} else {

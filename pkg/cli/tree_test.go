@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/holdfast-storage/holdfast/tests/manual"
+	"github.com/holdfast-storage/holdfast/tests/harness/manual"
 )
 
 // parseCommandLine finds a command and parses its flags. It refuses hidden flags, which exist only for tests.
@@ -31,7 +31,7 @@ func parseCommandLine(args []string) (*cobra.Command, error) {
 }
 
 func TestEveryCommandFollowsTheRulesOfTheCommandLine(t *testing.T) {
-	for _, c := range commands(t) {
+	for _, c := range allCommands(t) {
 		t.Run(c.CommandPath(), func(t *testing.T) {
 			var help strings.Builder
 			c.SetOut(&help)

@@ -15,12 +15,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
-	"github.com/holdfast-storage/holdfast/pkg/internal/webui/web"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
+	"github.com/holdfast-storage/holdfast/pkg/web"
+	"github.com/holdfast-storage/holdfast/pkg/web/model"
 )
 
 func uiCommand() *cobra.Command {
@@ -64,8 +64,8 @@ func uiUser(cmd *cobra.Command) (web.User, error) {
 }
 
 // changeUI sends a change of the web page's settings to the supervisor.
-func changeUI(cmd *cobra.Command, change overview.SettingsChange) (overview.Address, error) {
-	return callUI[overview.Address](cmd, overview.PathSettings, change)
+func changeUI(cmd *cobra.Command, change model.SettingsChange) (model.Address, error) {
+	return callUI[model.Address](cmd, model.PathSettings, change)
 }
 
 func callUI[Response any](cmd *cobra.Command, path string, request any) (response Response, _ error) {
@@ -73,8 +73,8 @@ func callUI[Response any](cmd *cobra.Command, path string, request any) (respons
 	if err != nil {
 		return response, err
 	}
-	supervisor := overview.Client{HTTP: unixhttp.NewClient(localapi.Socket(dir)), URL: "http://supervisor", Peer: "the supervisor"}
-	response, err = overview.Call[Response](cmd.Context(), supervisor, path, request)
+	supervisor := model.Client{HTTP: jsonrpc.NewUnixClient(supervisorapi.Socket(dir)), URL: "http://supervisor", Peer: "the supervisor"}
+	response, err = model.Call[Response](cmd.Context(), supervisor, path, request)
 	switch {
 	case errors.Is(err, os.ErrPermission):
 		return response, fault.New(fault.Denied, "only root can manage the web page of the cluster in %s: use sudo", dir)
@@ -89,7 +89,7 @@ func runUI(cmd *cobra.Command, _ []string) error {
 	if err != nil {
 		return err
 	}
-	var change overview.SettingsChange
+	var change model.SettingsChange
 	if listen, _ := cmd.Flags().GetString("listen"); cmd.Flags().Changed("listen") {
 		change.Listen = &listen
 	}
@@ -123,7 +123,7 @@ type uiLogin struct {
 }
 
 // printLogin prints the link to stdout, and hints to stderr.
-func printLogin(cmd *cobra.Command, address overview.Address, key []byte, user web.User) error {
+func printLogin(cmd *cobra.Command, address model.Address, key []byte, user web.User) error {
 	now := time.Now()
 	link, err := web.LoginLink(address.URL, bytes.TrimSpace(key), user, now)
 	if err != nil {
@@ -138,7 +138,7 @@ func printLogin(cmd *cobra.Command, address overview.Address, key []byte, user w
 	})
 }
 
-func printAccessHints(hints io.Writer, address overview.Address) {
+func printAccessHints(hints io.Writer, address model.Address) {
 	if _, port, _ := net.SplitHostPort(address.Listen); address.URL == "http://"+address.Listen+"/" {
 		host, _ := os.Hostname()
 		fmt.Fprintf(hints, "\nFrom another machine, forward the port first: ssh -L %s %s\n",
@@ -154,7 +154,7 @@ func uiStopCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "stop", Short: "Stop the web page until the next `holdfast ui`", Args: cobra.NoArgs, Example: "  holdfast ui stop",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, err := changeUI(cmd, overview.SettingsChange{Stop: true})
+			_, err := changeUI(cmd, model.SettingsChange{Stop: true})
 			if err == nil {
 				fmt.Fprintln(cmd.ErrOrStderr(), "the web page is stopped")
 			}
@@ -168,7 +168,7 @@ func uiLogoutCommand() *cobra.Command {
 		Use: "logout --all", Short: "Log out all users of the web page, and revoke unused links", Args: cobra.NoArgs,
 		Example: "  holdfast ui logout --all",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, err := changeUI(cmd, overview.SettingsChange{EndSessions: true})
+			_, err := changeUI(cmd, model.SettingsChange{EndSessions: true})
 			if err == nil {
 				fmt.Fprintln(cmd.ErrOrStderr(), "all users are logged out")
 			}

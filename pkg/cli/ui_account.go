@@ -9,12 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/internal/webui/accounts"
-	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/web/accounts"
+	"github.com/holdfast-storage/holdfast/pkg/web/model"
 )
 
 func uiAccountCommand() *cobra.Command {
@@ -29,8 +29,8 @@ func uiAccountCommand() *cobra.Command {
 
 const inputHelp = "On a terminal, the command asks for the password. Otherwise it reads one line from standard input."
 
-func changeAccount(cmd *cobra.Command, a overview.Action) ([]overview.Account, error) {
-	return callUI[[]overview.Account](cmd, overview.PathAccounts, a)
+func changeAccount(cmd *cobra.Command, a model.Action) ([]model.Account, error) {
+	return callUI[[]model.Account](cmd, model.PathAccounts, a)
 }
 
 // checkAccount is for a dry run, and for the time before a user types a password.
@@ -38,8 +38,8 @@ func checkAccount(cmd *cobra.Command, name string, wanted bool) error {
 	if err := accounts.CheckName(name); err != nil {
 		return err
 	}
-	all, err := changeAccount(cmd, overview.Action{})
-	switch exists := slices.ContainsFunc(all, func(a overview.Account) bool { return a.Name == name }); {
+	all, err := changeAccount(cmd, model.Action{})
+	switch exists := slices.ContainsFunc(all, func(a model.Account) bool { return a.Name == name }); {
 	case err != nil:
 		return err
 	case exists && !wanted:
@@ -52,9 +52,9 @@ func checkAccount(cmd *cobra.Command, name string, wanted bool) error {
 }
 
 // sendPassword asks for the password of an action, and performs it.
-func sendPassword(cmd *cobra.Command, a overview.Action) error {
+func sendPassword(cmd *cobra.Command, a model.Action) error {
 	err := readNewPassword(cmd, func(password storage.Secret) error {
-		a.Password = overview.Secret(password.Reveal())
+		a.Password = model.Secret(password.Reveal())
 		return accounts.CheckPassword(a.Name, a.Password)
 	})
 	if err == nil {
@@ -70,7 +70,7 @@ func uiAccountAdd() *cobra.Command {
 		Example: "  holdfast ui account add ann\n  holdfast ui account add hall --role viewer",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			a := overview.Action{Verb: overview.AddAccount, Name: args[0], Role: overview.Role(role)}
+			a := model.Action{Verb: model.AddAccount, Name: args[0], Role: model.Role(role)}
 			if err := accounts.CheckRole(a.Role); err != nil {
 				return err
 			}
@@ -84,7 +84,7 @@ func uiAccountAdd() *cobra.Command {
 			if err := sendPassword(cmd, a); err != nil {
 				return err
 			}
-			address, err := changeUI(cmd, overview.SettingsChange{})
+			address, err := changeUI(cmd, model.SettingsChange{})
 			if err != nil {
 				return fmt.Errorf("account %s was added, but the web page does not start: %w", a.Name, err)
 			}
@@ -93,7 +93,7 @@ func uiAccountAdd() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&role, "role", string(overview.Admin), "admin, or viewer for an account that cannot change anything")
+	cmd.Flags().StringVar(&role, "role", string(model.Admin), "admin, or viewer for an account that cannot change anything")
 	addDryRunFlag(cmd)
 	return cmd
 }
@@ -106,10 +106,10 @@ func uiAccountPassword() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := checkAccount(cmd, args[0], true)
 			if err == nil && !isDryRun(cmd) {
-				err = sendPassword(cmd, overview.Action{Verb: overview.SetAccountPassword, Name: args[0]})
+				err = sendPassword(cmd, model.Action{Verb: model.SetAccountPassword, Name: args[0]})
 			}
 			if err == nil && !isDryRun(cmd) && reset {
-				_, err = changeAccount(cmd, overview.Action{Verb: overview.ResetAccountTOTP, Name: args[0]})
+				_, err = changeAccount(cmd, model.Action{Verb: model.ResetAccountTOTP, Name: args[0]})
 			}
 			if err == nil {
 				fmt.Fprintf(cmd.OutOrStdout(), "~ the password of account %s\n", args[0])
@@ -124,16 +124,16 @@ func uiAccountPassword() *cobra.Command {
 
 func uiAccountList() *cobra.Command {
 	type row struct {
-		Name          string        `json:"name"`
-		Role          overview.Role `json:"role"`
-		TOTP          bool          `json:"totp"`
-		RecoveryCodes int           `json:"recovery_codes"`
-		Changed       time.Time     `json:"changed"`
+		Name          string     `json:"name"`
+		Role          model.Role `json:"role"`
+		TOTP          bool       `json:"totp"`
+		RecoveryCodes int        `json:"recovery_codes"`
+		Changed       time.Time  `json:"changed"`
 	}
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the accounts", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			all, err := changeAccount(cmd, overview.Action{})
+			all, err := changeAccount(cmd, model.Action{})
 			if err != nil {
 				return err
 			}
@@ -161,7 +161,7 @@ func uiAccountRemove() *cobra.Command {
 			if isDryRun(cmd) {
 				err = checkAccount(cmd, args[0], true)
 			} else {
-				_, err = changeAccount(cmd, overview.Action{Verb: overview.RemoveAccount, Name: args[0]})
+				_, err = changeAccount(cmd, model.Action{Verb: model.RemoveAccount, Name: args[0]})
 			}
 			if err == nil {
 				fmt.Fprintf(cmd.OutOrStdout(), "- account %s\n", args[0])

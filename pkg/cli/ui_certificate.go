@@ -13,15 +13,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/certstore"
-	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/objectstore"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/certstore"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 // certificateOptions holds the flags of `holdfast ui certificate`, and the values derived from them.
@@ -72,7 +72,7 @@ func (o *certificateOptions) run(cmd *cobra.Command, args []string) error {
 	if o.store.DataDir, err = dataDir(cmd); err != nil {
 		return err
 	}
-	if _, err := daemon.ReadIdentity(o.store.DataDir); err != nil {
+	if _, err := config.ReadIdentity(o.store.DataDir); err != nil {
 		return err
 	}
 	if _, err := o.store.PEM(certstore.UI); err != nil { // without read permission, fail instead of showing "default"
@@ -134,7 +134,7 @@ func (o *certificateOptions) checkGateway(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	status, err := localapi.NewClient(o.store.DataDir).Status(cmd.Context())
+	status, err := supervisorapi.NewClient(o.store.DataDir).Status(cmd.Context())
 	if g.Off || err != nil || status.State != statusapi.StateUp {
 		return fault.New(fault.Precondition, "the S3 gateway is not running: start it with `%s up --s3`, then repeat this command", self(cmd))
 	}
@@ -182,8 +182,8 @@ func (o *certificateOptions) activate(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	server, _ := certs.ReadServer(file)            // the supervisor reports any error in the file
-	access, _ := objectstore.Load(o.store.DataDir) // holds the chain that the gateway last served
+	server, _ := pki.ReadServer(file)     // the supervisor reports any error in the file
+	access, _ := s3.Load(o.store.DataDir) // holds the chain that the gateway last served
 	if g.Certificate != file || !bytes.Equal(server.Chain, access.CA) {
 		if err := o.setGateway(cmd, g, file); err != nil {
 			return fmt.Errorf("the certificate is stored, but the S3 gateway does not serve it yet: %w; repeat this command", err)
@@ -196,7 +196,7 @@ func (o *certificateOptions) setGateway(cmd *cobra.Command, g certstore.Gateway,
 	if !g.Off {
 		fmt.Fprintln(cmd.ErrOrStderr(), "Restarting the S3 gateway.")
 	}
-	return localapi.NewClient(o.store.DataDir).SetGateway(cmd.Context(), localapi.Gateway{Off: g.Off, Certificate: certificate})
+	return supervisorapi.NewClient(o.store.DataDir).SetGateway(cmd.Context(), supervisorapi.Gateway{Off: g.Off, Certificate: certificate})
 }
 
 func (o *certificateOptions) removeCertificates(cmd *cobra.Command) error {
@@ -208,7 +208,7 @@ func (o *certificateOptions) removeCertificates(cmd *cobra.Command) error {
 		return err
 	}
 	if slices.Contains(o.services, certstore.S3) && g.Certificate != "" { // do this first, so that the gateway never lacks its file
-		if err := o.setGateway(cmd, g, localapi.NoCertificate); err != nil {
+		if err := o.setGateway(cmd, g, supervisorapi.NoCertificate); err != nil {
 			return fmt.Errorf("remove the certificate of the S3 gateway: %w", err)
 		}
 	}

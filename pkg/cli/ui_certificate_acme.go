@@ -11,17 +11,17 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/acmedns"
-	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/certstore"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/machine/certstore"
+	"github.com/holdfast-storage/holdfast/pkg/machine/certstore/acme"
 )
 
 // acmeOptions are the flags of `holdfast ui certificate NAME`.
 type acmeOptions struct {
 	flags                *pflag.FlagSet
-	given                acmedns.Settings
+	given                acme.Settings
 	agree, renew, noWait bool
 }
 
@@ -57,7 +57,7 @@ func (a *acmeOptions) firstGiven() (name string) {
 }
 
 // applyTo returns the remembered settings with the given flags applied. An empty value resets a setting.
-func (a *acmeOptions) applyTo(s acmedns.Settings) (acmedns.Settings, error) {
+func (a *acmeOptions) applyTo(s acme.Settings) (acme.Settings, error) {
 	if a.flags.Changed("hook") {
 		s.Webhook, s.CredentialsFile = "", ""
 	}
@@ -85,7 +85,7 @@ func (a *acmeOptions) applyTo(s acmedns.Settings) (acmedns.Settings, error) {
 }
 
 func (o *certificateOptions) order(cmd *cobra.Command, text string) error {
-	name, err := acmedns.ParseName(text)
+	name, err := acme.ParseName(text)
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (o *certificateOptions) order(cmd *cobra.Command, text string) error {
 	switch {
 	case errors.As(err, &missing):
 		fmt.Fprintf(cmd.ErrOrStderr(), "next: create the DNS TXT record, then run `%s`\n", again)
-		return emit(cmd, map[string]acmedns.Record{"record": missing.record}, nil, func(w io.Writer) { printRecord(w, missing.record) })
+		return emit(cmd, map[string]acme.Record{"record": missing.record}, nil, func(w io.Writer) { printRecord(w, missing.record) })
 	case err != nil && cmd.Context().Err() != nil:
 		return fault.New(fault.Aborted, "interrupted: run `%s` to continue with the same DNS TXT record", again)
 	case err != nil:
@@ -123,16 +123,16 @@ func (o *certificateOptions) order(cmd *cobra.Command, text string) error {
 }
 
 // missingRecordError stops an ACME order if the DNS record is missing and --no-wait is set.
-type missingRecordError struct{ record acmedns.Record }
+type missingRecordError struct{ record acme.Record }
 
 func (e *missingRecordError) Error() string { return "create the record " + e.record.String() }
 
-func (a *acmeOptions) request(cmd *cobra.Command, name string, settings acmedns.Settings) acmedns.Request {
-	r := acmedns.Request{
+func (a *acmeOptions) request(cmd *cobra.Command, name string, settings acme.Settings) acme.Request {
+	r := acme.Request{
 		Name: name, Settings: settings, Runner: command.System{},
 		Agree:    func(terms string) error { return a.confirmTerms(cmd, terms) },
 		Progress: func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), text) },
-		Show: func(record acmedns.Record) error {
+		Show: func(record acme.Record) error {
 			if a.noWait {
 				return &missingRecordError{record}
 			}
@@ -147,7 +147,7 @@ func (a *acmeOptions) request(cmd *cobra.Command, name string, settings acmedns.
 	return r
 }
 
-func printRecord(w io.Writer, record acmedns.Record) {
+func printRecord(w io.Writer, record acme.Record) {
 	fmt.Fprintf(w, "\nCreate this record at your DNS provider:\n\n  type:   TXT\n  name:   %s\n  value:  %s\n\n", record.Name, record.Value)
 }
 

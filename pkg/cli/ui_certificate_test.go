@@ -10,16 +10,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/acmedns"
-	"github.com/holdfast-storage/holdfast/pkg/internal/certificates/acmedns/pebbletest"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/machine/certstore/acme"
+	"github.com/holdfast-storage/holdfast/pkg/machine/certstore/acme/acmetest"
 )
 
 // certificateRunner runs `ui certificate` on a cluster that is down, and returns its standard output or its error.
 func certificateRunner(t *testing.T) func(line string) string {
 	t.Helper()
 	dir := t.TempDir()
-	if err := os.WriteFile(daemon.StateFile(dir), fmt.Appendf(nil, `{"kind": %q}`, daemon.IdentityKind), 0o600); err != nil {
+	if err := os.WriteFile(config.StateFile(dir), fmt.Appendf(nil, `{"kind": %q}`, config.IdentityKind), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return func(line string) string {
@@ -34,7 +34,7 @@ func certificateRunner(t *testing.T) func(line string) string {
 }
 
 func TestACertificateIsOrderedInTwoSteps(t *testing.T) {
-	ca, run := pebbletest.Start(t, false), certificateRunner(t)
+	ca, run := acmetest.Start(t, false), certificateRunner(t)
 	name := fmt.Sprintf("nas.example.org --acme-directory %s --acme-ca %s --resolver %s --name-server %[3]s ",
 		ca.Settings.Directory, ca.Settings.CAFile, ca.Settings.Resolver)
 	want := func(line, text string) {
@@ -44,7 +44,7 @@ func TestACertificateIsOrderedInTwoSteps(t *testing.T) {
 		}
 	}
 	want(name, "repeat the command with --agree-tos")
-	var printed struct{ Record acmedns.Record }
+	var printed struct{ Record acme.Record }
 	if out := run(name + "--agree-tos --no-wait -o json"); json.Unmarshal([]byte(out), &printed) != nil {
 		t.Fatal(out)
 	}

@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/kube/kubectl"
+	"github.com/holdfast-storage/holdfast/pkg/web/model"
 )
 
 // uiStartTimeout is how long the command waits for the page's pod.
@@ -68,9 +68,9 @@ func (k kubernetesUI) awaitReady(cmd *cobra.Command) (d uiDeployment, err error)
 	ctx, cancel := context.WithTimeout(cmd.Context(), uiStartTimeout)
 	defer cancel()
 	told := false
-	err = poll.Until(ctx, time.Second, func() (bool, error) {
+	err = wait.Until(ctx, time.Second, func() (bool, error) {
 		d = uiDeployment{}
-		err := k.client.Get(ctx, &d, "deployment", overview.DeploymentName(k.cluster))
+		err := k.client.Get(ctx, &d, "deployment", model.DeploymentName(k.cluster))
 		s := d.Status
 		ready := s.Observed >= d.Metadata.Generation && s.Ready > 0 && s.Ready == s.Updated && s.Replicas == s.Updated
 		if err == nil && !ready && !told {
@@ -90,14 +90,14 @@ func (k kubernetesUI) sessionKey(ctx context.Context) ([]byte, error) {
 	var secret struct {
 		Data map[string][]byte `json:"data"`
 	}
-	name := overview.SessionSecretName(k.cluster)
+	name := model.SessionSecretName(k.cluster)
 	if err := k.client.Get(ctx, &secret, "secret", name); err != nil {
 		return nil, fmt.Errorf("a login needs permission to get the Secret %s: %w", name, err)
 	}
-	if len(secret.Data[overview.KeyFile]) == 0 {
+	if len(secret.Data[model.KeyFile]) == 0 {
 		return nil, fault.New(fault.Unavailable, "the Secret %s has no session key: retry in a minute, when the operator has created one", name)
 	}
-	return secret.Data[overview.KeyFile], nil
+	return secret.Data[model.KeyFile], nil
 }
 
 // forwardAddress returns the address of --listen. Port 0 means any free port.
@@ -138,12 +138,12 @@ func runKubernetesUI(cmd *cobra.Command, client kubectl.Client, _ []string) erro
 	if err != nil {
 		return err
 	}
-	if url := d.Metadata.Annotations[overview.AnnotationURL]; url != "" && !cmd.Flags().Changed("listen") {
-		return printLogin(cmd, overview.Address{URL: url}, key, user)
+	if url := d.Metadata.Annotations[model.AnnotationURL]; url != "" && !cmd.Flags().Changed("listen") {
+		return printLogin(cmd, model.Address{URL: url}, key, user)
 	}
 	return k.forward(cmd, local, func(listening netip.AddrPort) error {
-		address := overview.Address{
-			URL: "https://" + listening.String() + "/", Fingerprint: d.Metadata.Annotations[overview.AnnotationFingerprint],
+		address := model.Address{
+			URL: "https://" + listening.String() + "/", Fingerprint: d.Metadata.Annotations[model.AnnotationFingerprint],
 		}
 		if err := printLogin(cmd, address, key, user); err != nil {
 			return err
@@ -158,14 +158,14 @@ func runKubernetesUI(cmd *cobra.Command, client kubectl.Client, _ []string) erro
 func (k kubernetesUI) forward(cmd *cobra.Command, local netip.AddrPort, first func(netip.AddrPort) error) error {
 	const maxFailures = 5 // consecutive failures to open the port
 	announced, failures := false, 0
-	err := poll.Until(cmd.Context(), time.Second, func() (bool, error) {
+	err := wait.Until(cmd.Context(), time.Second, func() (bool, error) {
 		if announced {
 			if _, err := k.awaitReady(cmd); err != nil {
 				return false, err
 			}
 		}
 		failures++
-		err := k.client.Forward(cmd.Context(), "deployment/"+overview.DeploymentName(k.cluster), local, overview.PodPort,
+		err := k.client.Forward(cmd.Context(), "deployment/"+model.DeploymentName(k.cluster), local, model.PodPort,
 			func(listening netip.AddrPort) (err error) {
 				local, failures = listening, 0
 				if !announced {
@@ -205,16 +205,16 @@ func logoutKubernetesUI(cmd *cobra.Command, client kubectl.Client, _ []string) e
 	if err = cmp.Or(err, k.checkEnabled()); err != nil {
 		return err
 	}
-	patch, err := json.Marshal(map[string]map[string][]byte{"data": {overview.KeyFile: overview.NewSessionKey()}})
+	patch, err := json.Marshal(map[string]map[string][]byte{"data": {model.KeyFile: model.NewSessionKey()}})
 	if err != nil {
 		return fmt.Errorf("encode the new session key: %w", err)
 	}
-	rotate := client.Command("patch", "secret", overview.SessionSecretName(k.cluster), "--type=merge", "--patch-file=/dev/stdin")
+	rotate := client.Command("patch", "secret", model.SessionSecretName(k.cluster), "--type=merge", "--patch-file=/dev/stdin")
 	rotate.Stdin = bytes.NewReader(patch)
 	if _, err := client.Runner.Run(cmd.Context(), rotate); err != nil {
 		return fmt.Errorf("replace the session key: %w", err)
 	}
-	restart := client.Command("rollout", "restart", "deployment/"+overview.DeploymentName(k.cluster))
+	restart := client.Command("rollout", "restart", "deployment/"+model.DeploymentName(k.cluster))
 	if _, err := client.Runner.Run(cmd.Context(), restart); err != nil {
 		return fmt.Errorf("the session key was replaced, but restarting the web page failed, "+
 			"so old logins work for about two more minutes: %w", err)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/tests/executable"
+	"github.com/holdfast-storage/holdfast/tests/harness/executable"
 )
 
 // uiKubectl simulates a page that is published at a URL. tests/kube/operator forwards a port with the real kubectl.

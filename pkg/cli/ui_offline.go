@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
-	"github.com/holdfast-storage/holdfast/pkg/internal/webui/web"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
+	"github.com/holdfast-storage/holdfast/pkg/web"
+	"github.com/holdfast-storage/holdfast/pkg/web/model"
 )
 
 // noCluster is the backend of a page that only calculates and explains.
@@ -25,26 +25,26 @@ type noCluster struct {
 	why     error
 }
 
-func (n noCluster) Overview(context.Context) (overview.Overview, error) {
-	return overview.Overview{Command: n.command, Absent: true, Health: health.Unknown}, nil
+func (n noCluster) Overview(context.Context) (model.Overview, error) {
+	return model.Overview{Command: n.command, Absent: true, Health: health.Unknown}, nil
 }
 
-func (n noCluster) Act(context.Context, overview.Action) (overview.Result, error) {
-	return overview.Result{}, n.why
+func (n noCluster) Act(context.Context, model.Action) (model.Result, error) {
+	return model.Result{}, n.why
 }
 
-func (n noCluster) Read(context.Context, overview.Query) (overview.Details, error) {
-	return overview.Details{}, n.why
+func (n noCluster) Read(context.Context, model.Query) (model.Details, error) {
+	return model.Details{}, n.why
 }
 
-func (n noCluster) Download(context.Context, overview.Query, func(overview.Attachment) io.Writer) error {
+func (n noCluster) Download(context.Context, model.Query, func(model.Attachment) io.Writer) error {
 	return n.why
 }
 
 // serveWithoutCluster serves the page from this process until it is interrupted.
 func serveWithoutCluster(cmd *cobra.Command, user web.User, why error) error {
 	listen, _ := cmd.Flags().GetString("listen")
-	if listen = cmp.Or(listen, "127.0.0.1:0"); !unixhttp.IsLocal(listen) {
+	if listen = cmp.Or(listen, "127.0.0.1:0"); !jsonrpc.IsLocal(listen) {
 		return why
 	}
 	key := []byte(rand.Text() + rand.Text())
@@ -62,7 +62,7 @@ func serveWithoutCluster(cmd *cobra.Command, user web.User, why error) error {
 	defer listener.Close()
 	fmt.Fprintf(cmd.ErrOrStderr(), "%v.\nUntil you press Ctrl-C, this command serves only the capacity calculator and the help.\n", why)
 	at := listener.Addr().String()
-	if err := printLogin(cmd, overview.Address{Listen: at, URL: "http://" + at + "/"}, key, user); err != nil {
+	if err := printLogin(cmd, model.Address{Listen: at, URL: "http://" + at + "/"}, key, user); err != nil {
 		return err
 	}
 	return server.Serve(cmd.Context(), listener)

@@ -15,17 +15,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/sizing"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/sizing"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 // upFlags lists the flags that are passed on to the supervisor. A flag is passed only if the user set it, so that an existing cluster keeps
@@ -92,16 +92,16 @@ func runUp(cmd *cobra.Command, _ []string) error {
 		return err
 	}
 	show, unit := newProgress(cmd.ErrOrStderr()), needsUnit(cmd.Context(), dir)
-	status, err := localapi.NewClient(dir).Status(cmd.Context())
+	status, err := supervisorapi.NewClient(dir).Status(cmd.Context())
 	address, _ := cmd.Flags().GetString("ceph-addr")
 	switch {
-	case err == nil && status.State != statusapi.StateStopping && address != "" && address != localapi.CephAddress(dir):
+	case err == nil && status.State != statusapi.StateStopping && address != "" && address != supervisorapi.CephAddress(dir):
 		err = fault.New(fault.Busy, "the address of a running cluster cannot change: run `%s down`, then repeat this command", self(cmd))
 	case err == nil && status.State == statusapi.StateUp:
 		fmt.Fprintf(cmd.ErrOrStderr(), "already up: %s in %s\n", status.Health, dir)
 		s3 := s3Flags(cmd)
-		if s3 != (localapi.Gateway{}) {
-			err = localapi.NewClient(dir).SetGateway(cmd.Context(), s3)
+		if s3 != (supervisorapi.Gateway{}) {
+			err = supervisorapi.NewClient(dir).SetGateway(cmd.Context(), s3)
 		}
 		applied := len(baseArgs(dir)) + len(s3Args(s3))
 		if cmd.Flags().Changed("memory") {
@@ -115,12 +115,12 @@ func runUp(cmd *cobra.Command, _ []string) error {
 			fmt.Fprintln(cmd.ErrOrStderr(), "note:", whyFlagsAreIgnored(cmd))
 		}
 	case err == nil && status.State == statusapi.StateStopping:
-		if err = localapi.AwaitEnd(cmd.Context(), dir); err == nil {
+		if err = supervisorapi.AwaitEnd(cmd.Context(), dir); err == nil {
 			err = startCluster(cmd, dir, unit, show.event)
 		}
 	case err == nil:
 		if err = limitMemory(cmd, dir); err == nil {
-			err = localapi.NewClient(dir).Follow(cmd.Context(), show.event)
+			err = supervisorapi.NewClient(dir).Follow(cmd.Context(), show.event)
 		}
 	case errors.Is(err, fault.Unavailable):
 		err = startCluster(cmd, dir, unit, show.event)
@@ -150,25 +150,25 @@ func limitMemory(cmd *cobra.Command, dir string) error {
 	if !cmd.Flags().Changed("memory") {
 		return nil
 	}
-	if id, _ := daemon.ReadIdentity(dir); id.Client != "" {
+	if id, _ := config.ReadIdentity(dir); id.Client != "" {
 		return fault.New(fault.Invalid, "--memory limits Ceph's daemons, and a client runs none")
 	}
 	w, limit := cmd.ErrOrStderr(), cmd.Flags().Lookup("memory").Value.String()
 	if err := sizing.CheckLimit(limit); err != nil {
 		return err
 	}
-	wasLow := sizing.Read(daemon.Paths{Dir: dir}).WhySmallCaches() != ""
+	wasLow := sizing.Read(config.Paths{Dir: dir}).WhySmallCaches() != ""
 	if err := sizing.SaveLimit(dir, limit); err != nil {
 		return err
 	}
-	switch now := sizing.Read(daemon.Paths{Dir: dir}); {
+	switch now := sizing.Read(config.Paths{Dir: dir}); {
 	case len(now.Disks) == 0:
 		fmt.Fprintln(w, "note: the limit is stored, but OSDs in files always have small caches")
 	case now.WhySmallCaches() != "":
 		fmt.Fprintf(w, "note: %s. An OSD gets small caches at its next start, and may use %s until then\n",
 			now.WhySmallCaches(), sizing.MinOSDMemory)
 	default:
-		fmt.Fprintf(w, "each OSD on a disk may use %s, unless you have set osd_memory_target\n", now.Memory.Cache(daemon.OSD))
+		fmt.Fprintf(w, "each OSD on a disk may use %s, unless you have set osd_memory_target\n", now.Memory.Cache(config.OSD))
 		if wasLow {
 			fmt.Fprintf(w, "note: an OSD that has started with small caches keeps them until it restarts; `%s status` lists those\n", self(cmd))
 		}
@@ -188,13 +188,13 @@ func endUp(cmd *cobra.Command, dir string, unit bool, err error) error {
 }
 
 func isSupervised(ctx context.Context, dir string) bool {
-	_, err := localapi.NewClient(dir).Status(ctx)
+	_, err := supervisorapi.NewClient(dir).Status(ctx)
 	return err == nil
 }
 
 // finishUp prints the cluster's state and the next steps.
 func finishUp(cmd *cobra.Command, dir string) error {
-	status, err := localapi.NewClient(dir).Status(cmd.Context())
+	status, err := supervisorapi.NewClient(dir).Status(cmd.Context())
 	if err != nil {
 		return fmt.Errorf("read the status: %w", err)
 	}
@@ -255,11 +255,11 @@ func upArgs(cmd *cobra.Command, dir string) []string {
 }
 
 // s3Flags returns the S3 gateway settings from the flags. Setting the gateway's address or certificate also enables the gateway.
-func s3Flags(cmd *cobra.Command) (g localapi.Gateway) {
+func s3Flags(cmd *cobra.Command) (g supervisorapi.Gateway) {
 	on, _ := cmd.Flags().GetBool("s3")
 	g.Listen, _ = cmd.Flags().GetString("s3-listen")
 	g.Certificate, _ = cmd.Flags().GetString("s3-certificate")
-	if g.Certificate != "" && g.Certificate != localapi.NoCertificate {
+	if g.Certificate != "" && g.Certificate != supervisorapi.NoCertificate {
 		// Abs fails only without a working directory, and in that case the file cannot be found either.
 		g.Certificate, _ = pathid.Abs(g.Certificate)
 	}
@@ -269,7 +269,7 @@ func s3Flags(cmd *cobra.Command) (g localapi.Gateway) {
 }
 
 // s3Args returns the supervisor's arguments for the gateway.
-func s3Args(g localapi.Gateway) (args []string) {
+func s3Args(g supervisorapi.Gateway) (args []string) {
 	if g.On || g.Off {
 		args = append(args, "--s3="+strconv.FormatBool(g.On))
 	}
@@ -284,7 +284,7 @@ func s3Args(g localapi.Gateway) (args []string) {
 
 // startSupervisor starts holdfastd in its own session, and forwards its progress until it is ready or fails. The process inherits
 // the files from descriptor 4 on.
-func startSupervisor(ctx context.Context, args []string, scoped bool, progress func(localapi.Event), files ...*os.File) error {
+func startSupervisor(ctx context.Context, args []string, scoped bool, progress func(supervisorapi.Event), files ...*os.File) error {
 	program, err := findDaemon()
 	if err != nil {
 		return err
@@ -312,7 +312,7 @@ func startSupervisor(ctx context.Context, args []string, scoped bool, progress f
 	// An interrupt only stops watching the supervisor. Running `up` again resumes watching.
 	stop := context.AfterFunc(ctx, func() { read.Close() })
 	defer stop()
-	err = localapi.ReadEvents(read, progress)
+	err = supervisorapi.ReadEvents(read, progress)
 	if ctx.Err() != nil {
 		return fmt.Errorf("interrupted, but the cluster is still starting in the background; run `holdfast up` to follow its progress, "+
 			"or `holdfast down` to stop it: %w",

@@ -11,15 +11,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // offerDisks asks a user on a terminal where a new cluster stores its data, unless a flag says so. The answer becomes --disk.
 func offerDisks(cmd *cobra.Command, dir string) error {
-	_, err := daemon.ReadIdentity(dir)
+	_, err := config.ReadIdentity(dir)
 	isChosen := slices.ContainsFunc([]string{"disk", "osds", "osd-size"}, cmd.Flags().Changed)
 	if !errors.Is(err, fault.NotFound) || !isInteractive(cmd) || isChosen {
 		return nil //nolint:nilerr // the start reports an unreadable directory

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/internal/files/pathid"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 )
 
 // When `holdfast up` runs in a login session, it must prepare for a clean shutdown in two ways. First, it starts the daemons in a systemd

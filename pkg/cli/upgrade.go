@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
 )
 
 func upgradeCommand() *cobra.Command {
@@ -28,7 +28,7 @@ func upgradeCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var step machineapi.UpgradeStep
 			waited := ""
-			err := poll.Until(cmd.Context(), followMachinesInterval, func() (done bool, err error) {
+			err := wait.Until(cmd.Context(), followMachinesInterval, func() (done bool, err error) {
 				if step, err = callSupervisor(cmd, machineapi.Upgrade, request); err != nil {
 					return false, err
 				}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
 )
 
 func TestADryRunOfAnUpgradeListsItsStepsInOrder(t *testing.T) {

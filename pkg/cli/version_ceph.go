@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/kube/kubectl"
 )
 
 const versionTimeout = 15 * time.Second
@@ -46,12 +46,12 @@ func withCephVersions(cmd *cobra.Command) *cobra.Command {
 }
 
 // installedCeph runs rados, because a client has no monitor program.
-func installedCeph(ctx context.Context) (daemon.Version, error) {
+func installedCeph(ctx context.Context) (config.Version, error) {
 	result, err := command.System{}.Run(ctx, command.Cmd{Name: "rados", Args: []string{"--version"}})
 	if err != nil {
-		return daemon.Version{}, err
+		return config.Version{}, err
 	}
-	return daemon.ParseVersion(string(result.Stdout))
+	return config.ParseVersion(string(result.Stdout))
 }
 
 func runningCeph(cmd *cobra.Command) (list []string, _ error) {
@@ -63,12 +63,12 @@ func runningCeph(cmd *cobra.Command) (list []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	var byKind map[string]map[string]int // see cephadmin.Versions
+	var byKind map[string]map[string]int // see commands.Versions
 	if err := json.Unmarshal(result.Stdout, &byKind); err != nil || len(byKind["overall"]) == 0 {
 		return nil, fmt.Errorf("the monitors' response has no versions: %.80q", result.Stdout)
 	}
 	for text := range byKind["overall"] {
-		if version, err := daemon.ParseVersion(text); err == nil { // Ceph reports "unknown" for a daemon without metadata
+		if version, err := config.ParseVersion(text); err == nil { // Ceph reports "unknown" for a daemon without metadata
 			text = version.String()
 		}
 		list = append(list, text)
@@ -82,7 +82,7 @@ func versionsQuery(cmd *cobra.Command) (command.Cmd, error) {
 	namespace, kubernetes := namespaceOf(cmd)
 	if !kubernetes {
 		dir, _ := dataDir(cmd) // adminPaths reports a bad directory
-		switch id, err := daemon.ReadIdentity(dir); {
+		switch id, err := config.ReadIdentity(dir); {
 		case errors.Is(err, fault.NotFound):
 			return command.Cmd{}, fmt.Errorf("there is no cluster in %s", dir)
 		case id.Client != "":

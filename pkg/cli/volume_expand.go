@@ -9,12 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/csiclient"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/internal/webui/overview"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/machine/volumeops"
+	"github.com/holdfast-storage/holdfast/pkg/web/model"
 )
 
 func volumeExpand() *cobra.Command {
@@ -72,7 +72,7 @@ func checkSpaceForGrowth(
 			"could fill. Check the size and its unit, or add --force", v.Name, free, size)
 	}
 	usage, _, _ := c.Stats(ctx, v) // a volume of unknown usage counts as empty
-	if !(overview.Volume{Used: usage.Used}).FitsAt(size, free) {
+	if !(model.Volume{Used: usage.Used}).FitsAt(size, free) {
 		printWarningLines(cmd, []string{volumeops.SpaceWarning(free)})
 	}
 	return nil

@@ -9,11 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/csiclient"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/volumeops"
 )
 
 func volumeWords(ctx context.Context, c *csiclient.Client, v csiclient.Volume) []string {
@@ -30,7 +30,7 @@ func printMountHint(ctx context.Context, cmd *cobra.Command, c *csiclient.Client
 
 func volumeOperations(cmd *cobra.Command, c *csiclient.Client) volumeops.Volumes {
 	dir, _ := dataDir(cmd) // the client has needed it
-	return volumeops.Volumes{Client: c, Command: self(cmd), Supervisor: unixhttp.NewClient(localapi.Socket(dir))}
+	return volumeops.Volumes{Client: c, Command: self(cmd), Supervisor: jsonrpc.NewUnixClient(supervisorapi.Socket(dir))}
 }
 
 func progressLines(cmd *cobra.Command) func(string) {

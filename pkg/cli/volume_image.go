@@ -11,13 +11,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/csiclient"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk"
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk"
+	"github.com/holdfast-storage/holdfast/pkg/machine/volumeops"
 )
 
 // volumeFromImage creates a volume from a disk image: a raw block volume, or a mountable volume if --fs is given. It never writes to an

@@ -9,12 +9,12 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/holdfast-storage/holdfast/pkg/csiclient"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/filesystem"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk/inside"
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/disk/filesystem"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/inspect"
 )
 
 // mountable reports whether a volume can have a file system of this type.
@@ -22,7 +22,7 @@ func mountable(kind string) bool { return kind == filesystem.XFS || kind == file
 
 // fileSystemOf returns the type of the mountable file system that fills an image, or "" if there is none.
 func fileSystemOf(image *vdisk.Image) string {
-	if layout, err := inside.Look(image); err == nil && mountable(layout.Whole) {
+	if layout, err := inspect.Look(image); err == nil && mountable(layout.Whole) {
 		return layout.Whole
 	}
 	return ""
@@ -42,7 +42,7 @@ func checkFileSystem(image *vdisk.Image, want string) error {
 	if !mountable(want) {
 		return fault.New(fault.Invalid, "--fs %q is neither xfs nor ext4", want)
 	}
-	layout, err := inside.Look(image)
+	layout, err := inspect.Look(image)
 	if err != nil {
 		return err
 	}

@@ -10,14 +10,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/backup"
+	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/mirrorapi"
+	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backup"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/backupapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/mirror/mirrorapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/backups/retention"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 func volumeProtect() *cobra.Command {

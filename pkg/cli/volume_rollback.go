@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/csiclient"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/volumeops"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/machine/volumeops"
 )
 
 func volumeRollback() *cobra.Command {

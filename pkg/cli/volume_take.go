@@ -11,14 +11,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/csiclient"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/machineapi"
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/peer"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
 )
 
 // takeOptions are the flags of `holdfast volume mount` for a volume that another machine has attached.
@@ -124,7 +124,7 @@ func detachHolders(ctx context.Context, c *csiclient.Client, v csiclient.Volume,
 func announceTake(cmd *cobra.Command, v csiclient.Volume, holders []volumeapi.Node) destroyTarget {
 	var machines *statusapi.Machines
 	if memberName(cmd) != "" {
-		machines, _ = callSupervisor(cmd, machineapi.List, peer.None{}) // without the list, the warning says that the state is unknown
+		machines, _ = callSupervisor(cmd, machineapi.List, jsonrpc.None{}) // without the list, the warning says that the state is unknown
 	}
 	for _, n := range holders {
 		name := csiclient.MachineNames(n.ID)[0]

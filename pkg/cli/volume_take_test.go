@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
 func TestTheTokenOfATakeDoesNotApplyToAnotherAttachment(t *testing.T) {

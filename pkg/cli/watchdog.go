@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/machines/datadir"
-	"github.com/holdfast-storage/holdfast/pkg/internal/supervisor/listen"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/listen"
+	"github.com/holdfast-storage/holdfast/pkg/machine/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 const (
@@ -39,10 +39,10 @@ func runWatchdog(cmd *cobra.Command, _ []string) error {
 			return err
 		}
 		// A start without the address would fail, and lengthen the pause.
-		needed := (datadir.NeedsSupervisor(dir) || datadir.IsStartPending(dir)) && !datadir.IsAddressMissing(localapi.CephAddress(dir))
-		if w.mustStart(time.Now(), needed, listen.IsListening(ctx, localapi.Socket(dir))) {
+		needed := (datadir.NeedsSupervisor(dir) || datadir.IsStartPending(dir)) && !datadir.IsAddressMissing(supervisorapi.CephAddress(dir))
+		if w.mustStart(time.Now(), needed, listen.IsListening(ctx, supervisorapi.Socket(dir))) {
 			fmt.Fprintf(out, "the supervisor of %s is not running; starting it\n", dir)
-			err = startSupervisor(ctx, append(baseArgs(dir), "--resume"), needsUnit(ctx, dir), func(localapi.Event) {})
+			err = startSupervisor(ctx, append(baseArgs(dir), "--resume"), needsUnit(ctx, dir), func(supervisorapi.Event) {})
 			if err != nil && ctx.Err() == nil {
 				fmt.Fprintf(out, "warning: the start is incomplete: %v\n", err)
 			}

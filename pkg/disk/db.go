@@ -3,7 +3,7 @@ package disk
 import (
 	"slices"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // DBLabel returns the label of a partition or logical volume that has the DB of an OSD (block.db), or nil.

@@ -2,6 +2,5 @@
 // and, if not, all the reasons.
 //
 // It fails closed: a disk is only free if every check could be run and passed. It writes only in Wipe and Overwrite, which require a token
-// that names the disk, and in Blank, which prepares a new device. It must not import an adapter other than pkg/partition. DESIGN.md
-// explains the decisions.
+// that names the disk, and in Blank, which prepares a new device. DESIGN.md explains the decisions.
 package disk

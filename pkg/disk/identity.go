@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // ByPlaceVariable is an environment variable. If it is "true", a disk without a WWN or a serial number is identified by its first link in

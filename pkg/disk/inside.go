@@ -6,8 +6,8 @@ import (
 	"io"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // Inside lists the contents of a partition.

@@ -9,10 +9,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/tests/system"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 func TestADiskBelowALoopDeviceIsNotFree(t *testing.T) {
@@ -28,7 +28,7 @@ func TestADiskBelowALoopDeviceIsNotFree(t *testing.T) {
 
 // Kubelet binds the device to a file of its own and puts a loop device on that file (pkg/volume/util, MapBlockVolume).
 func TestARawVolumeThatKubeletHoldsIsNotFree(t *testing.T) {
-	system.OnlyAsRoot(t)
+	tier.SystemAsRoot(t)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

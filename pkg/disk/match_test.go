@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 func shelf() []storage.Disk {

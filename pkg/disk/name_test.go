@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 func TestADiskIsNamedInOneWayEverywhere(t *testing.T) {

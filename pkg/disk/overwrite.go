@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/files/filelock"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/filelock"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // Overwritable returns fault.Precondition if a disk is in use, could not be inspected, or has an OSD of our cluster. A removable disk

@@ -10,11 +10,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/disk/partition"
+	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/partition"
-	"github.com/holdfast-storage/holdfast/pkg/stack"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // In this package, a "part" is a partition, or a logical volume outside Holdfast's stacks. A scan lists a part like a disk only if the

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // reasons returns the reasons why the disk is not free, the most informative first. It is a pure function of the facts. Reasons that

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // DefaultMinSize is the size of the smallest disk that is worth an OSD.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 const terabyte = 1_000_000_000_000

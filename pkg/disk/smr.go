@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // shingledModels matches disks with drive-managed SMR, which do not report it. The list has the models that Western Digital, Seagate and

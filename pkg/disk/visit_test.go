@@ -4,11 +4,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/tests/bubble"
+	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestADeviceThatHangsIsAskedNoFurther(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	fakeclock.Test(t, func(t *testing.T) {
 		const patience = time.Minute
 		response, requests := make(chan struct{}), 0
 		stuck, _ := startRead(t.Name(), patience, func() { <-response })

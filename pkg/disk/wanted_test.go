@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 func TestWantedDisksAreNamedByWhatTheyAre(t *testing.T) {

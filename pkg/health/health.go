@@ -7,9 +7,9 @@ package health
 import (
 	"slices"
 
-	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // Level is a cluster's health: one of Ceph's three values, or unknown.

@@ -7,10 +7,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // disks parses a list of OSDs by host: "a a b!" means two on host a and one on host b that is down.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
+	"github.com/holdfast-storage/holdfast/pkg/health/pgstate"
 )
 
 // HostTolerance is the number of further hosts that can fail now. It does not consider the monitors.

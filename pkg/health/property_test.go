@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
 // flaw is a problem of a cluster, with the positive findings that must not be reported while it exists.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/pgstate"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
-	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
+	"github.com/holdfast-storage/holdfast/pkg/health/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 func inventory(racks, hosts, osds int) placement.Inventory {

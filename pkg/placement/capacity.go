@@ -5,9 +5,9 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/holdfast-storage/holdfast/pkg/crush"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // Footprint describes how writes to each pool are distributed across the OSDs. It is valid until the OSD map changes.

@@ -3,7 +3,7 @@ package placement
 import (
 	"slices"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
 // Prefer selects whether a plan for a change minimizes moved bytes or upmap pairs.

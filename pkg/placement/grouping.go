@@ -1,8 +1,8 @@
 package placement
 
 import (
-	"github.com/holdfast-storage/holdfast/pkg/crush"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 )
 
 // Grouping puts several copies of a PG into each failure domain, such as two copies on different hosts in each of two rooms. The zero value

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/crush"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/plural"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 )
 
 // Hint is a balance or redundancy problem that upmaps cannot fix. Command fixes it.

@@ -3,8 +3,8 @@ package placement_test
 import (
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
 )

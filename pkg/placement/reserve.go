@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // RawCapacity returns how much data fits on OSDs of these sizes if each copy is on another OSD. It ignores hosts, imbalance and the full

@@ -3,7 +3,7 @@ package placement
 import (
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 func TestRawCapacityAndFullRatio(t *testing.T) {

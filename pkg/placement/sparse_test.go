@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/crush"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // threeHosts returns a cluster with a 4 TiB disk in each of n0, n1 and n2, and two pools of 32 PGs. Each PG of p1 holds the given bytes; p2

@@ -4,11 +4,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/crush"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // wavesOf plans a change to the racked cluster with the given backfillfull ratio.

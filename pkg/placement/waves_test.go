@@ -5,11 +5,11 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/crush"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // filled assigns sizes to a cluster's PGs, and gives its OSDs disks that are proportional to their weights. The fullest disk is filled to

@@ -72,7 +72,7 @@ func TestServicesSendNoRawCommands(t *testing.T) {
 		visited++
 		id, _ := x.(*ast.Ident)
 		if (name == "Mon" || name == "Mgr") && called || id != nil && id.Name == "ceph" && name == "Order" {
-			t.Errorf("%s: a service calls %s: add a typed function to pkg/internal/cephadmin", at, name)
+			t.Errorf("%s: a service calls %s: add a typed function to pkg/ceph/commands", at, name)
 		}
 	})
 	if visited == 0 {

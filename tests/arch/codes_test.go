@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
 // checkSources matches the files whose checks reach the status, the notifications or the metrics of each kind of cluster.
@@ -31,7 +31,7 @@ func TestEachKindOfClusterReportsEachHealthCodeOrStatesWhyNot(t *testing.T) {
 	for _, p := range packages(t) {
 		for _, file := range p.GoFiles {
 			path := p.ImportPath + "/" + file
-			if !slices.Contains(p.Imports, module+"pkg/obs/codes") {
+			if !slices.Contains(p.Imports, module+"pkg/health/codes") {
 				continue
 			}
 			for _, name := range raisedCodes(parse(t, filepath.Join(p.Dir, file))) {
@@ -64,7 +64,7 @@ func parse(t *testing.T, path string) *ast.File {
 func codeValues(t *testing.T) map[string]codes.Code {
 	t.Helper()
 	values := map[string]codes.Code{}
-	for node := range ast.Preorder(parse(t, "../../pkg/obs/codes/codes.go")) {
+	for node := range ast.Preorder(parse(t, "../../pkg/health/codes/codes.go")) {
 		if spec, ok := node.(*ast.ValueSpec); ok && len(spec.Values) == 1 {
 			if literal, ok := spec.Values[0].(*ast.BasicLit); ok {
 				values[spec.Names[0].Name] = codes.Code(strings.Trim(literal.Value, `"`))

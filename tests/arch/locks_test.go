@@ -10,11 +10,11 @@ import (
 // A lock that is released only by Close stays held while a forked child shares it, and the next command is refused for no reason.
 func TestOnlyPackageFilelockCallsFlock(t *testing.T) {
 	programs := func(path string) bool {
-		return !strings.HasSuffix(path, "_test.go") && !offLayers(path) && !strings.HasPrefix(path, "pkg/internal/files/filelock/")
+		return !strings.HasSuffix(path, "_test.go") && !offLayers(path) && !strings.HasPrefix(path, "pkg/base/filelock/")
 	}
 	eachSelector(t, programs, func(at token.Position, _ ast.Expr, name string, _ bool) {
 		if name == "Flock" {
-			t.Errorf("%s: use pkg/internal/files/filelock", at)
+			t.Errorf("%s: use pkg/base/filelock", at)
 		}
 	})
 }

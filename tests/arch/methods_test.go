@@ -31,7 +31,7 @@ func TestNoTypeHasTooManyMethods(t *testing.T) {
 // A type that embedded the reconciler would reach all of its state, and get around the limit of methods.
 func TestNoTypeEmbedsTheClusterReconciler(t *testing.T) {
 	isOperator := func(path string) bool {
-		return filepath.Dir(path) == "pkg/operator" && !strings.HasSuffix(path, "_test.go")
+		return filepath.Dir(path) == "pkg/kube/operator" && !strings.HasSuffix(path, "_test.go")
 	}
 	isDeclared := false
 	eachFile(t, isOperator, func(files *token.FileSet, file *ast.File) {
@@ -49,7 +49,7 @@ func TestNoTypeEmbedsTheClusterReconciler(t *testing.T) {
 		}
 	})
 	if !isDeclared {
-		t.Error("pkg/operator has no type clusterReconciler")
+		t.Error("pkg/kube/operator has no type clusterReconciler")
 	}
 }
 

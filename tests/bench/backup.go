@@ -17,10 +17,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/cephd"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/csiclient"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
 	"github.com/holdfast-storage/holdfast/tests/bench/osdperf"
 )
 
@@ -136,7 +136,7 @@ func (b *bench) bytesRead(ctx context.Context) (total float64, err error) {
 		return 0, errors.New("found no admin socket of an OSD")
 	}
 	for _, socket := range sockets {
-		response, err := cephd.Ask(ctx, socket, "perf dump")
+		response, err := daemon.Ask(ctx, socket, "perf dump")
 		if err != nil {
 			return 0, err
 		}

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
 // byHand mounts images with the commands that an expert would run manually: a FUSE export, a loop device on it, a file system, a mount, and
@@ -101,7 +101,7 @@ func (h byHand) unmount(ctx context.Context, volume string) error {
 	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
 		return err
 	}
-	return poll.Until(ctx, 5*time.Millisecond, func() (bool, error) {
+	return wait.Until(ctx, 5*time.Millisecond, func() (bool, error) {
 		return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH), nil
 	})
 }

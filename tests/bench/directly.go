@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 )
 
 // directly compares creating CephFS volumes with and without the manager. It runs only the first and the last step of the lifecycle, and

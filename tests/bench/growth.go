@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/csiclient"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // idleTime is how long the idle cluster is watched. It covers one sweep of the CSI services over all records.

@@ -13,18 +13,18 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/objectstore"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
 )
 
 // objects compares the S3 gateway with librados on the same data.
 func (b *bench) objects(ctx context.Context) error {
-	access, err := objectstore.Load(b.dir)
+	access, err := s3.Load(b.dir)
 	if err != nil {
 		return err
 	}
-	store, err := objectstore.Open(access)
+	store, err := s3.Open(access)
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (b *bench) collect(ctx context.Context) error {
 // gateway is a minimal S3 client that only signs and sends requests.
 type gateway struct {
 	endpoint string
-	key      objectstore.Key
+	key      s3.Key
 	data     []byte
 	sum      [sha256.Size]byte
 	http     *http.Client

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/csiclient"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // known stores the results of earlier calls, by volume name.
@@ -80,7 +80,7 @@ func (b *bench) csi(driver storage.Driver) side {
 // settle waits until background work has freed the deleted images.
 func (b *bench) settle(ctx context.Context) error {
 	images := b.cluster.Images("rbd", "")
-	return poll.Until(ctx, 50*time.Millisecond, func() (bool, error) {
+	return wait.Until(ctx, 50*time.Millisecond, func() (bool, error) {
 		trash, err := images.Trashed(ctx)
 		if err != nil || len(trash) > 0 {
 			return false, err
@@ -114,7 +114,7 @@ func (b *bench) subvolumes() side {
 			if err := list.Clone(ctx, v+"-restored", ceph.SubvolumeSnapshot{Subvolume: v, Snapshot: "s"}, ceph.SubvolumeSpec{}); err != nil {
 				return err
 			}
-			return poll.Until(ctx, 100*time.Millisecond, func() (bool, error) {
+			return wait.Until(ctx, 100*time.Millisecond, func() (bool, error) {
 				status, err := list.CloneStatus(ctx, v+"-restored")
 				return status.State == ceph.CloneComplete, err
 			})

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
-	"github.com/holdfast-storage/holdfast/tests/manual"
+	"github.com/holdfast-storage/holdfast/tests/harness/manual"
 )
 
 // legacy is a volume created by ceph-csi that contains a file.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
@@ -19,7 +19,7 @@ func imageNamespace() string {
 	if clientName == "" {
 		return ""
 	}
-	return daemon.Client(clientName).Namespace()
+	return config.Client(clientName).Namespace()
 }
 
 // TestKubernetesAsAClient follows docs/guides/clients.md.

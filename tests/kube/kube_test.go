@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // TestHoldfastOnKubernetes runs its cases on one shared cluster. The last case checks that the others left nothing in Ceph or on the nodes.
@@ -41,7 +41,7 @@ func TestHoldfastOnKubernetes(t *testing.T) {
 		for _, c := range cases {
 			t.Run(c.name, func(t *testing.T) {
 				if c.twice {
-					long.Only(t)
+					tier.Long(t)
 				}
 				t.Parallel()
 				c.run(t, s)
@@ -53,7 +53,7 @@ func TestHoldfastOnKubernetes(t *testing.T) {
 	t.Run("a node that is called dead and lives is fenced", func(t *testing.T) { testDeadNode(t, s) })
 	t.Run("the agent of each node tells its disks", func(t *testing.T) {
 		// tests/kube/operator also covers agents: there, they report disks that become OSDs.
-		long.Only(t)
+		tier.Long(t)
 		testAgent(t, s)
 	})
 	t.Run("a Job says whether the nodes are fit for Ceph", func(t *testing.T) { testPreflight(t, s) })

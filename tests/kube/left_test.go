@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
 // testNothingLeft deletes the remaining objects and checks in Ceph and in the nodes' kernels that nothing of any volume remains.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // user is a pod that uses a volume in ways other than a plain mount. It mounts a single file and a single directory of the volume, runs a
@@ -43,7 +43,7 @@ func testUses(t *testing.T, s *suite) {
 	for _, class := range []string{rbdClass, cephfsClass} {
 		t.Run(class, func(t *testing.T) {
 			if class == cephfsClass {
-				long.Only(t) // apart from the mount, this is kubelet's work and the same as with RBD
+				tier.Long(t) // apart from the mount, this is kubelet's work and the same as with RBD
 			}
 			sp := s.space(t, "uses-"+class)
 			kept := claim{name: "kept", class: class, mode: "ReadWriteOnce", size: "512Mi"}

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/tests/scratch"
+	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
 )
 
 // bench runs parts and contains their shared state.

@@ -35,7 +35,7 @@ func (p testPackage) importsMarker(name string) bool {
 	return p.imports[`"github.com/holdfast-storage/holdfast/tests/`+name+`"`]
 }
 
-// testPackages returns the packages with tests by their paths, which start with "./". It omits the files that tests/uml runs in guests.
+// testPackages returns the packages with tests by their paths, which start with "./". It omits the files that tests/kernel runs in guests.
 func testPackages(t *testing.T) map[string]*testPackage {
 	t.Helper()
 	const root = "../.."
@@ -137,7 +137,7 @@ func TestEveryPackageIsTested(t *testing.T) {
 	}
 }
 
-// `make test-system` must select every test that uses tests/system, also through a helper.
+// `make test-system` must select every test that uses tests/harness/tier, also through a helper.
 func TestNoTestIsFilteredOut(t *testing.T) {
 	for name, p := range testPackages(t) {
 		for _, function := range p.functions {

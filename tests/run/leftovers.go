@@ -13,8 +13,8 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 
-	"github.com/holdfast-storage/holdfast/tests/loop"
-	"github.com/holdfast-storage/holdfast/tests/scratch"
+	"github.com/holdfast-storage/holdfast/tests/harness/loop"
+	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
 )
 
 // cacheDir returns the directory in which tests keep programs, images and Debian roots between runs.

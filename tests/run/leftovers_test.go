@@ -12,10 +12,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/tests/loop"
-	"github.com/holdfast-storage/holdfast/tests/scratch"
-	"github.com/holdfast-storage/holdfast/tests/system"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/tests/harness/loop"
+	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 func TestOnlyLeftoversAreRemoved(t *testing.T) {
@@ -47,7 +47,7 @@ func TestOnlyLeftoversAreRemoved(t *testing.T) {
 }
 
 func TestTheDisksOfAKilledRunAreRemovedButNoMountedFiles(t *testing.T) {
-	system.OnlyAsRoot(t)
+	tier.SystemAsRoot(t)
 	state := t.TempDir()
 	killed, mounted := filepath.Join(state, "t.killed"), filepath.Join(state, "t.running", "volume")
 	must(t, os.MkdirAll(filepath.Join(killed, "point"), 0o755), os.MkdirAll(mounted, 0o755),

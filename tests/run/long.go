@@ -8,13 +8,13 @@ import (
 )
 
 // concerned lists the packages whose tests depend most on the behavior of Ceph's releases.
-var concerned = []string{"./pkg/ceph/native", "./tests/sanity", "./tests/volumes"}
+var concerned = []string{"./pkg/ceph/native", "./tests/csi/sanity", "./tests/csi/volumes"}
 
 // withCeph returns a part that tests against a Ceph release other than the installed one. Each package gets its own cluster, and CRUSH is
 // compared with that release's crushtool.
 func withCeph(release int, shows string) part {
 	number := strconv.Itoa(release)
-	scripts, _ := filepath.Abs("tests/realceph/release") // fails only if the working directory is gone
+	scripts, _ := filepath.Abs("tests/harness/realceph/release") // fails only if the working directory is gone
 	p := part{
 		name: "ceph-" + number, shows: shows, minutes: 20, cores: 1, env: []string{
 			"HOLDFAST_CEPH_ROOTS=" + filepath.Join(cacheDir(), "ceph", number), // the directory that root.sh uses
@@ -28,19 +28,19 @@ func withCeph(release int, shows string) part {
 	for _, name := range concerned {
 		within("test.sh", name)
 	}
-	for _, name := range []string{"./tests/placement", "./pkg/cephd", "./pkg/rescue"} { // these create their own clusters
+	for _, name := range []string{"./tests/machine/placement", "./pkg/ceph/daemon", "./pkg/ceph/rescue"} { // these create their own clusters
 		within("root.sh enter", name)
 	}
-	within("root.sh enter", "./tests/standalone", "-run TestClient$|TestOSDsOnDisksGetCephsDefaults")
-	p.run = append(p.run, test("-timeout 1h", "./pkg/crush"))
+	within("root.sh enter", "./tests/machine/single", "-run TestClient$|TestOSDsOnDisksGetCephsDefaults")
+	p.run = append(p.run, test("-timeout 1h", "./pkg/placement/crush"))
 	return p
 }
 
-// onMachines returns a part with some tests of tests/machines. It runs one test at a time, because three machines keep a CPU busy.
+// onMachines returns a part with some tests of tests/machine/cluster. It runs one test at a time, because three machines keep a CPU busy.
 func onMachines(name string, minutes float64, selection, shows string) part {
 	return part{
 		name: name, shows: shows, minutes: minutes, cores: 1, needs: []command{buildReleased},
-		run: []command{test("-timeout 90m -parallel 1 "+selection, "./tests/machines")},
+		run: []command{test("-timeout 90m -parallel 1 "+selection, "./tests/machine/cluster")},
 	}
 }
 
@@ -60,133 +60,133 @@ func longParts() []part {
 			name: "placement", shows: "10 million CRUSH mappings against crushtool, 400 OSD maps against osdmaptool, plans for 100 clusters " +
 				"against an oracle, plans carried out", minutes: 55, cores: 2,
 			env: []string{"HOLDFAST_CRUSH_MAPPINGS=10000000", "HOLDFAST_OSDMAPS=400", "HOLDFAST_PLACEMENT_CLUSTERS=100"},
-			run: []command{test("-timeout 2h", "./pkg/crush", "./pkg/placement/..."), test("-timeout 1h", "./tests/placement")},
+			run: []command{test("-timeout 2h", "./pkg/placement/crush", "./pkg/placement/..."), test("-timeout 1h", "./tests/machine/placement")},
 		},
 		{
 			name: "simulation", shows: "the coordinators' rules under simulated faults, with 20,000 seeds", minutes: 30, cores: 2,
 			env: []string{"HOLDFAST_SIM_SEEDS=20000"},
-			run: []command{test("-timeout 2h -run Simul", "./pkg/coordinator/fsm")},
+			run: []command{test("-timeout 2h -run Simul", "./pkg/control/coordinator/fsm")},
 		},
 		{
 			name: "package",
 			shows: "the Debian package on fresh systems of Debian 12 and 13: a cluster, a volume, an upgrade under its mount; " +
 				"`go install` of a commit", minutes: 8, cores: 0.8,
-			run: []command{test("-timeout 2h -skip TestRelease$", "./tests/package")},
+			run: []command{test("-timeout 2h -skip TestRelease$", "./tests/packaging/deb")},
 		},
 		{
 			name: "release", minutes: 8, cores: 1.2,
 			shows: "the files of `make release`; a new Debian system installs from them, and follows the tutorial for one machine",
-			run:   []command{test("-timeout 2h -run TestRelease$", "./tests/package")},
+			run:   []command{test("-timeout 2h -run TestRelease$", "./tests/packaging/deb")},
 		},
 		{
 			name: "image", minutes: 35, cores: 1.2,
 			shows: "the index for amd64 and arm64: each image's programs start, one under qemu-user; a cluster in this machine's image",
-			run:   []command{tool("tests/deps.sh cross"), test("-timeout 2h", "./tests/image")},
+			run:   []command{tool("tests/deps.sh cross"), test("-timeout 2h", "./tests/packaging/image")},
 		},
 		{
 			name: "dist", shows: "the archives of `make dist`: checksums and machine types; the Windows program under Debian 13's wine",
 			minutes: 2, cores: 1.5,
-			run: []command{test("-timeout 1h", "./tests/dist")},
+			run: []command{test("-timeout 1h", "./tests/packaging/cli")},
 		},
 		{
 			name: "sanity", shows: "both csi-sanity suites, also with the services killed before every call", minutes: 5, cores: 1, cluster: true,
-			run: []command{test("-timeout 1h", "./tests/sanity")},
+			run: []command{test("-timeout 1h", "./tests/csi/sanity")},
 		},
 		{
 			name: "s3",
 			shows: "an upload of 1 GiB in parts, 10,000 names page by page, copies while an OSD hangs, and garbage that the gateway " +
 				"collects by itself", minutes: 45, cores: 0.3, env: []string{"HOLDFAST_S3_PARTS=64", "HOLDFAST_S3_KEYS=10000"},
-			run: []command{testModule("-timeout 80m", "tests/s3")},
+			run: []command{testModule("-timeout 80m", "tests/machine/s3")},
 		},
 		{
 			name: "releases", shows: "clients of Ceph 16, 18 and 20 on clusters of the others; the commands of `holdfast up` against golden files",
 			minutes: 8, cores: 0.8,
-			run: []command{test("-timeout 1h", "./tests/releases")},
+			run: []command{test("-timeout 1h", "./tests/upgrade/ceph")},
 		},
 		withCeph(18, "Ceph 18: the contract with a cluster, csi-sanity, `holdfast volume`, plans that are carried out, CRUSH"),
 		withCeph(20, "the same with Ceph 20"),
 		{
 			name: "crash-rbd", shows: "controllers killed at every point of every RBD call", minutes: 45, cores: 2, cluster: true,
 			env: []string{"HOLDFAST_CRASH_ONLY=^rbd"},
-			run: []command{test("-timeout 2h -run TestControllerKilled", "./tests/crash")},
+			run: []command{test("-timeout 2h -run TestControllerKilled", "./tests/csi/crash")},
 		},
 		{
 			name: "crash-cephfs", shows: "the same for CephFS", minutes: 30, cores: 2, cluster: true, env: []string{"HOLDFAST_CRASH_ONLY=^cephfs"},
-			run: []command{test("-timeout 2h -run TestControllerKilled", "./tests/crash")},
+			run: []command{test("-timeout 2h -run TestControllerKilled", "./tests/csi/crash")},
 		},
 		{
 			name: "crash-node", shows: "nodes killed at every point, hung clusters, rounds of two controllers on the same names", minutes: 20,
 			cores: 2, cluster: true,
-			run: []command{test("-timeout 2h -skip TestControllerKilled", "./tests/crash")},
+			run: []command{test("-timeout 2h -skip TestControllerKilled", "./tests/csi/crash")},
 		},
 		{
 			name: "soak", shows: "whole lives of 1000 volumes under random kills (HOLDFAST_SOAK_VOLUMES, HOLDFAST_SOAK_SEED)", minutes: 11, cores: 2,
 			cluster: true,
 			env:     []string{"HOLDFAST_SOAK_VOLUMES=1000"},
-			run:     []command{test("-timeout 6h -run TestSoak", "./tests/crash")},
+			run:     []command{test("-timeout 6h -run TestSoak", "./tests/csi/crash")},
 		},
 		{
 			name: "coordinator", shows: "changes of a real cluster in many small, slow waves, an OSD that fails in the middle, 60 faults",
 			minutes: 20, cores: 2, needs: []command{buildReleased},
 			env: []string{"HOLDFAST_WAVE_BACKFILLS=2", "HOLDFAST_WAVE_RATE=6MiB/s", "HOLDFAST_FAULTS=60"},
-			run: []command{test("-timeout 2h", "./tests/coordinator")},
+			run: []command{test("-timeout 2h", "./tests/machine/coordinator")},
 		},
 		{
 			name: "osds", shows: "OSDs on disks, partitions and DB devices; also with a run that is killed after each step", minutes: 16, cores: 0.4,
-			run: []command{test("-timeout 1h", "./tests/osds")},
+			run: []command{test("-timeout 1h", "./tests/machine/osds")},
 		},
 		{
 			name: "standalone", shows: "`holdfast up` and its life, also of two clusters on one machine; its settings against the operator's",
 			minutes: 18, cores: 0.5,
 			run: []command{
-				test("-timeout 1h -skip TestRescue|TestAddress|TestClient|TestIncident|TestMirror", "./tests/standalone"),
-				test("-timeout 1h -run ConfigureCephAlike", "./pkg/operator"),
+				test("-timeout 1h -skip TestRescue|TestAddress|TestClient|TestIncident|TestMirror", "./tests/machine/single"),
+				test("-timeout 1h -run ConfigureCephAlike", "./pkg/kube/operator"),
 			},
 		},
 		{
 			name: "address", shows: "`holdfast up --ceph-addr`: killed at every step, with a damaged monitor, without the old address",
 			minutes: 8, cores: 0.5,
-			run: []command{test("-timeout 1h -run TestAddress", "./tests/standalone")},
+			run: []command{test("-timeout 1h -run TestAddress", "./tests/machine/single")},
 		},
 		{
 			name: "clients", shows: "`holdfast client`: a start without the cluster, two machines with one file, a revocation while disconnected",
 			minutes: 4, cores: 0.5,
-			run: []command{test("-timeout 1h -run TestClient", "./tests/standalone")},
+			run: []command{test("-timeout 1h -run TestClient", "./tests/machine/single")},
 		},
 		{
 			name: "random", minutes: 40, cores: 1.2,
 			shows: "30 minutes of random operations and faults on three machines, against a model (HOLDFAST_RANDOM_SEED)",
-			run:   []command{test("-timeout 90m -skip "+randomOneTest+" -run "+randomTests, "./tests/machines")},
+			run:   []command{test("-timeout 90m -skip "+randomOneTest+" -run "+randomTests, "./tests/machine/cluster")},
 		},
 		{
 			name: "random-one", minutes: 35, cores: 0.7, shows: "the same on one machine",
-			run: []command{test("-timeout 90m -run "+randomOneTest, "./tests/machines")},
+			run: []command{test("-timeout 90m -run "+randomOneTest, "./tests/machine/cluster")},
 		},
 		{
 			name: "backups", minutes: 22, cores: 2, needs: []command{buildReleased},
 			shows: "backups and rollbacks: under constant overwriting, killed at every step, broken targets, several machines and versions, " +
 				"options, a wrong clock",
-			run: []command{test("-timeout 1h -run "+backupTests, "./tests/machines"), test("-timeout 30m", "./pkg/internal/backups/protect")},
+			run: []command{test("-timeout 1h -run "+backupTests, "./tests/machine/cluster"), test("-timeout 30m", "./pkg/machine/backups")},
 		},
 		{
 			name: "rescue", shows: "`holdfast rescue`: killed at every step, from a backup, without a disk or keys, of an encrypted OSD",
 			minutes: 14, cores: 1,
-			run: []command{test("-timeout 1h -run TestRescue", "./tests/standalone"), test("-timeout 1h -run TestRescue", "./tests/uml")},
+			run: []command{test("-timeout 1h -run TestRescue", "./tests/machine/single"), test("-timeout 1h -run TestRescue", "./tests/kernel")},
 		},
 		{
 			name:    "mixes",
 			shows:   "stacks of 50 random mixes of disks in guests, and reshapes that crash or lose a disk (HOLDFAST_LAYOUT_SEED repeats a draw)",
 			minutes: 40, cores: 2,
-			run: []command{test("-timeout 4h -run Mixes|Reshape", "./tests/uml")},
+			run: []command{test("-timeout 4h -run Mixes|Reshape", "./tests/kernel")},
 		},
 		{
 			name: "uml", shows: "everything else in guests: kills at every journal write, power cuts, disks that rot, fail and vanish",
 			minutes: 55, cores: 2,
-			run: []command{test("-timeout 4h -skip Mixes|Reshape|Released|TestRescue|WebPage|TestRook", "./tests/uml")},
+			run: []command{test("-timeout 4h -skip Mixes|Reshape|Released|TestRescue|WebPage|TestRook", "./tests/kernel")},
 		},
 		{
 			name: "web", shows: "a stack created and grown in Chromium; axe-core on every page in every state", minutes: 9, cores: 1.5,
-			run: []command{test("-timeout 1h -run WebPage", "./tests/uml"), test("-timeout 1h", "./pkg/internal/webui/web")},
+			run: []command{test("-timeout 1h -run WebPage", "./tests/kernel"), test("-timeout 1h", "./pkg/web")},
 		},
 		{
 			name: "kept",
@@ -194,8 +194,8 @@ func longParts() []part {
 				"members, clients, backups, shares; three machines that are upgraded under writes",
 			minutes: 38, cores: 0.7, needs: []command{buildReleased},
 			run: []command{
-				test("-timeout 1h", "./tests/kept"), test("-timeout 1h -run Released", "./pkg/internal/certificates/certstore", "./tests/uml"),
-				test("-timeout 1h -run "+keptMemberTests, "./tests/machines"),
+				test("-timeout 1h", "./tests/upgrade/holdfast"), test("-timeout 1h -run Released", "./pkg/machine/certstore", "./tests/kernel"),
+				test("-timeout 1h -run "+keptMemberTests, "./tests/machine/cluster"),
 			},
 		},
 		onMachines("outages", 36, "-run "+outageTests, "several machines: each one fails, cold boots, second failures, new addresses"),
@@ -281,7 +281,7 @@ func longParts() []part {
 		},
 		{
 			name: "rook-lvm", minutes: 3, cores: 1, shows: "ceph-volume's OSDs on LVM, also encrypted, move to Holdfast's containers and back",
-			run: []command{test("-timeout 30m -run TestRook", "./tests/uml")},
+			run: []command{test("-timeout 30m -run TestRook", "./tests/kernel")},
 		},
 		{
 			name: "operator-variants", minutes: 29, cores: 1, holds: "kubernetes",
@@ -335,7 +335,7 @@ func longParts() []part {
 		},
 		{
 			name: "mirror-files", minutes: 34, cores: 1.2, shows: "a mirrored CephFS volume with a million files (HOLDFAST_MIRROR_FILES)",
-			run: []command{test("-v -timeout 3h -run TestMirrorOfAMillionFiles", "./tests/standalone")},
+			run: []command{test("-v -timeout 3h -run TestMirrorOfAMillionFiles", "./tests/machine/single")},
 		},
 		{
 			name: "kube-mirror", minutes: 12, cores: 1.3, holds: "kubernetes",

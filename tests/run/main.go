@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/tests/scratch"
+	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
 )
 
 func main() {
@@ -50,7 +50,7 @@ func main() {
 }
 
 // runChosen runs the named parts of a tier, or all of its parts if there are no names.
-func runChosen(ctx context.Context, t tier, names []string) error {
+func runChosen(ctx context.Context, t suite, names []string) error {
 	t, err := t.only(names)
 	if err != nil {
 		return err
@@ -66,7 +66,7 @@ func runAgain(ctx context.Context, name string, times int) error {
 		return err
 	}
 	defer keepBusy()()
-	outcomes, err := run(ctx, tier{command: "make test-again", parts: parts, env: longTier().env})
+	outcomes, err := run(ctx, suite{command: "make test-again", parts: parts, env: longTier().env})
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func runAgain(ctx context.Context, name string, times int) error {
 }
 
 // run runs the parts of a tier and prints the report. It returns an error unless all parts passed.
-func run(ctx context.Context, t tier) ([]outcome, error) {
+func run(ctx context.Context, t suite) ([]outcome, error) {
 	if err := enterNamespaces(); err != nil {
 		return nil, err
 	}

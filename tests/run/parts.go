@@ -1,7 +1,5 @@
 package main
 
-import "slices"
-
 // The tests of the main job. `make test` runs them, and `make test-system` runs the other tests of their packages.
 const (
 	lifeTests  = "^(TestLife|TestVolumesKeepTheirDataAfterARestart)$"
@@ -38,9 +36,9 @@ func quickParts() []part {
 			name: "rules", shows: "unit tests of placement, CRUSH, layouts, disk images and the command line; the charts; the Debian package",
 			minutes: 9, cores: 1, after: checked,
 			run: []command{
-				test("-timeout 30m", slices.Concat(computing, []string{"./pkg/internal/backups/claimbackup", "./pkg/internal/webui/web"})...),
+				test("-timeout 30m", computing...),
 				testModule("", "deploy/monitoring/boards"),
-				test("-timeout 10m -skip Reboot", "./tests/package"), test("-run TestAllMembersMove", "./pkg/coordinator/raftnode"),
+				test("-timeout 10m -skip Reboot", "./tests/packaging/deb"), test("-run TestAllMembersMove", "./pkg/control/coordinator/raftnode"),
 			},
 		},
 		{
@@ -50,56 +48,43 @@ func quickParts() []part {
 		{
 			name: "life", shows: "`holdfast up`, kills and restarts; an RBD and a CephFS volume keep their data", minutes: 2, cores: 0.5,
 			after: built, quiet: true,
-			run: []command{test("-timeout 20m -run "+lifeTests, "./tests/standalone")},
+			run: []command{test("-timeout 20m -run "+lifeTests, "./tests/machine/single")},
 		},
 		{
 			name: "ceph", shows: "the first steps of the manual, and the contract with a real cluster", minutes: 2, cores: 0.7,
 			after: built, quiet: true, cluster: true,
-			run: []command{test("-timeout 20m -run "+manualTest, "./tests/volumes"), test("-race -timeout 20m", "./pkg/ceph/native")},
+			run: []command{test("-timeout 20m -run "+manualTest, "./tests/csi/volumes"), test("-race -timeout 20m", "./pkg/ceph/native")},
 		},
 		{
 			name: "sanity", shows: "csi-sanity, the newest", minutes: 1, cores: 0.8, after: built, quiet: true, cluster: true,
-			run: []command{test("-timeout 20m -run TestDriversPassCSISanity$/v5.6", "./tests/sanity")},
+			run: []command{test("-timeout 20m -run TestDriversPassCSISanity$/v5.6", "./tests/csi/sanity")},
 		},
 	}
 }
 
 // concurrent lists the packages in which goroutines share state. ./pkg/ceph/native is one too, but needs a cluster.
 var concurrent = []string{
-	"./cmd/...", "./csi/...", "./images/...", "./pkg/agent/...", "./pkg/cephd", "./pkg/certs", "./pkg/command",
-	"./pkg/ceph", "./pkg/ceph/cephtest", "./pkg/ceph/dumps", "./pkg/ceph/survey",
-	"./pkg/coordinator", "./pkg/coordinator/raftnode", "./pkg/csiclient", "./pkg/daemon",
-	"./pkg/disk/...", "./pkg/durable", "./pkg/executor/...", "./pkg/filesystem", "./pkg/flight", "./pkg/gpt", "./pkg/headroom",
-	"./pkg/internal/admin/support", "./pkg/keylock", "./pkg/ledger", "./pkg/lvm", "./pkg/machine", "./pkg/md", "./pkg/metrics",
-	"./pkg/objectstore", "./pkg/osd", "./pkg/pools", "./pkg/process", "./pkg/rebalance", "./pkg/replaced", "./pkg/rescue", "./pkg/rpc/...",
-	"./pkg/smart", "./pkg/stack/live", "./pkg/standalone", "./pkg/userfile",
-	"./pkg/internal/files/pathid", "./pkg/internal/machines/datadir", "./pkg/internal/keys/keyexport", "./pkg/internal/disks/osdfile",
-	"./pkg/internal/disks/bay", "./pkg/internal/files/filelock", "./pkg/internal/disks/nas", "./pkg/internal/webui/overview",
-	"./pkg/internal/webui/uibackend", "./pkg/ui", "./pkg/internal/backups/mirror/...",
+	"./cmd/...", "./csi/...", "./images/...", "./pkg/backup/mirror/...", "./pkg/base/...", "./pkg/ceph", "./pkg/ceph/cephtest",
+	"./pkg/ceph/config", "./pkg/ceph/daemon", "./pkg/ceph/headroom", "./pkg/ceph/osd", "./pkg/ceph/osd/backingfile", "./pkg/ceph/rescue",
+	"./pkg/ceph/s3", "./pkg/ceph/survey", "./pkg/control/agent/...", "./pkg/control/coordinator", "./pkg/control/coordinator/coordinatorapi",
+	"./pkg/control/coordinator/raftnode", "./pkg/control/pools", "./pkg/control/rebalance", "./pkg/control/support", "./pkg/disk",
+	"./pkg/disk/enclosure", "./pkg/disk/filesystem", "./pkg/disk/lvm", "./pkg/disk/md", "./pkg/disk/nas", "./pkg/disk/partition/sfdisk",
+	"./pkg/disk/raid/stacksteps", "./pkg/disk/signature", "./pkg/disk/smart", "./pkg/health/metrics", "./pkg/machine/datadir",
+	"./pkg/machine/supervisor", "./pkg/web/backend", "./pkg/web/model",
 }
 
 // computing lists the remaining, CPU-bound packages. The race detector would slow them tenfold, so only `make test-long PARTS=race` uses it
 // for them. `go test` starts packages in this order, so the slowest are first: they would otherwise run last, with a CPU idle.
 var computing = []string{
-	"./pkg/placement/...", "./pkg/cli", "./pkg/vdisk/...", "./deploy/internal/licenses",
-	"./pkg/api/...", "./pkg/coordinator/fsm", "./pkg/crush/...", "./pkg/fault", "./pkg/fleet", "./pkg/health",
-	"./pkg/internal/certificates/acmedns/...", "./pkg/internal/certificates/certstore", "./pkg/internal/certificates/tlscert/...",
-	"./pkg/internal/cephadmin/...", "./pkg/internal/admin/cluster", "./pkg/internal/kube/kubectl", "./pkg/internal/keys/passphrase",
-	"./pkg/internal/keys/csiuser", "./pkg/internal/admin/pgstate",
-	"./pkg/internal/admin/cephconf", "./pkg/internal/admin/crushtypes", "./pkg/internal/machines/sizing", "./pkg/internal/machines/bench",
-	"./pkg/internal/notify/...", "./pkg/internal/admin/cephjson", "./pkg/internal/admin/dumpfile", "./pkg/internal/text/sizes",
-	"./pkg/internal/kube/rookconvert", "./pkg/internal/kube/takeover", "./pkg/internal/kube/cephclaims", "./pkg/internal/kube/crushlabels",
-	"./pkg/internal/kube/monstore", "./pkg/internal/kube/evictions", "./pkg/internal/kube/externalceph",
-	"./pkg/internal/machines/clientfile", "./pkg/internal/machines/roster", "./pkg/internal/machines/peer",
-	"./pkg/internal/admin/reconcile", "./pkg/internal/machines/machineapi",
-	"./pkg/internal/text/plural", "./pkg/internal/text/shell", "./pkg/kubejoin", "./pkg/layout", "./pkg/manual", "./pkg/obs/...",
-	"./pkg/operator/...", "./pkg/internal/operator/...",
-	"./pkg/partition/...", "./pkg/plan", "./pkg/preflight", "./pkg/stack", "./pkg/storage",
-	"./pkg/internal/backups/backup", "./pkg/internal/backups/protect", "./pkg/internal/backups/retention", "./pkg/internal/supervisor/...",
-	"./pkg/internal/backups/changes",
-	"./pkg/internal/backups/backupjob/...", "./tests/bench/start", "./tests/charts", "./tests/kube/backup", "./tests/model",
-	"./pkg/internal/disks/diskgrow", "./pkg/internal/disks/osdhold", "./tests/arch", "./tests/dist", "./tests/image", "./tests/kept/...",
-	"./tests/run", "./tests/bench/settings", "./pkg/internal/certificates/revoked", "./pkg/internal/shares/...",
-	"./pkg/internal/backups/browse", "./pkg/internal/backups/restic", "./pkg/internal/machines/volumeops",
-	"./pkg/internal/webui/uitasks", "./pkg/internal/webui/accounts", "./pkg/internal/disks/usbdisk",
+	"./pkg/placement/...", "./pkg/cli/...", "./pkg/disk/vdisk/...", "./deploy/internal/licenses", "./pkg/backup", "./pkg/backup/browse",
+	"./pkg/backup/restic", "./pkg/backup/retention", "./pkg/ceph/changes", "./pkg/ceph/commands", "./pkg/ceph/config/cephconf",
+	"./pkg/ceph/config/csiuser", "./pkg/ceph/osd/osdhold", "./pkg/ceph/rescue/rookstore", "./pkg/ceph/sizing", "./pkg/control/admin",
+	"./pkg/control/coordinator/fsm", "./pkg/control/notify", "./pkg/control/preflight", "./pkg/control/rollout/...", "./pkg/disk/partition",
+	"./pkg/disk/partition/edit", "./pkg/disk/raid/layout", "./pkg/disk/raid/stack", "./pkg/disk/usb", "./pkg/health", "./pkg/health/alerts",
+	"./pkg/health/codes", "./pkg/health/pgstate", "./pkg/kube/...", "./pkg/machine/backups", "./pkg/machine/bench",
+	"./pkg/machine/certstore/...", "./pkg/machine/child", "./pkg/machine/clientfile", "./pkg/machine/gateway", "./pkg/machine/keyrotation",
+	"./pkg/machine/members", "./pkg/machine/mounts", "./pkg/machine/roster", "./pkg/machine/settingscopy", "./pkg/machine/shares",
+	"./pkg/machine/volumeops", "./pkg/machine/webpage/...", "./pkg/share/...", "./pkg/web", "./pkg/web/accounts", "./tests/arch",
+	"./tests/bench/...", "./tests/kube/backup", "./tests/kube/charts", "./tests/machine/model", "./tests/packaging/cli",
+	"./tests/packaging/image", "./tests/run", "./tests/upgrade/holdfast/...",
 }

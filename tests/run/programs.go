@@ -5,8 +5,8 @@ import "slices"
 // Commands that build the programs which tests start.
 var (
 	buildKubernetes = tool("go run ./tests/kube/hfkube build")
-	buildVault      = tool("env GOFLAGS=-buildvcs=false CGO_ENABLED=0 go -C tests/vault run .") // into Go's cache; it exits immediately
-	buildReleased   = test("-timeout 1h", "./tests/kept/released")
+	buildVault      = tool("env GOFLAGS=-buildvcs=false CGO_ENABLED=0 go -C tests/harness/vault run .") // into Go's cache
+	buildReleased   = test("-timeout 1h", "./tests/upgrade/holdfast/released")
 )
 
 const programsPart = "programs"

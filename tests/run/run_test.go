@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/tests/bubble"
+	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestPartsAreNamedOnceAndAfterOthers(t *testing.T) {
@@ -39,7 +39,7 @@ func TestPartsRunSideBySideWhereThereAreProcessors(t *testing.T) {
 		{name: "only", minutes: 1, cores: 0.5, holds: "the ring"},
 		{name: "one", minutes: 1, cores: 0.5, holds: "the ring"},
 	}
-	bubble.Test(t, func(t *testing.T) {
+	fakeclock.Test(t, func(t *testing.T) {
 		start, order := time.Now(), []string{}
 		var ring sync.Mutex
 		outcomes := carryOut(parts, 2, func(p part) outcome {
@@ -88,7 +88,7 @@ func TestQuietPartsStartAfterTheOthersEvenIfOneFails(t *testing.T) {
 		{name: "life", minutes: 1, cores: 1, after: []string{"build"}, quiet: true},
 		{name: "sanity", minutes: 2, cores: 1, after: []string{"build"}, quiet: true},
 	}
-	bubble.Test(t, func(t *testing.T) {
+	fakeclock.Test(t, func(t *testing.T) {
 		start := time.Now()
 		outcomes := carryOut(parts, 16, func(p part) outcome {
 			if p.quiet && time.Since(start) != 5*time.Minute {
@@ -137,9 +137,9 @@ func TestARepeatedTestGetsItsUsualCluster(t *testing.T) {
 		cluster       bool
 	}{
 		{"./csi/node", "TestNodeSuiteOnThisHost", true},
-		{"./tests/volumes", "TestTheFirstStepsOfTheManual", true},
-		{"./tests/sanity", "TestDriversPassCSISanityWithServicesKilledBeforeEveryCall", true},
-		{"./tests/standalone", "TestLife", false},
+		{"./tests/csi/volumes", "TestTheFirstStepsOfTheManual", true},
+		{"./tests/csi/sanity", "TestDriversPassCSISanityWithServicesKilledBeforeEveryCall", true},
+		{"./tests/machine/single", "TestLife", false},
 	} {
 		if p, at := usualPart(test.pkg, test.function); at < 0 || p.cluster != test.cluster {
 			t.Errorf("%s: part %q, cluster %t", test.function, p.name, p.cluster)

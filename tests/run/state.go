@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/tests/scratch"
+	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
 )
 
 // lockState creates the state directory and locks it. A second run would delete the first run's clusters as leftovers, so lockState

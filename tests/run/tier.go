@@ -6,12 +6,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/tests/system"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
-// tier is the set of parts that one command runs.
-type tier struct {
+// suite is the set of parts that one command runs.
+type suite struct {
 	command  string
 	parts    []part
 	env      []string      // added to the environment of every part
@@ -22,8 +22,8 @@ type tier struct {
 	compiles bool // the tests are compiled before the first part starts; see withPrograms
 }
 
-func quickTier() tier {
-	return tier{
+func quickTier() suite {
+	return suite{
 		command: "make test", parts: quickParts(), aim: 15 * time.Minute, deadline: 75 * time.Minute, checkout: fixedCheckout,
 		space: space{run: 4 * storage.GiB, caches: 8 * storage.GiB, warns: true},
 	}
@@ -32,22 +32,22 @@ func quickTier() tier {
 // systemSpace is the disk space for the parts of the system tests and the long run.
 var systemSpace = space{run: 15 * storage.GiB, caches: 20 * storage.GiB}
 
-func systemTier() tier {
-	return tier{
-		command: "make test-system", parts: systemParts(), aim: time.Hour, env: []string{system.Variable + "=1"}, space: systemSpace,
+func systemTier() suite {
+	return suite{
+		command: "make test-system", parts: systemParts(), aim: time.Hour, env: []string{tier.SystemVariable + "=1"}, space: systemSpace,
 		compiles: true,
 	}
 }
 
-func longTier() tier {
-	return tier{command: "make test-long", parts: longParts(), env: []string{"HOLDFAST_TEST_LONG=1"}, space: systemSpace, compiles: true}
+func longTier() suite {
+	return suite{command: "make test-long", parts: longParts(), env: []string{"HOLDFAST_TEST_LONG=1"}, space: systemSpace, compiles: true}
 }
 
-func tiers() []tier { return []tier{quickTier(), systemTier(), longTier()} }
+func tiers() []suite { return []suite{quickTier(), systemTier(), longTier()} }
 
 // only returns the tier with only the named parts and the parts that build their programs. Without names it returns the whole tier.
 // If the part "programs" is named, it builds the programs of the whole tier.
-func (t tier) only(names []string) (tier, error) {
+func (t suite) only(names []string) (suite, error) {
 	whole := t
 	if t.compiles {
 		whole.parts = withPrograms(t.parts)
@@ -69,12 +69,12 @@ func (t tier) only(names []string) (tier, error) {
 	return t, nil
 }
 
-func (t tier) has(name string) bool {
+func (t suite) has(name string) bool {
 	return slices.ContainsFunc(t.parts, func(p part) bool { return p.name == name })
 }
 
 // unknownPart returns an error that names the command that has the part, or else the parts of this tier.
-func (t tier) unknownPart(name string) error {
+func (t suite) unknownPart(name string) error {
 	for _, other := range tiers() {
 		if other.has(name) {
 			return fmt.Errorf("`%s` has no part %q: run `%s PARTS=%s`", t.command, name, other.command, name)

@@ -5,11 +5,11 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/holdfast-storage/holdfast/pkg/obs/alerts"
+	"github.com/holdfast-storage/holdfast/pkg/health/alerts"
 )
 
 // alertsHead is the header of both alert files.
-const alertsHead = "# `make generate` writes this file from pkg/obs/alerts. docs/monitoring.md explains how to use it.\n"
+const alertsHead = "# `make generate` writes this file from pkg/health/alerts. docs/monitoring.md explains how to use it.\n"
 
 // alertFiles returns the alerts as a Prometheus rule file and as a PrometheusRule for prometheus-operator.
 func alertFiles() (files, error) {

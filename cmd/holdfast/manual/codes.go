@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
 // healthCodes returns the manual page that lists all health codes.
 func healthCodes() string {
 	var b strings.Builder
-	fmt.Fprint(&b, "<!-- `make generate` writes this file from pkg/obs/codes. -->\n\n# Health codes\n\n"+
+	fmt.Fprint(&b, "<!-- `make generate` writes this file from pkg/health/codes. -->\n\n# Health codes\n\n"+
 		"`holdfast status`, events, metrics and alerts all use these codes. `holdfast explain CODE` prints the same text without a cluster. "+
 		"DIR is the cluster's directory (`--data-dir`).\n\n"+
 		"For `ceph`, `rbd` and `rados`, see [where to run Ceph's commands](troubleshooting.md#run-cephs-commands).\n\n"+

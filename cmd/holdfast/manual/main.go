@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 
 	"github.com/holdfast-storage/holdfast/pkg/cli"
-	"github.com/holdfast-storage/holdfast/pkg/manual"
+	"github.com/holdfast-storage/holdfast/pkg/cli/manual"
 )
 
 func main() {

@@ -22,14 +22,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/csi/attach"
-	"github.com/holdfast-storage/holdfast/csi/attach/keeper"
+	"github.com/holdfast-storage/holdfast/csi/attach/attachd"
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/csi/node"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // Env is the suite's environment. The suite needs root.
@@ -110,13 +110,13 @@ func (b *bench) startKeeper() func() {
 	wg.Add(1)
 	go func() {
 		defer wg.Done()
-		if err := keeper.Run(ctx, keeper.Config{
+		if err := attachd.Run(ctx, attachd.Config{
 			Socket: b.socket, StateDir: filepath.Join(b.Dir, "k"), OpTimeout: 15 * time.Second, Log: b.log,
 		}); err != nil {
 			b.t.Errorf("attach daemon: %v", err)
 		}
 	}()
-	client := keeper.NewClient(b.socket)
+	client := attachd.NewClient(b.socket)
 	for range 100 {
 		if _, err := client.Ability(b.t.Context()); err == nil {
 			break
@@ -138,9 +138,9 @@ func (b *bench) clean() {
 		b.t.Errorf("the test leaves %d mounts", len(mounts))
 	}
 	cfg := attach.Config{Socket: b.socket, Runner: command.System{}, Log: b.log}
-	list, _ := keeper.NewClient(b.socket).List(ctx)
+	list, _ := attachd.NewClient(b.socket).List(ctx)
 	for _, s := range list {
-		if s.Spec.Kind == keeper.KindRBD {
+		if s.Spec.Kind == attachd.KindRBD {
 			_ = attach.NewDevices(cfg).Detach(ctx, attach.Device{Mounter: attach.FuseLoop, Volume: s.Spec.Volume})
 		} else {
 			_ = attach.NewDirectories(cfg).Release(ctx, s.Spec.Volume, attach.UserFS)

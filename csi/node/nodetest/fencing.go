@@ -16,14 +16,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/csi/attach"
-	"github.com/holdfast-storage/holdfast/csi/attach/keeper"
+	"github.com/holdfast-storage/holdfast/csi/attach/attachd"
 	"github.com/holdfast-storage/holdfast/csi/cephfs"
 	"github.com/holdfast-storage/holdfast/csi/controller"
 	"github.com/holdfast-storage/holdfast/csi/fence"
 	"github.com/holdfast-storage/holdfast/csi/node"
 	"github.com/holdfast-storage/holdfast/csi/rbd"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
 // These tests add a controller, which fences volumes from nodes that still use them.
@@ -215,7 +215,7 @@ func fencedDevice(t *testing.T, env Env) {
 
 // helperOf returns the PID of the helper that has an image open, or 0 if the kernel has it open.
 func (b *bench) helperOf(v *volume) int {
-	status, err := keeper.NewClient(b.socket).Describe(b.t.Context(), attach.ID(v.id))
+	status, err := attachd.NewClient(b.socket).Describe(b.t.Context(), attach.ID(v.id))
 	if err != nil {
 		return 0
 	}
@@ -276,7 +276,7 @@ func evictedDirectory(t *testing.T, env Env) {
 	}
 	b.must(b.cluster.Fence(ctx, clients[0].Address, time.Hour))
 	t.Cleanup(func() { _ = b.cluster.Unfence(context.Background(), clients[0].Address) })
-	b.must(poll.Until(ctx, 100*time.Millisecond, func() (bool, error) {
+	b.must(wait.Until(ctx, 100*time.Millisecond, func() (bool, error) {
 		_, err := os.ReadDir(v.staging)
 		if err != nil {
 			t.Logf("the mount returned %v", err)

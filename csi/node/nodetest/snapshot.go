@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // snapshotOf takes a snapshot of a CephFS volume's subvolume and returns a volume backed by that snapshot.

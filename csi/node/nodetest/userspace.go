@@ -17,9 +17,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/csi/attach"
-	"github.com/holdfast-storage/holdfast/csi/attach/keeper"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/csi/attach/attachd"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // RunUserSpace runs the tests that apply only to user-space attachers.
@@ -46,9 +46,9 @@ func RunUserSpace(t *testing.T, env Env) {
 }
 
 // helper returns the status of the only attachment's helper process.
-func (b *bench) helper() keeper.Status {
+func (b *bench) helper() attachd.Status {
 	b.t.Helper()
-	list, err := keeper.NewClient(b.socket).List(b.t.Context())
+	list, err := attachd.NewClient(b.socket).List(b.t.Context())
 	b.must(err)
 	if len(list) != 1 {
 		b.t.Fatalf("attachments: %+v, want one", list)
@@ -188,7 +188,7 @@ func lostState(t *testing.T, env Env) {
 	b.must(image.unstage(ctx, b.rbd))
 	b.must(dir.unstage(ctx, b.cephfs))
 	b.unwatched(image)
-	list, err := keeper.NewClient(b.socket).List(ctx)
+	list, err := attachd.NewClient(b.socket).List(ctx)
 	b.must(err)
 	if len(list) != 0 {
 		t.Errorf("attachments are left: %+v", list)

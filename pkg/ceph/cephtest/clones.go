@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
 // subvolumeSnapshot is a snapshot of a subvolume.

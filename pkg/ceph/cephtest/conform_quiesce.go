@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
 // conformQuiesce quiesces two subvolumes and takes snapshots of them. It tests Resume both before and after the quiesce has expired.

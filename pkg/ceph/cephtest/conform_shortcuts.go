@@ -3,9 +3,9 @@ package cephtest
 import (
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // conformShortcuts tests SetQuota and EnsureSnapshot. It leaves the subvolume with a quota of 2 GiB and no snapshots.

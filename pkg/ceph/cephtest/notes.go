@@ -5,8 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
 type fakeNotes struct{ *fakeObjects }

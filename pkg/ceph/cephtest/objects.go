@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
 type fakeObjects struct {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
 // trashed is an image in the trash, which is indexed by image ID.

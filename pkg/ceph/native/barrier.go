@@ -12,7 +12,7 @@ import (
 	"github.com/ceph/go-ceph/rados"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
 // barrierCalls limits the concurrent requests of a barrier.

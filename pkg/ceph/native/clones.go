@@ -5,8 +5,8 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
 // CreateSnapshot first checks whether the snapshot exists, because the manager reports success for a second creation (mksnap in the volumes

@@ -18,9 +18,9 @@ import (
 
 	"github.com/ceph/go-ceph/rados"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/keys/csiuser"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config/csiuser"
 )
 
 // Timeouts limit the calls that cannot be interrupted. A zero field means the default.

@@ -17,9 +17,9 @@ import (
 	"github.com/ceph/go-ceph/rados"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/files/filetree"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/filetree"
 )
 
 // Each write gives a RADOS object a new version, and the clone that a snapshot keeps has the version of that time (PrimaryLogPG.cc,

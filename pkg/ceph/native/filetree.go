@@ -10,8 +10,8 @@ import (
 
 	"github.com/ceph/go-ceph/cephfs"
 
-	"github.com/holdfast-storage/holdfast/pkg/internal/files/filetree"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/filetree"
 )
 
 var _ filetree.Opener = (*subvolumes)(nil)

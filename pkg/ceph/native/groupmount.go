@@ -7,7 +7,7 @@ import (
 
 	"github.com/ceph/go-ceph/cephfs"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 
 	"github.com/ceph/go-ceph/rados"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // The object class "rbd" has methods on an image's header "rbd_header.ID" (Ceph: src/include/rbd_types.h, src/cls/rbd/cls_rbd.cc).

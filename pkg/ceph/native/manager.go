@@ -9,7 +9,7 @@ import (
 
 	"github.com/ceph/go-ceph/rados"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
 // managerCalls limits the running manager commands of one cluster, including those whose callers have given up.

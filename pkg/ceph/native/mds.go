@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 )
 
 const mdsPollInterval = 250 * time.Millisecond
@@ -21,8 +21,8 @@ const mdsPollInterval = 250 * time.Millisecond
 // covers a failover.
 func (c *cluster) awaitMDS(ctx context.Context, filesystem string) error {
 	deadline := time.Now().Add(c.dialer.timeouts.Mon)
-	return poll.Until(ctx, mdsPollInterval, func() (bool, error) {
-		switch all, err := cephadmin.FSDump(ctx, c); {
+	return wait.Until(ctx, mdsPollInterval, func() (bool, error) {
+		switch all, err := commands.FSDump(ctx, c); {
 		case errors.Is(err, fault.Denied): // the user's caps for the manager may still suffice
 			return true, nil
 		case err != nil || !isOffline(all, filesystem):
@@ -38,16 +38,16 @@ func (c *cluster) awaitMDS(ctx context.Context, filesystem string) error {
 func (s *subvolumes) MountedBy(ctx context.Context, dir string) (hosts []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cluster.dialer.timeouts.Mon)
 	defer cancel()
-	all, err := cephadmin.FSDump(ctx, s.cluster)
+	all, err := commands.FSDump(ctx, s.cluster)
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(all, func(f cephadmin.Filesystem) bool { return f.MDSMap.Name == s.filesystem })
+	i := slices.IndexFunc(all, func(f commands.Filesystem) bool { return f.MDSMap.Name == s.filesystem })
 	if i < 0 || all[i].ServersOfAllRanks() == nil {
 		return nil, fault.New(fault.Unavailable, "file system %s lacks a metadata server: `ceph health detail` shows why", s.filesystem)
 	}
 	for _, server := range all[i].ServersOfAllRanks() {
-		sessions, err := cephadmin.DecodeMDSSessions(s.tellMDS(ctx, server, "session ls"))
+		sessions, err := commands.DecodeMDSSessions(s.tellMDS(ctx, server, "session ls"))
 		if err != nil {
 			return nil, err
 		}
@@ -81,8 +81,8 @@ func (s *subvolumes) tellMDS(ctx context.Context, server, prefix string) ([]byte
 }
 
 // isOffline is false for an unknown name, which the manager reports as missing without a wait.
-func isOffline(all []cephadmin.Filesystem, name string) bool {
-	return slices.ContainsFunc(all, func(f cephadmin.Filesystem) bool { return f.MDSMap.Name == name && !f.IsOnline() })
+func isOffline(all []commands.Filesystem, name string) bool {
+	return slices.ContainsFunc(all, func(f commands.Filesystem) bool { return f.MDSMap.Name == name && !f.IsOnline() })
 }
 
 // blameForCephFS explains a timeout of the manager's volumes module. The module is a client of CephFS, so it waits for the capabilities of
@@ -90,7 +90,7 @@ func isOffline(all []cephadmin.Filesystem, name string) bool {
 func (c *cluster) blameForCephFS(ctx context.Context, cause error) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	if late, _ := cephadmin.HealthDetail(ctx, c, "MDS_CLIENT_LATE_RELEASE"); len(late) > 0 { // the other message names the command
+	if late, _ := commands.HealthDetail(ctx, c, "MDS_CLIENT_LATE_RELEASE"); len(late) > 0 { // the other message names the command
 		return fault.New(fault.Unavailable, "the manager waits for a CephFS client (%s): reconnect that machine, or wait up to five minutes "+
 			"for its eviction: %v", strings.Join(late, "; "), cause)
 	}

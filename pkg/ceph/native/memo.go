@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/keylock"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/keylock"
 )
 
 // memoAge is how long a response is cached. Hundreds of concurrent volume creations then list the pools once a second, not once each.

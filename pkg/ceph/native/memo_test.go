@@ -5,11 +5,11 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/tests/bubble"
+	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestAFreshAnswerReplacesTheOneThatWasKept(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) { // no time passes
+	fakeclock.Test(t, func(t *testing.T) { // no time passes
 		m, requests := newMemo[int](), 0
 		query := func(context.Context) (int, error) { requests++; return requests, nil }
 		var got [4]int

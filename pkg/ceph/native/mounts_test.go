@@ -8,12 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/filetree"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/files/filetree"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 )
 
 func dialGroup(t *testing.T, as ceph.Credentials) ceph.Subvolumes {

@@ -10,13 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 )
 
 func TestRealClusterConforms(t *testing.T) {
@@ -133,7 +133,7 @@ func TestAConnectionToOldMonitorsIsClosed(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := poll.Until(ctx, time.Second, func() (bool, error) { // each call makes the connection busy again
+	if err := wait.Until(ctx, time.Second, func() (bool, error) { // each call makes the connection busy again
 		_, err := old.FSID(ctx)
 		return errors.Is(err, fault.Unavailable), nil
 	}); err != nil {

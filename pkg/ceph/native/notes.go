@@ -7,8 +7,8 @@ import (
 
 	"github.com/ceph/go-ceph/rados"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
 // notes implements ceph.Notes with the OSD's compare-extent operation (rados_write_op_cmpext).

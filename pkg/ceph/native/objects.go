@@ -10,8 +10,8 @@ import (
 
 	"github.com/ceph/go-ceph/rados"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
 // objects implements ceph.Objects. It uses the OSD class "lock" (src/cls/lock in Ceph), and checks a lock in the same operation as the

@@ -6,8 +6,8 @@ import (
 
 	"github.com/ceph/go-ceph/rados"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
 // omaps implements ceph.Omaps.

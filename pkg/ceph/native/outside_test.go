@@ -12,7 +12,7 @@ import (
 	"github.com/ceph/go-ceph/rbd"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
-	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 )
 
 // outside uses go-ceph and Ceph's own tools for the operations that the conformance suite needs beyond the interface.

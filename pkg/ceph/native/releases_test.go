@@ -7,13 +7,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/ceph/answertest"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest/recorded"
 )
 
 // read decodes a response as cluster.monJSON does.
-func read[T any](t *testing.T, c answertest.Cluster, command string) (into T) {
+func read[T any](t *testing.T, c recorded.Cluster, command string) (into T) {
 	t.Helper()
 	if err := json.Unmarshal(c.Answer(t, command), &into); err != nil {
 		t.Fatalf("%s: %v", command, err)
@@ -22,7 +22,7 @@ func read[T any](t *testing.T, c answertest.Cluster, command string) (into T) {
 }
 
 func TestPoolsOfEachRelease(t *testing.T) {
-	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
+	recorded.Each(t, "", func(t *testing.T, c recorded.Cluster) {
 		pools := map[string]ceph.PoolInfo{}
 		for _, p := range read[osdDump](t, c, "osd dump").withUsage(read[df](t, c, "df")) {
 			if p.MaxAvail < 4*storage.GiB || p.MaxAvail > 16*storage.GiB {
@@ -41,7 +41,7 @@ func TestPoolsOfEachRelease(t *testing.T) {
 		same(t, "the erasure-coded pool", ceph.PoolInfo{ID: coded.ID, Name: "coded", Size: 3, MinSize: 2, PGs: 8, Applications: []string{"rbd"}},
 			coded, nil)
 	})
-	answertest.Each(t, "full", func(t *testing.T, c answertest.Cluster) {
+	recorded.Each(t, "full", func(t *testing.T, c recorded.Cluster) {
 		for _, p := range read[osdDump](t, c, "osd dump").withUsage(df{}) {
 			if !p.Full {
 				t.Errorf("%s does not count as full", p.Name)
@@ -51,7 +51,7 @@ func TestPoolsOfEachRelease(t *testing.T) {
 }
 
 func TestFilesystemsOfEachRelease(t *testing.T) {
-	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
+	recorded.Each(t, "", func(t *testing.T, c recorded.Cluster) {
 		got := read[fsDump](t, c, "fs dump").withPools(read[osdDump](t, c, "osd dump"))
 		same(t, "file systems", []ceph.Filesystem{
 			{ID: 1, Name: "cephfs", MetadataPool: "cephfs.meta", DataPools: []string{"cephfs.data"}},
@@ -60,7 +60,7 @@ func TestFilesystemsOfEachRelease(t *testing.T) {
 }
 
 func TestSubvolumesOfEachRelease(t *testing.T) {
-	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
+	recorded.Each(t, "", func(t *testing.T, c recorded.Cluster) {
 		info, err := decodeSubvolumeInfo(c.Answer(t, "fs subvolume info"))
 		if !regexp.MustCompile(`^/volumes/csi/source/[0-9a-f-]{36}$`).MatchString(info.Path) {
 			t.Errorf("its path is %q", info.Path)
@@ -78,14 +78,14 @@ func TestSubvolumesOfEachRelease(t *testing.T) {
 		status, err := decodeCloneStatus(c.Answer(t, "fs clone status"))
 		same(t, "a copy that is complete", ceph.CloneStatus{State: ceph.CloneComplete, Percent: -1}, status, err)
 	})
-	answertest.Each(t, "retired", func(t *testing.T, c answertest.Cluster) {
+	recorded.Each(t, "retired", func(t *testing.T, c recorded.Cluster) {
 		info, err := decodeSubvolumeInfo(c.Answer(t, "fs subvolume info"))
 		same(t, "a subvolume of which the snapshots are left", ceph.SubvolumeInfo{State: ceph.SubvolumeRetained}, info, err)
 	})
 }
 
 func TestCopiesOfEachRelease(t *testing.T) {
-	answertest.Each(t, "copying", func(t *testing.T, c answertest.Cluster) {
+	recorded.Each(t, "copying", func(t *testing.T, c recorded.Cluster) {
 		names, err := decodePendingClones(c.Answer(t, "fs subvolume snapshot info"))
 		same(t, "a snapshot that is copied", []string{"copy"}, names, err)
 		status, err := decodeCloneStatus(c.Answer(t, "fs clone status"))
@@ -97,7 +97,7 @@ func TestCopiesOfEachRelease(t *testing.T) {
 }
 
 func TestThePGOfAnObjectOfEachRelease(t *testing.T) {
-	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
+	recorded.Each(t, "", func(t *testing.T, c recorded.Cluster) {
 		pg, err := decodePG(c.Answer(t, "osd map"))
 		if !regexp.MustCompile(`^\d+\.5$`).MatchString(pg) || err != nil {
 			t.Errorf("got %q, %v", pg, err)

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // decodeSubvolumeInfo decodes the response to `fs subvolume info`.

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
-// ListInconsistent implements cephadmin.ScrubReader. It runs the program rados, because librados has that call only in its C++ API.
+// ListInconsistent implements commands.ScrubReader. It runs the program rados, because librados has that call only in its C++ API.
 func (c *cluster) ListInconsistent(ctx context.Context, kind, pg string) ([]byte, error) {
 	result, err := command.System{}.Run(ctx, command.Cmd{
 		Name: "rados", Stdin: strings.NewReader(c.as.Key.Reveal()),

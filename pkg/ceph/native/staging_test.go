@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 )
 
 // Leftovers of a dead process in the staging area are removed, however incomplete. Entries that may be in use remain.

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 )
 
 // directly returns a client that may create subvolumes without the manager.

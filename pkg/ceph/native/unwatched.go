@@ -8,10 +8,10 @@ import (
 	"github.com/ceph/go-ceph/rados"
 	"github.com/ceph/go-ceph/rbd"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/text/shell"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
 func (i *images) Unused(ctx context.Context, name string) error {
@@ -69,7 +69,7 @@ func (i *images) checkNoWatchers(ctx context.Context, ioctx *rados.IOContext, im
 		return fault.New(fault.Busy, "client %s is gone, but the OSD still lists it as a watcher, and repeering the PG of %s failed: %w",
 			watchers[0].Address, header, err)
 	}
-	err = poll.Until(ctx, 100*time.Millisecond, func() (bool, error) {
+	err = wait.Until(ctx, 100*time.Millisecond, func() (bool, error) {
 		watchers, err := i.watchers(image)
 		return len(watchers) == 0, err
 	})

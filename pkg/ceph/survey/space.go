@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/ceph/dumps"
-	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 )
 
 // Space caches the placement.Footprint of one cluster's pools until the cluster's OSD map changes. The zero value is ready to use.
@@ -26,7 +25,7 @@ func (s *Space) Footprint(ctx context.Context, c ceph.Cluster, epoch int) (*plac
 	if s.footprint != nil && s.epoch == epoch {
 		return s.footprint, nil
 	}
-	now, err := dumps.Maps(ctx, c)
+	now, err := ReadMaps(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("read the cluster maps: %w", err)
 	}

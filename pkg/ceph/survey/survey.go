@@ -1,5 +1,5 @@
 // Package survey reads a running cluster as a whole: its health, OSDs, pools and free space. Holdfast's own services use the
-// snapshots of pkg/internal/admin/cluster, which build on this package.
+// snapshots of pkg/control/admin, which build on this package.
 package survey
 
 import (
@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
-	"github.com/holdfast-storage/holdfast/pkg/metrics"
-	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
+	"github.com/holdfast-storage/holdfast/pkg/health/metrics"
 )
 
 // Look holds one observation of a cluster's status, OSD map and OSD usage.
@@ -117,11 +117,11 @@ type Usage struct {
 
 // Of queries a running cluster and returns one observation of it.
 func Of(ctx context.Context, c ceph.Cluster) (Look, error) {
-	status, err := cephadmin.GetStatus(ctx, c)
+	status, err := commands.GetStatus(ctx, c)
 	if err != nil {
 		return Look{}, err
 	}
-	osds, err := cephadmin.OSDDump(ctx, c)
+	osds, err := commands.OSDDump(ctx, c)
 	if err != nil {
 		return Look{}, err
 	}
@@ -137,7 +137,7 @@ func Of(ctx context.Context, c ceph.Cluster) (Look, error) {
 }
 
 // LookOf copies Ceph's responses into the exported types of this package. It is for Holdfast's own packages.
-func LookOf(status cephadmin.Status, osds cephadmin.OSDMap, pools []ceph.PoolInfo, usage map[int]Usage) Look {
+func LookOf(status commands.Status, osds commands.OSDMap, pools []ceph.PoolInfo, usage map[int]Usage) Look {
 	l := Look{Pools: pools, Usage: usage, OSDs: OSDMap{Epoch: osds.Epoch, Profiles: osds.Profiles}}
 	l.Status.MgrMap.Available, l.Status.Health.Checks = status.MgrMap.Available, map[string]Check{}
 	for name, check := range status.Health.Checks {
@@ -172,7 +172,7 @@ func appendZero[T any](list *[]T) *T {
 func UsageOf(ctx context.Context, c ceph.Cluster) map[int]Usage {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	osds, err := cephadmin.OSDDF(ctx, c)
+	osds, err := commands.OSDDF(ctx, c)
 	if err != nil {
 		return nil
 	}

@@ -5,33 +5,33 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/ceph/answertest"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest/recorded"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/tests/bubble"
+	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
-// recorded wraps a recorded cluster, and adds the queries that are not Ceph commands.
-type recorded struct{ answertest.Cluster }
+// recordedCluster wraps a recorded cluster, and adds the queries that are not Ceph commands.
+type recordedCluster struct{ recorded.Cluster }
 
-func (recorded) FSID(context.Context) (string, error) { return "f", nil }
+func (recordedCluster) FSID(context.Context) (string, error) { return "f", nil }
 
-func (recorded) Pools(context.Context) ([]ceph.PoolInfo, error) {
+func (recordedCluster) Pools(context.Context) ([]ceph.PoolInfo, error) {
 	return []ceph.PoolInfo{{Name: "rbd", Stored: 5, MaxAvail: 7}}, nil
 }
 
 // TestFiguresOfEachRelease queries recorded clusters, and then a cluster that has stopped responding.
 func TestFiguresOfEachRelease(t *testing.T) {
-	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
-		bubble.Test(t, func(t *testing.T) {
+	recorded.Each(t, "", func(t *testing.T, c recorded.Cluster) {
+		fakeclock.Test(t, func(t *testing.T) {
 			gone := false
 			w := survey.Watcher{Connected: func() (ceph.Cluster, error) {
 				if gone {
 					return nil, fault.New(fault.Unavailable, "gone")
 				}
-				return recorded{c}, nil
+				return recordedCluster{c}, nil
 			}}
 			now := w.Figures(t.Context())
 			if now.Health != health.OK || now.FSID == "" || now.Age != 0 || now.Total != 16<<30 || len(now.OSDs) != 5 || len(now.Pools) != 1 ||

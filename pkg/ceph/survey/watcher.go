@@ -7,7 +7,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/metrics"
+	"github.com/holdfast-storage/holdfast/pkg/health/metrics"
 )
 
 // StaleAfter is the age of an observation at which the cluster's health counts as unknown.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // group returns a physical volume from LVM 2.03.16 with two logical volumes. The second holds an ext4 file system with a 3 MB file.

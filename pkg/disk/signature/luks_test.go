@@ -3,7 +3,7 @@ package signature
 import (
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 func TestOnlyHoldfastsLUKSLabelNamesAnOSD(t *testing.T) {

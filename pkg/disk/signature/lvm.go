@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"regexp"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // LVM's metadata (lib/format_text/layout.h of LVM2): a label in one of the first four sectors, followed by the PV's header with its areas.

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // md's superblocks (linux/raid/md_p.h): version 0.90 is in the last aligned 64 KiB, 1.0 in the last 8 to 12 KiB, 1.1 at the start, and 1.2

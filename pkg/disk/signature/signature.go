@@ -11,7 +11,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // These constants set how many bytes are read at each end of the disk. The head covers MBR, GPT, LVM, md's newer superblocks, both LUKS

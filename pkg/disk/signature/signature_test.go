@@ -7,8 +7,8 @@ import (
 	"os"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // sparse is a disk of size bytes with some written pieces.

@@ -3,8 +3,8 @@ package signature
 import (
 	"fmt"
 
-	"github.com/holdfast-storage/holdfast/pkg/partition"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/disk/partition"
 )
 
 // table reports partition tables: both copies of a GPT, and an MBR.

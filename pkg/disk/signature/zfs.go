@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // ZFS has four labels of 256 KiB, two at each end. The name-value list of each starts at 16 KiB (ZFS On-Disk Specification, 1.2), after an

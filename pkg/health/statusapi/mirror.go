@@ -3,7 +3,7 @@ package statusapi
 import (
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // The roles of a mirrored volume.

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/support"
-	"github.com/holdfast-storage/holdfast/pkg/internal/kube/kubectl"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/control/support"
+	"github.com/holdfast-storage/holdfast/pkg/kube/kubectl"
 )
 
 // logLines is the number of lines collected from the end of each container's log.
@@ -136,8 +136,8 @@ func (k cluster) programItems(p pod) support.Group {
 	switch name := p.Metadata.Labels["holdfast.io/daemon"]; p.Metadata.Labels["holdfast.io/kind"] {
 	case "agent":
 		return support.InventoryItems(k.inPod(p.Metadata.Name, "agent", "holdfast"), "inventory/"+p.Spec.Node, "/host")
-	case string(daemon.Mon):
-		socket := daemon.Paths{Dir: daemon.PodDir}.AdminSocket(daemon.Ref{Kind: daemon.Mon, ID: strings.TrimPrefix(name, "mon.")})
+	case string(config.Mon):
+		socket := config.Paths{Dir: config.PodDir}.AdminSocket(config.Ref{Kind: config.Mon, ID: strings.TrimPrefix(name, "mon.")})
 		return support.Group{
 			k.inPod(p.Metadata.Name, kubectl.MonContainer, "ceph", "daemon", socket).Item("ceph/"+name+"-status.json", "mon_status"),
 		}

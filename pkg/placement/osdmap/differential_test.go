@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/crush"
+	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
 )

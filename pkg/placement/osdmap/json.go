@@ -8,9 +8,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/holdfast-storage/holdfast/pkg/crush"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/admin/cephjson"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/placement/cephjson"
+	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 )
 
 // Input limits: far beyond any real cluster, and small enough for allocations.

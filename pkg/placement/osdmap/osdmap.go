@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/crush"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 )
 
 // None marks an empty position of an erasure-coded PG, and NoPrimary a PG without a primary.

@@ -4,7 +4,7 @@ import (
 	"runtime"
 	"sync"
 
-	"github.com/holdfast-storage/holdfast/pkg/crush"
+	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 )
 
 // Table has CRUSH's result for every PG of a map. It is built in parallel, and is read-only afterwards.

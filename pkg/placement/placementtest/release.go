@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/crush"
+	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 

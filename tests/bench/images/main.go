@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
-	"github.com/holdfast-storage/holdfast/pkg/vdisk/vdisktest"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/content"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/vdisktest"
 	"github.com/holdfast-storage/holdfast/tests/bench/median"
 )
 

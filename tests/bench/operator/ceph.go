@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
-	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/osd"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 )
 
 // monitorAddress is the address that the operator sees for the monitor's pod. The coordinator is reachable at this address, but the monitor
@@ -33,7 +33,7 @@ type cephCluster struct {
 	fsid, monitor string
 	to            ceph.Endpoint
 	as            ceph.Credentials
-	ca            certs.Pair
+	ca            pki.Pair
 	forward       net.Listener
 	forwarding    sync.WaitGroup
 }
@@ -48,11 +48,11 @@ func entry(dir string) (ceph.Endpoint, ceph.Credentials, error) {
 	if err != nil {
 		return ceph.Endpoint{}, ceph.Credentials{}, err
 	}
-	keyring, err := os.ReadFile(daemon.Paths{Dir: dir}.Keyring(daemon.Admin))
+	keyring, err := os.ReadFile(config.Paths{Dir: dir}.Keyring(config.Admin))
 	if err != nil {
 		return ceph.Endpoint{}, ceph.Credentials{}, err
 	}
-	key, err := daemon.ParseKeyring(keyring, daemon.Admin)
+	key, err := config.ParseKeyring(keyring, config.Admin)
 	return list[0].Endpoint(), ceph.Credentials{User: "admin", Key: key}, err
 }
 
@@ -76,7 +76,7 @@ func openCeph(ctx context.Context, dir string) (c *cephCluster, err error) {
 		return nil, err
 	}
 	c.monitor = "a"
-	if c.ca, err = certs.ReadCA(filepath.Join(dir, "coordinator", "ca")); err != nil {
+	if c.ca, err = pki.ReadCA(filepath.Join(dir, "coordinator", "ca")); err != nil {
 		return nil, err
 	}
 	addresses, err := coordinatorapi.Endpoints(filepath.Join(dir, "coordinator", "admin"))
@@ -121,17 +121,17 @@ func (c *cephCluster) close() {
 
 // keyring returns the cluster's administrator key, and dummy keys for daemons that will not run.
 func (c *cephCluster) keyring() ([]byte, error) {
-	entities := append(daemon.Entities([]daemon.Ref{{Kind: daemon.Mgr, ID: "a"}, {Kind: daemon.Mgr, ID: "b"}}),
-		daemon.Entity{Name: daemon.Agent}, daemon.Entity{Name: daemon.Coordinator})
+	entities := append(config.Entities([]config.Ref{{Kind: config.Mgr, ID: "a"}, {Kind: config.Mgr, ID: "b"}}),
+		config.Entity{Name: config.Agent}, config.Entity{Name: config.Coordinator})
 	for i := range entities {
-		key, err := daemon.NewKey(rand.Reader, time.Now(), entities[i].KeyType(daemon.Version{}))
+		key, err := config.NewKey(rand.Reader, time.Now(), entities[i].KeyType(config.Version{}))
 		if err != nil {
 			return nil, err
 		}
 		entities[i].Key = key
-		if entities[i].Name == daemon.Admin {
+		if entities[i].Name == config.Admin {
 			entities[i].Key = c.as.Key
 		}
 	}
-	return daemon.EncodeKeyring(entities...), nil
+	return config.EncodeKeyring(entities...), nil
 }

@@ -17,10 +17,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/csi/kms"
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
-	"github.com/holdfast-storage/holdfast/pkg/cephd"
-	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/kube/operator/pods"
 	"github.com/holdfast-storage/holdfast/tests/kube/apiserver"
 )
 
@@ -67,8 +67,8 @@ func (a *api) describe(ctx context.Context, ceph *cephCluster) error {
 	if err != nil {
 		return err
 	}
-	where, err := pods.Cluster{Namespace: namespace, Name: "ceph"}.Map(cephd.Cluster{
-		FSID: ceph.fsid, HostDir: "/var/lib/holdfast", HostNetwork: true, Monitors: []cephd.Monitor{
+	where, err := pods.Cluster{Namespace: namespace, Name: "ceph"}.Map(daemon.Cluster{
+		FSID: ceph.fsid, HostDir: "/var/lib/holdfast", HostNetwork: true, Monitors: []daemon.Monitor{
 			{ID: ceph.monitor, Address: monitorAddress, Node: nodeName},
 		},
 	})
@@ -151,7 +151,7 @@ func (a *api) settled(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute)
 	defer cancel()
 	var waits []string
-	err := poll.Until(ctx, time.Second, func() (bool, error) {
+	err := wait.Until(ctx, time.Second, func() (bool, error) {
 		waits = nil
 		err := a.each(ctx, func(object client.Object) error {
 			ready := meta.FindStatusCondition(*object.(interface{ Conditions() *[]metav1.Condition }).Conditions(), v1alpha1.Ready)

@@ -8,11 +8,11 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/holdfast-storage/holdfast/deploy"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/operator"
+	"github.com/holdfast-storage/holdfast/pkg/kube/operator"
 )
 
 // operate runs the operator as it would run in a pod, except that it connects to the monitors at different addresses.
@@ -21,7 +21,7 @@ func operate(ctx context.Context, dir, kubeconfig string) error {
 	if err != nil {
 		return err
 	}
-	version, err := daemon.Installed(ctx, command.System{})
+	version, err := config.Installed(ctx, command.System{})
 	if err != nil {
 		return err
 	}

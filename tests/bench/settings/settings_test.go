@@ -16,10 +16,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/tests/bench/median"
-	"github.com/holdfast-storage/holdfast/tests/loop"
-	"github.com/holdfast-storage/holdfast/tests/scratch"
+	"github.com/holdfast-storage/holdfast/tests/harness/loop"
+	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
 )
 
 const (

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/tests/bench/median"
-	"github.com/holdfast-storage/holdfast/tests/kept/released"
-	"github.com/holdfast-storage/holdfast/tests/scratch"
+	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
+	"github.com/holdfast-storage/holdfast/tests/upgrade/holdfast/released"
 )
 
 // settleTime lets the daemons finish their start before their memory is read.

@@ -21,8 +21,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
@@ -82,7 +82,7 @@ func Start(ctx context.Context, dir string, log *slog.Logger) (a *Server, err er
 	}
 	ready, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
-	if err := poll.Until(ready, time.Second, func() (bool, error) {
+	if err := wait.Until(ready, time.Second, func() (bool, error) {
 		_, err := a.Kubectl(ready, "", "get", "--raw", "/readyz")
 		return err == nil, nil
 	}); err != nil {

@@ -24,12 +24,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
-	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 const (
@@ -47,7 +47,7 @@ type bed struct {
 }
 
 func TestBackupsOfClaims(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	for _, c := range []struct {
 		name string
@@ -105,7 +105,7 @@ func unmountAll(ctx context.Context, c *cluster.Cluster) error {
 	if _, err := c.Kubectl(ctx, "delete", "namespaces", "--selector="+testLabel); err != nil {
 		return err
 	}
-	return poll.Until(ctx, time.Second, func() (bool, error) {
+	return wait.Until(ctx, time.Second, func() (bool, error) {
 		out, err := c.Kubectl(ctx, "get", "volumeattachments", "--output=name")
 		return len(out) == 0, err
 	})
@@ -189,7 +189,7 @@ func (n namespace) receiveMachineBackup(t *testing.T, user int) string {
 	must(t, os.Mkdir(data, 0o755))
 	run(command.Cmd{Name: "python3", Args: []string{"testdata/files.py", "fill", data}})
 	run(command.Cmd{
-		Name: "go", Args: []string{"run", "./pkg/internal/backups/backupjob/machinetest", "photos", volume}, Dir: n.Repo,
+		Name: "go", Args: []string{"run", "./pkg/kube/backupjob/machinetest", "photos", volume}, Dir: n.Repo,
 		Env: []string{"RESTIC_REPOSITORY=" + repository, "RESTIC_PASSWORD=machine"},
 	})
 	n.claim(t, "repository", cephfsClass, "no")
@@ -258,10 +258,10 @@ selector: {matchLabels: {backup: again}}, backups: {yearly: 2}, repository: {sec
 func (b bed) scrapeOperators(t *testing.T) (pages string, err error) {
 	var secret corev1.Secret
 	must(t, json.Unmarshal([]byte(b.system.kubectl(t, "get", "secret/ceph-viewer-prometheus", "--output=json")), &secret))
-	viewer, err := certs.Hold(secret.Data["ca.crt"], certs.Pair{Cert: secret.Data["tls.crt"], Key: secret.Data["tls.key"]})
+	viewer, err := pki.Hold(secret.Data["ca.crt"], pki.Pair{Cert: secret.Data["tls.crt"], Key: secret.Data["tls.key"]})
 	must(t, err)
 	client := b.HTTPClient()
-	client.Transport.(*http.Transport).TLSClientConfig = viewer.Client(certs.HTTP, certs.CSI, "")
+	client.Transport.(*http.Transport).TLSClientConfig = viewer.Client(pki.HTTP, pki.CSI, "")
 	for ip := range strings.FieldsSeq(b.system.kubectl(t, "get", "pods", "--selector=app.kubernetes.io/name=holdfast-operator",
 		"--output=jsonpath={.items[*].status.podIP}")) {
 		response, err := client.Get("https://" + net.JoinHostPort(ip, "9286") + "/metrics")

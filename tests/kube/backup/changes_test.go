@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
-	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/tests/bench/osdperf"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )

@@ -13,9 +13,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
-	"github.com/holdfast-storage/holdfast/tests/long"
-	"github.com/holdfast-storage/holdfast/tests/scratch"
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // mirrorBed has a second cluster without Kubernetes, on the network of the control plane.
@@ -27,7 +27,7 @@ type mirrorBed struct {
 }
 
 func TestMirrorsOfClaims(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := mirrorBed{bed: newBed(t), dir: scratch.Dir(t, "k")}
 	b.shop = newNamespace(t, b.Cluster, "shop", "baseline")
 	t.Cleanup(func() {

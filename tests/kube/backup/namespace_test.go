@@ -12,8 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
-	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
@@ -39,7 +39,7 @@ func eventually(t *testing.T, what string, done func() (bool, string)) {
 	defer cancel()
 	var ok bool
 	var last string
-	if poll.Until(ctx, 2*time.Second, func() (bool, error) { ok, last = done(); return ok, nil }) != nil {
+	if wait.Until(ctx, 2*time.Second, func() (bool, error) { ok, last = done(); return ok, nil }) != nil {
 		t.Fatalf("timed out waiting for %s; last seen: %s", what, last)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
 )
 
 // startCeph starts Ceph on the control host with `holdfast up`. It omits the CSI services, which run in Kubernetes here.

@@ -17,8 +17,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/tests/checkout"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/tests/harness/checkout"
 )
 
 // Cluster-wide addresses; those of individual hosts are in hosts.go.

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/images/archive"
-	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
 )
 
 // The images that Kubernetes' storage specs use (k8s.io/kubernetes test/utils/image/manifest.go, release 1.36). They are built from local

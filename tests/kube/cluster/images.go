@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/holdfast-storage/holdfast/images/archive"
-	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
 )
 
 // clearNamespaces removes unused network namespaces that have the cluster's names. A killed run or a host crash leaves them in /run/netns.

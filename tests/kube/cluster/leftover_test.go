@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
 )
 
 // TestNamespacesThatAreLeft checks that a namespace without processes is removed, whether it is still mounted or only its name survived a

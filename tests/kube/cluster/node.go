@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/uuid"
 
-	processes "github.com/holdfast-storage/holdfast/pkg/process"
+	processes "github.com/holdfast-storage/holdfast/pkg/base/process"
 	"github.com/holdfast-storage/holdfast/tests/kube/node"
 )
 

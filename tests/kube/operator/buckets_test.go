@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // shop is an application with a bucket. It starts as soon as the claim's Secret and ConfigMap exist. The nodes have no DNS, so it is given
@@ -98,7 +98,7 @@ func (b bed) awaitGarbage(t *testing.T, want string) {
 
 // TestBuckets covers the life cycle of an object store.
 func TestBuckets(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	b.tell(t, []chapter{
 		{"a claim that a pod writes to at once", func(t *testing.T, b bed) {
@@ -167,7 +167,7 @@ func TestBuckets(t *testing.T) {
 }
 
 func testOwnCertificate(t *testing.T, b bed) {
-	ca, err := certs.NewCA("11111111-2222-4333-8444-555555555555", time.Now())
+	ca, err := pki.NewCA("11111111-2222-4333-8444-555555555555", time.Now())
 	must(t, err)
 	pair, err := ca.IssueServer([]string{"s3.holdfast.test"}, nil, time.Now())
 	must(t, err)

@@ -8,15 +8,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // TestClaimsGrowAndRecover changes device sets while pods write, and then loses the monitors and Kubernetes.
 func TestClaimsGrowAndRecover(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	newBed(t).tell(t, []chapter{
 		{"installation", func(t *testing.T, b bed) { installOnClaims(t, b); b.startWriters(t) }},
 		{"wrong specs change nothing", testWrongSets},

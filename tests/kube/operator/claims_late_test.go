@@ -11,14 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // TestClaimsAreLate runs a cluster whose claims bind late or never, and whose edits are undone.
 func TestClaimsAreLate(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	newBed(t).tell(t, []chapter{
 		{"a pool waits for the third claim", testLateClaim},
 		{"concurrent evictions stop one failure domain", testConcurrentEvictions},
@@ -31,7 +31,7 @@ func TestClaimsAreLate(t *testing.T) {
 
 // TestClaimsInZones runs portable OSDs in three zones, and cuts the power.
 func TestClaimsInZones(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	newBed(t).tell(t, []chapter{
 		{"pools spread over the zones", installInZones},
 		{"one node loses its power", testNodeWithClaimsRestarts},

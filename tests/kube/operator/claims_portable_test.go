@@ -10,13 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // TestClaimsMove uses RBD volumes of a Ceph cluster outside of Kubernetes as a cloud's disks.
 func TestClaimsMove(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	start(t, cluster.Config{Nodes: 4}).tell(t, []chapter{
 		{"installation", installPortable},
 		{"a drained node's daemons move", withSameCRUSHMap(testDrainWithClaims)},

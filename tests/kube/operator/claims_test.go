@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
@@ -65,7 +65,7 @@ func run(t *testing.T, name string, arguments ...string) string {
 
 func (b bed) clusterOnClaims(t *testing.T) string {
 	t.Helper()
-	sample := filepath.Join(b.Repo, "pkg/internal/kube/rookconvert/testdata/10-claims.yaml")
+	sample := filepath.Join(b.Repo, "pkg/kube/rook/convert/testdata/10-claims.yaml")
 	converted := run(t, filepath.Join(b.Bin, "holdfast"), "convert", "-f", sample)
 	return strings.Replace(converted, "\nspec:\n", "\nspec:\n  toolbox: {enabled: true}\n", 1)
 }

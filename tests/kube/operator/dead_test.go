@@ -7,14 +7,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // TestLosses runs dependent cases, like TestCephOnKubernetes: a node dies and returns with one disk missing.
 func TestLosses(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	b.tell(t, []chapter{
 		{"a cluster with two disks on one node", func(t *testing.T, b bed) {

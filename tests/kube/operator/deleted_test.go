@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // mayDie selects the pods that can be deleted at any time without harming data.
@@ -18,7 +18,7 @@ const mayDie = "app.kubernetes.io/name in (holdfast-operator, holdfast-agent, ce
 
 // TestDeletedPods follows the tutorial and adds a disk, while pods are deleted at random.
 func TestDeletedPods(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	stop := b.deletePods(t, 15*time.Second)
 	defer stop()

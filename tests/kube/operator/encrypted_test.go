@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/tests/long"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 const encrypted = `
@@ -16,7 +16,7 @@ spec: {network: {connections: {encryption: {enabled: true}}}}
 
 // TestEncrypted follows the tutorial with a cluster whose connections are encrypted.
 func TestEncrypted(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	must(t, b.ApplyFile(t.Context(), "common.yaml"))
 	b.kubectl(t, "wait", "--for=condition=Established", "--timeout=60s", "customresourcedefinition/cephclusters.holdfast.io")

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/tests/helm"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/tests/harness/helm"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // helm runs Helm in the operator's namespace, with values as its input.
@@ -42,7 +42,7 @@ func (b bed) containers(t *testing.T) string {
 
 // TestHelm converts a Rook installation, and takes it through the life of its releases in another namespace.
 func TestHelm(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	b.namespace = "storage"
 	converted, err := command.System{}.Run(t.Context(), command.Cmd{
@@ -118,7 +118,7 @@ func testHelmReinstall(t *testing.T, b bed, values string) {
 
 // TestMoveToHelm follows docs/helm.md from an installation by kubectl to the charts.
 func TestMoveToHelm(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	must(t, b.Tutorial(t.Context(), []string{cluster.NodeA, cluster.NodeB}, t.Logf))
 	b.startWriters(t)

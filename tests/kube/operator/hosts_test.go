@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // ofTwoNodes is a cluster on the host network that selects all blank disks of two nodes.
@@ -23,7 +23,7 @@ spec:
 
 // TestOnTheHostsNetwork tests a cluster whose disks an administrator approves.
 func TestOnTheHostsNetwork(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	must(t, b.AddDisks(t.Context(), b.NodeNames()))
 	must(t, b.StartOperator(t.Context()))

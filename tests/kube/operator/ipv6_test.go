@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 const onFourNodes = `
@@ -30,7 +30,7 @@ spec:
 // TestIPv6OnFourNodes runs a cluster from a private registry on four nodes that have only IPv6 addresses. Two nodes share zone c, and one
 // of them has a DB device.
 func TestIPv6OnFourNodes(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := start(t, cluster.Config{NoCeph: true, Nodes: 4, IPv6: true})
 	b.kubectl(t, "label", "--overwrite", "node", cluster.NodeD, "topology.kubernetes.io/zone=c")
 	must(t, b.AddDisks(t.Context(), b.NodeNames()))

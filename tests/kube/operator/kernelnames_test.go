@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 const withKernelNames = `
@@ -26,7 +26,7 @@ spec:
 
 // TestKernelNames selects a partition and a DB device as Rook's users do. The selector of node-b also matches its DB device.
 func TestKernelNames(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	for _, node := range []string{cluster.NodeA, cluster.NodeB, cluster.NodeB} {
 		must(t, b.AddDisk(t.Context(), node, 20*storage.GiB))

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 )
 
 // newKeys returns the field of a spec that renews the keys of "daemon" or "csi".
@@ -31,7 +31,7 @@ func (b bed) cephxKeys(t *testing.T) map[string]string {
 }
 
 // awaitNewDaemonKeys kills the operator during the renewal, and checks that each daemon ends up with a new key of the given type.
-func (b bed) awaitNewDaemonKeys(t *testing.T, before map[string]string, want daemon.KeyType) {
+func (b bed) awaitNewDaemonKeys(t *testing.T, before map[string]string, want config.KeyType) {
 	t.Helper()
 	const oldKeys = "AUTH_INSECURE_SERVICE_KEY_TYPE"
 	hadError := false
@@ -49,10 +49,10 @@ func (b bed) awaitNewDaemonKeys(t *testing.T, before map[string]string, want dae
 	})
 	for entity, key := range b.cephxKeys(t) {
 		kind, _, _ := strings.Cut(strings.TrimPrefix(entity, "client."), ".")
-		if daemon.CapsOf(daemon.Ref{Kind: daemon.Kind(kind)}) == nil {
+		if config.CapsOf(config.Ref{Kind: config.Kind(kind)}) == nil {
 			continue
 		}
-		if got, err := daemon.TypeOfKey(key); key == before[entity] || got != want || err != nil {
+		if got, err := config.TypeOfKey(key); key == before[entity] || got != want || err != nil {
 			t.Errorf("the key of %s has the type %s (%v); it is new: %v", entity, got, err, key != before[entity])
 		}
 	}
@@ -78,7 +78,7 @@ func (b bed) remountWithNewCSIKeys(t *testing.T) {
 	eventually(t, "the removal of the first CSI keys", func() (bool, string) {
 		return b.status(t, "cephx.csi.priorKeyCount") == "0", b.status(t, "warnings")
 	})
-	if keys := b.cephxKeys(t); keys[daemon.Node] != "" || keys[daemon.Provisioner] != "" {
+	if keys := b.cephxKeys(t); keys[config.Node] != "" || keys[config.Provisioner] != "" {
 		t.Error("the first CSI users still exist")
 	}
 	b.startWriters(t)

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/tests/kernel"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/uml"
 )
 
 // laptop is a machine outside of Kubernetes, with a kernel that has the file systems nfs and cifs.
@@ -22,12 +22,13 @@ func (b bed) bootLaptop(t *testing.T) laptop {
 	network, err := b.AddTap(t.Context())
 	must(t, err)
 	_, err = command.System{}.Run(t.Context(), command.Cmd{
-		Name: "go", Args: []string{"build", "-o", filepath.Join(dir, "init"), "./tests/uml/guest"}, Dir: b.Repo, Env: []string{"CGO_ENABLED=0"},
+		Name: "go", Args: []string{"build", "-o", filepath.Join(dir, "init"), "./tests/kernel/guest"}, Dir: b.Repo,
+		Env: []string{"CGO_ENABLED=0"},
 	})
 	must(t, err)
-	guest, err := (&uml.Machine{
+	guest, err := (&kernel.Machine{
 		Init: filepath.Join(dir, "init"), Memory: 512, Dir: dir, Address: l.address + "/24", Modules: []string{"nfsv4", "cifs", "nls_utf8"},
-		Network: &uml.Network{Path: network},
+		Network: &kernel.Network{Path: network},
 	}).Boot(t.Context(), "laptop", []string{"socat", "-t", "3600", "TCP-LISTEN:1000,fork", "EXEC:sh"}, nil)
 	must(t, err)
 	t.Cleanup(func() {

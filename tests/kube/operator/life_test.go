@@ -9,14 +9,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // TestDrains drains a node while a second drain waits.
 func TestDrains(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	must(t, b.Tutorial(t.Context(), b.NodeNames(), t.Logf))
 	testDrains(t, b)
@@ -24,7 +24,7 @@ func TestDrains(t *testing.T) {
 
 // TestLostNode runs dependent cases, like TestCephOnKubernetes: a node dies.
 func TestLostNode(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	b.tell(t, []chapter{
 		{"a cluster with a disk on each node", func(t *testing.T, b bed) {
@@ -123,7 +123,7 @@ func testFailover(t *testing.T, b bed) {
 	last := ""
 	eventually(t, "a monitor map with another monitor in place of the dead one", func() (bool, string) {
 		names, quorum := b.quorum(t, stays)
-		list, err := cephd.ParseCluster([]byte(b.kubectl(t, "get", "configmap", "ceph-monitors", `--output=jsonpath={.data.cluster\.json}`)))
+		list, err := daemon.ParseCluster([]byte(b.kubectl(t, "get", "configmap", "ceph-monitors", `--output=jsonpath={.data.cluster\.json}`)))
 		must(t, err)
 		now := fmt.Sprint("the map has ", names, ", and daemons are told of")
 		for _, m := range list.Monitors {

@@ -7,13 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // TestLostMonitors deletes monitor stores and has the operator restore them with one command.
 func TestLostMonitors(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	b.tell(t, []chapter{
 		{"a cluster with an image in its registry", func(t *testing.T, b bed) {
@@ -42,7 +42,7 @@ func TestLostMonitors(t *testing.T) {
 // TestLostKubernetes moves the nodes to a new, empty Kubernetes twice: first with the files that the old Kubernetes cluster left in the
 // nodes' directories, then without those files.
 func TestLostKubernetes(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	var fsid string
 	b.tell(t, []chapter{

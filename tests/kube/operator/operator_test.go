@@ -12,10 +12,10 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/holdfast-storage/holdfast/pkg/rebalance"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/control/rebalance"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // TestCephOnKubernetes runs dependent cases: each continues from the state that the previous one left.
@@ -30,7 +30,7 @@ func TestGrowthOnKubernetes(t *testing.T) {
 
 // TestGrowthOfAClusterInUse adds disks to a cluster that has buckets and whose operator was replaced, and then deletes the grown cluster.
 func TestGrowthOfAClusterInUse(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	newUnlikeBed(t).tell(t, slices.Concat(installation(), dailyUse(), growth(), recreation()))
 }
 

@@ -3,12 +3,12 @@ package operator
 import (
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/tests/long"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // TestWrongOrder applies the tutorial's files backwards, and each of them twice.
 func TestWrongOrder(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	must(t, b.AddDisks(t.Context(), b.NodeNames()))
 	for _, name := range []string{
@@ -27,7 +27,7 @@ func TestWrongOrder(t *testing.T) {
 
 // TestCeph18 follows the tutorial with an older release of Ceph.
 func TestCeph18(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBedOf(t, 18)
 	must(t, b.Tutorial(t.Context(), b.NodeNames(), t.Logf))
 	b.push(t, "image")

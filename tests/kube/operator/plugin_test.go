@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/tests/harness/supportarchive"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/supportarchive"
 )
 
 // testPlugin troubleshoots the cluster as docs/troubleshooting.md describes. The buckets of an earlier case supply the S3 keys.

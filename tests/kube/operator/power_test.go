@@ -6,13 +6,13 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // TestPower runs dependent cases, like TestCephOnKubernetes: nodes lose power while pods write.
 func TestPower(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	b.tell(t, []chapter{
 		{"a cluster with two disks on one node", func(t *testing.T, b bed) {

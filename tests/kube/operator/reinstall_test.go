@@ -8,9 +8,9 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // kept lists the objects that a cluster needs in addition to its disks and monitor directories.
@@ -18,7 +18,7 @@ var kept = []string{"secret/ceph-identity", "configmap/ceph-monitors"}
 
 // TestReinstall creates a cluster on nodes that already had one, and then returns to the first cluster.
 func TestReinstall(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	var old string
 	saved := map[string]string{}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/tests/kept/released"
-	"github.com/holdfast-storage/holdfast/tests/long"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
+	"github.com/holdfast-storage/holdfast/tests/upgrade/holdfast/released"
 )
 
 // TestReleasedOperator upgrades a cluster of the last released version while pods write.
@@ -20,7 +20,7 @@ func TestFirstReleasedOperator(t *testing.T) { testOperatorUpgrade(t, released.S
 
 // testOperatorUpgrade creates a cluster with the manifests and programs of a commit. Today's operator takes it over while pods write.
 func testOperatorUpgrade(t *testing.T, commit string) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	must(t, b.AddImageOf(t.Context(), "released", released.ProgramsOf(t, commit)))
 	old := t.TempDir()

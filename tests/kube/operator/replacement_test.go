@@ -8,14 +8,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // TestTheOnlyDiskOfANodeIsReplaced uses three nodes with one disk each, so the new disks are the only place for the missing copies.
 func TestTheOnlyDiskOfANodeIsReplaced(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	must(t, b.Tutorial(t.Context(), b.NodeNames(), t.Logf))
 	replicas, err := b.RegistryAddresses(t.Context())

@@ -16,9 +16,9 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
@@ -28,13 +28,13 @@ type rookFixture struct {
 	Namespace, FSID                   string
 	HostNetwork                       bool
 	GroupID, VolumeUUID, SnapshotUUID string
-	WriterCaps                        daemon.Caps
+	WriterCaps                        config.Caps
 	Daemons                           []rookDaemon
 	UIDs                              map[string]string // by kind
 	Volumes                           []rookVolume
 	SnapshotHandle                    volumeid.Foreign
 
-	entities []daemon.Entity
+	entities []config.Entity
 }
 
 type rookDaemon struct{ Kind, ID, Host, Address, UUID, Device, DB string }
@@ -55,10 +55,10 @@ func (f *rookFixture) Monitors() []rookDaemon { return f.Daemons[:3] }
 
 func (f *rookFixture) GatewayPort() int { return map[bool]int{false: 8080, true: 80}[f.HostNetwork] }
 
-func (f *rookFixture) Keyring() string { return string(daemon.EncodeKeyring(f.entities...)) }
+func (f *rookFixture) Keyring() string { return string(config.EncodeKeyring(f.entities...)) }
 
 func (f *rookFixture) Key(name string) string {
-	return f.entities[slices.IndexFunc(f.entities, func(e daemon.Entity) bool { return e.Name == name })].Key.Reveal()
+	return f.entities[slices.IndexFunc(f.entities, func(e config.Entity) bool { return e.Name == name })].Key.Reveal()
 }
 
 func (f *rookFixture) Owner(kind string) string {
@@ -135,7 +135,7 @@ func newRookFixture(t *testing.T, b bed, hostNetwork bool) *rookFixture {
 	f := &rookFixture{
 		Namespace: b.namespace, FSID: uuid.NewString(), HostNetwork: hostNetwork, GroupID: strings.Repeat("e1", 16), UIDs: map[string]string{},
 		VolumeUUID: "4c0f9a86-5d3b-4f0e-9a58-2f6f1f0c7a11", SnapshotUUID: "9d1e7b52-0c44-4a7d-b3f1-6a2c8e5d4f22",
-		WriterCaps: daemon.Caps{"mon": "profile rbd, allow r", "osd": "profile rbd pool=fast, allow rw tag cephfs data=files", "mds": "allow rw"},
+		WriterCaps: config.Caps{"mon": "profile rbd, allow r", "osd": "profile rbd pool=fast, allow rw tag cephfs data=files", "mds": "allow rw"},
 	}
 	for _, node := range append(b.NodeNames(), cluster.NodeB) {
 		must(t, b.AddDisk(t.Context(), node, 20*storage.GiB))
@@ -164,23 +164,23 @@ func newRookFixture(t *testing.T, b bed, hostNetwork bool) *rookFixture {
 }
 
 func (f *rookFixture) createKeys(t *testing.T) {
-	f.entities = daemon.Entities(nil)[:2]
-	f.entities = append(f.entities, daemon.Entity{Name: "client.writer", Caps: f.WriterCaps},
-		daemon.Entity{Name: "client.rgw.s3.a", Caps: daemon.Caps{"mon": "allow rw", "osd": "allow rwx"}})
+	f.entities = config.Entities(nil)[:2]
+	f.entities = append(f.entities, config.Entity{Name: "client.writer", Caps: f.WriterCaps},
+		config.Entity{Name: "client.rgw.s3.a", Caps: config.Caps{"mon": "allow rw", "osd": "allow rwx"}})
 	for _, d := range f.Daemons[3:10] {
-		caps := daemon.CapsOf(daemon.Ref{Kind: daemon.Kind(d.Kind)})
+		caps := config.CapsOf(config.Ref{Kind: config.Kind(d.Kind)})
 		if d.Kind == "mds" { // wider than Holdfast's
-			caps = daemon.Caps{"mon": "allow profile mds", "mds": "allow", "osd": "allow *"}
+			caps = config.Caps{"mon": "allow profile mds", "mds": "allow", "osd": "allow *"}
 		}
-		f.entities = append(f.entities, daemon.Entity{Name: d.Name(), Caps: caps})
+		f.entities = append(f.entities, config.Entity{Name: d.Name(), Caps: caps})
 	}
 	for i, e := range f.entities {
-		kind := daemon.AES256K
+		kind := config.AES256K
 		if e.Name == "client.writer" { // as ceph-csi's usually are
-			kind = daemon.AES
+			kind = config.AES
 		}
 		var err error
-		f.entities[i].Key, err = daemon.NewKey(rand.Reader, time.Now(), kind)
+		f.entities[i].Key, err = config.NewKey(rand.Reader, time.Now(), kind)
 		must(t, err)
 	}
 }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // rookStory has the state of Rook's cluster before the take-over.
@@ -25,7 +25,7 @@ type rookStory struct {
 
 // TestRookIsTakenOver goes through all commands on the pod network, while clients write.
 func TestRookIsTakenOver(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	s := &rookStory{}
 	newUnlikeBed(t).tell(t, []chapter{
 		{"Rook's cluster runs", s.begin}, {"check changes nothing", s.check},
@@ -37,7 +37,7 @@ func TestRookIsTakenOver(t *testing.T) {
 
 // TestRookComesBackFromEveryStep uses the host network.
 func TestRookComesBackFromEveryStep(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	s := &rookStory{hostNetwork: true}
 	newUnlikeBed(t).tell(t, []chapter{
 		{"Rook's cluster runs", s.begin}, {"check changes nothing", s.check}, {"each swap is reversed halfway", s.reverseEachSwap},

@@ -13,10 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 	"k8s.io/apimachinery/pkg/api/meta"
 
-	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
-	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
-	"github.com/holdfast-storage/holdfast/tests/checkout"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/kube/operator/pods"
+	"github.com/holdfast-storage/holdfast/tests/harness/checkout"
 )
 
 const (
@@ -186,7 +186,7 @@ containers: [{name: c, image: "holdfast:dev", volumeMounts: [{name: v, mountPath
 		t.Errorf("the status is %+v, with %+v", photos, photos.SMB)
 	}
 	const illegal = "10044"
-	program, err := os.ReadFile(checkout.Path("tests/machines/testdata/nfsclient.py")) // the laptop may not see the checkout
+	program, err := os.ReadFile(checkout.Path("tests/machine/cluster/testdata/nfsclient.py")) // the laptop may not see the checkout
 	must(t, err)
 	got := f.laptop.run(t, "python3 - "+mediaAddress+" media delegation << 'END'\n"+string(program)+"END")
 	t.Logf("a directory delegation gets the status %s", got)

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/tests/kept/released"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
+	"github.com/holdfast-storage/holdfast/tests/upgrade/holdfast/released"
 )
 
 // both is a manifest with an RBD claim, a CephFS claim, and a pod that writes to them as long as nothing fails. NAME stands for the pod's
@@ -61,7 +61,7 @@ spec:
 // TestTakeover installs the released CSI services, with that version's files and programs, for a Ceph cluster outside Kubernetes. The
 // operator then takes over these services while a pod writes.
 func TestTakeover(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := start(t, cluster.Config{Nodes: 2})
 	b.tell(t, []chapter{
 		{"the released version serves a pod", testReleased},

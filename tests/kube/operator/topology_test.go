@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 const (
@@ -43,7 +43,7 @@ spec: {failureDomain: zone, deviceClass: NAME, replicated: {size: 3}}
 
 // TestZonesClassesAndNetworks runs a cluster on three nodes in three zones. Each node has two disks and two networks for Ceph.
 func TestZonesClassesAndNetworks(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBed(t)
 	must(t, b.AddDisks(t.Context(), slices.Concat(b.NodeNames(), b.NodeNames())))
 	must(t, b.StartOperator(t.Context()))

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // newUnlikeBed is a bed whose nodes differ: see cluster.Config.Unlike.
@@ -50,7 +50,7 @@ func testUnlikeNodes(t *testing.T, b bed) {
 
 // TestPodsUnderAdministratorsRules continues the tutorial by changing the namespace and the nodes in ways that administrators commonly do.
 func TestPodsUnderAdministratorsRules(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newUnlikeBed(t)
 	b.tell(t, []chapter{
 		{"the tutorial", testTutorial},

@@ -8,14 +8,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // TestUpgrade takes a cluster from Ceph 18 to 20 and renews its keys, while pods write. One node has two disks.
 func TestUpgrade(t *testing.T) {
-	long.Only(t)
+	tier.Long(t)
 	b := newBedOf(t, 18)
 	disks := append(b.NodeNames(), cluster.NodeA)
 	must(t, b.Tutorial(t.Context(), disks, t.Logf))
@@ -54,7 +54,7 @@ func TestUpgrade(t *testing.T) {
 	if !both || !counted {
 		t.Errorf("the status told of both releases: %v, of how far the upgrade was: %v", both, counted)
 	}
-	b.awaitNewDaemonKeys(t, oldKeys, daemon.AES256K)
+	b.awaitNewDaemonKeys(t, oldKeys, config.AES256K)
 	eventually(t, "the end of all restarts", func() (bool, string) { task := b.status(t, "task"); return task == "", task })
 	must(t, b.AwaitOSDs(t.Context(), len(disks)))
 	b.writesGoOn(t, b.NodeNames()...)

@@ -1,0 +1,38 @@
+package volumeapi
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+)
+
+// Incomplete returns the error for a list that has these problems, or nil if there are none.
+func Incomplete(problems []string) error {
+	if len(problems) == 0 {
+		return nil
+	}
+	return fault.New(fault.Unavailable, "the list could not be read completely: %s", strings.Join(problems, "; "))
+}
+
+// AllRecords returns every record, or an error if any cluster or record could not be read.
+func (c *Client) AllRecords(ctx context.Context) ([]Record, error) {
+	return c.allRecords(ctx, PathRecords)
+}
+
+// CheckedRecords is like AllRecords, and also returns the Condition of each ready snapshot.
+func (c *Client) CheckedRecords(ctx context.Context) ([]Record, error) {
+	return c.allRecords(ctx, PathRecords+"?condition=true")
+}
+
+func (c *Client) allRecords(ctx context.Context, path string) ([]Record, error) {
+	all, err := callJSON[Inventory](ctx, c, http.MethodGet, path, nil)
+	if err == nil {
+		err = Incomplete(all.Problems)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return all.Records, nil
+}

@@ -1,0 +1,206 @@
+package s3
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/xml"
+	"errors"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ceph/go-ceph/rgw/admin"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+)
+
+// Bucket is an S3 bucket.
+type Bucket struct {
+	Name    string
+	ID      string // unique: a later bucket of the same name has another ID
+	Owner   string
+	Bytes   storage.Bytes
+	Objects int64
+	Quota   Quota
+	Created time.Time
+}
+
+func bucketOf(b admin.Bucket) Bucket {
+	bucket := Bucket{Name: b.Bucket, ID: b.ID, Owner: b.Owner, Quota: quotaOf(b.BucketQuota)}
+	if b.CreationTime != nil {
+		bucket.Created = *b.CreationTime
+	}
+	for _, part := range []admin.RgwUsage{b.Usage.RgwMain, b.Usage.RgwMultimeta} {
+		if part.Size != nil {
+			bucket.Bytes += storage.Bytes(*part.Size)
+		}
+	}
+	if n := b.Usage.RgwMain.NumObjects; n != nil {
+		bucket.Objects = int64(*n)
+	}
+	return bucket
+}
+
+// Buckets returns a user's buckets with their usage, or those of all users if user is "".
+func (s *Store) Buckets(ctx context.Context, user string) ([]Bucket, error) {
+	var list []admin.Bucket
+	var err error
+	if user == "" {
+		list, err = s.api.ListBucketsWithStat(ctx)
+	} else {
+		list, err = s.api.ListUsersBucketsWithStat(ctx, user)
+	}
+	if err != nil {
+		return nil, s.wrapError("list the buckets", err)
+	}
+	buckets := make([]Bucket, 0, len(list))
+	for _, b := range list {
+		buckets = append(buckets, bucketOf(b))
+	}
+	slices.SortFunc(buckets, func(a, b Bucket) int { return cmp.Compare(a.Name, b.Name) })
+	return buckets, nil
+}
+
+// Bucket returns one bucket.
+func (s *Store) Bucket(ctx context.Context, name string) (Bucket, error) {
+	b, err := s.api.GetBucketInfo(ctx, admin.Bucket{Bucket: name})
+	if err != nil {
+		return Bucket{}, s.wrapError("look up bucket "+name, err)
+	}
+	return bucketOf(b), nil
+}
+
+// bucketName matches the names that all S3 implementations accept.
+var bucketName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
+
+// CheckBucketName validates a bucket's name.
+func CheckBucketName(name string) error {
+	if !bucketName.MatchString(name) || strings.Contains(name, "..") {
+		return fault.New(fault.Invalid,
+			"%q is not a valid bucket name: want 3 to 63 lowercase letters, digits, dots and hyphens, with a letter or digit at both ends", name)
+	}
+	return nil
+}
+
+// CreateBucket creates a bucket using its owner's key. It returns fault.Exists if any user has a bucket of that name. If locks is true, it
+// enables Object Lock, which cannot be enabled later.
+func (s *Store) CreateBucket(ctx context.Context, owner, name string, locks bool) (Bucket, error) {
+	if err := CheckBucketName(name); err != nil {
+		return Bucket{}, err
+	}
+	if b, err := s.Bucket(ctx, name); err == nil {
+		return b, fault.New(fault.Exists, "bucket %s already exists and belongs to %s", name, b.Owner)
+	}
+	user, err := s.User(ctx, owner)
+	if err != nil {
+		return Bucket{}, err
+	}
+	if len(user.Keys) == 0 {
+		return Bucket{}, fault.New(fault.Precondition,
+			"user %s has no key, which is needed to create a bucket: `holdfast bucket user rotate %s` creates one", owner, shell.Quote(owner))
+	}
+	header := http.Header{}
+	if locks {
+		header.Set("X-Amz-Bucket-Object-Lock-Enabled", "true")
+	}
+	if err := s.put(ctx, user.Keys[0], "/"+name, header, nil); err != nil {
+		return Bucket{}, s.wrapError("create bucket "+name, err)
+	}
+	return s.Bucket(ctx, name)
+}
+
+// BucketOptions are the settings of a new bucket.
+type BucketOptions struct {
+	Versions, Locks bool
+	Quota           Quota
+}
+
+// CreateBucketWith is CreateBucket with more settings. If one fails, it deletes the bucket, so that the call can be repeated.
+func (s *Store) CreateBucketWith(ctx context.Context, owner, name string, o BucketOptions) (Bucket, error) {
+	b, err := s.CreateBucket(ctx, owner, name, o.Locks)
+	if err != nil {
+		return b, err
+	}
+	if o.Versions && !o.Locks { // object lock already enables versioning
+		err = s.KeepVersions(ctx, b)
+	}
+	if err == nil && o.Quota != (Quota{}) {
+		err = s.SetBucketQuota(ctx, b, o.Quota)
+		b.Quota = o.Quota
+	}
+	if err != nil {
+		return b, errors.Join(err, s.DeleteBucket(ctx, b.Name, false))
+	}
+	return b, nil
+}
+
+// KeepVersions enables versioning for a bucket.
+func (s *Store) KeepVersions(ctx context.Context, b Bucket) error {
+	owner, err := s.User(ctx, b.Owner)
+	if err != nil {
+		return err
+	}
+	if len(owner.Keys) == 0 {
+		return fault.New(fault.Precondition, "user %s has no key", b.Owner)
+	}
+	const body = `<VersioningConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Status>Enabled</Status></VersioningConfiguration>`
+	return s.wrapError("turn on versioning for bucket "+b.Name, s.put(ctx, owner.Keys[0], "/"+b.Name+"?versioning=", nil, []byte(body)))
+}
+
+// SetBucketQuota sets a bucket's quota.
+func (s *Store) SetBucketQuota(ctx context.Context, b Bucket, q Quota) error {
+	return s.wrapError("set the quota of bucket "+b.Name, s.api.SetIndividualBucketQuota(ctx, q.spec(b.Owner, b.Name)))
+}
+
+// DeleteBucket deletes a bucket, with its objects if purge is set. Otherwise it returns fault.Precondition if the bucket is not empty.
+func (s *Store) DeleteBucket(ctx context.Context, name string, purge bool) error {
+	return s.wrapError("delete bucket "+name, s.api.RemoveBucket(ctx, admin.Bucket{Bucket: name, PurgeObject: &purge}))
+}
+
+// s3ErrorBody is the body of an S3 error response.
+type s3ErrorBody struct {
+	Code    string
+	Message string
+}
+
+// put sends an S3 PUT request, signed with a user's key.
+func (s *Store) put(ctx context.Context, key Key, path string, header http.Header, body []byte) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPut, s.access.Endpoint+path, bytes.NewReader(body))
+	if err != nil {
+		return err //nolint:wrapcheck // the caller adds context
+	}
+	for name, values := range header {
+		request.Header[name] = values
+	}
+	if err := key.Sign(request, sha256.Sum256(body)); err != nil {
+		return err
+	}
+	response, err := s.http.Do(request)
+	if err != nil {
+		return err //nolint:wrapcheck // the caller adds context
+	}
+	defer response.Body.Close()
+	reply, err := io.ReadAll(io.LimitReader(response.Body, 1<<16))
+	if err != nil || response.StatusCode < http.StatusMultipleChoices {
+		return err //nolint:wrapcheck // the caller adds context
+	}
+	var said s3ErrorBody
+	_ = xml.Unmarshal(reply, &said) // without a body, the status is the message
+	text := strings.TrimSuffix(strings.Join([]string{response.Status, said.Code, said.Message}, " "), " ")
+	switch response.StatusCode {
+	case http.StatusConflict:
+		return fault.New(fault.Exists, "%s", text)
+	case http.StatusForbidden:
+		return fault.New(fault.Denied, "%s", text)
+	case http.StatusBadRequest:
+		return fault.New(fault.Invalid, "%s", text)
+	}
+	return fault.New(fault.Unavailable, "%s", text)
+}

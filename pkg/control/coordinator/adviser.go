@@ -1,0 +1,134 @@
+package coordinator
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
+	"github.com/holdfast-storage/holdfast/pkg/control/pools"
+)
+
+// Adviser proposes plans that increase the space available to pools. It runs on the leader. It does not approve its own plans, but a policy
+// may approve them automatically, like any other plan.
+//
+// Each of its functions returns a plan and the state that the plan was computed from. If there is nothing to propose, the plan has no
+// steps, but its Subject and Parent are set.
+type Adviser struct {
+	Log Log
+	// Pools proposes more PGs for pools, and uses the callback to look up a policy's spec by name. Balance proposes PG moves.
+	Pools   func(ctx context.Context, policies func(name string) []byte) (plan.Plan, json.RawMessage, error)
+	Balance func(ctx context.Context, backfills int) (plan.Plan, json.RawMessage, error)
+	Logger  *slog.Logger
+}
+
+const (
+	// minAdviseInterval is the shortest pause between two checks. In a large cluster, the pause is the check's duration multiplied by
+	// advisePauseFactor.
+	minAdviseInterval = 30 * time.Second
+	advisePauseFactor = 50
+	// maxAdviseDuration limits both the duration of a check and the pause after it.
+	maxAdviseDuration = 10 * time.Minute
+)
+
+// Run checks the cluster until ctx is done.
+func (a *Adviser) Run(ctx context.Context) {
+	for pause := minAdviseInterval; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		start := time.Now()
+		if _, leads := a.Log.Leads(); leads {
+			if err := a.advise(ctx); err != nil && ctx.Err() == nil {
+				a.Logger.Debug("cannot check whether any plan should be proposed", logging.KeyError, err)
+			}
+		}
+		pause = min(max(minAdviseInterval, advisePauseFactor*time.Since(start)), maxAdviseDuration)
+	}
+}
+
+// advise runs one check for plans to propose, unless a plan is changing the cluster.
+func (a *Adviser) advise(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, maxAdviseDuration)
+	defer cancel()
+	busy, specs, backfills := false, map[string][]byte{}, defaultBackfills
+	a.Log.View(func(s *fsm.State) {
+		for _, e := range s.Plans {
+			busy = busy || e.Held() && e.Worker() == fsm.Coordinator
+		}
+		for name, p := range s.Policies {
+			specs[name] = slices.Clone(p.Spec)
+		}
+		if s.Throttle.Backfills > 0 {
+			backfills = s.Throttle.Backfills
+		}
+	})
+	if busy {
+		return nil
+	}
+	p, state, first := a.Pools(ctx, func(name string) []byte { return specs[name] })
+	// If new OSDs allow more copies, the status proposes `holdfast pool raise`. That comes first, and moves data to the new OSDs anyway.
+	grows := pools.Grows(p)
+	if grows {
+		p.Steps = nil
+	}
+	if first == nil {
+		first = a.propose(ctx, p, state)
+	}
+	p, state, err := a.Balance(ctx, backfills)
+	if grows {
+		p.Steps = nil
+	}
+	if err == nil {
+		err = a.propose(ctx, p, state)
+	}
+	return errors.Join(first, err)
+}
+
+// propose submits the plan, and withdraws the adviser's proposals that were computed from an older state of the subject. It submits nothing
+// if a plan for the current state is already waiting, or if a user has cancelled the adviser's plan for that state.
+func (a *Adviser) propose(ctx context.Context, p plan.Plan, state json.RawMessage) error {
+	var commands []fsm.Body
+	wanted, refused, replaces := len(p.Steps) > 0, false, false
+	a.Log.View(func(s *fsm.State) {
+		for id, e := range s.Plans {
+			own, same := e.By == fsm.Adviser, e.Plan.Parent == p.Parent
+			switch {
+			case e.Subject() != p.Subject:
+			case own && e.Phase == fsm.Proposed && (!same || underestimatesData(e.Plan, p)):
+				commands = append(commands, &fsm.Cancel{Plan: id, Own: true})
+				replaces = replaces || same
+			case same && !e.Over():
+				wanted = false
+			case same && own && e.Phase != fsm.Completed:
+				refused = true
+			}
+		}
+		wanted = wanted && (replaces || !refused)
+	})
+	if wanted {
+		commands = append(commands, &fsm.SetSubject{Subject: p.Subject, State: state}, &fsm.Propose{Plan: p})
+	}
+	for _, b := range commands {
+		response, err := a.Log.Apply(ctx, fsm.NewCompatibleCommand(fsm.Adviser, "", time.Now(), b))
+		if err := errors.Join(err, response.Err()); err != nil {
+			return err
+		}
+	}
+	if wanted {
+		a.Logger.Info("plan proposed", logging.KeyPlan, p.ID, "what", p.What)
+	}
+	return nil
+}
+
+// underestimatesData reports whether a waiting plan would now move more data than it estimated. Comparing the subject's state cannot detect
+// this, because that state does not include data sizes.
+func underestimatesData(waiting, now plan.Plan) bool { return now.Sync > 2*waiting.Sync+storage.GiB }

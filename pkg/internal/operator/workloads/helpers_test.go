@@ -1,7 +1,0 @@
-package workloads_test
-
-import (
-	"github.com/holdfast-storage/holdfast/pkg/internal/operator/optest"
-)
-
-var name = optest.Name

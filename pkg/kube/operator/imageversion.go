@@ -1,0 +1,88 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/kube/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/kube/operator/workloads"
+)
+
+// cephVersion returns the Ceph version in objects.Image. If that is not the operator's own image, it starts a probe pod, and returns
+// fault.Precondition until the pod has reported.
+func (c *clusterReconciler) cephVersion(ctx context.Context, objects pods.Cluster) (config.Version, error) {
+	if objects.Image == c.Image {
+		return c.Ceph, nil
+	}
+	known, _ := c.versions.Load(objects.Image)
+	if version, ok := known.(config.Version); ok {
+		return version, nil
+	}
+	probe := objects.VersionProbe()
+	var list corev1.PodList
+	if err := c.List(ctx, &list, client.InNamespace(probe.Namespace), client.MatchingLabels(probe.Spec.Selector.MatchLabels)); err != nil {
+		return config.Version{}, fmt.Errorf("list the pods of %s: %w", probe.Name, err)
+	}
+	report := versionReport(list.Items, objects.Image)
+	if version, err := config.ParseVersion(report); err == nil {
+		c.versions.Store(objects.Image, version)
+		return version, c.removeProbe(ctx, objects)
+	}
+	hash, err := workloads.TemplateHash(&probe.Spec.Template)
+	if err != nil {
+		return config.Version{}, err
+	}
+	probe.Annotations = workloads.WithEntry(probe.Annotations, workloads.AnnotationTemplate, hash)
+	var running appsv1.Deployment
+	err = c.Get(ctx, client.ObjectKeyFromObject(probe), &running)
+	switch {
+	case apierrors.IsNotFound(err):
+		err = client.IgnoreAlreadyExists(c.Create(ctx, probe, workloads.FieldOwner))
+	case err == nil && running.Annotations[workloads.AnnotationTemplate] != hash: // the image, tolerations or pull secrets changed
+		err = c.removeProbe(ctx, objects) // the deletion triggers the next reconcile
+	}
+	if err != nil {
+		return config.Version{}, fmt.Errorf("start %s: %w", probe.Name, err)
+	}
+	return config.Version{}, fault.New(fault.Precondition,
+		"the image %s is not rolled out until the pod of %s has reported its Ceph version: %.300s", objects.Image, probe.Name, report)
+}
+
+// versionReport returns the output of an image's version probe, or the reason why there is no output.
+func versionReport(list []corev1.Pod, image string) string {
+	for _, pod := range list {
+		if pod.Annotations[pods.AnnotationImage] != image {
+			continue
+		}
+		for _, status := range pod.Status.InitContainerStatuses {
+			switch state := status.State; {
+			case state.Terminated != nil:
+				return state.Terminated.Message
+			case status.LastTerminationState.Terminated != nil: // the probe has failed and is waiting for its next start
+				return status.LastTerminationState.Terminated.Message
+			case state.Waiting != nil && state.Waiting.Message != "":
+				return state.Waiting.Reason + ": " + state.Waiting.Message
+			}
+		}
+	}
+	return "it is starting"
+}
+
+func (c *clusterReconciler) removeProbe(ctx context.Context, objects pods.Cluster) error {
+	probe := objects.VersionProbe()
+	err := c.Get(ctx, client.ObjectKeyFromObject(probe), probe) // this reads from the cache
+	if err == nil {
+		err = c.Delete(ctx, probe)
+	}
+	if client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("remove %s: %w", probe.Name, err)
+	}
+	return nil
+}

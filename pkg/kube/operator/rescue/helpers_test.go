@@ -1,0 +1,9 @@
+package rescue
+
+import (
+	"github.com/holdfast-storage/holdfast/pkg/kube/operator/operatortest"
+)
+
+var name = operatortest.Name
+
+var noError = operatortest.NoError

@@ -1,0 +1,7 @@
+package webpage
+
+import (
+	"github.com/holdfast-storage/holdfast/pkg/kube/operator/operatortest"
+)
+
+var noError = operatortest.NoError

@@ -1,0 +1,273 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/pkg/backup"
+	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/backup/browse"
+	"github.com/holdfast-storage/holdfast/pkg/backup/restic"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/machine/volumeops"
+)
+
+// restore restores what can be read. If a target is damaged, it also fails, unless the request names the backup: the unreadable ones may be
+// newer, or of further volumes.
+func (x *session) restore(ctx context.Context, request backupapi.RestoreRequest) (results []backupapi.Restored, err error) {
+	request.Path, request.Into = cmp.Or(string(request.PathBytes), request.Path), cmp.Or(string(request.IntoBytes), request.Into)
+	found, err := x.candidates(ctx, request.Query)
+	if err != nil {
+		return nil, err
+	}
+	chosen, err := x.chooseSome(found.backups, request.Selector)
+	for _, b := range chosen {
+		result, failed := x.restoreOne(ctx, b, request, found.backups)
+		if failed != nil {
+			err = errors.Join(err, fmt.Errorf("restore volume %s: %w", b.Volume.Name, failed))
+			continue
+		}
+		if request.ID != "" && found.damage != nil {
+			result.Warnings = append(result.Warnings, errorText(found.damage))
+		}
+		results = append(results, result)
+	}
+	if found.damage != nil && (request.ID == "" || len(results) == 0) {
+		err = errors.Join(err, fmt.Errorf("newer backups, or those of other volumes, may be missing: %w", found.damage))
+	}
+	return results, err
+}
+
+func (x *session) restoreOne(
+	ctx context.Context, b backupapi.Backup, request backupapi.RestoreRequest, others []backupapi.Backup,
+) (result backupapi.Restored, err error) {
+	result.From = b
+	t, err := x.findTarget(ctx, b.Target)
+	if err == nil && (request.Path != "" || request.SkipExisting) { // otherwise the choice matters only if the volume does not exist
+		err = x.checkChoice(b, others, request.Selector)
+	}
+	if err != nil {
+		return result, err
+	}
+	err = x.use(ctx, t, func(repo restic.Repository) error {
+		version, err := repo.Version(ctx)
+		if err != nil {
+			return err
+		}
+		result.Warnings = b.Limits(version)
+		if request.Path != "" {
+			result.Path, err = restorePath(ctx, repo, b.Backup, request)
+		} else if err = x.restoreWhole(ctx, repo, request, others, &result); errors.Is(err, fault.Exhausted) && !b.Volume.Raw {
+			err = fmt.Errorf("%w; if the volume is full, choose a larger one with --size%s", err, sparseAdvice(version))
+		}
+		if errors.Is(err, restic.ErrDamaged) {
+			return fmt.Errorf("%w; nothing was restored from backup %s. Choose another one from `%s` with --id or --from, or restore only "+
+				"intact files with --path and --into", err, b.ShortID(), x.Command("backup", "list", b.Volume.Name))
+		}
+		return err
+	})
+	if errors.Is(err, backup.ErrNoPath) {
+		err = x.adviseOnPath(ctx, err, b, request.Path, others)
+	}
+	return result, err
+}
+
+func sparseAdvice(version restic.Version) string {
+	if version.RestoresHoles() {
+		return ""
+	}
+	return ". With restic " + version.String() + ", sparse files need their full size"
+}
+
+func restorePath(ctx context.Context, repo restic.Repository, b backup.Backup, request backupapi.RestoreRequest) (path string, err error) {
+	if request.DryRun {
+		_, path, err = backup.PlanPath(ctx, repo, b, request.Path, request.Into)
+	} else {
+		path, err = backup.RestorePath(ctx, repo, b, request.Path, request.Into)
+	}
+	return backup.Printable(path), err
+}
+
+// restoreWhole restores the backup result.From as a new volume.
+func (x *session) restoreWhole(
+	ctx context.Context, repo restic.Repository, request backupapi.RestoreRequest, others []backupapi.Backup, result *backupapi.Restored,
+) error {
+	b := result.From
+	volume, err := volumeRequest(b.Volume, request)
+	if err != nil {
+		return err
+	}
+	if request.Untrusted && volume.Block { // udev would examine the device
+		return fault.New(fault.Denied, "the web page cannot restore a raw block volume: use `%s`", x.Command("backup", "restore"))
+	} else if request.Untrusted {
+		result.Warnings = append(result.Warnings, dropOptions(volume.Parameters)...)
+	}
+	rules, err := x.planRules(ctx, volume.Name, others, result)
+	if err != nil {
+		return err
+	}
+	result.Volume, result.Warnings = volume.Name, append(result.Warnings, volumeops.SpaceWarnings(ctx, x.csi, volume)...)
+	exists := func(ctx context.Context) (bool, error) {
+		r, err := x.lookUp(ctx, record.KindVolume, volume.Driver, volume.Name)
+		result.Skipped = r != nil
+		if r != nil && request.Name != "" && !request.SkipExisting {
+			err = fault.New(fault.Exists, "volume %s exists, and a restore overwrites nothing: choose another name with --as", volume.Name)
+		}
+		if result.Skipped {
+			result.Schedule, result.Warnings = nil, nil
+		} else if err == nil {
+			err = x.checkChoice(b, others, request.Selector)
+		}
+		return r != nil, err
+	}
+	if request.DryRun {
+		_, err := exists(ctx)
+		return err
+	}
+	waiting := sync.OnceFunc(func() { x.say("%s: waiting for other work on this volume", volume.Name) })
+	return x.hold(ctx, volumeKey(b.Volume.Type, volume.Name), waiting, func(held context.Context) error {
+		if err := x.removeIncomplete(held, b.Volume.Type, volume.Name); err != nil {
+			return err
+		}
+		if found, err := exists(held); found || err != nil {
+			return err
+		}
+		err := x.restoreVolume(held, repo, b, volume, rules, request.Untrusted)
+		if err != nil && (held.Err() == nil || ctx.Err() != nil) { // unless the lease is lost
+			err = errors.Join(err, x.undoRestore(context.WithoutCancel(held), b.Volume.Type, volume.Name))
+		}
+		return err
+	})
+}
+
+// volumeRequest describes the new volume. It is encrypted with this cluster's passphrase, whatever protected the old one's key.
+func volumeRequest(v backup.Volume, request backupapi.RestoreRequest) (csiclient.Request, error) {
+	r := csiclient.Request{
+		Name: cmp.Or(request.As, v.Name), Driver: backup.DriverOf(v.Type), Bytes: cmp.Or(request.Bytes, v.Bytes), Block: v.Raw,
+		Parameters: map[string]string{},
+	}
+	if r.Driver == "" || v.Bytes <= 0 {
+		return r, fault.New(fault.Precondition, "the backup does not describe its volume: restore its files with --path / --into DIRECTORY")
+	}
+	if r.Driver == storage.RBD && !v.Raw {
+		r.Filesystem = v.Filesystem
+	}
+	maps.Copy(r.Parameters, v.Parameters)
+	maps.DeleteFunc(r.Parameters, func(name, _ string) bool {
+		return name == "clusterID" || name == "encryptionKMSID" || strings.HasPrefix(name, "csi.storage.k8s.io/")
+	})
+	maps.Copy(r.Parameters, request.Parameters)
+	maps.DeleteFunc(r.Parameters, func(_, value string) bool { return value == "" })
+	return r, nil
+}
+
+// dropOptions removes the parameters that may become options of mkfs, mount or another program that runs as root.
+func dropOptions(parameters map[string]string) (warnings []string) {
+	harmless := []string{
+		"pool", "dataPool", "fsName", "encrypted", "mounter", "imageFeatures", "imageFormat", "objectSize", "stripeCount", "stripeUnit",
+	}
+	for _, name := range slices.Sorted(maps.Keys(parameters)) {
+		if !slices.Contains(harmless, name) {
+			delete(parameters, name)
+			warnings = append(warnings, fmt.Sprintf("the parameter %q was left out; `holdfast backup restore` keeps it", name))
+		}
+	}
+	return warnings
+}
+
+func (x *session) restoreVolume(
+	ctx context.Context, repo restic.Repository, b backupapi.Backup, request csiclient.Request, rules volumeState, untrusted bool,
+) error {
+	node, err := x.csi.NodeID(ctx)
+	if err != nil {
+		return err
+	}
+	mark := restoring{Token: rand.Text(), Node: node}
+	err = x.updateVolume(ctx, b.Volume.Type, request.Name, func(v *volumeState) error {
+		*v = volumeState{Name: v.Name, Type: v.Type, Restoring: &mark}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	x.say("%s: restoring the backup of %s", request.Name, b.Time.Local().Format("2006-01-02 15:04 MST"))
+	request.Parameters[backupapi.RestoreMark] = mark.Token
+	volume, err := x.csi.Create(ctx, request)
+	switch {
+	case errors.Is(err, fault.Invalid):
+		return fmt.Errorf("%w; --parameter NAME=VALUE replaces a parameter of the backup, and NAME= removes it", err)
+	case err != nil:
+		return err
+	case volume.Context[backupapi.RestoreMark] != mark.Token:
+		return fault.New(fault.Exists, "another command has just created volume %s", request.Name)
+	}
+	err = x.withMountPoint(ctx, func(m mountPoint) error { return x.fill(ctx, repo, b.Backup, volume, request, m, untrusted) })
+	if err != nil {
+		return err
+	}
+	created, err := x.findVolume(ctx, volume.ID, b.Volume.Type)
+	if err != nil {
+		return err
+	}
+	defer x.wake.Wake()
+	return x.updateVolume(ctx, b.Volume.Type, request.Name, func(v *volumeState) error {
+		if v.Restoring == nil || v.Restoring.Token != mark.Token {
+			return fault.New(fault.Aborted, "the lease of the restore expired, and another machine has removed the volume")
+		}
+		*v = rules
+		v.ID = lineageOf(created)
+		return nil
+	})
+}
+
+func (x *session) fill(
+	ctx context.Context, repo restic.Repository, b backup.Backup, volume csiclient.Volume, request csiclient.Request, m mountPoint,
+	untrusted bool,
+) error {
+	options := csiclient.MountOptions{Target: m.path(), Block: request.Block, Filesystem: request.Filesystem, Temporary: true}
+	if err := x.csi.Mount(ctx, volume, options); err != nil {
+		return err
+	}
+	if request.Block {
+		var shown time.Time
+		return backup.RestoreDevice(ctx, repo, b, m.path(), request.Parameters["encrypted"] == "true", func(done storage.Bytes) {
+			if time.Since(shown) > time.Second {
+				shown = time.Now()
+				x.say("%s: %s of %s", volume.Name, done, b.Volume.Bytes)
+			}
+		})
+	}
+	if untrusted {
+		if err := browse.Seal(m.path()); err != nil {
+			return err
+		}
+	}
+	restored, stop := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer stop()
+	watcher.Go(func() { // restic 0.14 reports no progress of a restore
+		_ = wait.Until(restored, 2*time.Second, func() (bool, error) {
+			var usage unix.Statfs_t
+			if unix.Statfs(m.path(), &usage) == nil {
+				x.say("%s: %s in use", volume.Name, storage.Bytes(usage.Blocks-usage.Bfree)*storage.Bytes(usage.Frsize))
+			}
+			return false, nil
+		})
+	})
+	return backup.RestoreFiles(ctx, repo, b, m.dir)
+}

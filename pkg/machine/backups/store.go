@@ -1,0 +1,372 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/pkg/backup"
+	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+)
+
+// The state is kept beside the volume records, not in them, because older CSI controllers drop the fields that they do not know.
+const (
+	namespace = "protect"
+	// indexObject lists the volumes that have a state. Listing a namespace would cost as much as listing all volumes.
+	indexObject = "index"
+	// format is the version of the objects and of the stored targets.
+	format = 1
+	// optionsFormat is the version of the state of a volume that has options or commands. Older programs refuse it. They would otherwise back
+	// the volume up without these, and then drop them.
+	optionsFormat = 2
+	// NewestFormat is that of a volume with quarter-hourly snapshots. The programs that read it also know standby copies.
+	NewestFormat = 3
+
+	leaseTTL     = 30 * time.Second
+	leaseRetry   = 200 * time.Millisecond
+	storeTimeout = 45 * time.Second // longer than the lease of a dead machine
+)
+
+// volumeState is the stored state of one volume.
+type volumeState struct {
+	Name string `json:"name"`
+	Type string `json:"type"`
+	ID   string `json:"id,omitempty"` // see lineageOf; a later volume of the same name does not inherit the rules
+
+	Snapshots retention.Rule `json:"snapshots,omitzero"`
+	Backups   retention.Rule `json:"backups,omitzero"`
+	Target    string         `json:"target,omitempty"`
+	Options   backup.Options `json:"options,omitzero"`
+	Commands  commandsRef    `json:"commands,omitzero"`
+	// CommandsLost stays set until the user sets or removes the commands.
+	CommandsLost bool `json:"commands_lost,omitempty"`
+	// Standby pauses the schedules while the volume is the standby copy of a mirror.
+	Standby bool `json:"standby,omitempty"`
+	// Offset is the time zone of the schedule, in seconds east of UTC. All machines must agree on when a day starts.
+	Offset         int       `json:"offset,omitempty"`
+	SnapshotsSince time.Time `json:"snapshots_since,omitzero"`
+	BackupsSince   time.Time `json:"backups_since,omitzero"`
+
+	Taken         []scheduledSnapshot `json:"taken,omitempty"`
+	SnapshotError string              `json:"snapshot_error,omitempty"`
+	History       map[string]history  `json:"history,omitempty"` // by target
+	Restoring     *restoring          `json:"restoring,omitempty"`
+}
+
+type scheduledSnapshot struct {
+	Name string    `json:"name"`
+	Time time.Time `json:"time"`
+	ID   string    `json:"id,omitempty"` // empty until the snapshot is known to exist
+}
+
+// history describes a volume's backups on one target.
+type history struct {
+	Last   time.Time `json:"last,omitzero"`
+	Error  string    `json:"error,omitempty"`
+	Failed time.Time `json:"failed,omitzero"`
+	Tested time.Time `json:"tested,omitzero"`
+	// Damaged is set if the error is about damage on the target.
+	Damaged bool `json:"damaged,omitempty"`
+	// Formatted is set once a backup has found a file system.
+	Formatted bool `json:"formatted,omitempty"`
+	// These describe the last good backup; see backup.Result.
+	Emptied bool   `json:"emptied,omitempty"`
+	Wiped   bool   `json:"wiped,omitempty"`
+	Warning string `json:"warning,omitempty"`
+	ReadAll string `json:"read_all,omitempty"`
+
+	Kept keptSnapshot `json:"kept,omitzero"`
+}
+
+// restoring marks a volume that is incomplete.
+type restoring struct {
+	Token string `json:"token"` // also in the volume's context
+	Node  string `json:"node"`
+	Error string `json:"error,omitempty"` // why the volume of a failed restore cannot be removed
+}
+
+func volumeKey(volumeType, name string) string { return "volume/" + volumeType + "/" + name }
+
+func (v volumeState) key() string            { return volumeKey(v.Type, v.Name) }
+func (v volumeState) driver() storage.Driver { return backup.DriverOf(v.Type) }
+
+func (v volumeState) local(now time.Time) time.Time { return now.In(time.FixedZone("", v.Offset)) }
+
+func (v volumeState) hasOptions() bool {
+	return !v.Options.IsZero() || v.Commands != commandsRef{}
+}
+
+func (v *volumeState) record(target string, change func(*history)) {
+	h := v.History[target]
+	change(&h)
+	if v.History == nil {
+		v.History = map[string]history{}
+	}
+	v.History[target] = h
+}
+
+// targetState is the stored state of one target.
+type targetState struct {
+	Running *run `json:"running,omitempty"`
+	// Killed has the last time at which a run on each host was found dead. Its earlier locks in the repository may be removed.
+	Killed       map[string]time.Time `json:"killed,omitempty"`
+	TestTried    time.Time            `json:"test_tried,omitzero"`
+	Tested       time.Time            `json:"tested,omitzero"`
+	TestError    string               `json:"test_error,omitempty"`
+	Damaged      bool                 `json:"damaged,omitempty"`    // damage was found, and no test has read all data since
+	OpenError    string               `json:"open_error,omitempty"` // why the last attempt to open it has failed
+	OpenFailed   time.Time            `json:"open_failed,omitzero"`
+	CleanupError string               `json:"cleanup_error,omitempty"`
+	PruneError   string               `json:"prune_error,omitempty"`
+	Pruned       time.Time            `json:"pruned,omitzero"`
+	NeedsPrune   bool                 `json:"needs_prune,omitempty"`
+	AppendOnly   bool                 `json:"append_only,omitempty"` // it refused deletions during the last backup
+	// SnapshotError names a snapshot of an earlier backup that could not be deleted, and why.
+	SnapshotError string `json:"snapshot_error,omitempty"`
+	// OnSystemDisk is measured at each backup, because older versions did not record it with the target.
+	OnSystemDisk bool `json:"on_system_disk,omitempty"`
+}
+
+// run describes the holder of a target's lease.
+type run struct {
+	Machine string `json:"machine"`
+	Host    string `json:"host"`             // the name in restic's locks
+	Volume  string `json:"volume,omitempty"` // the key of the volume that is being backed up
+}
+
+func targetKey(name string) string { return "target/" + name }
+
+type index struct {
+	Volumes []string `json:"volumes"`
+}
+
+type envelope[T any] struct {
+	Format int `json:"format"`
+	Value  T   `json:"value"`
+}
+
+func encode[T any](value T) ([]byte, error) {
+	if v, ok := any(value).(volumeState); ok && v.Snapshots.QuarterHourly > 0 {
+		return json.Marshal(envelope[T]{NewestFormat, value})
+	} else if ok && v.hasOptions() {
+		return json.Marshal(envelope[T]{optionsFormat, value})
+	}
+	return json.Marshal(envelope[T]{format, value})
+}
+
+func decode[T any](name string, data []byte) (T, error) {
+	var e envelope[T]
+	if err := json.Unmarshal(data, &e); err != nil { // the error could quote a password
+		return e.Value, fault.New(fault.Precondition, "the stored state of %s is damaged", name)
+	}
+	if e.Format < format || e.Format > NewestFormat {
+		return e.Value, fault.New(fault.Unsupported, "a newer Holdfast has written the state of %s: upgrade this machine", name)
+	}
+	return e.Value, nil
+}
+
+// isDamaged reports whether an error comes from decode.
+func isDamaged(err error) bool {
+	return errors.Is(err, fault.Precondition) || errors.Is(err, fault.Unsupported)
+}
+
+type store struct {
+	ceph    ceph.Cluster
+	objects ceph.Objects
+	holder  string
+}
+
+func (s *Service) openStore(ctx context.Context) (store, error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	c, err := s.Connect(ctx)
+	if err != nil {
+		return store{}, err
+	}
+	return store{ceph: c, objects: c.Objects(record.Pool, namespace), holder: s.Machine}, nil
+}
+
+// load returns the zero value if the object does not exist.
+func load[T any](ctx context.Context, st store, name string) (value T, err error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	data, err := st.objects.Read(ctx, name)
+	if errors.Is(err, fault.NotFound) {
+		return value, nil
+	}
+	if err != nil {
+		return value, fmt.Errorf("read the state of %s: %w", name, err)
+	}
+	return decode[T](name, data)
+}
+
+// tryLock takes a lease, and creates the object if necessary. It returns fault.Busy if another process has the lease.
+func (st store) tryLock(ctx context.Context, name, purpose string) (ceph.Lease, error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	lease := ceph.Lease{Name: purpose, Cookie: rand.Text(), Description: st.holder, TTL: leaseTTL}
+	err := st.objects.Lock(ctx, name, lease)
+	if errors.Is(err, fault.NotFound) {
+		empty, _ := encode(struct{}{}) // cannot fail
+		err = st.objects.CreateLocked(ctx, name, empty, lease)
+	}
+	if errors.Is(err, fault.Exists) {
+		err = fault.As(fault.Busy, err)
+	}
+	return lease, err
+}
+
+func (st store) lock(ctx context.Context, name, purpose string, waiting func()) (lease ceph.Lease, err error) {
+	err = wait.Until(ctx, leaseRetry, func() (done bool, err error) {
+		if lease, err = st.tryLock(ctx, name, purpose); errors.Is(err, fault.Busy) && waiting != nil {
+			waiting()
+			return false, nil
+		}
+		return true, err
+	})
+	return lease, err
+}
+
+// hold runs work under an object's lease for long work. If waiting is nil, it does nothing while another process has the lease.
+func (st store) hold(ctx context.Context, name string, waiting func(), work func(context.Context) error) error {
+	lease, err := st.lock(ctx, name, "work", waiting)
+	if errors.Is(err, fault.Busy) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return ceph.WithLease(ctx, st.objects, name, lease, work)
+}
+
+// errRemove makes update remove the object.
+var errRemove = errors.New("remove the object")
+
+// update changes an object under a short lease.
+func update[T any](ctx context.Context, x *session, name string, change func(*T) error) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	lease, err := x.lock(ctx, name, "edit", func() {})
+	if err != nil {
+		return fmt.Errorf("lock the state of %s: %w", name, err)
+	}
+	x.changed = true
+	value, err := load[T](ctx, x.store, name)
+	if err == nil {
+		err = change(&value)
+	}
+	var data []byte
+	if err == nil {
+		data, err = encode(value)
+	}
+	switch {
+	case err == nil:
+		err = x.objects.WriteUnlock(ctx, name, data, lease)
+	case errors.Is(err, errRemove):
+		err = x.objects.RemoveLocked(ctx, name, lease)
+	}
+	if err != nil {
+		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaseRetry*10)
+		defer cancel()
+		_ = x.objects.Unlock(ending, name, lease) // otherwise the lease expires
+	}
+	return err
+}
+
+// updateVolume changes a volume's state, and creates it if necessary. The index changes under the volume's lease, and always lists it
+// before it has any content.
+func (x *session) updateVolume(ctx context.Context, volumeType, name string, change func(*volumeState) error) error {
+	key := volumeKey(volumeType, name)
+	list := func(listed bool) error {
+		return update(ctx, x, indexObject, func(i *index) error {
+			i.Volumes = slices.DeleteFunc(i.Volumes, func(k string) bool { return k == key })
+			if listed {
+				i.Volumes = append(i.Volumes, key)
+			}
+			return nil
+		})
+	}
+	return update(ctx, x, key, func(v *volumeState) error {
+		known, err := load[index](ctx, x.store, indexObject)
+		if err != nil {
+			return err
+		}
+		if !slices.Contains(known.Volumes, key) {
+			*v = volumeState{}
+		}
+		v.Name, v.Type = name, volumeType
+		switch err := change(v); {
+		case errors.Is(err, errRemove):
+			return cmp.Or(list(false), err)
+		case err != nil || slices.Contains(known.Volumes, key):
+			return err
+		}
+		return list(true)
+	})
+}
+
+// editVolume changes a volume's state, unless it has been removed or belongs to another volume by now.
+func (x *session) editVolume(ctx context.Context, known volumeState, change func(*volumeState)) error {
+	return x.updateVolume(ctx, known.Type, known.Name, func(v *volumeState) error {
+		if v.ID == "" && v.Restoring == nil {
+			return errRemove
+		}
+		if v.ID == known.ID {
+			change(v)
+		}
+		return nil
+	})
+}
+
+func (x *session) editTarget(ctx context.Context, name string, change func(*targetState)) error {
+	return update(ctx, x, targetKey(name), func(t *targetState) error {
+		change(t)
+		return nil
+	})
+}
+
+// view is the whole state at one time.
+type view struct {
+	volumes []volumeState
+	targets []target
+	states  map[string]targetState // by the target's name
+	damaged []error                // of the volumes that are not listed
+}
+
+func (st store) view(ctx context.Context) (v view, err error) {
+	if v.targets, err = st.targets(ctx); err != nil {
+		return v, err
+	}
+	v.states = map[string]targetState{}
+	for _, t := range v.targets {
+		if v.states[t.Name], err = load[targetState](ctx, st, targetKey(t.Name)); err != nil {
+			return v, err
+		}
+	}
+	known, err := load[index](ctx, st, indexObject)
+	if err != nil {
+		return v, err
+	}
+	for _, key := range slices.Sorted(slices.Values(known.Volumes)) {
+		state, err := load[volumeState](ctx, st, key)
+		switch {
+		case isDamaged(err):
+			v.damaged = append(v.damaged, err)
+		case err != nil:
+			return v, err
+		case state.Name != "":
+			v.volumes = append(v.volumes, state)
+		}
+	}
+	return v, nil
+}

@@ -1,0 +1,26 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+)
+
+func TestAnUntrustedBackupPassesNoOptionToAProgram(t *testing.T) {
+	parameters := map[string]string{"pool": "fast", "encrypted": "true", "mkfsOptions": "-d /etc", "fuseMountOptions": "suid", "future": "1"}
+	if warnings := dropOptions(parameters); fmt.Sprint(parameters) != "map[encrypted:true pool:fast]" || len(warnings) != 3 {
+		t.Errorf("got %v, with the warnings %q", parameters, warnings)
+	}
+}
+
+func TestThePageAddsNoServerWhileAMachineRunsAnOlderVersion(t *testing.T) {
+	x := session{Service: New(Config{RequireFormat: func(context.Context, int) error { return fault.Precondition }})}
+	_, err := x.addTarget(t.Context(), backupapi.AddRequest{Name: "a", Location: "rest:https://example.org/a", Untrusted: true})
+	if !errors.Is(err, fault.Precondition) {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,93 @@
+package supervisor
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/metrics"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/backups"
+	"github.com/holdfast-storage/holdfast/pkg/machine/members"
+	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/webpage/tasks"
+	"github.com/holdfast-storage/holdfast/pkg/share"
+)
+
+// protection has the methods of backups.Service that the supervisor calls.
+type protection interface {
+	Run(ctx context.Context)
+	Register(mux *http.ServeMux)
+	Status() ([]statusapi.Protected, []health.Check)
+	Interrupt(ctx context.Context, pause time.Duration)
+	RemoveStaleMounts(ctx context.Context) error
+	Refresh(ctx context.Context) error
+	Targets() ([]backupapi.Target, error)
+	tasks.Backups
+}
+
+func (s *Supervisor) newProtection() *backups.Service {
+	return backups.New(backups.Config{
+		DataDir: s.dir, FSID: s.state.FSID, Machine: s.state.NodeName, Connect: s.access.connect, IsOwnS3: s.isOwnS3,
+		RequireFormat: s.requireFormat(func(r members.Report) int { return r.BackupFormat }),
+		DescribeShare: func(ctx context.Context, id string) (*share.Description, error) { return s.shares.Describe(ctx, id) },
+		HasMachine:    s.hasMachine,
+		Ready:         func() bool { return s.state.CSI && s.life.isUp() },
+		Command:       facts{dir: s.dir}.command, Runner: command.Child{}, Now: time.Now, Log: s.tools.Log,
+	})
+}
+
+// requireFormat returns a function that refuses a format of stored data unless every other machine reads it.
+func (s *Supervisor) requireFormat(newest func(members.Report) int) func(context.Context, int) error {
+	return func(ctx context.Context, format int) error {
+		if !s.isMember() {
+			return nil
+		}
+		return s.member.RequireFormat(ctx, newest, format)
+	}
+}
+
+// isOwnS3 recognises this machine's gateway, and takes any port on another member for that member's gateway.
+func (s *Supervisor) isOwnS3(ctx context.Context, host, port string) bool {
+	addresses, _ := net.DefaultResolver.LookupHost(ctx, host) // restic has already reached the host
+	g := s.enabledGateway()
+	return slices.ContainsFunc(addresses, func(address string) bool {
+		if s.isMember() && slices.ContainsFunc(s.member.Others(), func(m roster.Machine) bool { return m.Address == address }) {
+			return true
+		}
+		return g != nil && strconv.Itoa(g.Port()) == port && !isAddressLost(address)
+	})
+}
+
+// backupPause is how long no scheduled backup starts after a request to stop, which may still be refused.
+const backupPause = 5 * time.Minute
+
+// checkMountsForStop is checkMounts for a running supervisor. A backup does not prevent a stop: it is interrupted, and repeated later.
+func (s *Supervisor) checkMountsForStop(ctx context.Context, request supervisorapi.DownRequest) error {
+	u, err := s.attachments.mountHost().Usage()
+	if err == nil && u.InUse() && (request.Force || len(u.Chosen) == 0) {
+		s.protection.Interrupt(ctx, backupPause)
+		if err := s.protection.RemoveStaleMounts(ctx); err != nil {
+			s.tools.Log.Warn("could not unmount the volume of an earlier backup", logging.KeyError, err)
+		}
+	}
+	return s.attachments.checkMounts(request)
+}
+
+func setBackupMetrics(v metrics.Values, st *statusapi.Status) {
+	for _, p := range st.Protected {
+		if p.Target != "" {
+			metrics.Backup{
+				Volume: p.Volume, Type: p.Type, Target: p.Target, LastSuccess: p.LastBackup, LastTest: p.LastTest, Late: p.Late, Failed: p.Error != "",
+			}.Tell(v)
+		}
+	}
+}

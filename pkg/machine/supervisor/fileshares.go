@@ -1,0 +1,101 @@
+package supervisor
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net/http"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/machine/members"
+	"github.com/holdfast-storage/holdfast/pkg/machine/mounts"
+	"github.com/holdfast-storage/holdfast/pkg/machine/shares"
+	"github.com/holdfast-storage/holdfast/pkg/share"
+	"github.com/holdfast-storage/holdfast/pkg/share/shareserver"
+)
+
+// This file connects the SMB and NFS shares to the machine.
+
+// ServeShares runs the servers of a supervisor's SMB and NFS shares until ctx is done. It starts the program again with the same
+// arguments, so it must be the only work of its process.
+func ServeShares(ctx context.Context, socket string, log *slog.Logger) error {
+	return shareserver.Run(ctx, shareserver.OnSocket(socket), log)
+}
+
+// ServeSharesInPod is like ServeShares, but the operator configures the servers, over mutual TLS.
+func ServeSharesInPod(ctx context.Context, address, certsDir string, log *slog.Logger) error {
+	return shareserver.Run(ctx, shareserver.OnPort(address, certsDir), log)
+}
+
+// fileShares has the methods of shares.Service that the supervisor calls.
+type fileShares interface {
+	Run(ctx context.Context)
+	Register(mux *http.ServeMux)
+	ServePeers(mux *http.ServeMux)
+	Checks() []health.Check
+	Connections(ctx context.Context) []string
+	Volumes() []csiclient.Volume
+	Pause(ctx context.Context) error
+	Resume()
+	Await(ctx context.Context) (problems []string)
+	Describe(ctx context.Context, volumeID string) (*share.Description, error)
+}
+
+func (in *installation) sharesCommand() command.Cmd {
+	return shares.Command(in.tools.Executable, in.dir)
+}
+
+func (s *Supervisor) newShares() *shares.Service {
+	config := shares.Config{
+		Dir: s.dir, FSID: s.state.FSID, Machine: cmp.Or(s.state.Member, s.state.NodeName), Server: s.sharesCommand(), Children: s.children,
+		Connect: s.access.connect, Monitors: s.monitorAddresses, Host: s.addressForClients, Log: s.tools.Log,
+		IsUp:          func() bool { return s.state.CSI && s.life.mayServeShares() },
+		IsRestored:    func(v csiclient.Volume) bool { return backupapi.MarkOf(v.Name, v.Driver, v.Context).Mark != "" },
+		RequireFormat: s.requireFormat(func(r members.Report) int { return r.ShareFormat }),
+		CheckComplete: func(ctx context.Context, v csiclient.Volume) error {
+			return s.protection.CheckRestored(ctx, backupapi.MarkOf(v.Name, v.Driver, v.Context))
+		},
+	}
+	if s.isMember() {
+		config.Members = s.member
+	}
+	return shares.New(config)
+}
+
+// withShares adds the step that lets the shares start, and waits for them. A share that does not work is only a note, like a mount.
+func (s *startup) withShares(list []step) []step {
+	if !s.state.CSI || !s.state.Formed {
+		return list
+	}
+	return append(list, step{name: "shares", check: neverDone, do: func(ctx context.Context) error {
+		s.life.admitShares()
+		for _, problem := range s.awaitShares(ctx) {
+			s.life.notify(problem)
+		}
+		return ctx.Err()
+	}})
+}
+
+// addressForClients prefers the network of the default route, because Ceph may use loopback or a network of its own.
+func (in *installation) addressForClients() string {
+	address, _, _ := networkAddress(false)
+	if address == "" && isLoopback(in.state.Address) {
+		return in.state.NodeName
+	}
+	return cmp.Or(address, in.state.Address)
+}
+
+// shareChecks adds the shared volumes that are full to the checks of the shares, unless this machine reports them as its own mounts.
+func (s *Supervisor) shareChecks(f facts) []health.Check {
+	list := s.shares.Checks()
+	for _, v := range s.shares.Volumes() {
+		if !slices.ContainsFunc(f.mounts, func(m mounts.Status) bool { return m.Volume.ID == v.ID && m.Volume.Space != nil }) {
+			list = append(list, f.spaceChecks(v, "of a share")...)
+		}
+	}
+	return list
+}

@@ -1,0 +1,278 @@
+package supervisor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/durable"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/control/admin"
+	"github.com/holdfast-storage/holdfast/pkg/control/rollout/decide"
+	"github.com/holdfast-storage/holdfast/pkg/machine/child"
+	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/members"
+	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
+)
+
+// rescuedFile is in a monitor's store, and names the last rescue that has been applied to it.
+const rescuedFile = "holdfast-rescued"
+
+// lastRescue names the rescue that made this machine's monitor the only one, or is "".
+func (in *installation) lastRescue() string {
+	for _, m := range in.roster().MonitorsOn(in.self()) {
+		if m.Restored != "" {
+			return m.Restored
+		}
+	}
+	return ""
+}
+
+// quorumRescue is the rescue of a cluster that has lost too many machines: writes continue with a single copy, and if the quorum is
+// lost, one surviving monitor becomes the only one.
+type quorumRescue struct {
+	*installation
+	access   *cephAccess
+	follower *rosterFollower
+	children *child.Table
+}
+
+func (q *quorumRescue) rescueQuorum(ctx context.Context, request machineapi.ChangeRequest) (change machineapi.Change, err error) {
+	change.Machine = q.state.Member
+	_ = q.member.AskPeers(ctx, false) // some machines are expected to be silent
+	quorum := false
+	for try := 0; try < 3 && !quorum; try++ { // an election takes a few seconds
+		quorum = q.access.reachMonitors(ctx) == nil
+	}
+	r, silent := q.roster(), q.member.SilentMachines(ctx)
+	var plan decide.Rescue
+	if quorum {
+		switch led, err := q.coordinatorsHaveLeader(ctx); {
+		case err != nil:
+			return change, err
+		case led:
+			return q.rescueWrites(ctx, request, silent)
+		}
+		plan, err = q.planCoordinatorRescue(ctx)
+		change.Warnings = []string{"the monitors work, but most coordinators are lost; volumes pause while the other monitors are replaced"}
+	}
+	if refusal := q.member.CheckNoneRefuses(ctx); refusal != nil {
+		return machineapi.Change{}, fmt.Errorf("nothing was changed, because a rescue would start a second cluster: %w", refusal)
+	}
+	if !quorum {
+		plan, err = q.planRescue(ctx, silent)
+	}
+	if err != nil {
+		return machineapi.Change{}, err
+	}
+	change.Steps = []string{
+		fmt.Sprintf("make mon.%s on this machine the only monitor, and its coordinator the only coordinator", plan.From.ID),
+		allowSingleCopy,
+	}
+	if len(silent) > 0 {
+		change.Warnings = append(change.Warnings, fmt.Sprintf("make sure that these machines are off, and not merely unreachable: %s. If they "+
+			"keep running as a second cluster, their OSDs cannot return, and what is written there is lost", strings.Join(silent, ", ")))
+	}
+	if !plan.Whole {
+		change.Warnings = append(change.Warnings, "if this machine was off while the others kept running, its monitor and its copies are "+
+			"outdated, and the newer OSDs of the others cannot return: rather bring one of the others back")
+	}
+	if confirmed, err := q.member.Confirm(&change, request, append(silent, "rescue", fmt.Sprint(r.Version))...); !confirmed {
+		return change, err
+	}
+	next := r.Clone()
+	next.KeepOnly(plan.From.ID, q.self(), time.Now())
+	for range skippedMonitorIDs * (1 + slices.IndexFunc(r.Machines, func(m roster.Machine) bool { return m.Name == q.state.Member })) {
+		next.Ceph.Last = decide.NextID(next.Ceph.Last)
+	}
+	ctx = context.WithoutCancel(ctx)
+	if err := q.adoptRescue(ctx, next, quorum, silent); err != nil {
+		return change, err
+	}
+	change.Started = true
+	return change, q.follower.converge(ctx, true)
+}
+
+const allowSingleCopy = "allow writes that reach only one copy, until all machines are back or removed and the copies are complete"
+
+// rescueWrites is the rescue of a cluster that has its quorum, but too few copies, as when one of two machines with disks is down.
+func (q *quorumRescue) rescueWrites(ctx context.Context, request machineapi.ChangeRequest, silent []string) (machineapi.Change, error) {
+	c, err := q.access.connect(ctx)
+	if err != nil {
+		return machineapi.Change{}, err
+	}
+	blocked, err := admin.FindBlockedPGs(ctx, c)
+	if err != nil {
+		return machineapi.Change{}, err
+	}
+	if len(blocked) == 0 {
+		return machineapi.Change{}, fault.New(fault.Precondition, "the monitors have a quorum, so there is nothing to rescue. "+
+			"To remove a dead machine, run `holdfast nodes remove NAME`")
+	}
+	change := machineapi.Change{
+		Machine: q.state.Member, Steps: []string{allowSingleCopy},
+		Warnings: []string{"data that is written meanwhile is lost if its one disk fails: if you can, start the missing OSDs instead"},
+	}
+	if confirmed, err := q.member.Confirm(&change, request, append(silent, "single copy")...); !confirmed {
+		return change, err
+	}
+	change.Started = true
+	err = q.member.ChangeRoster(ctx, "allowed writes with a single copy", func(r *roster.Roster) error {
+		r.SingleCopyWrites = true
+		return nil
+	})
+	if err != nil {
+		return change, err
+	}
+	return change, wait.Within(ctx, members.LeadTimeout, "writes with a single copy are allowed, but Ceph still blocks some data",
+		q.paths.Log(),
+		func(ctx context.Context) (bool, error) {
+			err := blocked.CheckServing(ctx, c)
+			return err == nil, err
+		})
+}
+
+// skippedMonitorIDs is the number of IDs that a rescue leaves out. A machine that is off may have a monitor that this one has not heard
+// of, and must not use that store for a new monitor of the same name. Each machine leaves out another multiple, because two machines
+// may be rescued separately.
+const skippedMonitorIDs = 5
+
+// adoptRescue stores the roster, after which every start of this machine continues the rescue. Monitors that have a quorum stop before
+// this machine's monitor does, so that it has everything that they have committed.
+func (q *quorumRescue) adoptRescue(ctx context.Context, next *roster.Roster, quorum bool, silent []string) error {
+	q.follower.converging.Lock()
+	defer q.follower.converging.Unlock()
+	if kept := next.Ceph.Monitors[0].Daemon().Ref; !quorum { // the silent machines may have one
+		q.follower.converged = roster.Version{} // so that the monitor starts again after an error
+		if err := q.children.Stop(ctx, kept.Name(), q.config.Command(kept)); err != nil {
+			return err
+		}
+		if err := q.history().RecordFork(ctx, kept); err != nil {
+			return err
+		}
+	}
+	if err := q.member.Adopt(next); err != nil || !quorum {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, monTimeout)
+	defer cancel()
+	return members.OnEach(q.member.Others(), func(m roster.Machine) (err error) {
+		if slices.Contains(silent, m.Name) {
+			return nil
+		}
+		if _, err = members.CallPutRoster.Call(ctx, q.member.ClientOf(m), next.Encode()); err == nil {
+			_, err = callStores.Call(ctx, q.member.ClientOf(m), jsonrpc.None{}) // returns when the machine has applied the roster
+		}
+		return err
+	})
+}
+
+// coordinatorsHaveLeader waits for an election if necessary.
+func (q *quorumRescue) coordinatorsHaveLeader(ctx context.Context) (bool, error) {
+	api, err := q.dialCoordinators()
+	if err != nil {
+		return false, err
+	}
+	defer api.Close()
+	asking, cancel := context.WithTimeout(ctx, members.RosterTimeout)
+	defer cancel()
+	for asking.Err() == nil {
+		if _, err := api.Roster(asking); err == nil {
+			return true, nil
+		}
+		wait.For(asking, time.Second)
+	}
+	return false, ctx.Err()
+}
+
+// planCoordinatorRescue keeps this machine's monitor if the coordinators cannot elect a leader although the monitors have a quorum.
+func (q *quorumRescue) planCoordinatorRescue(ctx context.Context) (plan decide.Rescue, err error) {
+	for _, m := range q.roster().MonitorsOn(q.self()) {
+		if daemon.Ready(ctx, q.paths, m.Daemon().Ref) == nil {
+			return decide.Rescue{From: decide.Store{ID: m.ID, Node: m.Node}, Whole: true}, nil
+		}
+	}
+	return plan, fault.New(fault.Precondition, "this machine has no monitor in the quorum: run `holdfast rescue` on one that has")
+}
+
+// planRescue compares the stores of the machines that respond. This machine must have the newest one.
+func (q *quorumRescue) planRescue(ctx context.Context, silent []string) (decide.Rescue, error) {
+	var stores []decide.Store
+	machines := q.roster().Members()
+	slices.SortStableFunc(machines, func(a, b roster.Machine) int { // of equal stores, the first is chosen
+		return cmp.Compare(strconv.FormatBool(a.Name != q.state.Member), strconv.FormatBool(b.Name != q.state.Member))
+	})
+	for _, m := range machines {
+		var found []decide.Store
+		var err error
+		switch {
+		case m.Name == q.state.Member:
+			found, err = q.examineStores(ctx, jsonrpc.None{})
+		case !slices.Contains(silent, m.Name):
+			found, err = callStores.Call(ctx, q.member.ClientOf(m), jsonrpc.None{})
+		}
+		if err != nil {
+			return decide.Rescue{}, fmt.Errorf("read the monitor store on %s: %w", m.Name, err)
+		}
+		stores = append(stores, found...)
+	}
+	plan := decide.PlanRescue(stores, nil)
+	if plan.From.ID == "" {
+		return plan, fault.New(fault.Precondition, "no machine that responds has an intact monitor store: start one that has a monitor "+
+			"(`holdfast nodes list`), or see \"All monitors are lost\" in docs/machines-recovery.md")
+	}
+	own := slices.IndexFunc(stores, func(st decide.Store) bool {
+		return st.Node == q.state.Member && st.Wrong == "" && st.Version == plan.From.Version
+	})
+	if own < 0 {
+		return plan, fault.New(fault.Precondition, "%s has the newest monitor store: run `holdfast rescue` there", plan.From.Node)
+	}
+	plan.From = stores[own]
+	return plan, nil
+}
+
+// examineStores stops this machine's monitors for a moment, and reads their stores.
+func (q *quorumRescue) examineStores(ctx context.Context, _ jsonrpc.None) (stores []decide.Store, err error) {
+	var failed error
+	_ = q.follower.withDaemons(context.WithoutCancel(ctx), func() error { // followRoster retries a daemon that does not start
+		for _, m := range q.roster().Ceph.Monitors {
+			if ref := m.Daemon().Ref; m.Node == q.state.Member && failed == nil {
+				var store daemon.Store
+				if failed = q.children.Stop(ctx, ref.Name(), q.config.Command(ref)); failed == nil {
+					store, failed = daemon.Examine(ctx, q.tools.Runner, q.paths, ref)
+				}
+				stores = append(stores, decide.Store{ID: m.ID, Node: m.Node, Version: store.Version, Members: store.Members, Wrong: store.Wrong})
+			}
+		}
+		return nil
+	})
+	return stores, failed
+}
+
+// finishRescue removes the other monitors from the map of a rescued monitor, unless that has been done.
+func (f *rosterFollower) finishRescue(ctx context.Context, m daemon.Monitor) error {
+	ref := m.Daemon().Ref
+	mark := filepath.Join(f.paths.Data(ref), rescuedFile)
+	if done, _ := os.ReadFile(mark); m.Restored == "" || string(done) == m.Restored {
+		return nil
+	}
+	if err := f.children.Stop(ctx, ref.Name(), f.config.Command(ref)); err != nil {
+		return err
+	}
+	alone := f.config
+	alone.Monitors = []config.Monitor{m.Daemon()}
+	if _, err := daemon.SetMonitors(ctx, f.tools.Runner, alone); err != nil {
+		return err
+	}
+	return durable.WriteFile(mark, []byte(m.Restored), 0o644)
+}

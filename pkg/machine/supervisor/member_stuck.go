@@ -1,0 +1,171 @@
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/listen"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/process"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/machine/child"
+	"github.com/holdfast-storage/holdfast/pkg/machine/members"
+)
+
+// This file restarts the daemons that wait for a removed monitor. If a monitor exits after it has authenticated a daemon but before the
+// handshake is complete, the daemon keeps reconnecting to that monitor and tries no other: MonClient::tick applies its ping timeout only
+// to a connection that was established. A join starts daemons and removes monitors at the same time, so it can meet that moment.
+
+// stuckCheckInterval is the time from a removal to the first check, and between checks.
+const stuckCheckInterval = 20 * time.Second
+
+// stuckWatch decides which daemons restart after the removal of a monitor: those that two consecutive checks find disconnected. An OSD
+// that checks its store is disconnected too, so a daemon restarts again only after a check has found it connected. The checks
+// continue until then.
+type stuckWatch struct {
+	removal      time.Time    // the latest removal
+	next         time.Time    // when the next check is due; zero if none is needed
+	disconnected []config.Ref // the result of the previous check
+	restarted    []config.Ref
+}
+
+func (w *stuckWatch) isDue(removal, now time.Time) bool {
+	if !removal.Equal(w.removal) {
+		w.removal, w.next, w.disconnected = removal, removal.Add(stuckCheckInterval), nil
+	}
+	return !w.next.IsZero() && !now.Before(w.next)
+}
+
+// record takes the result of a check, and returns the daemons to restart. After a failed check the count starts again, because the daemons
+// may only have been waiting for a quorum.
+func (w *stuckWatch) record(connected map[config.Ref]bool, err error, now time.Time) (stuck []config.Ref) {
+	previous := w.disconnected
+	w.disconnected, w.next = nil, now.Add(stuckCheckInterval)
+	if err != nil {
+		return nil
+	}
+	w.restarted = slices.DeleteFunc(w.restarted, func(r config.Ref) bool {
+		is, exists := connected[r]
+		return is || !exists
+	})
+	for r, is := range connected {
+		switch {
+		case is || slices.Contains(w.restarted, r):
+		case slices.Contains(previous, r):
+			stuck, w.restarted = append(stuck, r), append(w.restarted, r)
+		default:
+			w.disconnected = append(w.disconnected, r)
+		}
+	}
+	if len(w.disconnected)+len(w.restarted) == 0 {
+		w.next = time.Time{}
+	}
+	return stuck
+}
+
+// removalWatch checks the connections of this machine's daemons after a monitor was removed.
+type removalWatch struct {
+	*installation
+	access    *cephAccess
+	children  *child.Table
+	processes *processes
+}
+
+// watchMonitorRemovals restarts stuck daemons until ctx is done.
+func (rw *removalWatch) watchMonitorRemovals(ctx context.Context) {
+	var w stuckWatch
+	for wait.For(ctx, members.PeerInterval) {
+		if removal := rw.member.LastMonitorRemoval(); removal == nil || !w.isDue(*removal, time.Now()) {
+			continue
+		}
+		connected, err := rw.checkMonitorConnections(ctx, w.removal, w.restarted)
+		if err != nil {
+			rw.tools.Log.Debug("could not check whether a daemon waits for a removed monitor; will retry", logging.KeyError, err)
+		}
+		for _, r := range w.record(connected, err, time.Now()) {
+			if err := rw.killStuck(r, w.removal); err == nil {
+				rw.tools.Log.Warn("killed a daemon that may wait for a removed monitor; it will be restarted", logging.KeyDaemon, r.Name())
+			} else if !errors.Is(err, fault.NotFound) {
+				rw.tools.Log.Warn("could not restart a daemon that may wait for a removed monitor", logging.KeyDaemon, r.Name(), logging.KeyError, err)
+			}
+		}
+	}
+}
+
+// checkMonitorConnections reports for each daemon that was started before the removal, or that this watch has restarted, whether it is
+// connected to a monitor. It fails if the monitors have no quorum. It reads the process's sockets, because Ceph's maps can list the
+// daemon's dead predecessor for minutes. An active OSD counts as connected, because volumes use it.
+func (rw *removalWatch) checkMonitorConnections(
+	ctx context.Context, removal time.Time, restarted []config.Ref,
+) (map[config.Ref]bool, error) {
+	if err := rw.access.reachMonitors(ctx); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	var ports []int
+	for _, m := range rw.clusterConfig().Monitors {
+		ports = append(ports, m.V2, m.V1)
+	}
+	connected := map[config.Ref]bool{}
+	for _, r := range append(rw.daemons(), rw.agentOSDs()...) {
+		before := removal
+		if slices.Contains(restarted, r) {
+			before, connected[r] = time.Now(), false
+		}
+		p, err := rw.findStartedBefore(r, before)
+		if r.Kind == config.Mon || errors.Is(err, fault.NotFound) {
+			continue
+		}
+		if err == nil {
+			connected[r], err = listen.HasConnection(p.PID, ports)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the connections of %s: %w", r.Name(), err)
+		}
+		if id, err := strconv.Atoi(r.ID); err == nil && r.Kind == config.OSD && !connected[r] {
+			connected[r] = daemon.IsOSDActive(ctx, rw.paths, id)
+		}
+	}
+	return connected, nil
+}
+
+// findStartedBefore returns fault.NotFound if the daemon does not run, or was started later.
+func (rw *removalWatch) findStartedBefore(r config.Ref, t time.Time) (process.Process, error) {
+	p, err := rw.children.Find(r.Name(), rw.config.Command(r))
+	if err == nil && p.Age() < time.Since(t) {
+		err = fault.New(fault.NotFound, "%s has restarted", r.Name())
+	}
+	return p, err
+}
+
+// killStuck leaves the restart to the daemon's owner, which is the supervisor or the agent. It does not wait for the exit, because an OSD
+// can also be disconnected because its disk hangs.
+func (rw *removalWatch) killStuck(r config.Ref, removal time.Time) error {
+	stray := rw.processes.findStrayFiles(func(name string) bool { return name == r.Name() })
+	if err := stray.refusal(); err != nil {
+		return err
+	}
+	if len(stray.unknown) > 0 {
+		return fault.New(fault.Precondition, "%s", stray.unknown[0])
+	}
+	p, err := rw.findStartedBefore(r, removal)
+	if err != nil {
+		return err
+	}
+	h, err := process.Open(p)
+	if err != nil {
+		return err
+	}
+	defer h.Close()
+	return h.Signal(unix.SIGKILL)
+}

@@ -1,0 +1,57 @@
+package supervisor
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/control/pools"
+	"github.com/holdfast-storage/holdfast/pkg/placement"
+)
+
+// withoutPolicy filters out the pools whose replica count is set by a policy. If no coordinator responds, it returns the list unchanged.
+// The plan that is later created for these pools then shows which pools a policy manages.
+func (ob *observer) withoutPolicy(ctx context.Context, raises []placement.Raise) []placement.Raise {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	specs, err := ob.policies(ctx)
+	if err != nil {
+		ob.tools.Log.Debug("could not read the policies", logging.KeyError, err)
+		return raises
+	}
+	return slices.DeleteFunc(raises, func(r placement.Raise) bool {
+		named, err := pools.Named(r.Pool, r.Class, func(name string) []byte { return specs[name] })
+		return err == nil && named
+	})
+}
+
+// policies reads the specs of all policies, by their names.
+func (ob *observer) policies(ctx context.Context) (map[string][]byte, error) {
+	store, err := pki.Open(ob.coordinatorDir(adminDir))
+	if err != nil {
+		return nil, err
+	}
+	client := coordinatorapi.New(store, ob.coordinatorAddresses())
+	defer client.Close()
+	specs := map[string][]byte{}
+	for token := ""; ; {
+		page, err := coordinatorapi.Once(ctx, client,
+			func(ctx context.Context, api coordinatorapi.Member,
+				o ...coordinatorapi.CallOption) (*coordinatorv1.ListPoliciesResponse, error) {
+				return api.ListPolicies(ctx, &coordinatorv1.ListPoliciesRequest{PageToken: token}, o...)
+			})
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range page.GetPolicies() {
+			specs[p.GetName()] = p.GetSpec()
+		}
+		if token = page.GetNextPageToken(); token == "" {
+			return specs, nil
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package supervisor
+
+import (
+	"testing"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
+)
+
+func TestAnIdleClusterCountsManyVolumesLessOften(t *testing.T) {
+	now := time.Now()
+	for volumes, pause := range map[int]time.Duration{0: countInterval, 300: countInterval, 10000: 5 * time.Minute} {
+		tally := volumeTally{volumes: uncounted}
+		if !tally.due(now, false) {
+			t.Error("the first count is not due")
+		}
+		tally.record(statusapi.Volumes{RBD: volumes}, 0, false, now.Add(-10*time.Millisecond), now)
+		if tally.due(now.Add(pause), false) || !tally.due(now.Add(pause+time.Second), false) || !tally.due(now.Add(2*time.Second), true) {
+			t.Errorf("%d volumes: want a pause of %v, but none for a status request", volumes, pause)
+		}
+	}
+}
+
+func TestTheNumberOfVolumesSurvivesACountThatTimesOut(t *testing.T) {
+	start, some := time.Now(), statusapi.Volumes{RBD: 10000}
+	for name, c := range map[string]struct {
+		last, want statusapi.Volumes
+		timedOut   bool
+		after      time.Duration
+	}{
+		"under load":           {some, some, true, 6 * time.Minute},
+		"for too long":         {some, uncounted, true, time.Hour},
+		"a service is down":    {some, uncounted, false, time.Minute},
+		"the cluster had none": {statusapi.Volumes{}, uncounted, true, time.Minute},
+	} {
+		var tally volumeTally
+		tally.record(c.last, 0, false, start, start)
+		now := start.Add(c.after)
+		tally.record(uncounted, 0, c.timedOut, now.Add(-observeTimeout), now)
+		if tally.volumes != c.want || !tally.due(now.Add(31*time.Second), false) {
+			t.Errorf("%s: %+v, want %+v and a retry", name, tally, c.want)
+		}
+	}
+}
+
+func TestOnlyALaterSearchClearsALostVolume(t *testing.T) {
+	for name, c := range map[string]struct {
+		summary volumeapi.Summary
+		err     error
+		lost    int
+	}{
+		"the CSI services do not respond":     {err: fault.Unavailable, lost: 2},
+		"they have restarted":                 {lost: 2},
+		"one driver has found more":           {summary: volumeapi.Summary{Lost: 3}, lost: 3},
+		"a search has found nothing":          {summary: volumeapi.Summary{At: time.Now(), LostKnown: true}},
+		"it has not reached the cluster":      {summary: volumeapi.Summary{At: time.Now()}, lost: 2},
+		"a partial search has cleared one":    {summary: volumeapi.Summary{LostResolved: 1}, lost: 1},
+		"it has cleared more than were known": {summary: volumeapi.Summary{LostResolved: 3}},
+	} {
+		counts := orphanCounts{all: 2, lost: 2}
+		counts.update(c.summary, c.err, false) // the same summary is read until the next search
+		counts.update(c.summary, c.err, false)
+		if counts.lost != c.lost {
+			t.Errorf("%s: got %d, want %d", name, counts.lost, c.lost)
+		}
+	}
+}

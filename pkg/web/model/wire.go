@@ -1,0 +1,135 @@
+package model
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
+)
+
+// The paths. All calls are POST requests with a JSON body.
+const (
+	PathOverview = "/v1/overview"   // served by a Backend: returns an Overview
+	PathAct      = agentapi.PathAct // served by a Backend or an agent: takes an Action, returns a Result
+	PathRead     = "/v1/details"    // served by a Backend: takes a Query, returns Details
+	PathDownload = "/v1/download"   // served by a Backend: takes a Query, returns a file
+	PathSettings = "/v1/ui"         // served by the supervisor: takes a SettingsChange, returns an Address
+)
+
+// PathAccounts is served by the supervisor to root: it takes an Action, and returns all accounts. Without a verb, it changes nothing.
+const PathAccounts = "/v1/ui/accounts"
+
+// Files in the working directory of the process that serves the page on a single machine.
+const (
+	SocketFile      = "backend.sock"
+	KeyFile         = "session.key"
+	CertificateFile = "tls.pem"
+)
+
+// SettingsChange starts, changes or stops the page on a single machine. Nil fields are left unchanged.
+type SettingsChange struct {
+	Stop        bool      `json:"stop,omitempty"`
+	EndSessions bool      `json:"end_sessions,omitempty"`
+	Listen      *string   `json:"listen,omitempty"`
+	URL         *string   `json:"url,omitempty"`
+	Proxies     *[]string `json:"proxies,omitempty"`
+}
+
+// Address describes a running page.
+type Address struct {
+	Listen  string `json:"listen"`
+	URL     string `json:"url"`
+	KeyFile string `json:"key_file"`
+	// Fingerprint is the SHA-256 of the certificate, if the cluster's own CA issued it.
+	Fingerprint string `json:"fingerprint,omitempty"`
+}
+
+// Handler serves a Backend.
+func Handler(b Backend) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("POST "+PathOverview, jsonrpc.Handle(func(ctx context.Context, _ struct{}) (Overview, error) { return b.Overview(ctx) }))
+	mux.Handle("POST "+PathAct, jsonrpc.Handle(b.Act))
+	mux.Handle("POST "+PathRead, jsonrpc.Handle(b.Read))
+	mux.Handle("POST "+PathDownload, handleDownload(b))
+	return mux
+}
+
+// Client calls a Handler or an agent. It implements Backend.
+type Client struct {
+	HTTP *http.Client
+	URL  string // without a trailing slash
+	Peer string // names the server in errors: "the supervisor"
+}
+
+// Overview implements Backend.
+func (c Client) Overview(ctx context.Context) (Overview, error) {
+	return Call[Overview](ctx, c, PathOverview, struct{}{})
+}
+
+// Act implements Backend.
+func (c Client) Act(ctx context.Context, a Action) (Result, error) {
+	return Call[Result](ctx, c, PathAct, a)
+}
+
+// Read implements Reader.
+func (c Client) Read(ctx context.Context, q Query) (Details, error) {
+	return Call[Details](ctx, c, PathRead, q)
+}
+
+// Call sends one request. It returns fault.Unavailable if the server does not respond.
+func Call[Out any](ctx context.Context, c Client, path string, in any) (out Out, err error) {
+	response, err := c.post(ctx, path, in)
+	if err != nil {
+		return out, err
+	}
+	defer response.Body.Close()
+	if err := json.NewDecoder(response.Body).Decode(&out); err != nil {
+		return out, fault.New(fault.Unavailable, "read the response of %s: %w", c.Peer, err)
+	}
+	return out, nil
+}
+
+// post returns a successful response, whose body the caller must close.
+func (c Client) post(ctx context.Context, path string, in any) (*http.Response, error) {
+	body, err := json.Marshal(in)
+	if err != nil {
+		return nil, fmt.Errorf("encode request: %w", err)
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.URL+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, fmt.Errorf("create request: %w", err)
+	}
+	response, err := c.HTTP.Do(request)
+	if err != nil {
+		return nil, fault.New(fault.Unavailable, "%s does not respond (%w)", c.Peer, cause(err))
+	}
+	if response.StatusCode == http.StatusOK {
+		return response, nil
+	}
+	defer response.Body.Close()
+	var failure jsonrpc.Failure
+	switch {
+	case response.StatusCode == http.StatusNotFound:
+		return nil, fault.New(fault.Unsupported, "%s runs an older version of Holdfast: restart it", c.Peer)
+	case json.NewDecoder(response.Body).Decode(&failure) != nil:
+		return nil, fmt.Errorf("%s returned %s", c.Peer, response.Status)
+	}
+	return nil, failure.Err()
+}
+
+// cause returns the innermost error, because URLs and socket paths mean nothing to the user.
+func cause(err error) error {
+	for inner := err; inner != nil; inner = errors.Unwrap(inner) {
+		err = inner
+	}
+	return err
+}
+
+// ClassOf returns the name of an error's class in package fault, or "".
+func ClassOf(err error) string { return jsonrpc.FailureOf(err).Class }

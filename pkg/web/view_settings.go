@@ -1,0 +1,34 @@
+package web
+
+import (
+	"strings"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+)
+
+// certificateView describes the page's certificate.
+type certificateView struct {
+	badge
+	Names, Issuer string
+	Expires       time.Time
+}
+
+// Certificate describes the page's certificate. It returns nil if the page has no TLS.
+func (v *view) Certificate() *certificateView {
+	if v.server.Certificate == nil {
+		return nil
+	}
+	leaf := v.server.Certificate.Leaf()
+	shown := &certificateView{v.badge(fine, "certificate.valid"), strings.Join(leaf.DNSNames, ", "), leaf.Issuer.CommonName, leaf.NotAfter}
+	switch left := leaf.NotAfter.Sub(v.server.Now()); {
+	case left <= 0:
+		shown.badge = v.badge(bad, "certificate.expired")
+	case left < min(pki.Soon, leaf.NotAfter.Sub(leaf.NotBefore)/4):
+		shown.badge = v.badge(careful, "certificate.expires")
+	}
+	return shown
+}
+
+// SessionEnds returns when the user must log in again.
+func (v *view) SessionEnds() time.Time { return v.Session.issued().Add(v.Session.Life) }
