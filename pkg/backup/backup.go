@@ -3,6 +3,8 @@
 //
 // A backup is one restic snapshot, with the volume's files in /data or its blocks in /disk.raw. Its tags describe the volume. DESIGN.md
 // explains when a snapshot counts as a backup, and which files a backup may skip.
+//
+// Its subfolders run restic, decide on retention, browse backups, and mirror volumes to another cluster.
 package backup
 
 import (

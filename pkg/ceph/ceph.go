@@ -7,6 +7,9 @@
 //
 // Every method takes a context, but librados calls cannot be interrupted. If ctx is done first, the method returns ctx.Err() at once. The
 // call then continues in the background until it finishes or Ceph times it out.
+//
+// The other subfolders hold Ceph's administrative commands, its configuration and daemons, OSDs on disks, the rescue of lost monitors, and
+// the S3 gateway's API. What a cluster should look like is decided in pkg/control.
 package ceph
 
 import (

@@ -2,6 +2,8 @@
 // It takes facts and returns findings, each with a sentence for users, and a key and arguments for programs.
 // Invariant: a verdict always reflects the worst fact. Data on one disk is never reported as safe, and a missing fact gives "unknown".
 // It is pure: it must not import os, net, a source of time or randomness, or the packages that collect the facts.
+//
+// Its subfolders hold the health codes, the alerts, the metrics, and the document of `holdfast status`.
 package health
 
 import (

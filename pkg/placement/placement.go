@@ -4,6 +4,8 @@
 // Invariant: a plan never puts a placement group where its pool's rule does not allow it.
 //
 // The package is pure, so the same input gives the same plan. It must not import os, net or any source of time or randomness.
+//
+// Its subfolders compute CRUSH mappings, and read OSD maps.
 package placement
 
 import (

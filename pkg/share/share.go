@@ -3,6 +3,8 @@
 // Invariant: no text in a Config that passes Check has a special meaning in the configuration of Samba, NFS-Ganesha or Ceph.
 //
 // It reads no files and uses no network.
+//
+// Its subfolders store the shares and run their servers, for machines and for Kubernetes.
 package share
 
 import (

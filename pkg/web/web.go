@@ -3,6 +3,8 @@
 // Invariant: every page and every action works without JavaScript, and data that is not current is never shown as healthy.
 //
 // It knows the cluster only through model.Backend, and must not import the packages that implement it.
+//
+// Its subfolders hold that interface with its data (model), the code that both platforms use to implement it (backend), and the accounts.
 package web
 
 import (

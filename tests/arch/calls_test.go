@@ -6,6 +6,7 @@ import (
 	"go/token"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -62,10 +63,12 @@ func TestSimulatedClocksRunOnOneProcessor(t *testing.T) {
 
 // TestServicesSendNoRawCommands keeps the rules for administering Ceph in one place.
 func TestServicesSendNoRawCommands(t *testing.T) {
-	const serviceLayer = 1
 	services := func(path string) bool {
-		layer := layerOf(filepath.Dir(path))
-		return layer >= 0 && layer <= serviceLayer && !strings.HasSuffix(path, "_test.go")
+		dir := filepath.Dir(path)
+		return !strings.HasSuffix(path, "_test.go") && !isTestSupport(dir) && slices.ContainsFunc([]string{
+			"cmd", "csi/admin", "csi/controller", "csi/node", "pkg/cli", "pkg/control/agent", "pkg/control/coordinator", "pkg/kube",
+			"pkg/machine/supervisor", "pkg/web",
+		}, func(folder string) bool { return isWithin(dir, folder) })
 	}
 	visited := 0
 	eachSelector(t, services, func(at token.Position, x ast.Expr, name string, called bool) {

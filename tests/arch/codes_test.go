@@ -17,13 +17,14 @@ import (
 // checkSources matches the files whose checks reach the status, the notifications or the metrics of each kind of cluster.
 var checkSources = map[codes.Kind]*regexp.Regexp{
 	codes.OneMachine: regexp.MustCompile(sharedChecks + machineChecks),
-	codes.Members:    regexp.MustCompile(sharedChecks + machineChecks + `|/standalone/member|/members/|/exposure|/pagecache\.go`),
-	codes.Kubernetes: regexp.MustCompile(sharedChecks + `|/operator/|/claimbackup/|/claimshare/|/mirror/`),
+	codes.Members:    regexp.MustCompile(sharedChecks + machineChecks + `|/supervisor/member|/members/|/exposure|/pagecache\.go`),
+	codes.Kubernetes: regexp.MustCompile(sharedChecks + `|/operator/|/rook/swap/|/mirror/`),
 }
 
 const (
-	sharedChecks  = `/agent/|/coordinator/|/survey/|/cluster/|/notify/([^n]|n[^o])`
-	machineChecks = `|/standalone/([^m]|m[^e]|me[^m])|/protect/|/mirror/|/localapi/|/notify/notifier|/rotation/report|/supervisor/shares/`
+	sharedChecks  = `/agent/|/coordinator/|/survey/|/control/admin/|/notify/([^n]|n[^o])`
+	machineChecks = `|/supervisor/([^m]|m[^e]|me[^m])|/machine/(backups|shares|supervisorapi)/|/mirror/|/notify/notifier|` +
+		`/machine/keyrotation/report`
 )
 
 func TestEachKindOfClusterReportsEachHealthCodeOrStatesWhyNot(t *testing.T) {

@@ -1,7 +1,6 @@
 package arch
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -9,47 +8,31 @@ import (
 	"testing"
 )
 
-const packagesPage = "docs/development/packages.md"
+var subjectCell = regexp.MustCompile("(?m)^\\| `([a-z/`, ]+)` \\|")
 
-// layerNames are the names that the documents give to the layers.
-var layerNames = []string{"programs", "services", "drivers", "adapters", "pure", "domain"}
-
-// expand turns "`csi/{rbd,cephfs}`, `deploy`" into three names.
-func expand(cell string) (names []string) {
-	for _, quoted := range code.FindAllString(cell, -1) {
-		prefix, list, _ := strings.Cut(strings.Trim(quoted, "`}"), "{")
-		for name := range strings.SplitSeq(list, ",") {
-			names = append(names, prefix+name)
-		}
-	}
-	return names
-}
-
-func TestTheMapListsEveryPackageInItsLayer(t *testing.T) {
-	_, table, _ := strings.Cut(pages(t, filepath.Join("..", ".."))[packagesPage], "| layer | packages | job |\n|---|---|---|\n")
+func TestContributingShowsTheSubjectsInTheirOrder(t *testing.T) {
+	_, table, _ := strings.Cut(pages(t, filepath.Join("..", ".."))["CONTRIBUTING.md"], "| folder | owns |\n")
 	table, _, _ = strings.Cut(table, "\n\n")
-	all, layer := packages(t), -1
-	for row := range strings.Lines(table) {
-		cells := strings.Split(row, "|")
-		if name := strings.TrimSpace(cells[1]); name != "" {
-			layer = slices.Index(layerNames, name)
-		}
-		for _, name := range expand(cells[2]) {
-			if _, ok := all[name]; !ok || layerOf(name) != layer {
-				t.Errorf("%s lists %s twice or in the wrong layer, or the package does not exist", packagesPage, name)
-			}
-			delete(all, name)
-		}
+	var shown [][]string
+	for _, match := range subjectCell.FindAllStringSubmatch(table, -1) {
+		shown = append(shown, strings.Split(match[1], "`, `"))
 	}
-	for name := range all {
-		t.Errorf("%s omits %s", packagesPage, name)
+	if !slices.EqualFunc(shown, subjects, slices.Equal) {
+		t.Errorf("CONTRIBUTING.md shows %v, and the order is %v", shown, subjects)
 	}
 }
 
-func TestTheInternalPackagesAreGroupedBySubject(t *testing.T) {
-	const maxEntries = 15
-	if entries, err := os.ReadDir("../../pkg/internal"); err != nil || len(entries) > maxEntries {
-		t.Errorf("pkg/internal has %d entries, and the limit is %d: put the new package into a group (%v)", len(entries), maxEntries, err)
+func TestEachSubjectAndPackageSaysWhatItOwns(t *testing.T) {
+	all := packages(t)
+	for name, p := range all {
+		if p.Doc == "" {
+			t.Errorf("%s has no package comment", name)
+		}
+	}
+	for _, folder := range slices.Concat(subjects...) {
+		if _, exists := all[folder]; !exists {
+			t.Errorf("%s has no doc.go", folder)
+		}
 	}
 }
 

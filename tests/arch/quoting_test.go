@@ -158,7 +158,7 @@ func TestValuesInPrintedCommandsAreQuoted(t *testing.T) {
 				return err
 			}
 			for _, e := range unquotedValues(file) {
-				t.Errorf("%s: a value in a printed command needs shell.Quote, or command.Quote outside of pkg (up to column %d)",
+				t.Errorf("%s: a value in a printed command needs shell.Quote (up to column %d)",
 					files.Position(e.Pos()), files.Position(e.End()).Column)
 			}
 			return nil
