@@ -1,4 +1,4 @@
-# Optional. Publishes the web page of the CephCluster "ceph" through Traefik, the default of k3s: see docs/web-page-kubernetes.md.
+# Optional. Publishes the web page of the CephCluster "ceph" through Traefik, the default of k3s: see docs/guides/web-page-kubernetes.md.
 # Replace the host name, set spec.ui.url to the same URL, and connect the Service to the ServersTransport:
 #   kubectl -n holdfast-system annotate service ceph-ui \
 #     traefik.ingress.kubernetes.io/service.serverstransport=holdfast-system-ceph-ui@kubernetescrd

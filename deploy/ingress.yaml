@@ -1,4 +1,4 @@
-# Optional. Publishes the web page of the CephCluster "ceph" through an Ingress controller: see docs/web-page-kubernetes.md.
+# Optional. Publishes the web page of the CephCluster "ceph" through an Ingress controller: see docs/guides/web-page-kubernetes.md.
 # Keep one of the two Ingresses, and replace the host name and the class. The CephCluster needs the same URL:
 #   spec:
 #     dashboard: {enabled: true}

@@ -1,6 +1,6 @@
 # Installs Holdfast's CSI services:  kubectl apply -k deploy/
 # Snapshots require deploy/snapshots first, unless the cluster already has the snapshot CRDs and controller.
-# The cluster map and the Ceph keys are installed separately: see docs/kubernetes.md.
+# The cluster map and the Ceph keys are installed separately: see docs/guides/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -16,11 +16,11 @@ resources:
   - csi/cephfs/snapshotclass.yaml
 # Builds storage stacks from the disks of nodes labeled holdfast.io/disks=true, once an administrator approves the plan.
 #  - node/agent.yaml
-# Changed block tracking for backup tools; requires a certificate first: see docs/kubernetes.md.
+# Changed block tracking for backup tools; requires a certificate first: see docs/guides/kubernetes.md.
 # components: [csi/rbd/snapshot-metadata]
 # Point-in-time snapshots of several volumes; requires deploy/group-snapshots first.
 # components: [csi/group-snapshots]
-# With `namespace:`, here or in an overlay, add the component any-namespace: see docs/helm.md.
+# With `namespace:`, here or in an overlay, add the component any-namespace: see docs/guides/helm.md.
 # To use your own build or registry, set newName and newTag.
 images:
   - name: holdfast

@@ -1,5 +1,5 @@
 # For Cilium, in addition to network-policies.yaml. By default Cilium does not match nodes by ipBlock, so kernel mounts and agents, which
-# use the nodes' addresses, could not reach the daemons on other nodes. It has not been run with Cilium (docs/compatibility.md).
+# use the nodes' addresses, could not reach the daemons on other nodes. It has not been run with Cilium (docs/reference/compatibility.md).
 #   kubectl apply -f deploy/network-policies.yaml -f deploy/network-policies-cilium.yaml
 apiVersion: cilium.io/v2
 kind: CiliumNetworkPolicy

@@ -1,4 +1,4 @@
-# For OpenShift: allows Holdfast's pods to run. Apply it before the CephCluster. It has not been run on OpenShift (docs/compatibility.md).
+# For OpenShift: allows Holdfast's pods to run. Apply it before the CephCluster. It has not been run on OpenShift (docs/reference/compatibility.md).
 #   oc apply -f deploy/openshift.yaml
 apiVersion: security.openshift.io/v1
 kind: SecurityContextConstraints

@@ -152,7 +152,7 @@ func TestTheManifestSaysWhatTheAgentNeeds(t *testing.T) {
 
 func TestTheManualGivesTheUsersThatUpMakes(t *testing.T) {
 	told := map[string]config.Caps{}
-	for page, section := range map[string]string{"docs/coordinators.md": "The Ceph user", "docs/ceph-users.md": "Commands"} {
+	for page, section := range map[string]string{"docs/guides/coordinators.md": "The Ceph user", "docs/reference/ceph-users.md": "Commands"} {
 		script := manual.Script(t, page, section, "ceph ")
 		script = strings.ReplaceAll(script, "/etc/holdfast/ceph.key", "/dev/stdout")
 		shell := exec.CommandContext(t.Context(), "bash", "-euc", "chmod() { :; }\nceph() { printf '%s\\n' \"$@\" ''; }\n"+script)

@@ -104,7 +104,7 @@ func (j *Journal) pairs(ctx context.Context, pool int64, object, prefix string) 
 	}
 	pairs, err := j.cluster.Omaps(name, j.namespace).Pairs(ctx, object, prefix)
 	if errors.Is(err, fault.Denied) {
-		err = fmt.Errorf("%w: to see ceph-csi's volumes, the Ceph user needs caps for its journal (docs/ceph-users.md)", err)
+		err = fmt.Errorf("%w: to see ceph-csi's volumes, the Ceph user needs caps for its journal (docs/reference/ceph-users.md)", err)
 	}
 	return pairs, err
 }
@@ -133,7 +133,7 @@ func (j *Journal) Read(ctx context.Context, kind Kind, pool int64, uuid string) 
 	e.Name = pairs[kind.name]
 	if e.Name == "" {
 		return nil, fault.New(fault.Precondition, "ceph-csi's journal entry %s in pool %s has no name. Either its creation was interrupted, or "+
-			"the name is stored in a journal pool that this Ceph user is not allowed to read (docs/ceph-users.md)", object, j.pools[pool])
+			"the name is stored in a journal pool that this Ceph user is not allowed to read (docs/reference/ceph-users.md)", object, j.pools[pool])
 	}
 	e.Image, e.ImageID, e.Source = pairs[keyImage], pairs[keyImageID], pairs[keySource]
 	if e.Image == "" {

@@ -165,7 +165,7 @@ func explainLoss(r *record.Record, v *survey) staleCause {
 		cause.kept = "the search was incomplete, so its data may be recoverable"
 	case r.Driver == storage.CephFS && !slices.ContainsFunc(v.holdings.Locations, isOwnFilesystem):
 		cause.reason += "file system " + r.Context["fsName"] + " was removed"
-		cause.kept = `its files can be recovered while the file system's pools exist: see "Missing data" in docs/volumes.md`
+		cause.kept = `its files can be recovered while the file system's pools exist: see "Missing data" in docs/guides/volumes.md`
 	default:
 		cause.reason += "it was removed outside of Holdfast, and its data is lost"
 	}

@@ -100,7 +100,7 @@ func (s *Server) refusalReason(f refusal) volumeapi.Reason {
 	case errors.Is(f.err, fault.Exhausted):
 		r.Next = "add OSDs or delete volumes; " + retryAdvice(f.owner)
 	case errors.Is(f.err, fault.Denied):
-		r.Next = "check the Secret that the StorageClass refers to, and the user's caps (docs/ceph-users.md)"
+		r.Next = "check the Secret that the StorageClass refers to, and the user's caps (docs/reference/ceph-users.md)"
 	case errors.Is(f.err, fault.NotFound):
 		r.Next = "the source volume or snapshot no longer exists: specify another source"
 	case errors.Is(f.err, fault.Exists):

@@ -79,7 +79,7 @@ func (a LabelAPI) Read(ctx context.Context, node string, keys []string) (map[str
 	case http.StatusOK:
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return nil, fault.New(fault.Denied,
-			"read node %s: the service account is not allowed to get nodes (see docs/kubernetes.md, Topology): %s", node, response.Status)
+			"read node %s: the service account is not allowed to get nodes (see docs/guides/kubernetes.md, Topology): %s", node, response.Status)
 	case http.StatusNotFound:
 		return nil, fault.New(fault.NotFound, "node %s does not exist in Kubernetes: --node-id must be the name of the Kubernetes Node", node)
 	default:

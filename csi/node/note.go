@@ -44,7 +44,7 @@ func (s *Server) announce(ctx context.Context, st *staging) error {
 	old, err := notes.Read(ctx, s.noteName(st.volume))
 	if errors.Is(err, fault.Denied) {
 		s.cfg.Log.Warn("this node cannot be fenced if it fails, because its Ceph user is not allowed to record volume attachments: "+
-			"add the caps listed in docs/ceph-users.md",
+			"add the caps listed in docs/reference/ceph-users.md",
 			logging.KeyVolume,
 			st.volume, logging.KeyError, err)
 		return nil

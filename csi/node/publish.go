@@ -148,7 +148,8 @@ func (s *Server) checkKubeletDir(dir string) error {
 	}
 	if _, err := os.Lstat(dir); errors.Is(err, os.ErrNotExist) {
 		return fault.New(fault.Precondition, "kubelet passed the path %s, which does not exist in this container: kubelet's directory on this "+
-			"node differs from the one that the DaemonSet holdfast-csi-node mounts (docs/kubernetes.md, \"Where kubelet keeps its files\")", dir)
+			"node differs from the one that the DaemonSet holdfast-csi-node mounts (docs/guides/kubernetes.md, \"Where kubelet keeps its files\")",
+			dir)
 	}
 	return nil
 }

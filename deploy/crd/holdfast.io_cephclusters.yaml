@@ -135,7 +135,7 @@ spec:
                     type: boolean
                     x-kubernetes-validations:
                     - message: 'spec.cephVersion.allowUnsupported: only the supported
-                        releases of Ceph are started (docs/compatibility.md): leave
+                        releases of Ceph are started (docs/reference/compatibility.md): leave
                         it out'
                       rule: '!self'
                   image:
@@ -286,7 +286,7 @@ spec:
                     type: boolean
                     x-kubernetes-validations:
                     - message: 'spec.external.enable: an external Ceph cluster needs
-                        no CephCluster: docs/kubernetes.md explains how to connect
+                        no CephCluster: docs/guides/kubernetes.md explains how to connect
                         to one'
                       rule: '!self'
                 type: object
@@ -625,7 +625,7 @@ spec:
                 x-kubernetes-preserve-unknown-fields: true
                 x-kubernetes-validations:
                 - message: 'spec.monitoring.enabled: the operator creates no ServiceMonitors:
-                    leave it out, and apply deploy/monitoring (docs/monitoring.md)'
+                    leave it out, and apply deploy/monitoring (docs/guides/monitoring.md)'
                   rule: '!has(self.enabled) || !self.enabled'
               network:
                 default: {}

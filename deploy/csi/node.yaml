@@ -37,7 +37,7 @@ spec:
             - --state-dir=/run/holdfast/node
             - --attach-socket=/run/holdfast/attach.sock
             - --metrics-listen=127.0.0.1:9809
-            - --metrics-listen=:9287 # once there is a certificate: docs/monitoring.md
+            - --metrics-listen=:9287 # once there is a certificate: docs/guides/monitoring.md
             - --log-format=json
           env:
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}

@@ -1,4 +1,4 @@
-# Configures prometheus-operator to scrape the coordinators, which run in the monitor pods. See docs/monitoring.md.
+# Configures prometheus-operator to scrape the coordinators, which run in the monitor pods. See docs/guides/monitoring.md.
 # Written for the CephCluster "ceph". For another cluster, change the Secret names and the label holdfast.io/cluster.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor

@@ -23,7 +23,7 @@ func volumeAdopt() *cobra.Command {
 		Use: "adopt", Short: "Move volumes from ceph-csi to Holdfast without copying them",
 		Long: "Holdfast accepts the volume handles of ceph-csi. It reads the name and location of each volume from the journal that ceph-csi " +
 			"keeps in the cluster. `list` shows the volumes, and `manifest` rewrites their PersistentVolumes for Holdfast's drivers. " +
-			"Neither command changes the cluster. docs/moving-from-ceph-csi.md describes the whole migration and how to roll it back.",
+			"Neither command changes the cluster. docs/guides/moving-from-ceph-csi.md describes the whole migration and how to roll it back.",
 	}
 	cmd.AddCommand(adoptList(), adoptManifest())
 	return cmd

@@ -22,7 +22,7 @@ func convertCommand() *cobra.Command {
 			"Argo CD Application. The result goes to standard output. A report of each field that was changed or dropped goes to standard " +
 			"error; with -o json or -o yaml, standard output has both. If the meaning of a field cannot be kept in the conversion, " +
 			"the command prints only " +
-			"the report and exits with 1. The result describes a new, empty cluster: docs/moving-from-rook.md explains how to move the data.",
+			"the report and exits with 1. The result describes a new, empty cluster: docs/guides/moving-from-rook.md explains how to move the data.",
 		Example: "  holdfast convert -f cluster.yaml -f storageclass.yaml > holdfast.yaml\n" +
 			"  holdfast convert -f helmrelease.yaml --values --class-prefix holdfast- > values.new && mv values.new values.yaml\n" +
 			"  holdfast convert -f cluster.yaml -o json",

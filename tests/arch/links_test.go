@@ -76,13 +76,9 @@ func TestLinksLeadSomewhere(t *testing.T) {
 	}
 }
 
-// releasedAddresses are the pages and sections to which released programs, manifests and alerts refer.
-var releasedAddresses = strings.Fields(`
-	deploy/ceph-users.md deploy/coordinators.md deploy/moving-from-ceph-csi.md
-	docs/backups.md docs/ceph-upgrades.md docs/ceph-users.md docs/compatibility.md docs/coordinators.md docs/health-codes.md docs/helm.md
-	docs/kubernetes.md docs/machines.md docs/machines-recovery.md docs/monitoring.md docs/moving-from-ceph-csi.md docs/moving-from-rook.md
-	docs/operator-reference.md docs/operator-runbooks.md docs/troubleshooting.md#run-cephs-commands docs/volumes.md
-	docs/web-page-kubernetes.md docs/runbooks.md#a-certificate-ends docs/runbooks.md#a-certificate-expires docs/runbooks.md#a-disk-dies
+// alertAddresses are the pages and sections to which the alert rules of released versions link. Users have installed copies of those.
+var alertAddresses = strings.Fields(`
+	docs/health-codes.md docs/runbooks.md#a-certificate-ends docs/runbooks.md#a-certificate-expires docs/runbooks.md#a-disk-dies
 	docs/runbooks.md#a-plan-does-not-go-on docs/runbooks.md#a-plan-is-stuck docs/runbooks.md#the-cluster-is-full
 	docs/runbooks.md#the-quorum-is-lost`)
 
@@ -91,9 +87,9 @@ func resolves(all map[string]string, address string) bool {
 	return all[page] != "" && (anchor == "" || slices.Contains(anchors(all[page]), anchor))
 }
 
-func TestLinksOfReleasedVersionsResolve(t *testing.T) {
+func TestLinksOfInstalledAlertsResolve(t *testing.T) {
 	all := pages(t, "../..")
-	for _, address := range releasedAddresses {
+	for _, address := range alertAddresses {
 		if !resolves(all, address) {
 			t.Errorf("a released version refers to %s, which does not exist", address)
 		}

@@ -54,7 +54,7 @@ var cephCommand = regexp.MustCompile("(?m)(^ *|`|\\$\\()(ceph|rbd|rados) [a-z-]"
 // docs/reference/commands.md is excluded: its Ceph commands produce input for the calculators and work on any cluster.
 func TestPagesWithCephCommandsSayWhereToRunThem(t *testing.T) {
 	for page, text := range pages(t, filepath.Join("..", "..")) {
-		if !strings.HasPrefix(page, "docs/") || page == "docs/troubleshooting.md" || page == "docs/reference/commands.md" {
+		if !strings.HasPrefix(page, "docs/") || page == "docs/guides/troubleshooting.md" || page == "docs/reference/commands.md" {
 			continue
 		}
 		if cephCommand.MatchString(text) && !strings.Contains(text, "troubleshooting.md#run-cephs-commands)") {

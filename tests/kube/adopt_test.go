@@ -28,7 +28,7 @@ func testAdopt(t *testing.T, s *suite) {
 	sp := s.space(t, "adopt")
 	sp.apply(t, v.manifest(sp.name))
 	sp.waitBound(t)
-	s.follow(t, manual.Script(t, "docs/moving-from-ceph-csi.md", "Move", "kubectl get pv -o json > old.json"))
+	s.follow(t, manual.Script(t, "docs/guides/moving-from-ceph-csi.md", "Move", "kubectl get pv -o json > old.json"))
 	sp.waitBound(t)
 	if got := s.mustKubectl(t, "get", "persistentvolume", v.name, "--output",
 		"jsonpath={.spec.csi.driver} {.spec.persistentVolumeReclaimPolicy}"); got != "rbd.csi.holdfast.io Retain" {

@@ -58,8 +58,8 @@ func (sp space) snapshot(t *testing.T, name string) {
 	sp.kubectl(t, "wait", "volumesnapshot/"+name, "--for=jsonpath={.status.readyToUse}=true", "--timeout=110s")
 }
 
-// backupTool is a pod whose service account has the permissions that docs/kubernetes.md lists for a backup tool. It can also get tokens for
-// an account that may not read snapshots.
+// backupTool is a pod whose service account has the permissions that docs/guides/kubernetes.md lists for a backup tool. It can also get
+// tokens for an account that may not read snapshots.
 type backupTool struct{ space }
 
 func (sp space) backupTool(t *testing.T) backupTool {

@@ -9,7 +9,7 @@ import (
 )
 
 // alertsHead is the header of both alert files.
-const alertsHead = "# `make generate` writes this file from pkg/health/alerts. docs/monitoring.md explains how to use it.\n"
+const alertsHead = "# `make generate` writes this file from pkg/health/alerts. docs/guides/monitoring.md explains how to use it.\n"
 
 // alertFiles returns the alerts as a Prometheus rule file and as a PrometheusRule for prometheus-operator.
 func alertFiles() (files, error) {

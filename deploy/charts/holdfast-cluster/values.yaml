@@ -1,11 +1,11 @@
-# With these values, the chart has the CephCluster of deploy/cluster.yaml. See docs/helm.md.
+# With these values, the chart has the CephCluster of deploy/cluster.yaml. See docs/guides/helm.md.
 # The names are those of Rook's cluster chart, but the defaults differ: convert Rook's values with `holdfast convert --values`.
 
 clusterName: ceph # the name of the CephCluster; it cannot change later
 annotations: {} # of the CephCluster
 labels: {}
 
-# The spec of the CephCluster: see docs/operator-reference.md. The default has three monitors.
+# The spec of the CephCluster: see docs/reference/operator-reference.md. The default has three monitors.
 # WITHOUT THE KEY storage, EVERY BLANK DISK OF AT LEAST 100 GB BECOMES AN OSD. With it, only the disks that you select do.
 # After an upgrade without it, further disks wait for your approval.
 cephClusterSpec: {}

@@ -1,4 +1,4 @@
-# With these values, the chart has the objects of deploy/common.yaml and deploy/operator.yaml, except the Namespace. See docs/helm.md.
+# With these values, the chart has the objects of deploy/common.yaml and deploy/operator.yaml, except the Namespace. See docs/guides/helm.md.
 
 # The image of the operator, and of every pod that it creates. Another image restarts Ceph's daemons one after another.
 image:

@@ -42,7 +42,7 @@ spec:
             - --credentials-dir=/etc/holdfast/credentials
             - --admin-socket=/csi/admin.sock
             - --metrics-listen=127.0.0.1:9809
-            - --metrics-listen=:9287 # once there is a certificate: docs/monitoring.md
+            - --metrics-listen=:9287 # once there is a certificate: docs/guides/monitoring.md
             - --log-format=json
           livenessProbe:
             exec: {command: [holdfastd, probe, --endpoint=unix:///csi/csi.sock]}

@@ -1,4 +1,4 @@
-# Snapshots of CephFS volumes. See docs/kubernetes.md.
+# Snapshots of CephFS volumes. See docs/guides/kubernetes.md.
 apiVersion: snapshot.storage.k8s.io/v1
 kind: VolumeSnapshotClass
 metadata: {name: holdfast-cephfs}

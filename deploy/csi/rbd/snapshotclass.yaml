@@ -1,4 +1,4 @@
-# Snapshots of RBD volumes. See docs/kubernetes.md.
+# Snapshots of RBD volumes. See docs/guides/kubernetes.md.
 apiVersion: snapshot.storage.k8s.io/v1
 kind: VolumeSnapshotClass
 metadata: {name: holdfast-rbd}

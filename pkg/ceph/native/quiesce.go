@@ -85,7 +85,7 @@ func explainQuiesce(err error, filesystem string) error {
 		return err
 	}
 	return fmt.Errorf("quiesce several volumes: the Ceph user needs \"allow command 'fs quiesce' with vol_name=%s\" for the manager "+
-		"(docs/ceph-users.md): %w", filesystem, err)
+		"(docs/reference/ceph-users.md): %w", filesystem, err)
 }
 
 func (s *subvolumes) Resume(ctx context.Context, set string) error {

@@ -81,7 +81,7 @@ func createOrRecover(ctx context.Context, c ceph.Cluster, fs Filesystem) error {
 	for _, pool := range fs.DataPools {
 		if !slices.Contains(dataPools, pool) {
 			return fault.New(fault.Precondition, "cannot recover file system %s from its metadata in pool %s: pool %s is not one of its "+
-				`former data pools %q, so %w. See "Missing data" in docs/volumes.md`, fs.Name, fs.MetadataPool, pool, dataPools, ErrNewDataPool)
+				`former data pools %q, so %w. See "Missing data" in docs/guides/volumes.md`, fs.Name, fs.MetadataPool, pool, dataPools, ErrNewDataPool)
 		}
 	}
 	if err := storeJSON(ctx, c, recoveryKey+fs.Name, dataPools); err != nil {
@@ -152,7 +152,7 @@ func addFormerDataPools(ctx context.Context, c ceph.Cluster, filesystem string, 
 }
 
 // severalRanksHelp names the manual's section on a file system that had several ranks.
-const severalRanksHelp = `"A file system had several active metadata servers" in docs/operator-runbooks.md`
+const severalRanksHelp = `"A file system had several active metadata servers" in docs/guides/operator-runbooks.md`
 
 // ErrSeveralRanks means that a recreated file system is not started until an administrator has repaired it.
 var ErrSeveralRanks = errors.New("it has had several active metadata servers, and Ceph can recover only one")

@@ -129,7 +129,7 @@ func TestPortsNameWhoHasThem(t *testing.T) {
 func TestPortsOfServicesAreThoseOfTheManifests(t *testing.T) {
 	for file, port := range map[string]string{
 		"deploy/csi/node.yaml":   "--metrics-listen=127.0.0.1:9809\n            - --metrics-listen=:9287",
-		"cmd/holdfastd/agent.go": `"127.0.0.1:9284"`, "docs/coordinators.md": "127.0.0.1:9285", "docs/reference/commands.md": ":7480",
+		"cmd/holdfastd/agent.go": `"127.0.0.1:9284"`, "docs/guides/coordinators.md": "127.0.0.1:9285", "docs/reference/commands.md": ":7480",
 	} {
 		if text, err := os.ReadFile("../../../" + file); err != nil || !strings.Contains(string(text), port) {
 			t.Errorf("%s has no %s (%v)", file, port, err)

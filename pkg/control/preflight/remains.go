@@ -72,7 +72,7 @@ func findRemains(root, dir string) ([]string, error) {
 // remains lists the directories that another Ceph installation leaves behind.
 var remains = [...]struct{ dir, of, means string }{
 	{"/var/lib/rook", "Rook", "a running Rook cluster keeps its monitors here, and a new one would reuse them. Holdfast uses neither this " +
-		"directory nor that cluster's disks: see docs/moving-from-rook.md"},
+		"directory nor that cluster's disks: see docs/guides/moving-from-rook.md"},
 	{"/var/lib/ceph", "another Ceph", "that cluster's daemons may be running, or start at the next boot. Holdfast uses neither this " +
 		"directory nor that cluster's disks: find out whether it is still in use"},
 }

@@ -29,7 +29,7 @@ func planTexts() map[Code]Text {
 				"the balancer changes the upmaps that they are based on.",
 			Diagnose: "`ceph balancer status`. The log of the coordinators shows why they could not switch the balancer off.",
 			Fix: "Run `ceph balancer off`. If the coordinators' Ceph user lacks permission to do this, add the capability " +
-				"(docs/coordinators.md).",
+				"(docs/guides/coordinators.md).",
 			Verify: "`holdfast coordinator status` shows that the balancer is off.",
 		},
 		CoordinatorNoLeader: {
@@ -39,7 +39,7 @@ func planTexts() map[Code]Text {
 				"and Ceph finishes the data movement that is in progress.",
 			Diagnose: "`holdfast coordinator status` shows which coordinators respond. The log of each coordinator shows the reason.",
 			Fix: "Start the coordinators that are down, and repair the network between them. If most of them are permanently lost, " +
-				"follow docs/coordinators.md.",
+				"follow docs/guides/coordinators.md.",
 			Verify: "`holdfast coordinator status` shows a leader.",
 		},
 		CoordinatorDown: {

@@ -61,7 +61,7 @@ func volumeTexts() map[Code]Text {
 			Diagnose: "`holdfast volume orphans` names it, and shows whether its image is only in the trash, or its CephFS file system " +
 				"can be recovered.",
 			Fix: "Move the image out of the trash with `holdfast rbd -- trash restore POOL/ID`, or recover the file system " +
-				"(docs/volumes.md). Otherwise delete the volume or snapshot, and restore a backup.",
+				"(docs/guides/volumes.md). Otherwise delete the volume or snapshot, and restore a backup.",
 			Verify: "Within a minute of `holdfast volume orphans`, `holdfast status` shows no HF-VOLUME-LOST.",
 		},
 		VolumeNearFull: {

@@ -70,7 +70,7 @@ func (s Setup) Run(ctx context.Context) (a Access, err error) {
 		}
 	}
 	if kind, _ := config.TypeOfKey(a.Users[config.Node].Key.Reveal()); kind > config.AES {
-		a.Warnings = append(a.Warnings, "the nodes' key has a type that kernels before Linux 7.0 cannot use: see docs/ceph-users.md")
+		a.Warnings = append(a.Warnings, "the nodes' key has a type that kernels before Linux 7.0 cannot use: see docs/reference/ceph-users.md")
 	}
 	return a, nil
 }

@@ -22,7 +22,8 @@ func installed[T client.Object](t *testing.T, file string, into T) T {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text = bytes.ReplaceAll(text, []byte("            - --metrics-listen=:9287 # once there is a certificate: docs/monitoring.md\n"), nil)
+	text = bytes.ReplaceAll(text, []byte("            - --metrics-listen=:9287 # once there is a certificate: docs/guides/monitoring.md\n"),
+		nil)
 	if err := yaml.Unmarshal(text, into); err != nil {
 		t.Fatal(err)
 	}

@@ -229,7 +229,7 @@ func (q *quorumRescue) planRescue(ctx context.Context, silent []string) (decide.
 	plan := decide.PlanRescue(stores, nil)
 	if plan.From.ID == "" {
 		return plan, fault.New(fault.Precondition, "no machine that responds has an intact monitor store: start one that has a monitor "+
-			"(`holdfast nodes list`), or see \"All monitors are lost\" in docs/machines-recovery.md")
+			"(`holdfast nodes list`), or see \"All monitors are lost\" in docs/guides/machines-recovery.md")
 	}
 	own := slices.IndexFunc(stores, func(st decide.Store) bool {
 		return st.Node == q.state.Member && st.Wrong == "" && st.Version == plan.From.Version

@@ -93,7 +93,7 @@ func (l *loader) checkMonitorsCurrent(ctx context.Context) error {
 // rebuildAdvice explains how to rebuild the monitors from the OSDs.
 func (in *installation) rebuildAdvice() string {
 	if in.isMember() {
-		return `follow "All monitors are lost" in docs/machines-recovery.md`
+		return `follow "All monitors are lost" in docs/guides/machines-recovery.md`
 	}
 	return "run `" + datadir.Command(in.dir, "rescue") + "`"
 }

@@ -125,7 +125,7 @@ func (f facts) filesystemChecks() []health.Check {
 	}
 	return []health.Check{{
 		Code: string(codes.MDSDown), Severity: health.Err, Message: "the CephFS file system was removed or taken down",
-		Action: fmt.Sprintf("after `ceph fs rm`, wait: Holdfast recreates it from its pools within four minutes (docs/volumes.md). "+
+		Action: fmt.Sprintf("after `ceph fs rm`, wait: Holdfast recreates it from its pools within four minutes (docs/guides/volumes.md). "+
 			"Otherwise run `%s`", f.command("ceph", "fs", "set", config.Filesystem, "down", "false")),
 	}}
 }

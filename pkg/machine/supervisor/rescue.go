@@ -78,7 +78,7 @@ func Rescue(ctx context.Context, o RescueOptions, tools Tools, notify func(super
 			o.DataDir, id.Client)
 	} else if id.Member != "" {
 		return supervisorapi.Rescue{}, fault.New(fault.Precondition, "%s belongs to a cluster of several machines, and its supervisor is not "+
-			"running: run `%s` first. If no machine has a monitor left, see \"All monitors are lost\" in docs/machines-recovery.md",
+			"running: run `%s` first. If no machine has a monitor left, see \"All monitors are lost\" in docs/guides/machines-recovery.md",
 			o.DataDir, r.command("up"))
 	}
 	if err := r.checkMachine(ctx); err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/harness/manual"
 )
 
-// TestTheFirstStepsOfTheManual runs the commands that the tutorial and docs/volumes.md give a new user. Only the cluster and the mount
-// directory are substituted.
+// TestTheFirstStepsOfTheManual runs the commands that the tutorial and docs/guides/volumes.md give a new user. Only the cluster and the
+// mount directory are substituted.
 func TestTheFirstStepsOfTheManual(t *testing.T) {
 	b := newBed(t)
 	mounts := t.TempDir()
@@ -36,8 +36,8 @@ func TestTheFirstStepsOfTheManual(t *testing.T) {
 	follow(t, "docs/tutorials/one-machine.md", "Create the cluster", "holdfast up")
 	follow(t, "docs/tutorials/one-machine.md", "Store a file", "holdfast volume create")
 	clean()
-	follow(t, "docs/volumes.md", "A volume's life", "holdfast volume create data")
-	follow(t, "docs/volumes.md", "A volume's life", "holdfast volume umount data-old")
+	follow(t, "docs/guides/volumes.md", "A volume's life", "holdfast volume create data")
+	follow(t, "docs/guides/volumes.md", "A volume's life", "holdfast volume umount data-old")
 	if out := b.run(t, "list", "-o", "name"); strings.Contains("\n"+out, "\ndata") {
 		t.Errorf("volumes are left:\n%s", out)
 	}

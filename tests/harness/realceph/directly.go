@@ -54,8 +54,8 @@ func SwitchDirectly(dir string) (back func() error, err error) {
 	return back, nil
 }
 
-// allowDirectly grants the provisioner of the cluster in dir the caps to create volumes without the manager (docs/ceph-users.md). The
-// returned function revokes the caps.
+// allowDirectly grants the provisioner of the cluster in dir the caps to create volumes without the manager (docs/reference/ceph-users.md).
+// The returned function revokes the caps.
 func allowDirectly(dir string) (narrow func() error, err error) {
 	conf := filepath.Join(dir, "ceph.conf")
 	text, err := run("ceph", "--conf", conf, "auth", "get", config.Provisioner, "-f", "json")

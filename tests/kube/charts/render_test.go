@@ -168,9 +168,9 @@ func TestWrongValuesAreRefused(t *testing.T) {
 	}
 }
 
-// TestTheManualsValuesAreValid renders the example of docs/helm.md.
+// TestTheManualsValuesAreValid renders the example of docs/guides/helm.md.
 func TestTheManualsValuesAreValid(t *testing.T) {
-	_, values, _ := strings.Cut(string(must(os.ReadFile(repo+"/docs/helm.md"))(t)), "```yaml\n# values.yaml")
+	_, values, _ := strings.Cut(string(must(os.ReadFile(repo+"/docs/guides/helm.md"))(t)), "```yaml\n# values.yaml")
 	values, _, _ = strings.Cut(values, "```")
 	if got := render(t, clusterChart, "storage", values); got["StorageClass/holdfast-rbd"] == nil {
 		t.Errorf("the example has no StorageClass: %v", got)

@@ -61,7 +61,7 @@ func (s server) helm(t *testing.T, values string, arguments ...string) {
 	must(runHelm(t, values, append(arguments, "--namespace=storage", "--kubeconfig", s.Kubeconfig)...))(t)
 }
 
-// kustomize builds files of deploy/ for the namespace storage, as docs/helm.md describes.
+// kustomize builds files of deploy/ for the namespace storage, as docs/guides/helm.md describes.
 func (s server) kustomize(t *testing.T, files ...string) string {
 	t.Helper()
 	dir := t.TempDir()

@@ -116,7 +116,7 @@ func testHelmReinstall(t *testing.T, b bed, values string) {
 	}
 }
 
-// TestMoveToHelm follows docs/helm.md from an installation by kubectl to the charts.
+// TestMoveToHelm follows docs/guides/helm.md from an installation by kubectl to the charts.
 func TestMoveToHelm(t *testing.T) {
 	tier.Long(t)
 	b := newBed(t)

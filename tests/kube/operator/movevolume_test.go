@@ -34,10 +34,10 @@ spec:
       volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]
 `
 
-// testMoveVolume runs the section "Move a volume" of docs/moving-from-rook.md. The old volumes are Holdfast's too, and the Job uses
+// testMoveVolume runs the section "Move a volume" of docs/guides/moving-from-rook.md. The old volumes are Holdfast's too, and the Job uses
 // Holdfast's image, which is based on Debian, because the nodes cannot pull images.
 func testMoveVolume(t *testing.T, b bed) {
-	blocks, _ := manual.Read(t, "docs/moving-from-rook.md")
+	blocks, _ := manual.Read(t, "docs/guides/moving-from-rook.md")
 	blocks = slices.DeleteFunc(blocks, func(block manual.Block) bool { return block.Section != "Move a volume" })
 	if len(blocks) != 5 {
 		t.Fatalf("the section has %d blocks", len(blocks))

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
-// testPlugin troubleshoots the cluster as docs/troubleshooting.md describes. The buckets of an earlier case supply the S3 keys.
+// testPlugin troubleshoots the cluster as docs/guides/troubleshooting.md describes. The buckets of an earlier case supply the S3 keys.
 func testPlugin(t *testing.T, b bed) {
 	t.Run("status", func(t *testing.T) {
 		b.awaitPluginStatus(t, "CephCluster holdfast-system/ceph", "writes:  work", "monitors:  3/3")

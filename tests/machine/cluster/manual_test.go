@@ -12,10 +12,10 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/upgrade/holdfast/released"
 )
 
-// TestTheTutorial runs the commands of docs/machines.md, and types each token into the next join.
+// TestTheTutorial runs the commands of docs/tutorials/machines.md, and types each token into the next join.
 func TestTheTutorial(t *testing.T) {
 	l := longLab(t, 3)
-	page, err := os.ReadFile("../../../docs/machines.md")
+	page, err := os.ReadFile("../../../docs/tutorials/machines.md")
 	l.must(err)
 	commands := regexp.MustCompile(`(?m)^m(\d)# (holdfast .*)$`).FindAllStringSubmatch(string(page), -1)
 	if len(commands) < 10 {

@@ -13,7 +13,7 @@ import (
 
 const (
 	maxVolumes, maxSnapshots, maxBackups = 4, 4, 3
-	// maxCopies keeps a chain of snapshots and rollbacks within the limit of encrypted volumes in docs/backups.md.
+	// maxCopies keeps a chain of snapshots and rollbacks within the limit of encrypted volumes in docs/guides/backups.md.
 	maxCopies = 10
 )
 

@@ -142,7 +142,7 @@ func TestIncidentOfARemovedFileSystemIsReported(t *testing.T) {
 	c.await("the status reports the file system", func(st *statusapi.Status) bool {
 		return st.Health == health.Err && check(st, string(codes.MDSDown)) && hasFinding(st, health.WritesRBDOnly)
 	})
-	c.refused([]string{"nightly", "docs/volumes.md"}, "volume", "orphans") // the snapshot cannot be checked
+	c.refused([]string{"nightly", "docs/guides/volumes.md"}, "volume", "orphans") // the snapshot cannot be checked
 	if output := c.must("volume", "snapshot", "list", "-o", "json"); !strings.Contains(output, `"unknown"`) {
 		t.Errorf("the snapshot of a removed file system:\n%s", output)
 	}

@@ -42,7 +42,7 @@ type RefusedOfCluster struct {
 // +kubebuilder:pruning:PreserveUnknownFields
 type External struct {
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="!self",message="spec.external.enable: an external Ceph cluster needs no CephCluster: docs/kubernetes.md explains how to connect to one"
+	// +kubebuilder:validation:XValidation:rule="!self",message="spec.external.enable: an external Ceph cluster needs no CephCluster: docs/guides/kubernetes.md explains how to connect to one"
 	Enable bool `json:"enable,omitempty"`
 }
 

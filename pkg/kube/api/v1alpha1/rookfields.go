@@ -19,7 +19,7 @@ type RookClusterFields struct {
 	// +optional
 	CrashCollector *Refused `json:"crashCollector,omitempty"`
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="spec.monitoring.enabled: the operator creates no ServiceMonitors: leave it out, and apply deploy/monitoring (docs/monitoring.md)"
+	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="spec.monitoring.enabled: the operator creates no ServiceMonitors: leave it out, and apply deploy/monitoring (docs/guides/monitoring.md)"
 	Monitoring *Off `json:"monitoring,omitempty"`
 	// Security is not used. CephClusterSpec.SecuritySettings has the field spec.security.
 	Security *Refused `json:"-"`
@@ -33,7 +33,7 @@ type RookClusterFields struct {
 // RookVersionFields has Rook's unsupported fields of spec.cephVersion.
 type RookVersionFields struct {
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="!self",message="spec.cephVersion.allowUnsupported: only the supported releases of Ceph are started (docs/compatibility.md): leave it out"
+	// +kubebuilder:validation:XValidation:rule="!self",message="spec.cephVersion.allowUnsupported: only the supported releases of Ceph are started (docs/reference/compatibility.md): leave it out"
 	AllowUnsupported bool `json:"allowUnsupported,omitempty"`
 	// +optional
 	// +kubebuilder:validation:MaxLength=1000

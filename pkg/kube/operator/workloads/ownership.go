@@ -66,7 +66,7 @@ func nameTaken(kind string, existing client.Object) error {
 		owner = fmt.Sprintf("belongs to the %s %s of %s", o.Kind, o.Name, o.APIVersion)
 	}
 	if strings.Contains(owner, "rook") || existing.GetLabels()["rook_cluster"] != "" {
-		advice = "Rook's cluster needs it. To run beside Rook, " + advice + " (docs/moving-from-rook.md)"
+		advice = "Rook's cluster needs it. To run beside Rook, " + advice + " (docs/guides/moving-from-rook.md)"
 	}
 	return fault.New(fault.Precondition, "the %s %s already exists and %s, so the operator does not change it: %s", kind, existing.GetName(),
 		owner, advice)

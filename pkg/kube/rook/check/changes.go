@@ -19,7 +19,7 @@ func (c *check) listLostFeatures() {
 	add(slices.Contains(modules, "dashboard"), "Ceph's dashboard is turned off: Holdfast's web page replaces it")
 	add(slices.Contains(modules, "rook"), "the manager's module rook is turned off, and `ceph orch` with it")
 	add(slices.Contains(modules, "prometheus") || len(c.daemons("exporter")) > 0,
-		"Rook's metrics end: dashboards and alerts need Holdfast's (docs/monitoring.md)")
+		"Rook's metrics end: dashboards and alerts need Holdfast's (docs/guides/monitoring.md)")
 	add(c.rookCluster().Spec.LogCollector.Enabled, "daemons write no more log files on the nodes, only the logs of their pods")
 	add(len(c.daemons("crashcollector")) > 0, "crash reports are in the logs of the pods, not in `ceph crash ls`")
 }

@@ -62,7 +62,7 @@ type Restart struct {
 
 // The remedies that several obstacles share.
 const (
-	copyInstead = "keep Rook, or copy the data to a new cluster (docs/moving-from-rook.md)"
+	copyInstead = "keep Rook, or copy the data to a new cluster (docs/guides/moving-from-rook.md)"
 	letRookWork = "let Rook's operator repair it: its log shows why it has not"
 	waitOrFix   = "wait, or repair it as `ceph health detail` advises"
 )

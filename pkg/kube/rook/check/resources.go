@@ -32,7 +32,7 @@ func (c *check) checkHoldfast() {
 		c.refuse(Preparation, subject, "upgrade it to the version of this program", "its image has no command for a take-over")
 	}
 	if len(c.ownIdentity) > 0 || c.configMap(OwnMonitorList).Metadata.Name != "" {
-		c.refuse(Preparation, "Secret "+OwnIdentity, "if no data depends on that cluster, remove its objects (docs/operator-runbooks.md)",
+		c.refuse(Preparation, "Secret "+OwnIdentity, "if no data depends on that cluster, remove its objects (docs/guides/operator-runbooks.md)",
 			"it or the ConfigMap %s belongs to an earlier cluster of Holdfast", OwnMonitorList)
 	}
 }

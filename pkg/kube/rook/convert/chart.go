@@ -151,7 +151,7 @@ func (c *conversion) expandCluster(values *node) {
 		}
 		c.addMonitoringLabels(monitoring.get("prometheusRule").take("labels"))
 		removeEmpty(monitoring)
-		c.drop(monitoring, strings.Join(monitoring.keys(), " "), "Holdfast has its own metrics and alerts (docs/monitoring.md)")
+		c.drop(monitoring, strings.Join(monitoring.keys(), " "), "Holdfast has its own metrics and alerts (docs/guides/monitoring.md)")
 	} else if !monitoring.isNull() {
 		c.refuse(monitoring, "want a mapping")
 	}

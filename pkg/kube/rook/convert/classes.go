@@ -177,7 +177,7 @@ func (c *conversion) convertStorageClass(o *object, parameters *node) parameter.
 		_, err := topology.Parse(text)
 		return err == nil
 	}}
-	c.warn(parameters.get(topology.Parameter), "the nodes must report these topology labels (docs/kubernetes.md)")
+	c.warn(parameters.get(topology.Parameter), "the nodes must report these topology labels (docs/guides/kubernetes.md)")
 	return rules
 }
 
@@ -205,7 +205,7 @@ func (c *conversion) convertRBDParameters(parameters *node) {
 		}
 	}
 	if encrypted := parameters.get("encrypted"); encrypted.str() == "true" {
-		c.warn(encrypted, "Rook's passphrases and KMS settings are not converted: set up the keys as in docs/kubernetes.md")
+		c.warn(encrypted, "Rook's passphrases and KMS settings are not converted: set up the keys as in docs/guides/kubernetes.md")
 	}
 }
 

@@ -67,7 +67,7 @@ func (c *conversion) convertCluster(o *object) {
 		}
 	}
 	if remove := spec.get("removeOSDsIfOutAndSafeToRemove"); remove.isTrue() {
-		c.warn(remove, "the user who applies this field needs RBAC permission for the verb `approve` (docs/operator-reference.md)")
+		c.warn(remove, "the user who applies this field needs RBAC permission for the verb `approve` (docs/reference/operator-reference.md)")
 	}
 	if c.toolbox && !c.Values {
 		spec.ensure("toolbox").set("enabled", true)
@@ -120,7 +120,7 @@ func (c *conversion) convertSecurity(security *node) {
 	cephx := security.get("cephx")
 	c.drop(cephx, "rbdMirrorPeer", "Holdfast does not mirror pools, and a MirrorPeer gets no Ceph key")
 	if ciphers := cephx.take("allowedCiphers"); !ciphers.isZero() {
-		c.warn(ciphers, "this field is dropped: the monitors allow all key types (docs/ceph-upgrades.md)")
+		c.warn(ciphers, "this field is dropped: the monitors allow all key types (docs/guides/ceph-upgrades.md)")
 	}
 	c.drop(cephx.get("daemon"), "keyType", "daemons get the newest key type that all of them support")
 	if keyType := cephx.get("csi", "keyType"); keyType.str() == "aes256k" {

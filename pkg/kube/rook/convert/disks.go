@@ -126,7 +126,7 @@ func (c *conversion) keepSelector(level, storage *node) (owner *node) {
 	return owner
 }
 
-const needsApproval = "Holdfast creates new OSDs on these disks only after you approve them (docs/operator-reference.md)"
+const needsApproval = "Holdfast creates new OSDs on these disks only after you approve them (docs/reference/operator-reference.md)"
 
 // convertSelector rewrites the only selector that is left at the given level.
 func (c *conversion) convertSelector(level *node) {

@@ -16,7 +16,7 @@ func (c *conversion) canPublish(o *object, kind string, values *node) bool {
 	case isPage && !o.body.get("dashboard", "enabled").isTrue():
 		c.note(values, Dropped, "the dashboard is not enabled")
 	case isPage && strings.ContainsAny(path.str(), "(*"):
-		c.warn(path, "the %s is dropped, because the web page needs a plain path without rewriting (docs/web-page-kubernetes.md)", kind)
+		c.warn(path, "the %s is dropped, because the web page needs a plain path without rewriting (docs/guides/web-page-kubernetes.md)", kind)
 	default:
 		return c.normalize(values, c.schemas[kind])
 	}

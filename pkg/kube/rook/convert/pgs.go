@@ -34,7 +34,7 @@ func (c *conversion) convertPGSettings(pool *node) {
 	}
 	c.note(parameters.get("pg_num_min"), Changed, "as pg_num_min, it is the least number of PGs that Holdfast plans, if the OSDs allow it")
 	c.drop(parameters, "pg_num pgp_num pg_autoscale_mode pg_autoscale_bias bulk target_size_bytes",
-		"Holdfast computes the number of PGs from the pool's policy and the OSDs (docs/operator-reference.md)")
+		"Holdfast computes the number of PGs from the pool's policy and the OSDs (docs/reference/operator-reference.md)")
 }
 
 // numberOf returns the finite number in a scalar's text, or 0.

@@ -24,7 +24,7 @@ func (c *conversion) convertRoute(o *object) {
 	case isPage:
 		c.drop(route, "port", "the HTTPRoute uses dashboard.port")
 		c.warn(route, "the web page speaks only HTTPS, so it also gets a BackendTLSPolicy: that needs Gateway API 1.4, and a Gateway that "+
-			"supports it (docs/web-page-kubernetes.md)")
+			"supports it (docs/guides/web-page-kubernetes.md)")
 	default:
 		port, isTLS := publishedPort(route, o.body.get("gateway"))
 		route.set("port", port)

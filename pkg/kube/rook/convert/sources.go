@@ -150,9 +150,9 @@ func (c *conversion) skip(document *node) {
 			"`flux build kustomization`), or the live objects", kind)
 	case namesService && slices.Contains([]string{"Ingress", "HTTPRoute", "Service"}, kind):
 		c.warn(document, "%s %s is skipped: write one for Holdfast's Service CLUSTER-rgw-STORE, or for CLUSTER-ui, which also needs "+
-			"spec.ui.url (docs/web-page-kubernetes.md)", kind, name)
+			"spec.ui.url (docs/guides/web-page-kubernetes.md)", kind, name)
 	case kind == "VolumeGroupSnapshotClass" && namesRooksDriver(document):
-		c.warn(document, "the %s %s is not converted: Holdfast installs its own with the group snapshots (docs/kubernetes.md)", kind, name)
+		c.warn(document, "the %s %s is not converted: Holdfast installs its own with the group snapshots (docs/guides/kubernetes.md)", kind, name)
 	case namesRooksDriver(document) || groupOf(document) == "csi.ceph.io":
 		c.warn(document, "the %s %s is not converted: it belongs to Rook's drivers, and has no effect on Holdfast's", kind, name)
 	default:

@@ -259,7 +259,7 @@ spec:
           is right before you run `ceph pg repair PGID`. For objects without a copy,
           first bring all OSDs back.{{ "{{" }} else if eq $labels.code "HF-VOLUME-LOST" }}Move
           the image out of the trash with `holdfast rbd -- trash restore POOL/ID`,
-          or recover the file system (docs/volumes.md). Otherwise delete the volume
+          or recover the file system (docs/guides/volumes.md). Otherwise delete the volume
           or snapshot, and restore a backup.{{ "{{" }} end }}'
         impact: '{{ "{{" }} if eq $labels.code "HF-DATA-DAMAGED" }}Some data may be unreadable.
           The other copies are normally good.{{ "{{" }} else if eq $labels.code "HF-VOLUME-LOST"
@@ -646,12 +646,12 @@ spec:
       annotations:
         fix: '{{ "{{" }} if eq $labels.code "HF-COORDINATOR-NO-LEADER" }}Start the coordinators
           that are down, and repair the network between them. If most of them are
-          permanently lost, follow docs/coordinators.md.{{ "{{" }} else if eq $labels.code
+          permanently lost, follow docs/guides/coordinators.md.{{ "{{" }} else if eq $labels.code
           "HF-COORDINATOR-DOWN" }}Start the coordinator again. If its machine is lost,
           run `holdfast coordinator remove NAME --yes` and add another coordinator.{{ "{{" }}
           else if eq $labels.code "HF-BALANCER-ON" }}Run `ceph balancer off`. If the
           coordinators'' Ceph user lacks permission to do this, add the capability
-          (docs/coordinators.md).{{ "{{" }} end }}'
+          (docs/guides/coordinators.md).{{ "{{" }} end }}'
         impact: '{{ "{{" }} if eq $labels.code "HF-COORDINATOR-NO-LEADER" }}No plan can be
           approved, and no further step starts. The data is not affected, and Ceph
           finishes the data movement that is in progress.{{ "{{" }} else if eq $labels.code

@@ -947,7 +947,7 @@ spec:
                   allowUnsupported:
                     type: boolean
                     x-kubernetes-validations:
-                    - message: 'spec.cephVersion.allowUnsupported: only the supported releases of Ceph are started (docs/compatibility.md): leave it out'
+                    - message: 'spec.cephVersion.allowUnsupported: only the supported releases of Ceph are started (docs/reference/compatibility.md): leave it out'
                       rule: '!self'
                   image:
                     description: Image is a container image with Ceph and Holdfast. The default is the operator's own image.
@@ -1070,7 +1070,7 @@ spec:
                   enable:
                     type: boolean
                     x-kubernetes-validations:
-                    - message: 'spec.external.enable: an external Ceph cluster needs no CephCluster: docs/kubernetes.md explains how to connect to one'
+                    - message: 'spec.external.enable: an external Ceph cluster needs no CephCluster: docs/guides/kubernetes.md explains how to connect to one'
                       rule: '!self'
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
@@ -1358,7 +1358,7 @@ spec:
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
                 x-kubernetes-validations:
-                - message: 'spec.monitoring.enabled: the operator creates no ServiceMonitors: leave it out, and apply deploy/monitoring (docs/monitoring.md)'
+                - message: 'spec.monitoring.enabled: the operator creates no ServiceMonitors: leave it out, and apply deploy/monitoring (docs/guides/monitoring.md)'
                   rule: '!has(self.enabled) || !self.enabled'
               network:
                 default: {}
