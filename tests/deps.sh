@@ -38,7 +38,8 @@ for package in "${want[@]}"; do
 done
 finish() {
   case "${1:-test}" in
-    test) "${BASH_SOURCE%/*}/uml/kernel.sh" && "${BASH_SOURCE%/*}/browser/axe.sh" && "${BASH_SOURCE%/*}/helm/install.sh" > /dev/null ;;
+    test) "${BASH_SOURCE%/*}/kernel/kernel.sh" && "${BASH_SOURCE%/*}/harness/browser/axe.sh" &&
+      "${BASH_SOURCE%/*}/harness/helm/install.sh" > /dev/null ;;
     cross) arch-test "$other" > /dev/null || update-binfmts --enable "qemu-$processor" ;; # systemd registers it, if it runs
   esac
 }

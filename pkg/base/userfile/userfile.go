@@ -1,7 +1,6 @@
 // Package userfile reads the files that a user names in an argument, or provides on the standard input or in a Secret.
 //
-// Invariant: no read exceeds its limit, so a wrong file, such as a disk image, cannot exhaust the memory. The package imports only the
-// domain.
+// Invariant: no read exceeds its limit, so a wrong file, such as a disk image, cannot exhaust the memory.
 package userfile
 
 import (
