@@ -135,8 +135,8 @@ spec:
                     type: boolean
                     x-kubernetes-validations:
                     - message: 'spec.cephVersion.allowUnsupported: only the supported
-                        releases of Ceph are started (docs/reference/compatibility.md): leave
-                        it out'
+                        releases of Ceph are started (docs/reference/compatibility.md):
+                        leave it out'
                       rule: '!self'
                   image:
                     description: Image is a container image with Ceph and Holdfast.
@@ -286,8 +286,8 @@ spec:
                     type: boolean
                     x-kubernetes-validations:
                     - message: 'spec.external.enable: an external Ceph cluster needs
-                        no CephCluster: docs/guides/kubernetes.md explains how to connect
-                        to one'
+                        no CephCluster: docs/guides/kubernetes.md explains how to
+                        connect to one'
                       rule: '!self'
                 type: object
                 x-kubernetes-preserve-unknown-fields: true

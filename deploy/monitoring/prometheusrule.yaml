@@ -42,8 +42,8 @@ spec:
           is right before you run `ceph pg repair PGID`. For objects without a copy,
           first bring all OSDs back.{{ else if eq $labels.code "HF-VOLUME-LOST" }}Move
           the image out of the trash with `holdfast rbd -- trash restore POOL/ID`,
-          or recover the file system (docs/guides/volumes.md). Otherwise delete the volume
-          or snapshot, and restore a backup.{{ end }}'
+          or recover the file system (docs/guides/volumes.md). Otherwise delete the
+          volume or snapshot, and restore a backup.{{ end }}'
         impact: '{{ if eq $labels.code "HF-DATA-DAMAGED" }}Some data may be unreadable.
           The other copies are normally good.{{ else if eq $labels.code "HF-VOLUME-LOST"
           }}The volume cannot be mounted, or the snapshot cannot be restored. Ceph

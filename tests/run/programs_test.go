@@ -15,7 +15,7 @@ func TestEverythingIsCompiledBeforeAClusterStarts(t *testing.T) {
 		commands = append(commands, strings.Join(c.argv, " "))
 	}
 	if len(commands) != 3 || !strings.HasSuffix(commands[0], "hfkube build") ||
-		!strings.HasSuffix(commands[1], "}} ./tests/kube/charts ./tests/kube ./tests/kube/cluster") ||
+		!strings.HasSuffix(commands[1], "}} ./tests/kube ./tests/kube/charts ./tests/kube/cluster") ||
 		!strings.HasSuffix(commands[2], " -race ./csi/node") {
 		t.Errorf("%s runs %q", parts[1].name, commands)
 	}
