@@ -103,5 +103,5 @@ func TestNobodyOrdersHereOnceCoordinatorsDo(t *testing.T) {
 		t.Fatal(err)
 	}
 	fails(t, "plan approve "+string(p.ID)+" --token D1,D2"+global, "managed by the coordinators (term 7)")
-	fails(t, "plan run "+file+" --approve D1,D2"+global, term)
+	fails(t, "plan run "+file+" --token D1,D2"+global, term)
 }

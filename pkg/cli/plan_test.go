@@ -109,8 +109,8 @@ func TestPlansAreMadeReadAndRefused(t *testing.T) {
 	if out, err = runLine(t, "plan run "+created+global); !errors.Is(err, fault.Precondition) || !strings.Contains(out, "2 to take") {
 		t.Fatal(err, out)
 	}
-	fails(t, "plan run "+created+" --approve D1"+global, "must be D1,D2")
-	fails(t, "plan run "+created+" --approve yes"+global, "must be D1,D2")
+	fails(t, "plan run "+created+" --token D1"+global, "must be D1,D2")
+	fails(t, "plan run "+created+" --token yes"+global, "must be D1,D2")
 	fails(t, "plan new media --disk D9 --mount /mnt/media"+global, "D1 (/dev/sda, 4.3 GB)")
 	fails(t, "plan new media --disk D1"+global, "--mount")
 	fails(t, "plan grow media --step add:D3"+global, "has created a storage stack named media")
@@ -155,7 +155,7 @@ func TestPlansAreMadeReadAndRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	writeJSON(t, stale, again)
-	fails(t, "plan run "+stale+" --approve D1,D2"+global, "is stale")
+	fails(t, "plan run "+stale+" --token D1,D2"+global, "is stale")
 }
 
 func TestADiskThatHoldsAnythingIsNotPlannedFor(t *testing.T) {
@@ -248,7 +248,7 @@ func TestAPlanWithAnOSDIsForTheAgent(t *testing.T) {
 	if err != nil || !strings.Contains(out, "osd-make") || strings.Contains(out, "fs-make") {
 		t.Fatal(err, out)
 	}
-	fails(t, "plan run "+created+" --approve D1,D2"+global, "holdfastd agent")
+	fails(t, "plan run "+created+" --token D1,D2"+global, "holdfastd agent")
 	if list, err := journal.List(filepath.Join(dir, "plans")); err != nil || len(list) > 0 {
 		t.Errorf("%v, %v", list, err)
 	}

@@ -79,7 +79,7 @@ func TestAPlanIsApprovedOnlyByItsTypedTokenAndNeverByADryRun(t *testing.T) {
 		{"approve", "D1,D2\n", io.Discard, false, executor.Proposed},
 		{"approve -o json", "D1,D2\n", nil, false, executor.Proposed},
 		{"approve --dry-run --token D1,D2", "D1,D2\n", nil, false, executor.Proposed},
-		{"run --dry-run --approve D1,D2", "D1,D2\n", nil, false, executor.Proposed},
+		{"run --dry-run --token D1,D2", "D1,D2\n", nil, false, executor.Proposed},
 		{"approve", "D1,D2\n", nil, true, executor.Waiting},
 		{"run --dry-run", "D1,D2\n", nil, false, executor.Waiting},
 		{"abandon --dry-run --token D1,D2", "D1,D2\n", nil, false, executor.Waiting},

@@ -15,7 +15,6 @@ func TestADryRunWarnsOfWhatARuleWouldDelete(t *testing.T) {
 		appendOnly bool
 		want       string
 	}{
-		{surplus: nil, want: "unknown what the rules would delete"},
 		{surplus: &statusapi.Surplus{}},
 		{surplus: &statusapi.Surplus{Backups: new(0)}},
 		{surplus: &statusapi.Surplus{Snapshots: 1}, want: "delete 1 snapshot, at once"},

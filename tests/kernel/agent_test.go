@@ -58,7 +58,7 @@ grow=$(id "$DIR/grow.json") stale=$(id "$DIR/stale.json")
 plan approve "$grow" --token serial.HF-0003,serial.HF-0004
 until hf agent status | grep "$grow"; do sleep 1; done
 until plan list | grep "$grow" && grep -q reshape /proc/mdstat; do sleep 1; done
-not plan run "$DIR/new.json" --approve x 2> /dev/null
+not plan run "$DIR/new.json" --token x 2> /dev/null
 kill -9 $pid; wait $pid || true
 agent                                                            # goes on by itself
 until hf agent status | grep "$grow"; do sleep 1; done
