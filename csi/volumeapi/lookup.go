@@ -51,7 +51,9 @@ func (c *Client) Lookup(ctx context.Context, q Query) ([]Record, error) {
 		"adopted": {strconv.FormatBool(q.Adopted)}, "condition": {strconv.FormatBool(q.Condition)},
 	}
 	all, err := callJSON[Inventory](ctx, c, http.MethodGet, PathRecords+"?"+parameters.Encode(), nil)
-	found := all.Records
+	found := slices.DeleteFunc(all.Records, func(r Record) bool { // callers delete what is found, so the service is not trusted
+		return r.Kind != q.Kind || r.Name != q.Name && r.ID != q.Name || q.Driver != "" && r.Driver != q.Driver
+	})
 	switch problems := strings.Join(all.Problems, "; "); {
 	case err != nil || problems == "":
 	case len(found) == 0:
