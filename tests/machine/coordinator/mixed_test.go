@@ -47,7 +47,7 @@ func TestMixedCoordinators(t *testing.T) {
 		_, _, err := client.LocalRoster(ctx, c.address["c3"])
 		return errors.Is(err, fault.Unsupported), nil
 	}))
-	client = coordinatorapi.New(c.open("admin"), []string{c.address[follower], c.address[leader]})
+	client = coordinatorapi.New(c.open("admin"), []string{c.address["c3"], c.address[follower], c.address[leader]})
 	defer client.Close()
 	roster := coordinatorapi.Roster{Revision: 1, Data: []byte(`{}`)}
 	if err := client.SetRoster(ctx, 0, roster, ""); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "coordinator c3") {

@@ -190,12 +190,13 @@ func (c *Client) moveToFront(address string) {
 const retryInterval = 200 * time.Millisecond
 
 // Call calls the leader. It tries the members in turn until one responds or ctx is done. The given function may therefore run more than
-// once, so a request that must not be repeated needs an idempotency key. It returns fault.Unsupported if a member lacks the call.
+// once, so a request that must not be repeated needs an idempotency key. It returns fault.Unsupported if the leader lacks the call, or if
+// another member lacks it and none responds as the leader.
 func Call[T any](
 	ctx context.Context, c *Client, call func(context.Context, Member, ...CallOption) (T, error),
 ) (T, error) {
 	var none T
-	var last error
+	var last, unsupported error
 	for {
 		for _, address := range c.Addresses(ctx) {
 			response, hint, err := try(ctx, c, address, call)
@@ -203,11 +204,18 @@ func Call[T any](
 				response, _, err = try(ctx, c, hint, call)
 				address = hint
 			}
+			if hint == "" && status.Code(err) == codes.Unimplemented { // during a rollout, an older follower responds like this
+				unsupported = err
+				continue
+			}
 			if err == nil || !isRetryable(err) {
 				c.moveToFront(address)
 				return response, fault.FromStatus(err)
 			}
 			last = err
+		}
+		if unsupported != nil {
+			return none, fault.FromStatus(unsupported)
 		}
 		select {
 		case <-ctx.Done():
