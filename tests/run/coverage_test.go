@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"path/filepath"
 	"regexp"
@@ -15,7 +16,6 @@ import (
 // testPackage is a directory with tests, in any module of the repository.
 type testPackage struct {
 	functions []string
-	imports   map[string]bool     // quoted
 	uses      map[string][]string // the identifiers in each function, method or package variable, by its name
 }
 
@@ -31,8 +31,9 @@ func (p testPackage) reaches(function, identifier string) bool {
 	return seen[identifier]
 }
 
-func (p testPackage) importsMarker(name string) bool {
-	return p.imports[`"github.com/holdfast-storage/holdfast/tests/`+name+`"`]
+// marks reports whether a function calls one of these functions of package tier.
+func (p testPackage) marks(function string, markers ...string) bool {
+	return slices.ContainsFunc(markers, func(marker string) bool { return p.reaches(function, "tier."+marker) })
 }
 
 // testPackages returns the packages with tests by their paths, which start with "./". It omits the files that tests/kernel runs in guests.
@@ -55,7 +56,7 @@ func testPackages(t *testing.T) map[string]*testPackage {
 		}
 		name := "." + strings.TrimPrefix(filepath.Dir(path), root)
 		if all[name] == nil {
-			all[name] = &testPackage{imports: map[string]bool{}, uses: map[string][]string{}}
+			all[name] = &testPackage{uses: map[string][]string{}}
 		}
 		all[name].add(file)
 		return nil
@@ -69,9 +70,6 @@ func testPackages(t *testing.T) map[string]*testPackage {
 var testName = regexp.MustCompile(`^(Test|Fuzz)`)
 
 func (p *testPackage) add(file *ast.File) {
-	for _, spec := range file.Imports {
-		p.imports[spec.Path.Value] = true
-	}
 	for _, declaration := range file.Decls {
 		switch d := declaration.(type) {
 		case *ast.FuncDecl:
@@ -96,6 +94,9 @@ func (p *testPackage) addUses(name string, declaration ast.Node) {
 		if identifier, ok := node.(*ast.Ident); ok && identifier.Name != "_" {
 			p.uses[name] = append(p.uses[name], identifier.Name)
 		}
+		if selector, ok := node.(*ast.SelectorExpr); ok {
+			p.uses[name] = append(p.uses[name], types.ExprString(selector))
+		}
 		return true
 	})
 }
@@ -103,7 +104,7 @@ func (p *testPackage) addUses(name string, declaration ast.Node) {
 func TestAMarkerIsFoundBehindHelpersAndVariables(t *testing.T) {
 	file, err := parser.ParseFile(token.NewFileSet(), "", `package a
 		var cases = []func(){helper}
-		func helper() { system.Only() }
+		func helper() { tier.System() }
 		func TestDirect() { helper() }
 		func TestTable() { cases[0]() }
 		func TestUnit() {}`, parser.SkipObjectResolution)
@@ -111,7 +112,7 @@ func TestAMarkerIsFoundBehindHelpersAndVariables(t *testing.T) {
 	p := testPackage{uses: map[string][]string{}}
 	p.add(file)
 	for function, want := range map[string]bool{"TestDirect": true, "TestTable": true, "TestUnit": false} {
-		if p.reaches(function, "system") != want {
+		if p.marks(function, "System") != want {
 			t.Errorf("%s: want %t", function, want)
 		}
 	}
@@ -131,13 +132,14 @@ func TestEveryPackageIsTested(t *testing.T) {
 		if !strings.HasPrefix(name, "./tests/") && !anyCommand(quickParts(), covers) {
 			t.Errorf("`make test` does not run the unit tests of %s", name)
 		}
-		if p.importsMarker("long") && !anyCommand(longParts(), covers) {
+		isLong := func(function string) bool { return p.marks(function, "Long", "IsLong", "Seed") }
+		if slices.ContainsFunc(p.functions, isLong) && !anyCommand(longParts(), covers) {
 			t.Errorf("`make test-long` does not run the tests of %s", name)
 		}
 	}
 }
 
-// `make test-system` must select every test that uses tests/harness/tier, also through a helper.
+// `make test-system` must select every test that is marked as a system test, also through a helper.
 func TestNoTestIsFilteredOut(t *testing.T) {
 	for name, p := range testPackages(t) {
 		for _, function := range p.functions {
@@ -145,7 +147,7 @@ func TestNoTestIsFilteredOut(t *testing.T) {
 			if !anyCommand(slices.Concat(quickParts(), systemParts(), longParts()), selects) {
 				t.Errorf("no part runs %s of %s", function, name)
 			}
-			if p.importsMarker("system") && p.reaches(function, "system") && !anyCommand(systemParts(), selects) {
+			if p.marks(function, "System", "SystemAsRoot", "IsSystem") && !anyCommand(systemParts(), selects) {
 				t.Errorf("`make test-system` does not run %s of %s", function, name)
 			}
 		}

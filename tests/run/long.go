@@ -60,7 +60,7 @@ func longParts() []part {
 			name: "placement", shows: "10 million CRUSH mappings against crushtool, 400 OSD maps against osdmaptool, plans for 100 clusters " +
 				"against an oracle, plans carried out", minutes: 55, cores: 2,
 			env: []string{"HOLDFAST_CRUSH_MAPPINGS=10000000", "HOLDFAST_OSDMAPS=400", "HOLDFAST_PLACEMENT_CLUSTERS=100"},
-			run: []command{test("-timeout 2h", "./pkg/placement/crush", "./pkg/placement/..."), test("-timeout 1h", "./tests/machine/placement")},
+			run: []command{test("-timeout 2h", "./pkg/placement/..."), test("-timeout 1h", "./tests/machine/placement")},
 		},
 		{
 			name: "simulation", shows: "the coordinators' rules under simulated faults, with 20,000 seeds", minutes: 30, cores: 2,
