@@ -26,7 +26,7 @@ import (
 //
 // Invariant: the process has no root privileges, no Ceph key and no CA key when it accepts its first connection.
 //
-// It calls the supervisor or the operator over the network.
+// The process calls the supervisor or the operator over the network.
 
 // Options are the flags of `holdfastd ui`. Relative paths start at Dir.
 type Options struct {

@@ -160,7 +160,7 @@ func TestATornStateFileIsSomethingToCleanUp(t *testing.T) {
 	}
 }
 
-// serve runs a keeper on a socket.
+// serve runs the attach daemon on a socket.
 func serve(t *testing.T) (*Client, string) {
 	t.Helper()
 	k := newServer(t)

@@ -11,7 +11,7 @@ import (
 // This file refuses peers whose key the cluster has revoked. It checks each use of a connection, because a connection may be older
 // than the revocation.
 
-// RevokedKeys reports whether a key, as pki.KeyHashOf returns it, is revoked now.
+// RevokedKeys reports whether a key, as KeyHashOf returns it, is revoked now.
 type RevokedKeys func(key string) bool
 
 var errRevoked = fault.New(fault.Denied, "the key of the peer's certificate is revoked")

@@ -17,7 +17,7 @@ import (
 //
 // It must build for Windows and macOS, as `kubectl holdfast` does.
 
-// Tool is a commands.Conn that runs the program ceph, because the program holdfast does not link Ceph's libraries. It supports only
+// Tool is a Conn that runs the program ceph, because the program holdfast does not link Ceph's libraries. It supports only
 // commands without input or secret arguments.
 type Tool struct {
 	Runner command.Runner
@@ -27,7 +27,7 @@ type Tool struct {
 
 const confirmation = "yes_i_really_mean_it"
 
-// Mon implements commands.Conn.
+// Mon implements Conn.
 func (t Tool) Mon(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error) {
 	if input != nil {
 		return nil, fault.New(fault.Unsupported, "the command %v has input", cmd["prefix"])
@@ -47,7 +47,7 @@ func (t Tool) Mon(ctx context.Context, cmd map[string]any, input []byte) ([]byte
 	return result.Stdout, err
 }
 
-// Mgr implements commands.Conn. The program finds the manager itself.
+// Mgr implements Conn. The program finds the manager itself.
 func (t Tool) Mgr(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error) {
 	return t.Mon(ctx, cmd, input)
 }

@@ -39,7 +39,7 @@ type Monitors struct {
 	Want     int
 	Several  bool // a node may run more than one monitor
 	Nodes    []decide.Node
-	// Adjust may change a monitor before fleet sees it, for example to make it leave. It is optional.
+	// Adjust may change a monitor before package decide sees it, for example to make it leave. It is optional.
 	Adjust func(listed daemon.Monitor, m *decide.Monitor)
 
 	mappedIPs map[string]string

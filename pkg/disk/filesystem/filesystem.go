@@ -1,5 +1,5 @@
 // Package filesystem creates, mounts and grows ext4 and xfs on a block device, and reads their size from the file system itself.
-// It must not import the other node adapters.
+// It must not import the packages for the other layers of a stack.
 package filesystem
 
 import (

@@ -1,6 +1,6 @@
 // Package lvm manages LVM2 volume groups and logical volumes on md arrays. State is read as JSON (lvmreport(7)). Invariant: LVM opens only
 // md arrays, because opening a dying disk, or an RBD device of an unresponsive cluster, would block a call forever. The package must not
-// import the other node adapters.
+// import the packages for the other layers of a stack.
 package lvm
 
 import (

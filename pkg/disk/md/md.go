@@ -1,6 +1,6 @@
 // Package md manages Linux software RAID: it reads arrays from sysfs (Documentation/admin-guide/md.rst) and changes them with mdadm. An
 // array is identified by its UUID, and a member by its partition's current device. Invariant: no array is created over the members of
-// another array; an inactive array is assembled instead. The package must not import the other node adapters.
+// another array; an inactive array is assembled instead. The package must not import the packages for the other layers of a stack.
 package md
 
 import (

@@ -21,7 +21,7 @@ type lifecycle struct {
 	stopping chan supervisorapi.DownRequest
 
 	mu           sync.Mutex
-	phase        string // one of localapi's State constants
+	phase        string // one of statusapi's State constants
 	startupErr   error  // why startup does not complete
 	events       *hub
 	admitsShares bool // the startup has reached the step of the shares

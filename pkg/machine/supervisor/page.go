@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/web/model"
 )
 
-// pageConfig describes this machine for package page.
+// pageConfig describes this machine for package webpage.
 func (in *installation) pageConfig() webpage.Config {
 	return webpage.Config{
 		Dir: in.dir, CADir: in.coordinatorDir(caDir), FSID: in.state.FSID, NodeName: in.state.NodeName, HasCSI: in.state.CSI,

@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
-// This file connects package rotation to the machine.
+// This file connects package keyrotation to the machine.
 
 func (in *installation) secretFiles() keyrotation.Files {
 	f := keyrotation.Files{Dir: in.dir, CA: in.coordinatorDir(caDir), CoordinatorKey: in.coordinatorKey()}

@@ -1,5 +1,5 @@
-// Package supervisorapi is the API of the supervisor of a single-machine cluster: JSON over HTTP on a unix socket in the cluster's
-// directory. It contains the message types, a client, and the paths that both sides use. It is pure Go, so that the CLI can import it.
+// Package supervisorapi is the client of a machine's supervisor: JSON over HTTP on a unix socket in the data directory. It is pure Go, so
+// that the CLI can import it. Package statusapi has the status that the supervisor returns.
 package supervisorapi
 
 import (

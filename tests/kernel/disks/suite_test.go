@@ -1,6 +1,6 @@
 //go:build umlguest
 
-// Package disks runs inside the guest and tests real block devices, each in a state that has caused data loss for someone. Package uml
+// Package disks runs inside the guest and tests real block devices, each in a state that has caused data loss for someone. Package kernel
 // builds and starts it.
 package disks
 

@@ -1,6 +1,6 @@
 //go:build umlguest
 
-// Package suite runs inside the guest. Package uml builds and starts it.
+// Package suite runs inside the guest. Package kernel builds and starts it.
 package suite
 
 import (

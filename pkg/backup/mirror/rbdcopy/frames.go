@@ -62,7 +62,7 @@ type FrameReader struct {
 	buffer         []byte
 }
 
-// NewFrameReader returns a Reader for a stream that continues at an offset of a volume.
+// NewFrameReader returns a FrameReader for a stream that continues at an offset of a volume.
 func NewFrameReader(in io.Reader, from, size uint64) *FrameReader {
 	return &FrameReader{in: in, position: from, size: size}
 }

@@ -2,7 +2,7 @@
 //
 // Invariant: a partition is identified by its UUID; its number and device are looked up.
 //
-// It must not import the other node adapters.
+// It must not import the packages for the other layers of a stack.
 package sfdisk
 
 import (

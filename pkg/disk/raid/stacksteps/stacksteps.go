@@ -1,4 +1,4 @@
-// Package stacksteps executes the plans of package stack: partitions with gpt, arrays with md, volumes with lvm, and file systems with
+// Package stacksteps executes the plans of package stack: partitions with sfdisk, arrays with md, volumes with lvm, and file systems with
 // filesystem. Each kind of step is a small type with Check, Do and Verify.
 //
 // Invariant: a disk is looked up by its ID in every call, never by a remembered device name, and unknown data is never overwritten.
