@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -34,11 +35,9 @@ func (m *machine) awaitMirrorStatus(text string) {
 func (g *guest) attach(m *machine, volume string) (detach func()) {
 	m.lab.t.Helper()
 	var v csiclient.Volume
-	var monitors struct{ Mons []struct{ Addr string } }
 	m.lab.must(json.Unmarshal([]byte(m.holdfast("volume", "show", volume, "-o", "json")), &v))
-	m.lab.must(json.Unmarshal([]byte(m.ceph("mon", "dump", "-f", "json")), &monitors))
-	address, _, _ := strings.Cut(monitors.Mons[0].Addr, "/")
-	options := "name=admin,secret=" + strings.TrimSpace(m.ceph("auth", "get-key", "client.admin"))
+	address := regexp.MustCompile(`v2:([\d.:]+)`).FindStringSubmatch(m.ceph("mon", "dump"))[1]
+	options := "ms_mode=secure,name=admin,secret=" + strings.TrimSpace(m.ceph("auth", "get-key", "client.admin"))
 	if path := v.Context["subvolumePath"]; path != "" {
 		g.must(fmt.Sprintf("mount -i -t ceph %s:%s /mnt -o %s", address, path, options))
 		return func() { g.must("umount /mnt") }
@@ -72,7 +71,7 @@ func TestMirrorsWithKernelClients(t *testing.T) {
 	home.up("--osds", "1", "--ceph-addr", home.address)
 	office.up("--osds", "1", "--ceph-addr", office.address)
 	home.connectMirror(office)
-	g, seed := home.bootGuest("rbd", "ceph"), tier.Seed(t, "HOLDFAST_MIRROR_SEED")
+	g, seed := home.bootGuest("rbd", "ceph", "gcm"), tier.Seed(t, "HOLDFAST_MIRROR_SEED")
 	g.mirrorFiles(home, office)
 	home.holdfast("volume", "create", "plain", "--block", "--size", "64MiB")
 	g.mirrorBlocks(home, office, "plain", seed)
