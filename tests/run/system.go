@@ -50,6 +50,7 @@ func systemParts() []part {
 		},
 		{
 			name: "daemons", shows: "real monitors, their recovery from OSDs, and the operator's objects in real Ceph", minutes: 4, cores: 0.7,
+			needs: []command{buildKubernetes},
 			run: []command{
 				test("-race -timeout 30m", "./pkg/ceph/daemon", "./pkg/ceph/rescue"),
 				test("-timeout 30m", "./pkg/kube/operator", "./pkg/kube/operator/resources"),

@@ -39,6 +39,7 @@ import (
 func TestWhatObjectsDescribeIsMadeInRealCeph(t *testing.T) {
 	tier.System(t)
 	ceph := realceph.Own(t, scratch.Dir(t, "operator"), "--osds", "3", "--osd-size", "6GiB")
+	ceph.Commands(t, "osd set-full-ratio 0.95", "osd set-backfillfull-ratio 0.9", "osd set-nearfull-ratio 0.85") // as on Kubernetes
 	c := bed(t)
 	c.resources.Runner = command.System{}
 	id, err := identity.Ensure(t.Context(), c.Client, name, c.Ceph, "")
