@@ -25,18 +25,24 @@ func (m *machine) answer(text string, args ...string) error {
 	return err
 }
 
-// changesOnlyIfAnswered checks that only the answer changes the state: not a confirmed dry run, a script without a confirmation or a
-// refusal. The last two must fail.
+// changesOnlyIfAnswered is asksOnATerminal for a command that must also fail in a script without a confirmation, and change nothing.
 func (m *machine) changesOnlyIfAnswered(text, line string, state func() string) {
+	m.lab.t.Helper()
+	before := state()
+	if _, _, err := m.run(append([]string{"holdfast"}, strings.Fields(line)...)...); err == nil || state() != before {
+		m.lab.t.Fatalf("%s in a script without a confirmation: %v; %s became %s", line, err, before, state())
+	}
+	m.asksOnATerminal(text, line, state)
+}
+
+// asksOnATerminal checks that only the answer changes the state: not a confirmed dry run, and not a refusal, which must fail.
+func (m *machine) asksOnATerminal(text, line string, state func() string) {
 	m.lab.t.Helper()
 	before, args, flag := state(), strings.Fields(line), "--token="+text
 	if text == "y" {
 		flag = "--yes"
 	}
 	m.holdfast(slices.Concat(args, []string{"--dry-run", flag})...)
-	if _, _, err := m.run(append([]string{"holdfast"}, args...)...); err == nil {
-		m.lab.t.Errorf("%s succeeded in a script without a confirmation", line)
-	}
 	if m.answer("n", args...) == nil {
 		m.lab.t.Errorf("%s succeeded after a refusal", line)
 	}

@@ -40,7 +40,7 @@ func checkGroups(nas, laptop *machine) {
 
 	nas.prints("last SMB user", "share", "user", "remove", "ann", "--dry-run")
 	nas.prints("last SMB user", "share", "group", "remove", "family", "--dry-run")
-	nas.changesOnlyIfAnswered("y", "share revoke photos @family", func() string { return nas.holdfast("share", "group", "list") })
+	nas.asksOnATerminal("y", "share revoke photos @family", func() string { return nas.holdfast("share", "group", "list") })
 	nas.holdfast("share", "grant", "photos", "--write", "@family")
 	nas.holdfast("share", "grant", "photos", "--read", "bob")
 	as("ann").put("by-ann", "text")
