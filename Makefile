@@ -19,9 +19,9 @@ LINTED  := $(CACHE)/lint$(subst /,-,$(CURDIR))
 
 # All checkouts share the tools. A tool's path is TOOLS/PACKAGE@VERSION/PROGRAM.
 TOOLS         := $(CACHE)/tools/$(shell go env GOVERSION 2>/dev/null | cut -d' ' -f1 | tr : -)
-GOLANGCI_LINT := $(TOOLS)/github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.0/golangci-lint
+GOLANGCI_LINT := $(TOOLS)/github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0/golangci-lint
 ACTIONLINT    := $(TOOLS)/github.com/rhysd/actionlint/cmd/actionlint@v1.7.12/actionlint
-GOVULNCHECK   := $(TOOLS)/golang.org/x/vuln/cmd/govulncheck@v1.1.4/govulncheck
+GOVULNCHECK   := $(TOOLS)/golang.org/x/vuln/cmd/govulncheck@v1.11.0/govulncheck
 
 .PHONY: help deps build deb dist release generate screenshots lint vuln test-unit test test-system test-long test-again bench demo demo-kube image image-index clean
 

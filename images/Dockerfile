@@ -14,7 +14,7 @@ RUN apt-get update \
  && dpkg-query --show --showformat '${Package} ${Version}\n' | LC_ALL=C sort > /usr/share/holdfast/packages.txt \
  && cd / && rm -rf $(sed 's/#.*//' /tmp/unused.txt) /var/lib/apt/lists/* /tmp/packages.txt /tmp/unused.txt
 
-FROM golang:1.26-bookworm AS build
+FROM golang:1.27-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends librados-dev librbd-dev libcephfs-dev
 WORKDIR /src
 COPY go.mod go.sum ./

@@ -34,14 +34,14 @@ jobs:
         run: |
           sudo chown -R root: .
           docker run --rm --init --privileged --cgroupns=host --env CI=true --volume /dev:/dev --volume /var/tmp \
-            --volume "$PWD:/src" --workdir /src golang:1.26-bookworm make "$TARGET"
+            --volume "$PWD:/src" --workdir /src golang:1.27-bookworm make "$TARGET"
 
   unit-tests-without-root:
     if: github.event_name != 'schedule'
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --init # reaps orphans: tests wait for the processes that they killed to disappear
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0

@@ -31,7 +31,7 @@ jobs:
           SNAPSHOT: ${{ vars.DEBIAN_SNAPSHOT }}
         run: |
           sudo chown -R root: .
-          docker run --rm --init --privileged --env SNAPSHOT --volume "$PWD:/src" --workdir /src golang:1.26-bookworm \
+          docker run --rm --init --privileged --env SNAPSHOT --volume "$PWD:/src" --workdir /src golang:1.27-bookworm \
             make release VERSION="$VERSION" REPOSITORY="${REPOSITORY:?set the variable IMAGE_REPOSITORY}"
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:

@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 )
 
 // Until calls the done function immediately and then once per interval, until it returns true or an error. If ctx is done first, Until
@@ -38,7 +38,7 @@ func Retry(ctx context.Context, interval, limit time.Duration, try func() error,
 		return none, err
 	}, backoff.WithBackOff(backoff.NewConstantBackOff(interval)), backoff.WithMaxElapsedTime(limit))
 	if isFinal {
-		return err
+		return backoff.LastError(err)
 	}
-	return cmp.Or(ctx.Err(), err)
+	return cmp.Or(ctx.Err(), backoff.LastError(err))
 }

@@ -12,8 +12,7 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -83,7 +82,7 @@ func TestMonitorsInContainersOfTheirOwnFormAQuorum(t *testing.T) {
 
 // newCluster returns a cluster of three monitors whose addresses start with network.
 func newCluster(network string) daemon.Cluster {
-	cluster := daemon.Cluster{FSID: uuid.NewString()}
+	cluster := daemon.Cluster{FSID: uuid.NewV4().String()}
 	for i, id := range []string{"a", "b", "c"} {
 		cluster.Monitors = append(cluster.Monitors, daemon.Monitor{ID: id, Address: network + strconv.Itoa(i+1)})
 	}

@@ -10,8 +10,7 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
@@ -53,7 +52,7 @@ func TestMkfsContinuesIfItsMonitorExitsDuringTheHandshake(t *testing.T) {
 	admin := []string{"--conf", config.Paths{Dir: mon.Dir}.Conf(), "--keyring", mon.Keyring}
 	for _, cmd := range []command.Cmd{
 		{Name: "ceph", Args: append(admin, "auth", "get-or-create", osd.Name(), "mon", "profile osd", "-o", paths.Keyring(osd.Name()))},
-		paths.OSDMkfsCommand(osd, uuid.NewString()),
+		paths.OSDMkfsCommand(osd, uuid.NewV4().String()),
 	} {
 		if _, err := mon.Runner.Run(ctx, cmd); err != nil {
 			t.Fatal(err)

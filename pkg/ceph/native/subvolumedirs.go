@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+	"uuid"
 
 	"github.com/ceph/go-ceph/cephfs"
-	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -152,7 +152,7 @@ func (s *subvolumes) CreateDirectly(ctx context.Context, name string, spec ceph.
 // the manager never sees an incomplete subvolume. Setting the quota waits for the MDS to flush its journal. It is done last, so that the
 // flush covers all the other changes too.
 func write(ctx context.Context, fs *cephfs.MountInfo, outer string, spec ceph.SubvolumeSpec) (string, error) {
-	id := uuid.NewString()
+	id := uuid.NewV4().String()
 	staged, inner := path.Join(stagingArea, id), path.Join(outer, id)
 	if spec.DataPool == "" { // the manager also sets the group's pool explicitly
 		pool, err := fs.GetXattr(path.Dir(outer), layoutPool)

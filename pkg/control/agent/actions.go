@@ -8,8 +8,8 @@ import (
 	"os"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/moby/sys/mountinfo"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -85,7 +85,7 @@ func (a *Agent) planNewStack(action agentapi.Action) (plan.Plan, error) {
 	}
 	volume := stack.Volume{FileSystem: "ext4", MountPoint: "/srv/" + action.Name}
 	policy := layout.Policy{Tolerance: action.Tolerance, Reserve: layout.DefaultReserve}
-	_, p, err := stack.New(action.Name, uuid.NewString(), disks, policy, volume, copyRate)
+	_, p, err := stack.New(action.Name, uuid.NewV4().String(), disks, policy, volume, copyRate)
 	if err != nil {
 		return p, err
 	}

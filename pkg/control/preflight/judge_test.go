@@ -111,7 +111,8 @@ func TestKubeletsDirectoryIsReadOffItsCommandLine(t *testing.T) {
 
 func TestPortsNameWhoHasThem(t *testing.T) {
 	for _, f := range judgePorts([]listen.Listener{
-		{3300, 7, "ceph-mon"}, {6789, 8, "nginx"}, {6800, 9, "ceph-osd"}, {6801, 9, "ceph-osd"}, {9809, 0, ""},
+		{Port: 3300, PID: 7, Name: "ceph-mon"}, {Port: 6789, PID: 8, Name: "nginx"}, {Port: 6800, PID: 9, Name: "ceph-osd"},
+		{Port: 6801, PID: 9, Name: "ceph-osd"}, {Port: 9809},
 	}) {
 		want := map[string]string{
 			"port 3300":       "ok needed for the monitor, but in use by ceph-mon (pid 7)",

@@ -9,8 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -104,7 +103,7 @@ func (f Formatter) Plan(ctx context.Context, id storage.DiskID) (plan.Plan, erro
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	args, _ := json.Marshal(formatArgs{now, uuid.NewString()}) // it has only strings and numbers
+	args, _ := json.Marshal(formatArgs{now, uuid.NewV4().String()}) // it has only strings and numbers
 	step := func(kind plan.Kind, what string) plan.Step {
 		return plan.Step{Kind: kind, What: what, Executor: "node", Disks: []plan.DiskID{plan.DiskID(id)}, Args: args}
 	}

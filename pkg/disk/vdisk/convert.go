@@ -11,8 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/content"
@@ -159,7 +158,7 @@ func (t *Target) writer(out *output) (writer, error) {
 
 // newUUID returns a random UUID in the byte order of a VDI, where the first three groups are little-endian.
 func newUUID() vdi.UUID {
-	u := vdi.UUID(uuid.New())
+	u := vdi.UUID(uuid.NewV4())
 	slices.Reverse(u[0:4])
 	slices.Reverse(u[4:6])
 	slices.Reverse(u[6:8])

@@ -8,8 +8,7 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
@@ -62,7 +61,7 @@ func (b bareCluster) start(id identity.Identity) ceph.Cluster {
 
 // startOSD registers an OSD with the same command as the agent, so that Ceph chooses its caps.
 func (b bareCluster) startOSD(c ceph.Cluster, id int) {
-	t, ref, osdUUID := b.t, config.OSDRef(id), uuid.NewString()
+	t, ref, osdUUID := b.t, config.OSDRef(id), uuid.NewV4().String()
 	key, err := config.NewKey(rand.Reader, time.Now(), config.AES)
 	if err == nil {
 		err = commands.OSDCreateWithKeys(t.Context(), c, osdUUID, nil, fmt.Appendf(nil, `{"cephx_secret": %q}`, key.Reveal()))

@@ -12,8 +12,7 @@ import (
 	"io"
 	"net/netip"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfast-storage/holdfast/csi/manifests"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"

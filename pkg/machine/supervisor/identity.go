@@ -10,8 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
@@ -29,7 +28,7 @@ func newClusterStateBeside(o Options, existing int) (*State, error) {
 		return nil, err
 	}
 	s := &State{Address: o.CephAddr, NodeName: nodeName(), OSDSize: o.OSDSize}
-	s.Kind, s.Version, s.FSID = config.IdentityKind, stateVersion, uuid.NewString()
+	s.Kind, s.Version, s.FSID = config.IdentityKind, stateVersion, uuid.NewV4().String()
 	s.CSI, s.Listen, s.Encrypted = *o.CSI, o.Listen, o.EncryptNetwork == nil || *o.EncryptNetwork
 	s.chooseAgent(o.Agent)
 	count := o.OSDs
@@ -37,7 +36,7 @@ func newClusterStateBeside(o Options, existing int) (*State, error) {
 		count = len(o.Disks)
 	}
 	for id := range count {
-		osd := OSDState{ID: id, UUID: uuid.NewString()}
+		osd := OSDState{ID: id, UUID: uuid.NewV4().String()}
 		if len(o.Disks) > 0 {
 			osd.Disk = o.Disks[id]
 		}

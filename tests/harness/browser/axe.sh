@@ -2,8 +2,8 @@
 # Fetches axe-core, the accessibility checker that the tests of the web page use, into the user's cache.
 set -euo pipefail
 
-version=4.14.1
-sum=29348999450cdf2849a8e70b7912fc2da85a849da39c0d0d5394f51d4a9ed95c
+version=4.14.2
+sum=4f9b0b180ddb9182920e95d5ae9cf1c4d55b71b9ceacf1d1cf42b06b13de7e34
 dir=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/axe-core
 
 intact() { echo "$sum  $1" | sha256sum --check --status 2> /dev/null; }

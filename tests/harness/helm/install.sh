@@ -2,7 +2,7 @@
 # Installs Helm into the user's cache, unless it is there, and prints its path. Without micromamba, Go builds it, which takes minutes.
 set -euo pipefail
 
-version=4.2.0
+version=4.3.3
 dir=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/helm-$version
 
 if ! "$dir/bin/helm" version > /dev/null 2>&1; then

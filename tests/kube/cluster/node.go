@@ -12,8 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	processes "github.com/holdfast-storage/holdfast/pkg/base/process"
 	"github.com/holdfast-storage/holdfast/tests/kube/node"
@@ -37,7 +36,7 @@ func (c *Cluster) startNode(ctx context.Context, n host) error {
 	}
 	short := n.shortName()
 	config := node.Config{
-		ReadOnly: n.readOnly, Name: short, Boot: uuid.NewString(), Dir: dir, LogDir: c.logDir(), Network: "/run/netns/" + n.namespace,
+		ReadOnly: n.readOnly, Name: short, Boot: uuid.NewV4().String(), Dir: dir, LogDir: c.logDir(), Network: "/run/netns/" + n.namespace,
 		Cgroups:    cgroups,
 		Containerd: []string{"containerd", "--config", filepath.Join(dir, "containerd.toml")},
 		Kubelet: []string{

@@ -1,6 +1,6 @@
 module github.com/holdfast-storage/holdfast/tests/kube/registry
 
-go 1.26.0
+go 1.27.0
 
 require (
 	cel.dev/expr v0.16.1 // indirect

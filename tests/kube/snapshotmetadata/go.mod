@@ -1,6 +1,6 @@
 module github.com/holdfast-storage/holdfast/tests/kube/snapshotmetadata
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/kubernetes-csi/external-snapshot-metadata v1.0.0

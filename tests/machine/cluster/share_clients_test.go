@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/net/dns/dnsmessage"
 
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
@@ -150,7 +150,7 @@ func discoverShares() error {
 		query, _ := (&dnsmessage.Message{Questions: []dnsmessage.Question{question}}).Pack()
 		conn.WriteTo(query, mdns)
 	}
-	conn.WriteTo(fmt.Appendf(nil, wsdProbe, uuid.NewString()), &net.UDPAddr{IP: net.IPv4(239, 255, 255, 250), Port: 3702})
+	conn.WriteTo(fmt.Appendf(nil, wsdProbe, uuid.NewV4().String()), &net.UDPAddr{IP: net.IPv4(239, 255, 255, 250), Port: 3702})
 	conn.SetDeadline(time.Now().Add(2 * time.Second))
 	for packet := make([]byte, 9000); ; {
 		n, from, err := conn.ReadFromUDP(packet)

@@ -10,8 +10,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -274,7 +273,7 @@ func (o *OSDs) Standings(ctx context.Context, uuids []string) ([]osd.Standing, e
 }
 
 // FreshUUID returns a random UUID (RFC 9562, version 4).
-func FreshUUID() string { return uuid.NewString() }
+func FreshUUID() string { return uuid.NewV4().String() }
 
 // List lists the OSDs on this machine's disks.
 func (o *OSDs) List(ctx context.Context) ([]agentapi.OSD, error) {

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -131,7 +131,7 @@ type crashingClient struct {
 }
 
 func (c crashingClient) Create(ctx context.Context, o client.Object, options ...client.CreateOption) error {
-	o.SetUID(types.UID(uuid.NewString()))
+	o.SetUID(types.UID(uuid.NewV4().String()))
 	return c.b.write(func() error { return c.Client.Create(ctx, o, options...) })
 }
 

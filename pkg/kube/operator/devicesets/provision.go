@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -24,7 +24,7 @@ import (
 func (p *pass) createClaims(ctx context.Context, set v1alpha1.DeviceSet) error {
 	data, _ := set.Templates()
 	for range set.Count - len(p.membersOf(set)) {
-		o := &OSD{UUID: uuid.NewString(), Set: set.Name}
+		o := &OSD{UUID: uuid.NewV4().String(), Set: set.Name}
 		o.Data = p.newOSDClaim(o, fmt.Sprintf("%s-%s-%.8s", p.Objects.Name, set.Name, o.UUID), data)
 		o.Data.Annotations[annotationState] = string(stateNew)
 		if set.Encrypted {

@@ -7,8 +7,8 @@ import (
 	"crypto/rand"
 	"fmt"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -88,7 +88,7 @@ func Ensure(
 			name.Name, known)
 	}
 	if apierrors.IsNotFound(err) {
-		created, makeErr := New(name, cluster.Name, version, uuid.NewString())
+		created, makeErr := New(name, cluster.Name, version, uuid.NewV4().String())
 		if makeErr != nil {
 			return Identity{}, makeErr
 		}

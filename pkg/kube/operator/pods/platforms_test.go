@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -175,7 +176,10 @@ func TestAgentsShareTheLockOfTheNodesMdadm(t *testing.T) {
 	for _, name := range []string{"agent", "node/agent.yaml"} {
 		pod := all[name].Spec
 		i := slices.IndexFunc(pod.Volumes, func(v corev1.Volume) bool { return v.HostPath != nil && v.HostPath.Path == "/run/mdadm" })
-		if i < 0 || !slices.Contains(pod.Containers[0].VolumeMounts, corev1.VolumeMount{Name: pod.Volumes[i].Name, MountPath: "/run/mdadm"}) {
+		mountsIt := func(m corev1.VolumeMount) bool {
+			return reflect.DeepEqual(m, corev1.VolumeMount{Name: pod.Volumes[i].Name, MountPath: "/run/mdadm"})
+		}
+		if i < 0 || !slices.ContainsFunc(pod.Containers[0].VolumeMounts, mountsIt) {
 			t.Errorf("%s does not mount the node's /run/mdadm", name)
 		}
 	}

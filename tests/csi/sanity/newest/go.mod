@@ -1,6 +1,6 @@
 module github.com/holdfast-storage/holdfast/tests/csi/sanity/newest
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/Masterminds/semver/v3 v3.4.0 // indirect
