@@ -7,9 +7,8 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestASignalEndsEveryCommand(t *testing.T) {
@@ -25,7 +24,7 @@ func TestASignalEndsEveryCommand(t *testing.T) {
 		"the same, interrupted twice":  {watches: true, signals: []os.Signal{syscall.SIGINT, syscall.SIGINT}, status: 130},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fakeclock.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				signals, exit := make(chan os.Signal, len(c.signals)), make(chan struct{})
 				defer close(exit)
 				start := time.Now()

@@ -114,7 +114,7 @@ type manifest struct {
 
 func TestTheManifestSaysWhatTheAgentNeeds(t *testing.T) {
 	var kinds []string
-	for _, text := range strings.Split(read(t, "agent.yaml"), "\n---\n") {
+	for text := range strings.SplitSeq(read(t, "agent.yaml"), "\n---\n") {
 		var m manifest
 		if err := yaml.Unmarshal([]byte(text), &m); err != nil {
 			t.Fatal(err)

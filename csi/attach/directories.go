@@ -87,7 +87,7 @@ func (d *Directories) kernelCeph(ctx context.Context) bool {
 
 func knowsFilesystem(name string) bool {
 	data, _ := os.ReadFile("/proc/filesystems")
-	for _, line := range strings.Split(string(data), "\n") {
+	for line := range strings.SplitSeq(string(data), "\n") {
 		if fields := strings.Fields(line); len(fields) > 0 && fields[len(fields)-1] == name {
 			return true
 		}
@@ -164,9 +164,7 @@ func (d *Directories) mountKernel(ctx context.Context, dir Directory, target str
 // mount that succeeds late is unmounted again.
 func (d *Directories) mount(ctx context.Context, source, target string, flags uintptr, data string) error {
 	done := make(chan error)
-	d.mounts.Add(1)
-	go func() {
-		defer d.mounts.Done()
+	d.mounts.Go(func() {
 		err := unix.Mount(source, target, "ceph", flags, data)
 		select {
 		case done <- err:
@@ -175,7 +173,7 @@ func (d *Directories) mount(ctx context.Context, source, target string, flags ui
 				_ = unix.Unmount(target, unix.MNT_DETACH) // the caller has given up
 			}
 		}
-	}()
+	})
 	select {
 	case err := <-done:
 		return kernelMountError(err)

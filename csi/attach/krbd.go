@@ -174,11 +174,9 @@ func (k *krbd) attach(ctx context.Context, img Image) (string, error) {
 // continues in the background. Devices.Close waits for that system call, and a retry sees its effect.
 func (k *krbd) write(ctx context.Context, path, line string) error {
 	done := make(chan error, 1)
-	k.writes.Add(1)
-	go func() {
-		defer k.writes.Done()
+	k.writes.Go(func() {
 		done <- k.put(path, line)
-	}()
+	})
 	select {
 	case err := <-done:
 		return err

@@ -49,14 +49,14 @@ func krbdLine(ctx context.Context, img Image) (string, error) {
 // or the image.
 func krbdOptions(s string) ([]string, error) {
 	var out []string
-	for _, section := range strings.Split(s, ";") {
+	for section := range strings.SplitSeq(s, ";") {
 		name, list, found := strings.Cut(section, ":")
 		if !found || strings.ContainsAny(name, ",=") {
 			list = section
 		} else if strings.TrimSpace(name) != "krbd" {
 			continue
 		}
-		for _, o := range strings.Split(list, ",") {
+		for o := range strings.SplitSeq(list, ",") {
 			o = strings.TrimSpace(o)
 			key, _, _ := strings.Cut(o, "=")
 			switch key {

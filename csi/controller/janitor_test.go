@@ -6,17 +6,17 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // Flattening a clone may take an hour, and many clones may be queued, so it must not delay freeing deleted volumes.
 func TestDeletedVolumesAreFreedWhileACloneIsFlattened(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, storage.RBD, cephtest.NewFake())
 		b.chain(t)
 		id := b.make(t, "deleted").GetVolumeId()
@@ -43,7 +43,7 @@ func TestDeletedVolumesAreFreedWhileACloneIsFlattened(t *testing.T) {
 
 // The janitor searches for clones to flatten every ten minutes, and retries a failed one after a pause.
 func TestAFlatteningThatFailsDoesNotMultiply(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, storage.RBD, cephtest.NewFake())
 		b.LookAgain = time.Minute
 		b.chain(t)

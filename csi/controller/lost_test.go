@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -20,7 +21,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
@@ -168,7 +168,7 @@ func (b *bench) expectLostAfter(t *testing.T, wait time.Duration, lost int) {
 
 func TestOnlyLostVolumesAreCheckedBetweenSearches(t *testing.T) {
 	for _, driver := range []storage.Driver{storage.RBD, storage.CephFS} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t, driver, cephtest.NewFake())
 			restore, deleted, replaced := b.lose(t, b.make(t, "restored")), b.make(t, "deleted"), b.make(t, "replaced")
 			b.lose(t, deleted)
@@ -207,7 +207,7 @@ func TestOnlyLostVolumesAreCheckedBetweenSearches(t *testing.T) {
 }
 
 func TestAFailedSearchIsRetried(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, storage.RBD, cephtest.NewFake())
 		b.lose(t, b.make(t, "v"))
 		b.failing("", fault.Unavailable)
@@ -270,7 +270,7 @@ func TestTheMetricOfLostVolumesIsAbsentWhileUnknown(t *testing.T) {
 }
 
 func TestTheLossesOfARemovedClusterAreCleared(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, storage.RBD, cephtest.NewFake())
 		b.lose(t, b.make(t, "v"))
 		defer b.watchOrphans(t)()

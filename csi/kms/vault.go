@@ -188,8 +188,7 @@ func (v *vault) authenticate(ctx context.Context) error {
 
 // status returns the HTTP status of an error response from Vault, or 0 for any other error.
 func status(err error) int {
-	var refusal *api.ResponseError
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*api.ResponseError](err); ok {
 		return refusal.StatusCode
 	}
 	return 0

@@ -5,15 +5,15 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/keylock"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestACallThatHangsInTheKernelIsAnsweredAndOthersWait(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := &Server{locks: keylock.New()}
 		kernel := make(chan struct{})
 		call := func(volume string, work func() error) error {

@@ -52,7 +52,7 @@ func (f *filesystems) probe(ctx context.Context, device string) (signature, erro
 	}
 	s := signature{what: "data of an unknown type"}
 	values := map[string]string{}
-	for _, line := range strings.Split(string(result.Stdout), "\n") {
+	for line := range strings.SplitSeq(string(result.Stdout), "\n") {
 		if key, value, ok := strings.Cut(line, "="); ok {
 			values[key] = value
 		}

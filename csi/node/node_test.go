@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -21,7 +22,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 const (
@@ -53,13 +53,11 @@ func TestManyCallsOnOneVolumeWaitForEachOther(t *testing.T) {
 	r := newRig(t)
 	var wg sync.WaitGroup
 	for range 16 {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			if err := r.stageAs(mounted("", many)); err != nil {
 				t.Error(err)
 			}
-		}()
+		})
 	}
 	wg.Wait()
 	if n := r.machine.count("mkfs.ext4"); n != 1 {
@@ -153,7 +151,7 @@ func TestErrorsThatFsckCannotMendAreNotMounted(t *testing.T) {
 }
 
 func TestAnotherClientOfTheImageIsNamed(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		r.ceph.Watch("rbd", "", r.image, ceph.Watcher{Address: "192.0.2.7:0/123", Client: 9})
 		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
@@ -171,7 +169,7 @@ func TestAnotherClientOfTheImageIsNamed(t *testing.T) {
 
 func TestANodeWithANewAddressWaitsForTheWatchOfItsDeadClient(t *testing.T) {
 	for _, boot := range []string{"", "another boot"} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			const dead = "192.0.2.7:0/123"
 			r := newRig(t)
 			r.must(r.stageAs(mounted("", rwo)))

@@ -3,6 +3,7 @@ package rbd
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -149,10 +150,8 @@ func (b *Backend) Look(ctx context.Context, site clustermap.Site, h *record.Hold
 
 func listed(ctx context.Context, images ceph.Images, name string) (bool, error) {
 	names, err := images.List(ctx)
-	for _, n := range names {
-		if n == name {
-			return true, err
-		}
+	if slices.Contains(names, name) {
+		return true, err
 	}
 	return false, err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -14,7 +15,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -118,7 +118,7 @@ func TestARenewalThatMeetsTheEndOfItsLeaseIsNoLoss(t *testing.T) {
 		"finished": (*record.Held).Finish, "removed": (*record.Held).Remove,
 	} {
 		t.Run(name, func(t *testing.T) {
-			fakeclock.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				store := record.NewStore(slow{cephtest.NewFake().Connect().Objects(record.Pool, "rbd")}, "test")
 				work, held, _, err := store.Acquire(t.Context(), "k", fresh())
 				if err != nil {
@@ -141,7 +141,7 @@ func (u unheard) WriteUnlock(ctx context.Context, name string, data []byte, leas
 }
 
 func TestALeaseIsLostWhenNobodyKnowsWhetherItsLastWriteArrived(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		store := record.NewStore(unheard{slow{cephtest.NewFake().Connect().Objects(record.Pool, "rbd")}}, "test")
 		work, held, _, err := store.Acquire(t.Context(), "k", fresh())
 		if err != nil {

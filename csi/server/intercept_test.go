@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -15,8 +16,6 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
-
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // hanging is a fake controller whose calls block until their context is done.
@@ -60,7 +59,7 @@ func serveInMemory(t *testing.T, socket string, controller csi.ControllerServer)
 
 func TestAHangingCallIsUnavailableBeforeItsDeadline(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		client := serveInMemory(t, socket, hanging{})
 		for timeout, want := range map[time.Duration]time.Duration{time.Minute: 59 * time.Second, time.Second: 750 * time.Millisecond} {
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)

@@ -93,7 +93,7 @@ func (f *changeFlags) remove(e *placement.Editor) error {
 			return fmt.Errorf("--remove-host %s: %w", host, err)
 		}
 	}
-	for _, text := range strings.Fields(strings.Join(f.rmOSDs, " ")) {
+	for text := range strings.FieldsSeq(strings.Join(f.rmOSDs, " ")) {
 		osd, err := osdNumber(text)
 		if err == nil {
 			err = e.RemoveOSD(crush.ItemID(osd))

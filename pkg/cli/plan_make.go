@@ -284,7 +284,7 @@ func parseStackChange(cmd *cobra.Command, s stack.Stack, text string) (layout.Ch
 	if kind == layout.StepGrow {
 		look = known.Named
 	}
-	for _, item := range strings.Split(list, ",") {
+	for item := range strings.SplitSeq(list, ",") {
 		old, fresh, pair := strings.Cut(item, "=")
 		if pair != (kind == layout.StepReplace) {
 			return c, fmt.Errorf("invalid step %q: SERIAL=SERIAL is required for replace; add and grow take a single SERIAL for each disk", item)

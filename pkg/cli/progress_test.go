@@ -3,10 +3,10 @@ package cli
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // showSteps simulates a bring-up in which time passes while a step runs.
@@ -25,7 +25,7 @@ func showSteps(p *progress) {
 const steady = "  keys             already done\n  note: slow\n  monitors         done    0.6 s\n"
 
 func TestProgressWithoutATerminalIsPlainLines(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		showSteps(startProgress(&out, 0))
 		if out.String() != steady {
@@ -35,7 +35,7 @@ func TestProgressWithoutATerminalIsPlainLines(t *testing.T) {
 }
 
 func TestProgressOnATerminalShowsTheRunningStepInPlace(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		showSteps(startProgress(&out, 80))
 		text := out.String()
@@ -57,7 +57,7 @@ func TestProgressOnATerminalShowsTheRunningStepInPlace(t *testing.T) {
 }
 
 func TestProgressFitsANarrowTerminal(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		p := startProgress(&out, 12)
 		p.event(supervisorapi.Event{Step: "file system", State: supervisorapi.EventStart})
@@ -75,7 +75,7 @@ func screen(text string) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
 		var cells []rune
-		for _, overwrite := range strings.Split(line, "\r") {
+		for overwrite := range strings.SplitSeq(line, "\r") {
 			runes := []rune(overwrite)
 			if len(runes) >= len(cells) {
 				cells = runes

@@ -64,7 +64,7 @@ func askForDisks(cmd *cobra.Command, blank []storage.Disk) (chosen []storage.Dis
 	case "all":
 		return blank, nil
 	}
-	for _, word := range strings.Fields(strings.ReplaceAll(answer, ",", " ")) {
+	for word := range strings.FieldsSeq(strings.ReplaceAll(answer, ",", " ")) {
 		n, err := strconv.Atoi(word)
 		if err != nil || n < 1 || n > len(blank) || slices.ContainsFunc(chosen, func(d storage.Disk) bool { return d.ID == blank[n-1].ID }) {
 			return nil, fmt.Errorf("%q is not the number of another disk; %w", word, refused)

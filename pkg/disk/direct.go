@@ -57,8 +57,7 @@ func misaligned(buf []byte) int {
 }
 
 func unwrapPathError(err error) error {
-	var path *fs.PathError
-	if errors.As(err, &path) {
+	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		return path.Err
 	}
 	return err

@@ -37,7 +37,7 @@ const matchHelp = "expected one of size=4TB..10TB, model=, vendor=, serial=, wwn
 func ParseMatch(text string) (Match, error) {
 	m := Match{patterns: map[string]string{}}
 	seen := map[string]bool{}
-	for _, term := range strings.Split(text, ",") {
+	for term := range strings.SplitSeq(text, ",") {
 		key, value, ok := strings.Cut(term, "=")
 		key, value = strings.ToLower(strings.TrimSpace(key)), strings.TrimSpace(value)
 		switch {

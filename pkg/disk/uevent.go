@@ -72,7 +72,7 @@ func parseUevent(message []byte) (event Event, ok bool) {
 		return event, false
 	}
 	values := map[string]string{}
-	for _, pair := range bytes.Split(rest, []byte{0}) {
+	for pair := range bytes.SplitSeq(rest, []byte{0}) {
 		key, value, _ := strings.Cut(string(pair), "=")
 		values[key] = value
 	}

@@ -2,13 +2,12 @@ package disk
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestADeviceThatHangsIsAskedNoFurther(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const patience = time.Minute
 		response, requests := make(chan struct{}), 0
 		stuck, _ := startRead(t.Name(), patience, func() { <-response })

@@ -10,7 +10,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // told is a source of events that a test sends.
@@ -45,7 +44,7 @@ func TestAnEventMakesOneDiskBeLookedAt(t *testing.T) {
 	m := disktest.New(t)
 	a := m.Add(disktest.Disk{Name: "sda", Size: 1e12, WWN: "naa.50014ee200000001"})
 	b := m.Add(disktest.Disk{Name: "sdb", Size: 1e12, WWN: "naa.50014ee200000002"})
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := NewWatcher(NewScanner(Config{Root: m.Root, Images: true}), WatcherConfig{Every: time.Hour})
 		events := make(told)
 		ctx, cancel := context.WithCancel(t.Context())

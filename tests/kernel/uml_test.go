@@ -258,7 +258,7 @@ func (l *lab) passes(t *testing.T, ctx context.Context, g *kernel.Guest) {
 	t.Helper()
 	output, code, err := g.Wait(ctx)
 	var verdicts []string
-	for _, line := range strings.Split(output, "\n") {
+	for line := range strings.SplitSeq(output, "\n") {
 		if strings.Contains(line, "--- ") {
 			verdicts = append(verdicts, line)
 		}

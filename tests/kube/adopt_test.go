@@ -46,7 +46,7 @@ func testAdopt(t *testing.T, s *suite) {
 		left := s.mustKubectl(t, "get", "persistentvolume", v.name, "--ignore-not-found", "--output", "name")
 		return left == "", left
 	})
-	for _, object := range strings.Fields(s.ceph(t, "rados", "--pool", "rbd", "ls")) {
+	for object := range strings.FieldsSeq(s.ceph(t, "rados", "--pool", "rbd", "ls")) {
 		if strings.Contains(object, v.uuid) {
 			t.Errorf("object %s is left", object)
 		}

@@ -42,7 +42,7 @@ spec: {volumeGroupSnapshotClassName: holdfast-rbd, source: {selector: {matchLabe
 	sp.apply(t, fmt.Sprint(restored[0], restored[1], pod{name: "reader", claims: restored}))
 	sp.waitReady(t, "reader")
 	var numbers []int
-	for _, text := range strings.Fields(sp.sh(t, "reader", "head -c 7 /dev/first-copy; echo; head -c 7 /dev/second-copy")) {
+	for text := range strings.FieldsSeq(sp.sh(t, "reader", "head -c 7 /dev/first-copy; echo; head -c 7 /dev/second-copy")) {
 		n, err := strconv.Atoi(text)
 		if err != nil {
 			t.Fatal(err)

@@ -51,7 +51,7 @@ func (sp space) explain(ctx context.Context, t *testing.T) {
 	}
 	show("get", "pods,persistentvolumeclaims", "--output", "wide")
 	show("get", "events", "--output", "custom-columns=LAST:.lastTimestamp,OBJECT:.involvedObject.name,REASON:.reason,MESSAGE:.message")
-	for _, pod := range strings.Fields(show("get", "pods", "--output", "jsonpath={.items[*].metadata.name}")) {
+	for pod := range strings.FieldsSeq(show("get", "pods", "--output", "jsonpath={.items[*].metadata.name}")) {
 		show("logs", pod, "--tail=20")
 		show("logs", pod, "--tail=20", "--previous")
 	}

@@ -32,7 +32,7 @@ func repeated(ctx context.Context, name string, times int) ([]part, error) {
 		}
 	}
 	var pattern []string
-	for _, level := range strings.Split(name, "/") {
+	for level := range strings.SplitSeq(name, "/") {
 		pattern = append(pattern, "^"+level+"$")
 	}
 	again := test(flags+fmt.Sprintf("-failfast -timeout 3h -count=%d -run %s", times, strings.Join(pattern, "/")), packages[0])

@@ -6,9 +6,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestPartsAreNamedOnceAndAfterOthers(t *testing.T) {
@@ -39,7 +38,7 @@ func TestPartsRunSideBySideWhereThereAreProcessors(t *testing.T) {
 		{name: "only", minutes: 1, cores: 0.5, holds: "the ring"},
 		{name: "one", minutes: 1, cores: 0.5, holds: "the ring"},
 	}
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		start, order := time.Now(), []string{}
 		var ring sync.Mutex
 		outcomes := carryOut(parts, 2, func(p part) outcome {
@@ -88,7 +87,7 @@ func TestQuietPartsStartAfterTheOthersEvenIfOneFails(t *testing.T) {
 		{name: "life", minutes: 1, cores: 1, after: []string{"build"}, quiet: true},
 		{name: "sanity", minutes: 2, cores: 1, after: []string{"build"}, quiet: true},
 	}
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		outcomes := carryOut(parts, 16, func(p part) outcome {
 			if p.quiet && time.Since(start) != 5*time.Minute {

@@ -167,13 +167,11 @@ func serve(t *testing.T) (*Client, string) {
 	cfg := Config{Socket: filepath.Join(k.cfg.StateDir, "s"), StateDir: filepath.Join(k.cfg.StateDir, "d"), Log: k.cfg.Log}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
-	wg.Add(1)
-	go func() {
-		defer wg.Done()
+	wg.Go(func() {
 		if err := Run(ctx, cfg); err != nil {
 			t.Error(err)
 		}
-	}()
+	})
 	t.Cleanup(func() { cancel(); wg.Wait() })
 	c := NewClient(cfg.Socket)
 	for range 200 {
@@ -220,9 +218,7 @@ func TestEventsBetweenCommandAndAnswerArePassedOver(t *testing.T) {
 	}
 	defer listener.Close()
 	var wg sync.WaitGroup
-	wg.Add(1)
-	go func() {
-		defer wg.Done()
+	wg.Go(func() {
 		for range 2 {
 			conn, err := listener.Accept()
 			if err != nil {
@@ -242,7 +238,7 @@ func TestEventsBetweenCommandAndAnswerArePassedOver(t *testing.T) {
 			}
 			conn.Close()
 		}
-	}()
+	})
 	if err := qmp(t.Context(), path, "block_resize", map[string]any{"size": 1}); err != nil {
 		t.Error(err)
 	}

@@ -107,15 +107,13 @@ func openBench(t *testing.T, env Env) *bench {
 func (b *bench) startKeeper() func() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
-	wg.Add(1)
-	go func() {
-		defer wg.Done()
+	wg.Go(func() {
 		if err := attachd.Run(ctx, attachd.Config{
 			Socket: b.socket, StateDir: filepath.Join(b.Dir, "k"), OpTimeout: 15 * time.Second, Log: b.log,
 		}); err != nil {
 			b.t.Errorf("attach daemon: %v", err)
 		}
-	}()
+	})
 	client := attachd.NewClient(b.socket)
 	for range 100 {
 		if _, err := client.Ability(b.t.Context()); err == nil {

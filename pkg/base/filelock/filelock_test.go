@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func open(t *testing.T, path string) *File {
@@ -96,7 +96,7 @@ func TestABusyDeviceIsRetriedBriefly(t *testing.T) {
 		{"mounted", syscall.EBUSY, syscall.EBUSY, time.Hour, deviceTimeout},
 		{"missing", syscall.ENOENT, syscall.ENOENT, time.Hour, 0},
 	} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
 			_, err := retryWhileBusy(func() (*os.File, error) {
 				if time.Since(start) < test.lasts {

@@ -10,11 +10,10 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/keylock"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestWorkOfOneKeyNeverOverlapsAndOtherKeysRunBeside(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		group := keylock.NewGroup(time.Minute)
 		var running, overlaps atomic.Int32
 		var callers sync.WaitGroup
@@ -45,7 +44,7 @@ func TestWorkOfOneKeyNeverOverlapsAndOtherKeysRunBeside(t *testing.T) {
 }
 
 func TestCallerWhoseContextEndsIsReleasedAndTheWorkFinishes(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		group := keylock.NewGroup(time.Minute)
 		var finished atomic.Bool
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -66,7 +65,7 @@ func TestCallerWhoseContextEndsIsReleasedAndTheWorkFinishes(t *testing.T) {
 }
 
 func TestWaiterWhoGivesUpLeavesTheTurnToOthers(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		group := keylock.NewGroup(time.Minute)
 		slow := func(context.Context) (int, error) { time.Sleep(10 * time.Second); return 0, nil }
 		var callers sync.WaitGroup

@@ -14,9 +14,7 @@ func TestOneHolderAKeyAtATime(t *testing.T) {
 	locks := keylock.New()
 	inside, wg := 0, sync.WaitGroup{}
 	for range 50 {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			unlock, err := locks.Lock(t.Context(), "볼륨")
 			if err != nil {
 				t.Error(err)
@@ -27,7 +25,7 @@ func TestOneHolderAKeyAtATime(t *testing.T) {
 				t.Errorf("%d holders", inside)
 			}
 			inside--
-		}()
+		})
 	}
 	wg.Wait()
 }

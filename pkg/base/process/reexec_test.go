@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,7 +19,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 const reexecVariable = "HOLDFAST_TEST_REEXEC"
@@ -107,7 +107,7 @@ func requireNoWait(t *testing.T, p Process, exit func() error) {
 	if hasExited(p.PID) {
 		t.Fatal("the traced thread has not kept the process")
 	}
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		if _, err := Open(p); !errors.Is(err, fault.NotFound) || time.Since(start) > 0 {
 			t.Errorf("got %v after %s on the simulated clock", err, time.Since(start))

@@ -34,8 +34,8 @@ func ParseBytes(s string) (Bytes, error) {
 	t := strings.ToLower(strings.TrimSpace(s))
 	number, scale := t, 1.0
 	for _, u := range units {
-		if strings.HasSuffix(t, u.suffix) {
-			number, scale = strings.TrimSpace(strings.TrimSuffix(t, u.suffix)), u.size
+		if before, ok := strings.CutSuffix(t, u.suffix); ok {
+			number, scale = strings.TrimSpace(before), u.size
 			break
 		}
 	}

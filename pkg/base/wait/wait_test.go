@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestOnlyALargeCountDelaysTheNextOne(t *testing.T) {
@@ -27,7 +27,7 @@ func TestOnlyALargeCountDelaysTheNextOne(t *testing.T) {
 }
 
 func TestARepeatedErrorIsReportedOnce(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		results, reported := []error{fault.Busy, fault.Busy, fault.Denied, nil, fault.Denied, nil}, []error(nil)
 		Repeat(ctx, time.Minute, func() (err error) {

@@ -25,7 +25,7 @@ func conformOpen(t *testing.T, clients Clients) {
 	want(t, "open", err, nil)
 	size := uint64(image.Size())
 	var group errgroup.Group
-	for at := uint64(0); at < 8; at++ {
+	for at := range uint64(8) {
 		group.Go(func() error {
 			return image.WriteAt(ctx, bytes.Repeat([]byte{byte(at + 1)}, 6000), at*100_000)
 		})

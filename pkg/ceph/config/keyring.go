@@ -53,7 +53,7 @@ func EncodeKeyring(entities ...Entity) []byte {
 // the file's content.
 func ParseKeyring(data []byte, entity string) (storage.Secret, error) {
 	inside := false
-	for _, line := range strings.Split(string(data), "\n") {
+	for line := range strings.SplitSeq(string(data), "\n") {
 		line = strings.TrimSpace(line)
 		if strings.HasPrefix(line, "[") {
 			inside = line == "["+entity+"]"

@@ -25,14 +25,12 @@ func call[T any](ctx context.Context, c *cluster, what string, fn func() (T, err
 		return zero, fault.New(fault.Unavailable, "%s: this connection to Ceph was blocklisted or replaced; the next call reconnects", what)
 	}
 	done := make(chan outcome[T], 1)
-	c.dialer.calls.Add(1)
-	go func() {
-		defer c.dialer.calls.Done()
+	c.dialer.calls.Go(func() {
 		value, err := fn()
 		done <- outcome[T]{value, err}
 		c.leave()
 		trimSoon()
-	}()
+	})
 	select {
 	case o := <-done:
 		if o.err == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"sort"
 	"strings"
@@ -154,9 +155,7 @@ func repaired(cmd map[string]any, response []byte) []byte {
 // encodeCommand encodes cmd as JSON, with "format": "json" added.
 func encodeCommand(cmd map[string]any) ([]byte, error) {
 	full := map[string]any{"format": "json"}
-	for key, value := range cmd {
-		full[key] = value
-	}
+	maps.Copy(full, cmd)
 	line, err := json.Marshal(full)
 	if err != nil {
 		return nil, fmt.Errorf("encode command: %w", err)

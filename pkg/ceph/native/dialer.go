@@ -121,9 +121,7 @@ func (d *Dialer) slotFor(to ceph.Endpoint, as ceph.Credentials) (*slot, error) {
 	s := &slot{ready: make(chan struct{}), client: string(to.ID) + "\x00" + role, dialed: time.Now()}
 	d.slots[key] = s
 	s.probe.start(&d.calls, s.ready, to.Monitors, func(monitor string) error { return d.tryMonitor(monitor, as) })
-	d.calls.Add(1)
-	go func() {
-		defer d.calls.Done()
+	d.calls.Go(func() {
 		conn, err := d.connect(to, as, d.timeouts.Mon)
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -142,7 +140,7 @@ func (d *Dialer) slotFor(to ceph.Endpoint, as ceph.Credentials) (*slot, error) {
 			d.supersede(s)
 		}
 		close(s.ready)
-	}()
+	})
 	return s, nil
 }
 
@@ -194,11 +192,9 @@ func (d *Dialer) renew(key string, s *slot) bool {
 		return false
 	}
 	delete(d.slots, key)
-	d.calls.Add(1)
-	go func() {
-		defer d.calls.Done()
+	d.calls.Go(func() {
 		d.closeWhenIdle(s.cluster)
-	}()
+	})
 	return true
 }
 

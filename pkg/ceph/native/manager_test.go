@@ -5,15 +5,15 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // A call keeps waiting for a manager that responds to other requests, but gives up on a manager that is silent.
 func TestAManagerIsWaitedForWhileItAnswers(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const silence = 15 * time.Second
 		m := newManager(nil)
 		ctx, cancel := m.withIdleTimeout(t.Context(), silence)
@@ -34,7 +34,7 @@ func TestAManagerIsWaitedForWhileItAnswers(t *testing.T) {
 }
 
 func TestAnAnswerThatIsLostIsNotWaitedForForEver(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newManager(nil)
 		ctx, cancel := m.withIdleTimeout(t.Context(), time.Minute)
 		defer cancel()

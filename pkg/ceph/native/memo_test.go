@@ -3,13 +3,13 @@ package native
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestAFreshAnswerReplacesTheOneThatWasKept(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) { // no time passes
+	synctest.Test(t, func(t *testing.T) { // no time passes
 		m, requests := newMemo[int](), 0
 		query := func(context.Context) (int, error) { requests++; return requests, nil }
 		var got [4]int

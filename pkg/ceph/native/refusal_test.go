@@ -4,10 +4,10 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestADeadMonitorDoesNotHideThatTheOthersRefuseTheKey(t *testing.T) {
@@ -29,7 +29,7 @@ func TestADeadMonitorDoesNotHideThatTheOthersRefuseTheKey(t *testing.T) {
 		{[]string{"refusing", "slow"}, 3 * time.Second, nil, nil},
 		{[]string{"refusing", "dead"}, slowConnection / 2, timeout, fault.Unavailable}, // a quick attempt opens no further connection
 	} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var probe refusalProbe
 			var calls sync.WaitGroup
 			finished := make(chan struct{})

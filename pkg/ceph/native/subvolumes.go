@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strconv"
 	"syscall"
 
@@ -25,9 +26,7 @@ func (s *subvolumes) mgr(ctx context.Context, prefix, name string, more map[stri
 	if name != "" {
 		cmd["sub_name"] = name
 	}
-	for key, value := range more {
-		cmd[key] = value
-	}
+	maps.Copy(cmd, more)
 	out, err := s.cluster.Mgr(ctx, cmd, nil)
 	if err != nil {
 		return nil, fmt.Errorf("subvolume %s/%s/%s: %w", s.filesystem, s.group, name, err)

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // draining is a fake cluster that copies data for a while and may then report an OSD as safe to destroy.
@@ -46,7 +46,7 @@ func TestAnOSDIsWaitedForAsLongAsItsDataMoves(t *testing.T) {
 		"no room is left":                  {draining{copies: time.Hour}, fault.Precondition, time.Hour + 10*time.Minute},
 	} {
 		t.Run(what, func(t *testing.T) {
-			fakeclock.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				c.cluster.begun = time.Now()
 				err := (&Node{Cluster: c.cluster}).awaitDrained(t.Context(), 3)
 				if took := time.Since(c.cluster.begun); !errors.Is(err, c.want) || took < c.after || took > c.after+time.Minute {

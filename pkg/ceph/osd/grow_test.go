@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
@@ -17,7 +18,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // The values in the recorded label that ceph-osd wrote.
@@ -144,7 +144,7 @@ func TestAStackGrowsTheOSDThatIsOnItsVolume(t *testing.T) {
 func TestAWaitThatEndsDuringACallKeepsThePreviousResult(t *testing.T) {
 	dead := fault.New(fault.Unavailable, "no active mgr")
 	for _, previous := range []error{dead, nil} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			calls := 0
 			err := (&Node{Wait: time.Minute}).awaitThroughOutage(t.Context(), "consent", func(ctx context.Context) (bool, error) {
 				if calls++; calls == 1 {
@@ -161,7 +161,7 @@ func TestAWaitThatEndsDuringACallKeepsThePreviousResult(t *testing.T) {
 }
 
 func TestAWaitWhoseOnlyCallHangsReportsThatCall(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		hung := errors.New(`manager command "osd ok-to-stop"`)
 		err := (&Node{Wait: time.Minute}).awaitThroughOutage(t.Context(), "consent", func(ctx context.Context) (bool, error) {
 			<-ctx.Done()

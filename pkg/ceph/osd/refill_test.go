@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // refilling is a cluster that copies data for a while, and then has PGs in the given state.
@@ -49,7 +49,7 @@ func TestReplacementEndsOnlyWithAllCopies(t *testing.T) {
 		"no monitor is left":    {"", fault.Unavailable, time.Hour + 9*time.Minute},
 	} {
 		t.Run(what, func(t *testing.T) {
-			fakeclock.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				cluster := refilling{start: time.Now(), copies: time.Hour, then: c.then}
 				err := (&Node{Cluster: cluster}).refillStep(3).Do(t.Context())
 				if took := time.Since(cluster.start); !errors.Is(err, c.want) || took < c.after || took > c.after+2*time.Minute {

@@ -8,6 +8,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
 	"regexp"
 	"slices"
@@ -176,9 +177,7 @@ func (s *Store) put(ctx context.Context, key Key, path string, header http.Heade
 	if err != nil {
 		return err //nolint:wrapcheck // the caller adds context
 	}
-	for name, values := range header {
-		request.Header[name] = values
-	}
+	maps.Copy(request.Header, header)
 	if err := key.Sign(request, sha256.Sum256(body)); err != nil {
 		return err
 	}

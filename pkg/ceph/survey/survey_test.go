@@ -3,6 +3,7 @@ package survey_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -10,7 +11,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest/recorded"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
 	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // recordedCluster wraps a recorded cluster, and adds the queries that are not Ceph commands.
@@ -25,7 +25,7 @@ func (recordedCluster) Pools(context.Context) ([]ceph.PoolInfo, error) {
 // TestFiguresOfEachRelease queries recorded clusters, and then a cluster that has stopped responding.
 func TestFiguresOfEachRelease(t *testing.T) {
 	recorded.Each(t, "", func(t *testing.T, c recorded.Cluster) {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			gone := false
 			w := survey.Watcher{Connected: func() (ceph.Cluster, error) {
 				if gone {

@@ -93,12 +93,12 @@ func printRows(out io.Writer, title string, rows [][2]string, column, width int)
 func wrap(text string, width int) string {
 	var lines []string
 	open := false // the last line belongs to a paragraph that can continue
-	for _, line := range strings.Split(strings.TrimRight(text, " \n"), "\n") {
+	for line := range strings.SplitSeq(strings.TrimRight(text, " \n"), "\n") {
 		if line == "" || strings.HasPrefix(line, " ") {
 			lines, open = append(lines, line), false
 			continue
 		}
-		for _, word := range strings.Fields(line) {
+		for word := range strings.FieldsSeq(line) {
 			last := len(lines) - 1
 			if open && runewidth.StringWidth(lines[last])+1+runewidth.StringWidth(word) <= width {
 				lines[last] += " " + word

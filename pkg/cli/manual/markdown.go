@@ -89,7 +89,7 @@ type block struct {
 func blocks(text string) []block {
 	var list []block
 	open := false
-	for _, line := range strings.Split(strings.TrimSpace(text), "\n") {
+	for line := range strings.SplitSeq(strings.TrimSpace(text), "\n") {
 		if line == "" {
 			open = false
 			continue

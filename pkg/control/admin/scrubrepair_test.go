@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // scrubbedCeph has the inconsistent PG 1.0, and records the commands for it.
@@ -87,7 +87,7 @@ func TestScrubRepairNeedsProofForEveryObject(t *testing.T) {
 }
 
 func TestScrubRepairScrubsAgainRepairsOnceAndNamesTheDisk(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var r ScrubRepair
 		c := &scrubbedCeph{}
 		run := func(minutes int, want ...string) {

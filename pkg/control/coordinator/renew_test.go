@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // ended returns how often a started plan was cleaned up.
@@ -48,7 +48,7 @@ func waiting(o *other) func(*Worker) {
 }
 
 func TestAStepThatWaitsForEverIsCancelled(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m, o := newMemory(), &other{}
 		p := approved(t, m, "placement", 2)
 		worker(t, m, 0, waiting(o))
@@ -75,7 +75,7 @@ func TestWhatALeaderHasBegunIsFinishedByTheNextOne(t *testing.T) {
 		fsm.Running:   func(id plan.ID) fsm.Body { return &fsm.PausePlan{Plan: id, Why: "let me look"} },
 		fsm.Cancelled: func(id plan.ID) fsm.Body { return &fsm.Cancel{Plan: id} },
 	} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			m, o := newMemory(), &other{}
 			p := approved(t, m, "placement", 2)
 			worker(t, m, 0, waiting(o))
@@ -107,7 +107,7 @@ func TestWhatALeaderHasBegunIsFinishedByTheNextOne(t *testing.T) {
 }
 
 func TestAPlanThatTakesLongToMakeKeepsNoOtherBack(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p := approved(t, m, "placement", 2)
 		o := &other{why: "osd.3 is out", takes: 24 * time.Hour}
@@ -132,7 +132,7 @@ func TestAPlanThatTakesLongToMakeKeepsNoOtherBack(t *testing.T) {
 }
 
 func TestTheClusterIsComparedNowAndThen(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m, o := newMemory(), &other{}
 		approved(t, m, "placement", 2)
 		trouble := func(context.Context) (string, error) { return "OSD_NEARFULL", nil }

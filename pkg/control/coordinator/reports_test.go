@@ -19,7 +19,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/pki/pkitest"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func asAgent(ctx context.Context, node string) context.Context {
@@ -72,7 +71,7 @@ func TestReportsLiveInTheLeadersMemory(t *testing.T) {
 
 func TestALocateTravelsInTheResponseToAReport(t *testing.T) {
 	r := &reportServer{server: serverOn(t, newMemory(), "c1")}
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		put := func(node string, outcome *v1.LocateOutcome) *v1.LocateOrder {
 			response, _ := r.PutReport(asAgent(t.Context(), node), &v1.PutReportRequest{Report: []byte("{}"), Located: outcome})
 			return response.GetLocate()

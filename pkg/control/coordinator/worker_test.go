@@ -8,13 +8,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // memory is the log of a single member whose leadership the test controls.
@@ -165,7 +165,7 @@ func worker(t *testing.T, m *memory, takes time.Duration, set func(*Worker)) (be
 }
 
 func TestPlansOfDifferentSubjectsRunBesideEachOther(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
 		long, short := approved(t, m, "placement", 10), approved(t, m, "pool vms", 1)
 		worker(t, m, time.Hour, nil)
@@ -184,7 +184,7 @@ func TestPlansOfDifferentSubjectsRunBesideEachOther(t *testing.T) {
 }
 
 func TestAPlanThatNobodyKnowsToDoStops(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p := approved(t, m, "placement", 1)
 		first := uint64(time.Now().Unix()) // the term of the first lease, which is granted at once
@@ -199,7 +199,7 @@ func TestAPlanThatNobodyKnowsToDoStops(t *testing.T) {
 }
 
 func TestAPlanGoesFromTheCoordinatorToANode(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p := propose(t, "placement", `{"a":1}`, 2)
 		p.Steps[1].Executor, p.Steps[1].Kind = "node", "array-reshape"
@@ -222,7 +222,7 @@ func TestAPlanGoesFromTheCoordinatorToANode(t *testing.T) {
 }
 
 func TestPlansRestWhileThereIsTrouble(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p := approved(t, m, "placement", 3)
 		var mu sync.Mutex
@@ -260,7 +260,7 @@ func TestPlansRestWhileThereIsTrouble(t *testing.T) {
 }
 
 func TestWhoLeadsNoMoreWorksNoMore(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p := approved(t, m, "placement", 2)
 		begun := worker(t, m, time.Hour, nil)
@@ -344,7 +344,7 @@ func (o *other) Again(ctx context.Context, _ plan.Plan, records []executor.Recor
 }
 
 func TestAStalePlanIsSupersededOnceTheTroubleIsOver(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p := approved(t, m, "placement", 3)
 		m.do(t, &fsm.SetPolicy{Name: "cluster", Policy: &fsm.Policy{Approves: []plan.Kind{"wave"}}})
@@ -384,7 +384,7 @@ func TestAStalePlanIsSupersededOnceTheTroubleIsOver(t *testing.T) {
 }
 
 func TestAPlanThatCannotBePlannedAnewKeepsNoOtherBack(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p, pool := approved(t, m, "placement", 3), approved(t, m, "pool vms", 1)
 		m.do(t, &fsm.SetPolicy{Name: "cluster", Policy: &fsm.Policy{Approves: []plan.Kind{"wave"}}})
@@ -418,7 +418,7 @@ func TestAPlanThatCannotBePlannedAnewKeepsNoOtherBack(t *testing.T) {
 }
 
 func TestAPlanThatIsStaleNoMoreGoesOn(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p := approved(t, m, "placement", 3)
 		o := &other{}
@@ -437,7 +437,7 @@ func TestAPlanThatIsStaleNoMoreGoesOn(t *testing.T) {
 }
 
 func TestAPlanThatNobodyCanCompareKeepsNoOtherBack(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p, pool := approved(t, m, "placement", 3), approved(t, m, "pool vms", 1)
 		worker(t, m, time.Minute, func(w *Worker) { w.Replanner = &other{deaf: errors.New("the map cannot be read")} })
@@ -452,7 +452,7 @@ func TestAPlanThatNobodyCanCompareKeepsNoOtherBack(t *testing.T) {
 }
 
 func TestWorkEndsWithItsLease(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p := approved(t, m, "placement", 1)
 		done := make(chan struct{})

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands/commandstest"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // members is a cluster in which m2 sends for the machines that are down.
@@ -74,7 +74,7 @@ func (c *members) expect(machine, want string) {
 }
 
 func TestOneMemberSendsForAMachineThatIsDown(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newMembers(t)
 		c.expect("m2", "phone")
 		c.down = []string{"m1"}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -17,7 +18,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // world runs a Notifier on a simulated clock, with a store in memory and a sender that records.
@@ -38,7 +38,7 @@ type world struct {
 }
 
 func simulate(t *testing.T, test func(*world)) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, names: []string{"a"}, sent: map[string]*[]Message{"a": {}, "b": {}}}
 		w.restart()
 		test(w)

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // TestAPoolOfANamedSizeIsSpreadAnew changes a pool's failure domain and checks that nothing is left to plan afterwards.
@@ -28,7 +28,7 @@ func TestAPoolOfANamedSizeIsSpreadAnew(t *testing.T) {
 		"another class of disk": {placement.Policy{Size: 3, Class: "ssd"}, 1, 3, "create another pool and move the data"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fakeclock.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := newFake(t, []string{"1", "1", "1", "1"}[:c.hosts]...)
 				f.crush.Rules[0].Steps[1].Arg2 = c.over
 				c.policy.Bytes = 1e12

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
@@ -13,7 +14,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // hostsOfTwo returns a cluster whose hosts have two OSDs each. If zones is set, each host is in its own zone. Pool vms is spread over
@@ -97,7 +97,7 @@ func TestAFailureDomainIsNeverWeakenedSilently(t *testing.T) {
 
 func TestAPoolThatIsSpreadTooNarrowlyGetsAPlan(t *testing.T) {
 	for zones, message := range map[bool]string{false: "spread over osds -> hosts", true: "spread over osds -> zone"} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f, policy := hostsOfTwo(t, 3, zones), placement.Policy{Domain: "zone", Size: 3}
 			f.crush.Rules[0].Steps[1].Arg2 = 0
 			p, err := planFor(t, f, "vms", policy)
@@ -114,7 +114,7 @@ func TestAPoolThatIsSpreadTooNarrowlyGetsAPlan(t *testing.T) {
 
 func TestLoweringMinSizeToOneIsAKindOfItsOwn(t *testing.T) {
 	for _, domain := range []string{"host", "osd"} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f := hostsOfTwo(t, 3, false)
 			p, err := planFor(t, f, "vms", placement.Policy{Size: 2, Domain: domain})
 			if err != nil || p.Steps[0].Kind != KindMinSizeOne || !strings.Contains(p.What, "a single copy") {
@@ -126,7 +126,7 @@ func TestLoweringMinSizeToOneIsAKindOfItsOwn(t *testing.T) {
 }
 
 func TestAPoolOfUpGetsPGsForNewOSDs(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := hostsOfTwo(t, 4, false)
 		k := Keeper{Connected: func() (ceph.Cluster, error) { return f, nil }, RaisesPGs: true}
 		pool := f.pools[0]

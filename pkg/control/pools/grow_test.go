@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"testing"
+	"testing/synctest"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
@@ -13,7 +14,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // joinedCeph is a cluster with one copy on host h0, whose other hosts have OSDs without a weight.
@@ -94,7 +94,7 @@ func TestNewOSDsGetTheirWeightsAfterThePoolsHaveMoreCopies(t *testing.T) {
 		"three unequal hosts": {[]crush.Weight{200, 200}, State{Size: 3, MinSize: 2, PGs: 8, Rule: "over_hosts_10000_tries"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fakeclock.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := joined(t, c.weights...)
 				p, err := f.plan(t, "")
 				if err != nil || len(p.Steps) != 1 || p.Steps[0].Kind != KindGrow {
@@ -127,7 +127,7 @@ func TestSomePlansSetNoWeights(t *testing.T) {
 }
 
 func TestAReplacementHostGivesAnUndersizedPoolItsCopyBack(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := joined(t, 1, 1)
 		f.crush, f.listed = mapOf(t, []string{"1", "1", "0"}), f.listed[1:]
 		vms := f.pools[0]

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -19,7 +20,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // rules are the CRUSH rules of the fake's pools.
@@ -261,7 +261,7 @@ func TestSizesOfErasureCodedPoolsAreLeftAlone(t *testing.T) {
 
 // TestAPoolIsSetThroughElections raises min_size, which has to wait for the copies.
 func TestAPoolIsSetThroughElections(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t, "1", "1", "1", "1", "1")
 		s, err := setting(t, f, "vms", placement.Policy{Bytes: 2e12, Failures: 4})
 		if err != nil || s.To.Size != 5 || s.To.MinSize != 4 {
@@ -311,7 +311,7 @@ func TestAPoolThatIsLargerThanTheOneToBeMadeIsAnothers(t *testing.T) {
 
 // TestCopiesThatAreNotMadeEndAStep checks that a step fails if copies or PGs are not created, and can be resumed once they are.
 func TestCopiesThatAreNotMadeEndAStep(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t, "1", "1", "1", "1", "1")
 		s, err := setting(t, f, "vms", placement.Policy{Bytes: 2e12, Failures: 4})
 		if err != nil {

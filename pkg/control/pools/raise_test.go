@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
@@ -12,7 +13,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // grown returns a cluster that started with one disk and now has three hosts.
@@ -40,7 +40,7 @@ func raising(t *testing.T, f *fakeCeph, name, policy string) (plan.Plan, error) 
 }
 
 func TestAClusterThatGrewGetsItsCopies(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := grown(t)
 		p, err := raising(t, f, "", "")
 		if err != nil || len(p.Steps) != 1 || p.Token() != string(p.ID) ||

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 const zoneType = 9
@@ -24,7 +24,7 @@ func moving(hostsAndZones ...string) *coordinatorv1.PlanRebalanceRequest {
 
 // TestHostsMoveIntoZones gives a cluster its first zones, and then moves a host while the pool's failure domain is the zone.
 func TestHostsMoveIntoZones(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		apply := func(r *coordinatorv1.PlanRebalanceRequest) {
 			t.Helper()

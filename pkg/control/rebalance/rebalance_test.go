@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -16,7 +17,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // journal keeps records in memory.
@@ -99,7 +99,7 @@ func reached(t *testing.T, f *fakeCeph, p plan.Plan) {
 }
 
 func TestAHostIsAddedAndAnotherDrainedAndRemoved(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		for i, r := range []*coordinatorv1.PlanRebalanceRequest{
 			adding(),
@@ -124,7 +124,7 @@ func TestAHostIsAddedAndAnotherDrainedAndRemoved(t *testing.T) {
 
 // TestAPlanGoesOnFromWhereverItWasEnded interrupts a run at each of its journal records in turn, and at each cluster command.
 func TestAPlanGoesOnFromWhereverItWasEnded(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := planned(t, newFake(t), adding())
 		gone := errors.New("the process is gone")
 		for n := 0; ; n++ {
@@ -168,7 +168,7 @@ func TestAPlanGoesOnFromWhereverItWasEnded(t *testing.T) {
 }
 
 func TestAnElectionIsSatOut(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, n := newFake(t), 0
 		p := planned(t, f, adding())
 		f.fail = func(prefix string) error {
@@ -186,7 +186,7 @@ func TestAnElectionIsSatOut(t *testing.T) {
 }
 
 func TestAStepStopsWhereSomebodyElseChangedTheMap(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		p := planned(t, f, adding())
 		if err := f.crush.SetItemWeight(3, 5<<16); err != nil {
@@ -281,7 +281,7 @@ func TestTheThrottleIsKept(t *testing.T) {
 		"one backfill at a time": {Throttle{Backfills: 1}, func(plan.Plan) time.Duration { return 0 }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fakeclock.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := newFake(t)
 				p := planned(t, f, &coordinatorv1.PlanRebalanceRequest{})
 				start := time.Now()
@@ -301,7 +301,7 @@ func TestTheThrottleIsKept(t *testing.T) {
 }
 
 func TestNothingMovesWhileCommitsAreSlow(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		f.latency = 80
 		p := planned(t, f, &coordinatorv1.PlanRebalanceRequest{})

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -13,7 +14,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // addRule adds a rule that no pool uses, as happens while a pool is created.
@@ -42,7 +42,7 @@ func once(f *fakeCeph, prefix string, do func()) {
 func TestPoolsAreMadeBesideAChangeOfTheMap(t *testing.T) {
 	for _, at := range []string{"osd dump", "osd set", "osd pg-upmap-items", "osd unset"} {
 		t.Run(at, func(t *testing.T) {
-			fakeclock.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := newFake(t)
 				r := adding()
 				r.Changes = append(r.Changes, &coordinatorv1.OSDChange{Verb: coordinatorv1.OSDChange_VERB_DRAIN, Host: "h3"})
@@ -65,7 +65,7 @@ func TestPoolsAreMadeBesideAChangeOfTheMap(t *testing.T) {
 // TestAPlanIsStaleWhereTheMapIsNotAsItsNextStepExpects sets the weights that a later step expects while an earlier map change is in
 // progress.
 func TestAPlanIsStaleWhereTheMapIsNotAsItsNextStepExpects(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, j := newFake(t), &journal{}
 		r := adding()
 		r.Changes = append(r.Changes, &coordinatorv1.OSDChange{Verb: coordinatorv1.OSDChange_VERB_DRAIN, Host: "h3"})
@@ -99,7 +99,7 @@ func TestAPlanIsStaleWhereTheMapIsNotAsItsNextStepExpects(t *testing.T) {
 // meanwhile.
 func TestWhoFinishesAfterHavingStoodStillChangesNothing(t *testing.T) {
 	for _, at := range []string{"osd pg-upmap-items", "osd unset"} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f, j := newFake(t), &journal{}
 			p := planned(t, f, adding())
 			ctx, cancel := context.WithCancel(t.Context())
@@ -142,7 +142,7 @@ func TestWhoFinishesAfterHavingStoodStillChangesNothing(t *testing.T) {
 // TestAPersonsFlagIsLeftAlone has an administrator set norebalance, once before a map change and once while data moves after the change.
 func TestAPersonsFlagIsLeftAlone(t *testing.T) {
 	for _, at := range []string{"osd dump", "pg stat"} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f, j := newFake(t), &journal{}
 			p := planned(t, f, adding())
 			f.fail = func(prefix string) error {
@@ -165,7 +165,7 @@ func TestAPersonsFlagIsLeftAlone(t *testing.T) {
 // TestAFlagThatIsSetBeforeACancelIsLeftAlone covers an administrator who sets norebalance and then cancels the plan, to stop all data
 // movement.
 func TestAFlagThatIsSetBeforeACancelIsLeftAlone(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, j := newFake(t), &journal{}
 		p := planned(t, f, adding())
 		ctx, cancel := context.WithCancel(t.Context())
@@ -188,7 +188,7 @@ func TestAFlagThatIsSetBeforeACancelIsLeftAlone(t *testing.T) {
 
 // TestMovementIsNotLetGoBeforeUpmapsKeepData has the monitors refuse upmaps for a while, during both the run and its cleanup.
 func TestMovementIsNotLetGoBeforeUpmapsKeepData(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, j := newFake(t), &journal{}
 		p := planned(t, f, adding())
 		f.fail = func(prefix string) error {
@@ -223,7 +223,7 @@ func TestAChangeOfAnOlderProgramIsNotTouched(t *testing.T) {
 // TestACommandIsDecidedBeforeARunEnds cancels a run while a monitor is slow to respond.
 func TestACommandIsDecidedBeforeARunEnds(t *testing.T) {
 	for _, at := range []string{"osd set", "osd setcrushmap", "osd pg-upmap-items", "osd unset"} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f := newFake(t)
 			p := planned(t, f, adding())
 			ctx, cancel := context.WithCancel(t.Context())
@@ -262,7 +262,7 @@ func (c cut) Mon(ctx context.Context, cmd map[string]any, input []byte) ([]byte,
 
 // TestWhatIsRemovedWithoutWeightIsRemoved checks that a change that moves no data is still applied.
 func TestWhatIsRemovedWithoutWeightIsRemoved(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		for _, verb := range []coordinatorv1.OSDChange_Verb{coordinatorv1.OSDChange_VERB_DRAIN, coordinatorv1.OSDChange_VERB_REMOVE} {
 			if err := run(t, f, planned(t, f, &coordinatorv1.PlanRebalanceRequest{Changes: []*coordinatorv1.OSDChange{{Verb: verb, Host: "h3"}}}),
@@ -306,7 +306,7 @@ func TestOSDsWithoutWeightPlaceNothing(t *testing.T) {
 // TestAFlagThatAPersonSetsWhileDataMovesStays checks that an administrator's norebalance flag stays set, even if the leader dies and the
 // next leader continues the plan.
 func TestAFlagThatAPersonSetsWhileDataMovesStays(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, j := newFake(t), &journal{}
 		p := planned(t, f, adding())
 		ctx, cancel := context.WithCancel(t.Context())
@@ -332,7 +332,7 @@ func TestAFlagThatAPersonSetsWhileDataMovesStays(t *testing.T) {
 
 // TestAFlagThatCouldNotBeLiftedIsLiftedWhenThePlanGoesOn makes the monitors unavailable for longer than a step's timeout.
 func TestAFlagThatCouldNotBeLiftedIsLiftedWhenThePlanGoesOn(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, j := newFake(t), &journal{}
 		p := planned(t, f, adding())
 		f.fail = func(prefix string) error {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -19,11 +20,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestAPlanIsMadeAnewForWhatIsLeft(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		r := adding()
 		r.Changes = append(r.Changes, &coordinatorv1.OSDChange{Verb: coordinatorv1.OSDChange_VERB_DRAIN, Host: "h3"})
@@ -86,7 +86,7 @@ func changes(prefix string) bool {
 
 // TestMovementIsLetGoWherePlansAreMadeAnew interrupts a plan at each of its commands in turn, marks an OSD out and replans the remainder.
 func TestMovementIsLetGoWherePlansAreMadeAnew(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := planned(t, newFake(t), adding())
 		for n := 1; ; n++ {
 			f, j, requests := newFake(t), &journal{}, 0
@@ -131,7 +131,7 @@ func TestMovementIsLetGoWherePlansAreMadeAnew(t *testing.T) {
 }
 
 func TestAChangeThatFailsLetsMovementGo(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		p := planned(t, f, adding())
 		f.fail = func(prefix string) error {
@@ -167,7 +167,7 @@ func TestNothingIsPlannedForClientsThatDoNotKnowUpmaps(t *testing.T) {
 }
 
 func TestAWaveSaysThatNothingMayMove(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		p := planned(t, f, &coordinatorv1.PlanRebalanceRequest{})
 		f.flags[flagNorebalance] = true
@@ -208,7 +208,7 @@ func TestAWaveSaysThatNothingMayMove(t *testing.T) {
 // TestALeaderThatStoodStillPutsNothingBack lets another leader finish the change and the next wave while the first leader is stalled
 // setting upmaps.
 func TestALeaderThatStoodStillPutsNothingBack(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		p := planned(t, f, adding())
 		n := 0
@@ -263,7 +263,7 @@ func TestAPlanIsMadeAnewAsItWasAskedFor(t *testing.T) {
 }
 
 func TestTheBalanceIsLookedAtByTheLeaderNowAndThen(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		p := planner(f)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -301,7 +301,7 @@ func TestAPlanSaysWhichClassItGivesToOSDsOfNone(t *testing.T) {
 }
 
 func TestAPlanIsSuggestedOnlyForPinnedPools(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		adviser := planner(f)
 		suggested := func() plan.Plan {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -14,7 +15,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // waveOf returns the first step of a balancing plan. It also returns the total bytes moved, indexed by the number of upmaps that have been
@@ -38,7 +38,7 @@ func waveOf(t *testing.T, f *fakeCeph) (step plan.Step, bytes []storage.Bytes) {
 
 // TestOneBackfillAtATimeHoldsForTheNextLeader interrupts a wave once its first PG has started a slow move.
 func TestOneBackfillAtATimeHoldsForTheNextLeader(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		f.slow = 20
 		step, _ := waveOf(t, f)
@@ -61,7 +61,7 @@ func TestOneBackfillAtATimeHoldsForTheNextLeader(t *testing.T) {
 }
 
 func TestNoMoreIsLetMoveOnceThereIsTrouble(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		step, bytes := waveOf(t, f)
 		created, err := Steps(f, func() Throttle { return Throttle{Bytes: bytes[1] / 60} })[KindWave](step, func(executor.Progress) {})
@@ -89,7 +89,7 @@ func TestNoMoreIsLetMoveOnceThereIsTrouble(t *testing.T) {
 }
 
 func TestProgressTellsOfWhatWasLetMove(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		step, bytes := waveOf(t, f)
 		var last executor.Progress
@@ -111,7 +111,7 @@ func TestProgressTellsOfWhatWasLetMove(t *testing.T) {
 // TestStepsReportWhileTheyWork checks that steps report progress regularly, because a step that stays silent for a minute is considered
 // stalled and is taken away from its executor.
 func TestStepsReportWhileTheyWork(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		p := planned(t, f, adding())
 		last, start, longest := time.Now(), time.Now(), time.Duration(0)
@@ -143,7 +143,7 @@ func TestStepsReportWhileTheyWork(t *testing.T) {
 }
 
 func TestAWaveEndsWhereSomebodyElseChangedTheWeights(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		p := planned(t, f, &coordinatorv1.PlanRebalanceRequest{})
 		change := func(how func() error) {
@@ -174,7 +174,7 @@ func TestAWaveEndsWhereSomebodyElseChangedTheWeights(t *testing.T) {
 }
 
 func TestAWaveDoesNotWaitForPGsThatStayAsTheyAre(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		f.others = []string{"active+clean+inconsistent", "active+undersized", "active+undersized+degraded", "active+clean+remapped"}
 		p, start := planned(t, f, adding()), time.Now()
@@ -185,7 +185,7 @@ func TestAWaveDoesNotWaitForPGsThatStayAsTheyAre(t *testing.T) {
 }
 
 func TestAWaveSaysWhatItWaitsFor(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		f.others = []string{"active+remapped+backfill_toofull"}
 		f.fail = func(prefix string) error {
@@ -208,7 +208,7 @@ func TestAWaveSaysWhatItWaitsFor(t *testing.T) {
 }
 
 func TestANewRateCountsAtOnce(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		p, start := planned(t, f, adding()), time.Now()
 		bounds := func() Throttle {
@@ -224,7 +224,7 @@ func TestANewRateCountsAtOnce(t *testing.T) {
 }
 
 func TestAWaveWaitsForOSDsThatAreDown(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, j := newFake(t), &journal{}
 		p := planned(t, f, adding())
 		f.down = true
@@ -255,7 +255,7 @@ func TestAWaveWaitsForOSDsThatAreDown(t *testing.T) {
 }
 
 func TestOSDsThatHaveNoPartInAWaveMayBeDown(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		f.down = true // osd.6 and osd.7 are in no bucket
 		start := time.Now()
@@ -267,7 +267,7 @@ func TestOSDsThatHaveNoPartInAWaveMayBeDown(t *testing.T) {
 
 // TestASecondWithoutCommitsDoesNotOpenTheThrottle has a client that writes every few seconds. OSDs report a latency of 0 in between.
 func TestASecondWithoutCommitsDoesNotOpenTheThrottle(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		step, _ := waveOf(t, f)
 		created, err := Steps(f, func() Throttle { return Throttle{Latency: 30 * time.Millisecond} })[KindWave](step, func(executor.Progress) {})

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func slowOps(summary, quorum string, muted bool) (s commands.Status) {
@@ -79,7 +79,7 @@ func TestOnlyAMonitorWhoseOwnOperationIsOldIsStuck(t *testing.T) {
 		{opAges{"b": {290.5}}, "b", nil},
 		{opAges{"b": {35}}, "", fault.Unavailable},
 	} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var m StuckMonitor
 			got, op, err := m.Find(t.Context(), c.ages, s, time.Now())
 			if got != c.want || !errors.Is(err, c.wantErr) || got != "" && op.AgeSeconds != 290.5 {

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 	"github.com/holdfast-storage/holdfast/tests/harness/supportarchive"
 )
 
@@ -27,7 +27,7 @@ func textItem(name, text string, err error) Item {
 
 func TestFailuresAndHangsAreListedAndTheRestIsCollected(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a.tar.gz")
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
 		defer close(release)
 		hangs := func(name string) Item {
@@ -59,7 +59,7 @@ func TestFailuresAndHangsAreListedAndTheRestIsCollected(t *testing.T) {
 
 func TestASourceThatWasSlowGetsASecondAttempt(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a.tar.gz")
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		hangs := func(name string, times int32) Item {
 			var calls atomic.Int32
 			return Item{Name: name, Get: func(ctx context.Context, w io.Writer) error {

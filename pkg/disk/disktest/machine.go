@@ -4,6 +4,7 @@ package disktest
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -118,9 +119,7 @@ func (d Disk) files() map[string]string {
 		files[name+"/partition"], files[name+"/start"], files[name+"/size"] = fmt.Sprint(i+1), fmt.Sprint(2048*(i+1)), "2048"
 		files[name+"/dev"] = fmt.Sprintf("259:%s%d", strings.TrimPrefix(d.Device, "8:"), i)
 	}
-	for name, text := range d.Attributes {
-		files[name] = text
-	}
+	maps.Copy(files, d.Attributes)
 	return files
 }
 

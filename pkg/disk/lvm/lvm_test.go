@@ -83,7 +83,7 @@ func TestLVMOpensArraysAlone(t *testing.T) {
 		_, list, given := strings.Cut(run.ran[0].String(), "filter=[")
 		list, _, _ = strings.Cut(list, "]}")
 		opens := func(name string) bool {
-			for _, entry := range strings.Split(list, ",") {
+			for entry := range strings.SplitSeq(list, ",") {
 				entry = strings.Trim(entry, `"`)
 				if regexp.MustCompile(strings.Trim(entry[1:], "|")).MatchString(name) {
 					return entry[0] == 'a'

@@ -159,7 +159,7 @@ func TestPackedImagesAreRead(t *testing.T) {
 	want := digest(t, open(t, rawDisk(t, ".", 4*mib, 1)))
 	tool(t, "zstd", "--version")
 	tool(t, "sh", "-c", packedImages)
-	for _, path := range strings.Fields("raw.img.gz signed.img.gz box.img.xz box.img.zst mac.ova gz.ova chunks.ova ovirt.ova vmware.box " +
+	for path := range strings.FieldsSeq("raw.img.gz signed.img.gz box.img.xz box.img.zst mac.ova gz.ova chunks.ova ovirt.ova vmware.box " +
 		"libvirt.box sparse.tar two.box:b.vmdk") {
 		i := open(t, path)
 		if digest(t, i) != want {

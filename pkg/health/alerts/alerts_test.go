@@ -70,7 +70,7 @@ func TestRunbooksAreThoseThatTheirPageNames(t *testing.T) {
 	}
 	sections := map[codes.Code]string{}
 	for _, m := range regexp.MustCompile("(?m)^\\| (`HF-.*`) \\| \\[.*\\]\\(#(.*)\\) \\|$").FindAllStringSubmatch(string(data), -1) {
-		for _, c := range strings.Split(m[1], ", ") {
+		for c := range strings.SplitSeq(m[1], ", ") {
 			sections[codes.Code(strings.Trim(c, "`"))] = m[2]
 		}
 	}

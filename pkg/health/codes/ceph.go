@@ -62,7 +62,7 @@ func IsCeph(name string) bool {
 // Checks returns the names of Ceph's health checks that Holdfast shows as c.
 func Checks(c Code) []string {
 	var names []string
-	for _, name := range strings.Fields(cephChecks) {
+	for name := range strings.FieldsSeq(cephChecks) {
 		if OfCeph(name) == c {
 			names = append(names, name)
 		}

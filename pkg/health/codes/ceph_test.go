@@ -6,7 +6,7 @@ import (
 )
 
 func TestEveryCheckOfCephHasACode(t *testing.T) {
-	for _, name := range strings.Fields(cephChecks) {
+	for name := range strings.FieldsSeq(cephChecks) {
 		if _, ok := Explain(OfCeph(name)); !ok || !IsCeph(name) {
 			t.Errorf("%s has no text", name)
 		}

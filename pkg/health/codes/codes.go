@@ -3,7 +3,7 @@
 package codes
 
 import (
-	"sort"
+	"slices"
 )
 
 // Code names one fault. A code never changes its meaning.
@@ -119,6 +119,6 @@ func All() []Code {
 	for c := range texts() {
 		list = append(list, c)
 	}
-	sort.Slice(list, func(i, j int) bool { return list[i] < list[j] })
+	slices.Sort(list)
 	return list
 }

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 type runner func(ctx context.Context, args []string) (string, error)
@@ -21,7 +21,7 @@ func (r runner) Run(ctx context.Context, cmd command.Cmd) (command.Result, error
 }
 
 func TestThePodOfADeadNodeIsPassedOver(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var dead []string
 		client := Client{Namespace: "ceph", Runner: runner(func(ctx context.Context, args []string) (string, error) {
 			if args[0] == "exec" && slices.Contains(dead, args[1]) {
@@ -43,7 +43,7 @@ func TestThePodOfADeadNodeIsPassedOver(t *testing.T) {
 }
 
 func TestTheOperatorRunsWhileItRenewsItsLease(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		for name, c := range map[string]struct {
 			holder  string

@@ -222,7 +222,7 @@ func (c *clusterReconciler) countAgentNodes(ctx context.Context, spec v1alpha1.C
 
 // devicesOf returns the loop devices that count as a node's disks. It is for tests, whose nodes share one machine's devices.
 func (c *clusterReconciler) devicesOf(node string) (list []string) {
-	for _, word := range strings.Split(c.Devices, ",") {
+	for word := range strings.SplitSeq(c.Devices, ",") {
 		if name, device, ok := strings.Cut(word, "="); ok && name == node {
 			list = append(list, device)
 		}

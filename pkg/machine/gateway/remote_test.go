@@ -8,7 +8,7 @@ import (
 
 func TestOtherMachinesGetAnAddressThatTheyReach(t *testing.T) {
 	parse := func(text string) (list []net.IP) {
-		for _, word := range strings.Fields(text) {
+		for word := range strings.FieldsSeq(text) {
 			list = append(list, net.ParseIP(word))
 		}
 		return list

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -29,7 +30,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // world is a cluster of three machines with real files. Each contact with Ceph, the roster or another machine is an event, after which the
@@ -283,7 +283,7 @@ func TestARotationCanBeRepeatedAfterAPowerCutAtAnyPoint(t *testing.T) {
 	for victim := range 3 {
 		t.Run(fmt.Sprint("m", victim+1), func(t *testing.T) {
 			for cutAt, wasCut := 1, true; wasCut && !t.Failed(); cutAt++ {
-				fakeclock.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					w := newWorld(t)
 					w.victim, w.cutAt = w.machines[victim], cutAt
 					_, _ = w.machines[1].rotate()
@@ -313,7 +313,7 @@ func TestARotationIsRefusedUnlessEveryMachineCanTakePart(t *testing.T) {
 		"m3 has not finished its join":     func(w *world) { w.list.Machines[2].Stage = roster.Joining },
 		"not replaced: m3: cannot unmount": func(w *world) { w.machines[2].isBusy = true },
 	} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
 			prepare(w)
 			if _, err := w.machines[1].rotate(); err == nil || !strings.Contains(err.Error(), want) {
@@ -332,7 +332,7 @@ func TestARotationIsRefusedUnlessEveryMachineCanTakePart(t *testing.T) {
 }
 
 func TestAMachineThatIsStolenDuringARotationNeedsAnotherOne(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		m1 := w.machines[0]
 		plan, err := m1.rotate()
@@ -360,7 +360,7 @@ func TestAMachineThatIsStolenDuringARotationNeedsAnotherOne(t *testing.T) {
 }
 
 func TestOldKeysThatReturnFailTheRotation(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		plan, err := w.machines[0].rotate()
 		w.must(err)
@@ -377,7 +377,7 @@ func TestOldKeysThatReturnFailTheRotation(t *testing.T) {
 }
 
 func TestAJournalThatIsCopiedFromAnotherMachineIsApplied(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		m1, m3 := w.machines[0], w.machines[2]
 		_, err := m1.rotate()

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -154,9 +155,7 @@ func (e *Encryption) allModes(ctx context.Context) (all modes, err error) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		for name, isSecure := range one.Secure {
-			all.Secure[name] = isSecure
-		}
+		maps.Copy(all.Secure, one.Secure)
 		all.V1Clients = append(all.V1Clients, one.V1Clients...)
 		for _, path := range one.OnLoopback {
 			all.OnLoopback = append(all.OnLoopback, fmt.Sprintf("%s on %s, which was mounted before the first invitation", path, m.Name))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -12,7 +13,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout/decide"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // scriptedManager returns its errors in turn and repeats the last one. A nil error agrees to a stop. Like a real connection, it fails once
@@ -46,7 +46,7 @@ func TestAnUpgradeOffersAPauseOnlyAfterARefusal(t *testing.T) {
 		"a refusal":         {errs: []error{silence, refusal}, want: refusal, offersPause: true},
 		"no answer anymore": {errs: []error{refusal, silence}, want: silence},
 	} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			_, err := awaitConsent(t.Context(), rolloutOfOneOSD(c.errs...), time.Minute)
 			if c.want == nil && err == nil {
 				return
@@ -60,7 +60,7 @@ func TestAnUpgradeOffersAPauseOnlyAfterARefusal(t *testing.T) {
 }
 
 func TestAnUpgradeWithAPauseKeepsWaitingForASlowManager(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := rolloutOfOneOSD(fault.New(fault.Unavailable, "the manager does not respond"))
 		r.AllowPause = true
 		if step, err := awaitConsent(t.Context(), r, time.Minute); err != nil || step.Kind != rollout.Wait {

@@ -6,12 +6,12 @@ import (
 	"net/netip"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/share/sharestore"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func newStore(t *testing.T, address string) sharestore.Store {
@@ -31,7 +31,7 @@ func suspicious() candidate {
 }
 
 func TestTwoMachinesNeverHaveALease(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		st := newStore(t, "10.0.0.5/24")
 		var mu sync.Mutex
 		var machines sync.WaitGroup
@@ -81,7 +81,7 @@ func TestWhenAnotherMachineTakesOver(t *testing.T) {
 		"no address":            {"", unfit, suspicious(), "a"},
 		"the holder is removed": {"", unfit, gone, "b"},
 	} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			st := newStore(t, test.address)
 			a, b := election{machine: "a"}, election{machine: "b"}
 			for range 10 {
@@ -98,7 +98,7 @@ func TestWhenAnotherMachineTakesOver(t *testing.T) {
 }
 
 func TestAHolderThatKeepsFailingYieldsForAWhile(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var f failures
 		started := time.Now()
 		for ; !f.shouldYield() && time.Since(started) < time.Hour; time.Sleep(passInterval) {

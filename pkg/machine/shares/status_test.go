@@ -3,12 +3,12 @@ package shares
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/share"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestAShareIsAvailableOnlyWithRecentEvidence(t *testing.T) {
@@ -34,7 +34,7 @@ func TestAShareIsAvailableOnlyWithRecentEvidence(t *testing.T) {
 }
 
 func TestAnInterruptedChangeOfAPasswordTakesEffect(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var cache passwordCache
 		for _, stored := range []string{"old", "new"} {
 			read := func(context.Context, []share.User) (map[int]string, error) { return map[int]string{1: stored}, nil }

@@ -8,13 +8,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout"
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // upgrading is a cluster in the middle of an upgrade. Its required release is Ceph 18, its monitor runs Ceph 20, and its map still lists a
@@ -66,7 +66,7 @@ func TestASingleMachineFinalizesAnUpgradeOnlyWhenAllOSDsHaveItAndWork(t *testing
 		"some data is degraded":  {osds: []string{"20.2.4"}, pgs: "active+undersized"},
 		"cannot be undone":       {osds: []string{"20.2.4"}, pgs: "active+clean"},
 	} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			m := singleMachine{ceph: u, installed: config.Version{Major: 20, Minor: 2, Patch: 4}, outdated: func() []string { return nil }}
 			notes := ""
 			err := m.finalize(t.Context(), func(context.Context) bool { return false }, func(text string) { notes += text })

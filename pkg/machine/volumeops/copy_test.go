@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestACloneWaitsOnlyWhileCephIsCopying(t *testing.T) {
@@ -30,7 +30,7 @@ func TestACloneWaitsOnlyWhileCephIsCopying(t *testing.T) {
 		"a manager that stays away":    {append(repeat(running, 1), repeat(unknown, 5)...), "the call did not finish"},
 		"a copy that is never started": {repeat(pending, 100), "Ceph has not started the copy"},
 	} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			calls := 0
 			c := volumeCopy{
 				create: func(ctx context.Context) (csiclient.Volume, error) {

@@ -12,13 +12,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/share"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestAMissingPackageIsNamed(t *testing.T) {
@@ -58,7 +58,7 @@ func TestNoProcessIsKilledOutsideOfTheSandbox(t *testing.T) {
 }
 
 func TestTimeWithoutChecksDoesNotCountAsAHang(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var s Streak
 		s.Extend()
 		time.Sleep(time.Hour)
@@ -82,7 +82,7 @@ func TestTwoNFSServersHaveNoIdentityInCommon(t *testing.T) {
 }
 
 func TestAnNFSServerThatRejectsItsConfigurationIsStopped(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for output, wantFailure := range map[string]bool{"CRIT :Error while parsing\n": true, "EVENT :Reread exports complete\n": false} {
 			g := &newServer(slog.New(slog.DiscardHandler)).ganesha
 			g.isReloading.Store(true)

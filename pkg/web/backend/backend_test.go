@@ -24,7 +24,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/web/model"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 // machine is a cluster without coordinators. Tests change it between overviews, while no read is running.
@@ -91,7 +90,7 @@ func after(t *testing.T, b *Backend, d time.Duration) model.Overview {
 }
 
 func TestAHungSourceDelaysNoOtherAndIsNeverHealthy(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, idle := range []time.Duration{2 * time.Second, time.Minute} {
 			m := &machine{node: agentapi.Node{Name: "n"}}
 			b := m.start(t)
@@ -111,7 +110,7 @@ func TestAHungSourceDelaysNoOtherAndIsNeverHealthy(t *testing.T) {
 }
 
 func TestACheckClearsOnlyOnEvidenceAndEventsOutliveARestart(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := &machine{node: agentapi.Node{Name: "n", Checks: []health.Check{{Code: "HF-DISK-FAILING", Severity: health.Err}}}}
 		if o := after(t, m.start(t), 0); o.Health != health.Err {
 			t.Errorf("the health with a failing disk is %s", o.Health)
@@ -133,7 +132,7 @@ func TestACheckClearsOnlyOnEvidenceAndEventsOutliveARestart(t *testing.T) {
 }
 
 func TestAStartCausesNoEventsButAGapIsRecordedOnce(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := &machine{starting: true, node: agentapi.Node{Name: "n", Checks: []health.Check{{Code: "HF-MGR-DOWN"}}}}
 		m.initial = []model.Event{{At: time.Now(), Kind: model.EventRaised, Code: "HF-SUPERVISOR-DOWN"}}
 		for range 2 {
@@ -176,7 +175,7 @@ func TestAProblemThatBecameAnotherOneIsNotResolved(t *testing.T) {
 }
 
 func TestARememberedBrowserOutlivesARestartUntilItExpiresOrIsRevoked(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := &machine{}
 		act := func(verb model.Verb, id string) error {
 			_, err := m.start(t).Act(t.Context(), model.Action{Verb: verb, Browser: model.Browser{ID: id}})
@@ -200,7 +199,7 @@ func TestARememberedBrowserOutlivesARestartUntilItExpiresOrIsRevoked(t *testing.
 }
 
 func TestLogoutOutlivesARestartAndAnyNumberOfOtherLogouts(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m, issued := &machine{}, time.Now()
 		b := m.start(t)
 		logOut := func(id string) {
@@ -224,7 +223,7 @@ func TestLogoutOutlivesARestartAndAnyNumberOfOtherLogouts(t *testing.T) {
 }
 
 func TestTheForecastNeedsThreeDaysOfGrowth(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := &machine{}
 		b := m.start(t)
 		var got []int
@@ -240,7 +239,7 @@ func TestTheForecastNeedsThreeDaysOfGrowth(t *testing.T) {
 }
 
 func TestAPlanIsApprovedOnlyWithEverySerialNumber(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		body := &plan.Plan{ID: "p", Disks: []plan.Disk{{ID: "b", Use: plan.Take}, {ID: "a", Use: plan.Release}, {ID: "c", Use: plan.Keep}}}
 		m := &machine{node: agentapi.Node{
 			Name: "n", Disks: []agentapi.Disk{{ID: "a", Serial: "S-1111"}, {ID: "b", Serial: "S-2222"}, {ID: "c", Serial: "S-3333"}},
@@ -263,7 +262,7 @@ func TestAPlanIsApprovedOnlyWithEverySerialNumber(t *testing.T) {
 }
 
 func TestAnOSDIsNotDeletedByOneClick(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		body := &plan.Plan{ID: "p", Disks: []plan.Disk{{ID: "a", Use: plan.Keep}}, Steps: []plan.Step{{Kind: "osd-purge"}}}
 		m := &machine{node: agentapi.Node{Name: "n", Plans: []agentapi.PlanReport{{ID: "p", Phase: executor.Proposed, Body: body, Local: true}}}}
 		if _, err := m.start(t).Act(t.Context(), model.Action{Verb: model.Approve, Plan: "p"}); !errors.Is(err, fault.Denied) {
@@ -273,7 +272,7 @@ func TestAnOSDIsNotDeletedByOneClick(t *testing.T) {
 }
 
 func TestADisksNameIsStoredAndADamagedHistoryIsKept(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := &machine{node: agentapi.Node{Name: "n", Disks: []agentapi.Disk{{ID: "a"}}}}
 		name := model.Action{
 			Verb: model.Label, Node: "n", Disks: []storage.DiskID{"a"}, Name: "왼쪽 위", Seen: model.DiskSettings(agentapi.Disk{}),

@@ -10,16 +10,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/control/support"
 	"github.com/holdfast-storage/holdfast/pkg/web/model"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestAJobNeedsItsConfirmationOutlivesItsRequestAndReportsAnInterruption(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m, runs := &machine{}, 0
 		task := Task{Title: "rollback", IsJob: true, Loss: &model.Loss{Confirmation: "photos"}}
 		task.Run = func(ctx context.Context, progress func(string)) (model.Result, error) {
@@ -47,7 +47,7 @@ func TestAJobNeedsItsConfirmationOutlivesItsRequestAndReportsAnInterruption(t *t
 }
 
 func TestTheGraphsHaveAFixedSizeAndWriteLessThan20MBADay(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		point := model.Point{Read: 1e10, Written: 1e10, Latency: 1e9, Used: 1e15}
 		full := stored{Version: historyVersion}
 		for age := 40 * day; age > 0; age -= 10 * time.Minute {

@@ -405,7 +405,7 @@ func secrets(t *testing.T, b *bed) {
 			return err
 		}
 		text, err := os.ReadFile(path)
-		for _, word := range strings.Fields(string(text)) {
+		for word := range strings.FieldsSeq(string(text)) {
 			if strings.HasPrefix(word, "AQ") && strings.HasSuffix(word, "==") {
 				keys[word] = true
 			}

@@ -189,7 +189,7 @@ func (v *legacy) fillSubvolume(t *testing.T) {
 func (v *legacy) left(t *testing.T) string {
 	t.Helper()
 	var found []string
-	for _, line := range strings.Split(v.rados(t, "ls"), "\n") {
+	for line := range strings.SplitSeq(v.rados(t, "ls"), "\n") {
 		if strings.Contains(line, v.uuid) {
 			found = append(found, "object "+line)
 		}
@@ -199,7 +199,7 @@ func (v *legacy) left(t *testing.T) string {
 	}
 	if v.driver == "rbd" {
 		for _, argv := range [][]string{{"rbd", "ls", "rbd"}, {"rbd", "trash", "ls", "--all", "rbd"}} {
-			for _, line := range strings.Split(v.bed.Tool(t, argv...), "\n") {
+			for line := range strings.SplitSeq(v.bed.Tool(t, argv...), "\n") {
 				if strings.Contains(line, strings.ReplaceAll(v.uuid, "-", "")) || strings.Contains(line, v.uuid) {
 					found = append(found, "image "+line)
 				}

@@ -256,7 +256,7 @@ func TestOrphansAreFoundAndDeletedAndNothingElse(t *testing.T) {
 		t.Fatalf("left %v, want the image that is watched", left)
 	}
 	// A dead client's watch lasts for half a minute, so remove it by blocklisting.
-	for _, line := range strings.Split(b.Tool(t, "rbd", "status", "rbd/"+image), "\n") {
+	for line := range strings.SplitSeq(b.Tool(t, "rbd", "status", "rbd/"+image), "\n") {
 		if _, address, ok := strings.Cut(strings.TrimSpace(line), "watcher="); ok {
 			address, _, _ = strings.Cut(address, " ")
 			b.Tool(t, "ceph", "osd", "blocklist", "add", address, "60")

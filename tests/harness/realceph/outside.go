@@ -151,7 +151,7 @@ func (c Cluster) Left(t testing.TB) []string {
 	}
 	add("image", strings.Fields(c.Tool(t, "rbd", "ls", "rbd"))...)
 	add("trash", strings.Fields(c.Tool(t, "rbd", "trash", "ls", "--all", "rbd"))...)
-	for _, object := range strings.Fields(c.Tool(t, "rados", "-p", "rbd", "ls", "--all")) {
+	for object := range strings.FieldsSeq(c.Tool(t, "rados", "-p", "rbd", "ls", "--all")) {
 		if slices.ContainsFunc(imageObjects, func(prefix string) bool { return strings.HasPrefix(object, prefix) }) {
 			add("object", object)
 		}

@@ -90,7 +90,7 @@ func readJob() (Job, error) {
 	if err != nil {
 		return job, err
 	}
-	for _, word := range strings.Fields(string(data)) {
+	for word := range strings.FieldsSeq(string(data)) {
 		path, ok := strings.CutPrefix(word, "guest=")
 		if !ok {
 			continue

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -99,10 +100,8 @@ func (g *guest) fault(ctx context.Context, f layoutrun.Fault) error {
 func (g *guest) await(ctx context.Context, ok func(md.Array) bool) error {
 	return wait.Until(ctx, 100*time.Millisecond, func() (bool, error) {
 		list, err := g.machine.MD.Arrays()
-		for _, a := range list {
-			if ok(a) {
-				return true, err
-			}
+		if slices.ContainsFunc(list, ok) {
+			return true, err
 		}
 		return false, err
 	})

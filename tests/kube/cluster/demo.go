@@ -60,7 +60,7 @@ func (c *Cluster) RegistryAddresses(ctx context.Context) ([]registryapi.Registry
 		return nil, fmt.Errorf("list replicas of kube-registry: %w", err)
 	}
 	var replicas []registryapi.Registry
-	for _, address := range strings.Fields(string(addresses)) {
+	for address := range strings.FieldsSeq(string(addresses)) {
 		replicas = append(replicas, registryapi.Registry{Client: c.HTTPClient(), Base: "http://" + address + ":5000"})
 	}
 	return replicas, nil

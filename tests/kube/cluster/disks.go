@@ -146,7 +146,7 @@ func (c *Cluster) removeDisks(ctx context.Context) error {
 	for _, d := range c.state.snapshot().Disks {
 		result, err := c.Runner.Run(ctx, command.Cmd{Name: "losetup", Args: []string{"--noheadings", "--output", "NAME", "--associated", d.File}})
 		failures = append(failures, err)
-		for _, device := range strings.Fields(string(result.Stdout)) {
+		for device := range strings.FieldsSeq(string(result.Stdout)) {
 			failures = append(failures, loop.Detach(device))
 		}
 	}

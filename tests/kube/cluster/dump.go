@@ -41,7 +41,7 @@ func (c *Cluster) Dump(ctx context.Context, test string) {
 	save("ceph.txt", "--namespace", SystemNamespace, "get", "cephclusters,cephfilesystems,configmaps", "--output", "yaml")
 	save("events.txt", "get", "events", "--all-namespaces", "--sort-by=.metadata.creationTimestamp")
 	pods := save("names.txt", "--namespace", SystemNamespace, "get", "pods", "--output", "name")
-	for _, pod := range strings.Fields(pods) {
+	for pod := range strings.FieldsSeq(pods) {
 		name := filepath.Base(pod)
 		save(name+".txt", "--namespace", SystemNamespace, "describe", pod)
 		// Without --ignore-errors, kubectl stops at the first container that has not started, or has not restarted.
@@ -50,7 +50,7 @@ func (c *Cluster) Dump(ctx context.Context, test string) {
 		save(name+".previous.log", append(logs, "--previous")...)
 	}
 	// The tests' own pods show what an application saw.
-	for _, pod := range strings.Fields(save("default.names.txt", "--namespace=default", "get", "pods", "--output", "name")) {
+	for pod := range strings.FieldsSeq(save("default.names.txt", "--namespace=default", "get", "pods", "--output", "name")) {
 		name := "default." + filepath.Base(pod)
 		logs := []string{"--namespace=default", "logs", pod, "--all-containers", "--ignore-errors", "--timestamps", "--tail=100"}
 		save(name+".log", logs...)

@@ -130,7 +130,7 @@ func TestMoveToHelm(t *testing.T) {
 	b.kubectl(t, "wait", "deployment/ceph-tools", "--for=condition=Available", "--timeout=110s")
 	b.writesGoOn(t, b.NodeNames()...)
 	now := b.containers(t)
-	for _, container := range strings.Fields(before) {
+	for container := range strings.FieldsSeq(before) {
 		if !strings.Contains(now, container) {
 			t.Errorf("the container %s has stopped", container)
 		}

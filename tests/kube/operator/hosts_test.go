@@ -69,7 +69,7 @@ func testHostAddresses(t *testing.T, b bed) {
 	b.push(t, "hosts")
 	b.pull(t, "hosts")
 	nodes := strings.Fields(b.kubectl(t, "get", "nodes", "--output", `jsonpath={.items[*].status.addresses[?(@.type=="InternalIP")].address}`))
-	for _, pod := range strings.Fields(b.kubectl(t, "get", "pods", "--selector=holdfast.io/cluster=ceph", "--output",
+	for pod := range strings.FieldsSeq(b.kubectl(t, "get", "pods", "--selector=holdfast.io/cluster=ceph", "--output",
 		"jsonpath={.items[*].status.podIP}")) {
 		if !strings.Contains(" "+strings.Join(nodes, " ")+" ", " "+pod+" ") {
 			t.Errorf("a pod has the address %s, and the nodes have %v", pod, nodes)

@@ -148,7 +148,7 @@ func TestCephFuseWithoutPageCacheReadsTheWritesOfOthers(t *testing.T) {
 		_, stderr, _ := m2.run("python3", "-c", `import mmap, sys; f = open(sys.argv[1], "r+b"); mmap.mmap(f.fileno(), 1)`, file)
 		return strings.Contains(stderr, "Errno 19"), stderr
 	})
-	for _, digit := range strings.Split("123456789", "") {
+	for digit := range strings.SplitSeq("123456789", "") {
 		m1.must("sh", "-c", `printf $1 | dd of="$0" conv=notrunc,fsync`, file, digit)
 		if got := m2.must("cat", file); got != digit {
 			t.Fatalf("m2 reads %q after m1 has written %q", got, digit)

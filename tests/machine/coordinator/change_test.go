@@ -45,7 +45,7 @@ func mixedHosts(t *testing.T, ceph realceph.Cluster) {
 		"osd pool set mixed size 2",
 		"osd pool set mixed min_size 1",
 	}
-	for _, pool := range strings.Fields(ceph.Tool(t, "ceph", "osd", "pool", "ls")) {
+	for pool := range strings.FieldsSeq(ceph.Tool(t, "ceph", "osd", "pool", "ls")) {
 		lines = append(lines, "osd pool set "+pool+" crush_rule hosts")
 	}
 	ceph.Commands(t, lines...)

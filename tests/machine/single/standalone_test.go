@@ -98,8 +98,7 @@ func (c *cluster) must(args ...string) string {
 func (c *cluster) refused(want []string, args ...string) {
 	c.t.Helper()
 	out, err := c.run(args...)
-	var exit *exec.ExitError
-	if !errors.As(err, &exit) {
+	if _, ok := errors.AsType[*exec.ExitError](err); !ok {
 		c.t.Fatalf("holdfast %s was not refused: %v\n%s", strings.Join(args, " "), err, out)
 	}
 	for _, text := range want {

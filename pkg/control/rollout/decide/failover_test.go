@@ -14,11 +14,11 @@ import (
 
 // monitorsOf parses text such as "a@n1 c@n3:lost,out". Each monitor is listed, mapped and working unless its flags specify otherwise.
 func monitorsOf(text string) (list []decide.Monitor) {
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		place, but, _ := strings.Cut(word, ":")
 		id, node, _ := strings.Cut(place, "@")
 		m := decide.Monitor{ID: id, Node: node, Listed: true, Mapped: true, Works: true}
-		for _, b := range strings.Split(but, ",") {
+		for b := range strings.SplitSeq(but, ",") {
 			switch b {
 			case "out":
 				m.Works = false
@@ -82,7 +82,7 @@ func TestWhatIsNextWithMonitors(t *testing.T) {
 		{"an older list, afterwards", 3, "n1 n2 n3 n4", "a@n1 b@n2 d@n4:unlisted", "", "enter d", ""},
 	} {
 		m := decide.Monitors{Want: c.want, All: monitorsOf(c.monitors), Last: c.last}
-		for _, n := range strings.Fields(c.nodes) {
+		for n := range strings.FieldsSeq(c.nodes) {
 			m.Nodes = append(m.Nodes, decide.Node{Name: n})
 		}
 		act := decide.NextMonitor(m)

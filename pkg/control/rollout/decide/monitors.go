@@ -47,7 +47,7 @@ func PlaceMonitors(want int, several bool, nodes []Node, have map[string]string)
 		placed = map[string]string{}
 	}
 	fit, zones := eligibleNodes(nodes)
-	for _, id := range strings.Split(monitorIDs[:want], "") {
+	for id := range strings.SplitSeq(monitorIDs[:want], "") {
 		if placed[id] != "" {
 			continue
 		}

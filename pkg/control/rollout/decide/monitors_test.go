@@ -12,7 +12,7 @@ import (
 
 func TestMonitorsAreSpread(t *testing.T) {
 	nodes := func(text string) (list []decide.Node) {
-		for _, word := range strings.Fields(text) {
+		for word := range strings.FieldsSeq(text) {
 			name, zone, _ := strings.Cut(word, "@")
 			n := decide.Node{Name: strings.TrimPrefix(name, "!"), Zone: zone}
 			if n.Name != name {

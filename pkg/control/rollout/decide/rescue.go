@@ -73,9 +73,9 @@ func (s Store) newestMember() (id string) {
 // a monitor is placed last if there is one.
 func CollectOver(response []string, nodes []Node) []string {
 	order := slices.Sorted(slices.Values(response))
-	for i := len(order) - 1; i >= 0; i-- {
-		if slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == order[i] && n.Not == "" }) {
-			last := order[i]
+	for i, last := range slices.Backward(order) {
+		if slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == last && n.Not == "" }) {
+
 			return append(slices.Delete(order, i, i+1), last)
 		}
 	}

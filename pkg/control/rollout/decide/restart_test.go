@@ -97,7 +97,7 @@ func TestTheOSDsOfOneHostBeginAnewTogether(t *testing.T) {
 		{"one each", "n1/a n2/b n3/c", "n3/c n2/b", "b"},
 	} {
 		read := func(text string) (list []Daemon) {
-			for _, word := range strings.Fields(text) {
+			for word := range strings.FieldsSeq(text) {
 				host, name, _ := strings.Cut(word, "/")
 				list = append(list, Daemon{Kind: OSD, Name: name, Host: host})
 			}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -18,14 +19,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout/decide"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 const small, large = 10 * storage.GiB, 20 * storage.GiB
 
 func TestTheOperatorMayCrashAfterEveryChange(t *testing.T) {
 	for writes, hasCrashed := 1, true; hasCrashed && !t.Failed(); writes++ {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			b := newBed(t, 2)
 			set := &b.Sets[0]
 			b.writesLeft, set.Portable = writes, true
@@ -174,7 +174,7 @@ func TestALUKSKeySurvivesTheLossOfEitherCopy(t *testing.T) {
 }
 
 func TestAnOSDStopsForADriverThatExpandsOnlyUnusedVolumes(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBed(t, 1)
 		b.expect(small, 0)
 		b.offlineOnly, b.Sets[0].VolumeClaimTemplates[0] = true, template("data", "20Gi")

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -13,7 +14,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func (b *bed) setSize(size string) { b.Sets[0].VolumeClaimTemplates[0] = template("data", size) }
@@ -63,7 +63,7 @@ func TestUndoingALargerSizeEnlargesNoFurtherClaim(t *testing.T) {
 }
 
 func TestUndoingALargerSizeEndsTheExpansionOfADeviceThatStaysSmall(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := startExpansion(t)
 		b.stuckVolumes, b.staysSmall = false, true
 		if text := b.settle().Unapplied(); !strings.Contains(text, "or undo the edit") {
@@ -135,7 +135,7 @@ func TestAnImpossibleSizeEndsThePlanAndCanBeCorrected(t *testing.T) {
 		},
 		"was lowered": func(c *corev1.PersistentVolumeClaim) { c.Spec.Resources.Requests = requestOf(11 * storage.GiB) },
 	} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			b := startExpansion(t)
 			claim := b.list()[0].Data
 			fail(claim)

@@ -4,9 +4,8 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestOnlyAFailedJobIsRetriedAtOnce(t *testing.T) {
@@ -30,7 +29,7 @@ func TestOnlyAFailedJobIsRetriedAtOnce(t *testing.T) {
 }
 
 func TestAFailedJobIsRetriedWhenItIsDue(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const runTime = time.Second
 		j := Jobs{Lifetime: t.Context()}
 		starts := make(chan time.Time, 10)

@@ -133,8 +133,7 @@ func (i *Reconciler[T]) EnsureAndReport(ctx context.Context, object T) error {
 		return err // the operator has restarted, which does not affect the resource
 	}
 	ready, list := conditions.ReadinessOf(err), slices.Clone(*object.Conditions())
-	var plan *PendingChange
-	if errors.As(err, &plan) {
+	if plan, ok := errors.AsType[*PendingChange](err); ok {
 		ready, err = conditions.Readiness{Reason: v1alpha1.ReasonChangePending, Message: plan.Error()}, nil
 	}
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -17,7 +18,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/share"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func TestAnOperatorThatIsKilledAtAnyStepLeavesAtMostOneWriter(t *testing.T) {
@@ -166,7 +166,7 @@ func TestAnAllowedNetworkExcludesTheNodesUnlessTheyAreNamed(t *testing.T) {
 }
 
 func TestAPodThatStaysSilentIsReplaced(t *testing.T) {
-	fakeclock.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBed(t, nil)
 		b.addPod("10.0.0.1")
 		b.isSilent = true

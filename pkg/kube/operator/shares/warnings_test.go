@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -15,7 +16,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/share"
-	"github.com/holdfast-storage/holdfast/tests/harness/fakeclock"
 )
 
 func (b *bed) edit(change func(*v1alpha1.ShareSpec)) {
@@ -88,7 +88,7 @@ func TestTheServerGetsTheSharesResources(t *testing.T) {
 
 func TestAServerThatCannotReachAWorkingCephMoves(t *testing.T) {
 	for _, isCephDown := range []bool{false, true} {
-		fakeclock.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			b := newBed(t, nil)
 			b.addPod("10.0.0.1")
 			b.expect(v1alpha1.ReasonWorks, share.Available)
