@@ -58,7 +58,7 @@ var outside = map[string][]string{
 	"golang.org/x/crypto/acme":            {"pkg/machine/certstore/acme"},
 	"github.com/pquerna/otp":              {"pkg/web/accounts"},
 	"github.com/wneessen/go-mail":         {"pkg/control/notify"},
-	"github.com/google/cel-go":                      {"pkg/kube/rook/convert"},
+	"github.com/google/cel-go":            {"pkg/kube/rook/convert"},
 	"github.com/hashicorp/vault":          {"csi/kms"},
 	"github.com/brutella/dnssd":           {"pkg/share/shareserver"},
 	"github.com/ulikunitz/xz":             {"pkg/disk/vdisk/unpack"},
