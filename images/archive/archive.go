@@ -2,8 +2,7 @@
 // `ctr images import`, `docker load` and `podman load` read, and indexes of several architectures
 // as OCI archives. It needs no container engine.
 //
-// The same input gives the same bytes: entries are sorted, times are the epoch. It imports the
-// standard library only.
+// The same input gives the same bytes: entries are sorted, times are the epoch.
 //
 // Formats: the "combined image JSON + layer tars" of the image specification v1.2
 // (github.com/moby/moby: image/spec/v1.2.md), and the OCI image layout
@@ -14,14 +13,15 @@ import (
 	"archive/tar"
 	"cmp"
 	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"runtime"
-	"time"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
 // Image is the content of one archive.
@@ -34,38 +34,6 @@ type Image struct {
 	Cmd          []string
 	Env          []string // NAME=value; PATH is set when it is not given
 	Labels       map[string]string
-}
-
-type imageConfig struct {
-	Architecture string          `json:"architecture"`
-	OS           string          `json:"os"`
-	Created      time.Time       `json:"created"`
-	Config       containerConfig `json:"config"`
-	RootFS       rootFS          `json:"rootfs"`
-	History      []history       `json:"history"`
-}
-
-type containerConfig struct {
-	Env        []string          `json:"Env"`
-	Entrypoint []string          `json:"Entrypoint,omitempty"`
-	Cmd        []string          `json:"Cmd,omitempty"`
-	Labels     map[string]string `json:"Labels,omitempty"`
-}
-
-type rootFS struct {
-	Type    string   `json:"type"`
-	DiffIDs []string `json:"diff_ids"`
-}
-
-type history struct {
-	Created   time.Time `json:"created"`
-	CreatedBy string    `json:"created_by"`
-}
-
-type manifestEntry struct {
-	Config   string   `json:"Config"`
-	RepoTags []string `json:"RepoTags"`
-	Layers   []string `json:"Layers"`
 }
 
 // WriteFile writes the image to path, replacing it only when the whole archive is written.
@@ -97,84 +65,52 @@ func replaceFile(path string, write func(io.Writer) error) (err error) {
 	return nil
 }
 
-// Write writes the image's archive.
+// Write writes the image's archive. It does not use tarball.MultiRefWrite, which lists an image's names in random order.
 func Write(w io.Writer, image Image) error {
 	config, err := json.Marshal(configOf(image))
 	if err != nil {
 		return fmt.Errorf("encode config of image %s: %w", image.Name, err)
 	}
-	sum := sha256.Sum256(config)
-	configName := hex.EncodeToString(sum[:]) + ".json"
-	manifest := manifestEntry{Config: configName, RepoTags: append([]string{image.Name}, image.Aliases...)}
-	for _, layer := range image.Layers {
-		manifest.Layers = append(manifest.Layers, layer.Digest+".tar")
+	entry := tarball.Descriptor{
+		Config: fmt.Sprintf("%x.json", sha256.Sum256(config)), RepoTags: append([]string{image.Name}, image.Aliases...),
 	}
-	encoded, err := json.Marshal([]manifestEntry{manifest})
+	var layers []File
+	for _, layer := range image.Layers {
+		entry.Layers = append(entry.Layers, layer.Digest+".tar")
+		layers = append(layers, File{Target: layer.Digest + ".tar", Source: layer.Path})
+	}
+	manifest, err := json.Marshal(tarball.Manifest{entry})
 	if err != nil {
 		return fmt.Errorf("encode manifest of image %s: %w", image.Name, err)
 	}
-	tw := tar.NewWriter(w)
-	if err := writeBytes(tw, "manifest.json", encoded); err != nil {
-		return err
-	}
-	if err := writeBytes(tw, configName, config); err != nil {
-		return err
-	}
-	for i, layer := range image.Layers {
-		if err := writeLayer(tw, manifest.Layers[i], layer); err != nil {
-			return err
-		}
-	}
-	if err := tw.Close(); err != nil {
-		return fmt.Errorf("write archive of image %s: %w", image.Name, err)
-	}
-	return nil
+	return writeTar(w, append([]File{{Target: "manifest.json", Data: manifest}, {Target: entry.Config, Data: config}}, layers...))
 }
 
-func configOf(image Image) imageConfig {
-	epoch := time.Unix(0, 0).UTC()
-	config := imageConfig{
-		Architecture: cmp.Or(image.Architecture, runtime.GOARCH), OS: "linux", Created: epoch,
-		Config: containerConfig{
+func configOf(image Image) *v1.ConfigFile {
+	created := v1.Time{Time: epoch().UTC()}
+	config := &v1.ConfigFile{
+		Architecture: cmp.Or(image.Architecture, runtime.GOARCH), OS: "linux", Created: created,
+		Config: v1.Config{
 			Env:        append([]string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}, image.Env...),
 			Entrypoint: image.Entrypoint, Cmd: image.Cmd, Labels: image.Labels,
 		},
-		RootFS: rootFS{Type: "layers"},
+		RootFS: v1.RootFS{Type: "layers"},
 	}
 	for _, layer := range image.Layers {
-		config.RootFS.DiffIDs = append(config.RootFS.DiffIDs, "sha256:"+layer.Digest)
-		config.History = append(config.History, history{Created: epoch, CreatedBy: layer.CreatedBy})
+		config.RootFS.DiffIDs = append(config.RootFS.DiffIDs, v1.Hash{Algorithm: "sha256", Hex: layer.Digest})
+		config.History = append(config.History, v1.History{Created: created, CreatedBy: layer.CreatedBy})
 	}
 	return config
 }
 
-func writeBytes(tw *tar.Writer, name string, data []byte) error {
-	header := &tar.Header{Name: name, Mode: 0o644, Size: int64(len(data)), Typeflag: tar.TypeReg, ModTime: time.Unix(0, 0)}
-	if err := tw.WriteHeader(header); err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
+// writeTar writes the files of an archive, in their order and with mode 0644.
+func writeTar(w io.Writer, files []File) error {
+	tw := tar.NewWriter(w)
+	for _, file := range files {
+		file.Mode = 0o644
+		if err := addFile(tw, file.Target, file); err != nil {
+			return fmt.Errorf("add %s to the image archive: %w", file.Target, err)
+		}
 	}
-	if _, err := tw.Write(data); err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
-	}
-	return nil
-}
-
-func writeLayer(tw *tar.Writer, name string, layer Layer) error {
-	in, err := os.Open(layer.Path)
-	if err != nil {
-		return fmt.Errorf("open layer: %w", err)
-	}
-	defer in.Close()
-	info, err := in.Stat()
-	if err != nil {
-		return fmt.Errorf("read the size of the layer: %w", err)
-	}
-	header := &tar.Header{Name: name, Mode: 0o644, Size: info.Size(), Typeflag: tar.TypeReg, ModTime: time.Unix(0, 0)}
-	if err := tw.WriteHeader(header); err != nil {
-		return fmt.Errorf("write layer %s: %w", name, err)
-	}
-	if _, err := io.Copy(tw, in); err != nil {
-		return fmt.Errorf("write layer %s: %w", name, err)
-	}
-	return nil
+	return tw.Close()
 }

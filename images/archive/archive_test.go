@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
 func TestTheSameFilesGiveTheSameBytes(t *testing.T) {
@@ -45,11 +46,11 @@ func TestAnArchiveNamesItsConfigAndLayers(t *testing.T) {
 		t.Fatal(err)
 	}
 	contents := read(t, &out)
-	var manifest []manifestEntry
+	var manifest tarball.Manifest
 	if err := json.Unmarshal(contents["manifest.json"], &manifest); err != nil {
 		t.Fatal(err)
 	}
-	want := []manifestEntry{{Config: manifest[0].Config, RepoTags: []string{"holdfast:dev"}, Layers: []string{layer.Digest + ".tar"}}}
+	want := tarball.Manifest{{Config: manifest[0].Config, RepoTags: []string{"holdfast:dev"}, Layers: []string{layer.Digest + ".tar"}}}
 	if diff := cmp.Diff(want, manifest); diff != "" {
 		t.Error(diff)
 	}

@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
-	"sort"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -55,7 +56,7 @@ func LayerFromFiles(out string, files []File, links []Link) (Layer, error) {
 				return fmt.Errorf("add directory %s: %w", dir, err)
 			}
 		}
-		for _, name := range sortedKeys(entries) {
+		for _, name := range slices.Sorted(maps.Keys(entries)) {
 			if err := entries[name](name); err != nil {
 				return fmt.Errorf("add %s: %w", name, err)
 			}
@@ -192,16 +193,7 @@ func parents[V any](entries map[string]V) []string {
 			seen[dir] = true
 		}
 	}
-	return sortedKeys(seen)
-}
-
-func sortedKeys[V any](m map[string]V) []string {
-	keys := make([]string, 0, len(m))
-	for key := range m {
-		keys = append(keys, key)
-	}
-	sort.Strings(keys)
-	return keys
+	return slices.Sorted(maps.Keys(seen))
 }
 
 func epoch() time.Time { return time.Unix(0, 0) }

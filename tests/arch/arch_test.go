@@ -63,6 +63,8 @@ var outside = map[string][]string{
 	"github.com/brutella/dnssd":           {"pkg/share/shareserver"},
 	"github.com/ulikunitz/xz":             {"pkg/disk/vdisk/unpack"},
 	"github.com/diskfs/go-diskfs":         {"pkg/disk/partition"},
+
+	"github.com/google/go-containerregistry": {"images/archive"},
 }
 
 // impure lists the imports that pure packages must not have.
