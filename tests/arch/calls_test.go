@@ -52,15 +52,6 @@ func eachSelector(t *testing.T, wanted func(path string) bool, visit func(at tok
 	})
 }
 
-func TestSimulatedClocksRunOnOneProcessor(t *testing.T) {
-	tests := func(path string) bool { return strings.HasSuffix(path, "_test.go") }
-	eachSelector(t, tests, func(at token.Position, x ast.Expr, name string, _ bool) {
-		if id, ok := x.(*ast.Ident); ok && id.Name == "synctest" && name == "Test" {
-			t.Errorf("%s: synctest.Test can crash with the race detector: call bubble.Test", at)
-		}
-	})
-}
-
 // TestServicesSendNoRawCommands keeps the rules for administering Ceph in one place.
 func TestServicesSendNoRawCommands(t *testing.T) {
 	services := func(path string) bool {

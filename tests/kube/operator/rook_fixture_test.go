@@ -132,7 +132,8 @@ func (b bed) inClient(t *testing.T, script string) string {
 // newRookFixture gives each node a disk. The OSD of the second node has its DB on a partition.
 func newRookFixture(t *testing.T, b bed, hostNetwork bool) *rookFixture {
 	f := &rookFixture{
-		Namespace: b.namespace, FSID: uuid.NewV4().String(), HostNetwork: hostNetwork, GroupID: strings.Repeat("e1", 16), UIDs: map[string]string{},
+		Namespace: b.namespace, FSID: uuid.NewV4().String(), HostNetwork: hostNetwork, GroupID: strings.Repeat("e1", 16),
+		UIDs:       map[string]string{},
 		VolumeUUID: "4c0f9a86-5d3b-4f0e-9a58-2f6f1f0c7a11", SnapshotUUID: "9d1e7b52-0c44-4a7d-b3f1-6a2c8e5d4f22",
 		WriterCaps: config.Caps{"mon": "profile rbd, allow r", "osd": "profile rbd pool=fast, allow rw tag cephfs data=files", "mds": "allow rw"},
 	}
