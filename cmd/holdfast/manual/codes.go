@@ -13,12 +13,7 @@ func healthCodes() string {
 	fmt.Fprint(&b, "<!-- `make generate` writes this file from pkg/health/codes. -->\n\n# Health codes\n\n"+
 		"`holdfast status`, events, metrics and alerts all use these codes. `holdfast explain CODE` prints the same text without a cluster. "+
 		"DIR is the cluster's directory (`--data-dir`).\n\n"+
-		"For `ceph`, `rbd` and `rados`, see [where to run Ceph's commands](guides/troubleshooting.md#run-cephs-commands).\n\n"+
-		"| code | meaning |\n|---|---|\n")
-	for _, c := range codes.All() {
-		text, _ := codes.Explain(c)
-		fmt.Fprintf(&b, "| [%s](#%s) | %s |\n", c, strings.ToLower(string(c)), text.Meaning)
-	}
+		"For `ceph`, `rbd` and `rados`, see [where to run Ceph's commands](guides/troubleshooting.md#run-cephs-commands).\n")
 	for _, c := range codes.All() {
 		t, _ := codes.Explain(c)
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", c, t.Meaning)

@@ -1,7 +1,9 @@
 package manual
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -51,6 +53,33 @@ func flagsOf(set *pflag.FlagSet) []flag {
 
 // ownFlags returns the flags that a command's page lists. Inherited flags are listed on the pages of its parent commands.
 func ownFlags(cmd *cobra.Command) []flag { return flagsOf(cmd.LocalFlags()) }
+
+// minCommon is the number of commands that must share a flag before the reference describes it only once.
+const minCommon = 9
+
+// commonFlags returns the flags that many commands have with the same description, sorted by name. If one name has several descriptions,
+// only the most frequent one is returned.
+func commonFlags(root *cobra.Command) []flag {
+	uses := map[flag]int{}
+	var count func(*cobra.Command)
+	count = func(parent *cobra.Command) {
+		for _, cmd := range parent.Commands() {
+			if !isListed(cmd) {
+				continue
+			}
+			for _, f := range ownFlags(cmd) {
+				uses[f]++
+			}
+			count(cmd)
+		}
+	}
+	count(root)
+	maps.DeleteFunc(uses, func(_ flag, n int) bool { return n < minCommon })
+	common := slices.SortedFunc(maps.Keys(uses), func(a, b flag) int {
+		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(uses[b], uses[a]), cmp.Compare(a.text, b.text), cmp.Compare(a.short, b.short))
+	})
+	return slices.CompactFunc(common, func(a, b flag) bool { return a.name == b.name })
+}
 
 // usage returns a command's usage line.
 func usage(cmd *cobra.Command) string {

@@ -2,6 +2,8 @@ package manual
 
 import (
 	"bytes"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -100,6 +102,21 @@ func TestMarkdownKeepsTablesAndLists(t *testing.T) {
 	}
 	if strings.Contains(got, "--old") {
 		t.Error("a hidden flag is shown")
+	}
+}
+
+func TestMarkdownDescribesCommonFlagsOnce(t *testing.T) {
+	root := &cobra.Command{Use: "tool"}
+	for i, text := range append(slices.Repeat([]string{"skip the prompt"}, minCommon), "also delete") {
+		cmd := &cobra.Command{Use: "c" + strconv.Itoa(i), Run: func(*cobra.Command, []string) {}}
+		cmd.Flags().Bool("yes", false, text)
+		root.AddCommand(cmd)
+	}
+	got := Markdown(root, "here")
+	for text, want := range map[string]int{"skip the prompt": 1, "Common flags: `--yes`": minCommon, "| `--yes` | also delete |": 1} {
+		if n := strings.Count(got, text); n != want {
+			t.Errorf("%q appears %d times, want %d:\n%s", text, n, want, got)
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package manual
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,7 +13,12 @@ import (
 func Markdown(root *cobra.Command, source string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "<!-- `make generate` writes this file from %s. -->\n\n# Commands of %s\n\n%s.\n", source, root.Name(), root.Short)
-	markdownBody(&b, root)
+	common := commonFlags(root)
+	markdownBody(&b, root, nil)
+	if len(common) > 0 {
+		fmt.Fprint(&b, "\n**Common flags**, for the commands that list them\n")
+		markdownFlags(&b, common)
+	}
 	for _, s := range sections(root) {
 		fmt.Fprintf(&b, "\n**%s**\n\n| command | |\n|---|---|\n", s.title)
 		for _, c := range s.commands {
@@ -21,24 +27,24 @@ func Markdown(root *cobra.Command, source string) string {
 	}
 	for _, s := range sections(root) {
 		for _, c := range s.commands {
-			markdownPage(&b, c, 2)
+			markdownPage(&b, c, 2, common)
 		}
 	}
 	return b.String()
 }
 
-func markdownPage(b *strings.Builder, cmd *cobra.Command, level int) {
+func markdownPage(b *strings.Builder, cmd *cobra.Command, level int, common []flag) {
 	fmt.Fprintf(b, "\n%s %s\n\n%s.\n", strings.Repeat("#", level), cmd.CommandPath(), cmd.Short)
-	markdownBody(b, cmd)
+	markdownBody(b, cmd, common)
 	for _, s := range sections(cmd) {
 		for _, c := range s.commands {
-			markdownPage(b, c, level+1)
+			markdownPage(b, c, level+1, common)
 		}
 	}
 }
 
-// markdownBody writes the part of a command's page that follows its summary.
-func markdownBody(b *strings.Builder, cmd *cobra.Command) {
+// markdownBody writes the part of a command's page that follows its summary. Common flags are only named.
+func markdownBody(b *strings.Builder, cmd *cobra.Command, common []flag) {
 	for _, block := range blocks(cmd.Long) {
 		switch {
 		case !block.indented:
@@ -55,18 +61,34 @@ func markdownBody(b *strings.Builder, cmd *cobra.Command) {
 	if len(cmd.Aliases) > 0 {
 		fmt.Fprintf(b, "\nAlso called: `%s`\n", strings.Join(cmd.Aliases, "`, `"))
 	}
-	if flags := ownFlags(cmd); len(flags) > 0 {
-		fmt.Fprint(b, "\n| flag | |\n|---|---|\n")
-		for _, f := range flags {
-			name := f.name
-			if f.short != "" {
-				name = f.short + ", " + f.name
-			}
-			fmt.Fprintf(b, "| `%s` | %s |\n", cell(name), cell(f.text))
+	var own []flag
+	var names []string
+	for _, f := range ownFlags(cmd) {
+		if slices.Contains(common, f) {
+			names = append(names, strings.Fields(f.name)[0])
+		} else {
+			own = append(own, f)
 		}
+	}
+	if len(own) > 0 {
+		markdownFlags(b, own)
+	}
+	if len(names) > 0 {
+		fmt.Fprintf(b, "\nCommon flags: `%s`\n", strings.Join(names, "`, `"))
 	}
 	if cmd.HasExample() {
 		fmt.Fprintf(b, "\n```sh\n%s\n```\n", dedent(cmd.Example))
+	}
+}
+
+func markdownFlags(b *strings.Builder, flags []flag) {
+	fmt.Fprint(b, "\n| flag | |\n|---|---|\n")
+	for _, f := range flags {
+		name := f.name
+		if f.short != "" {
+			name = f.short + ", " + f.name
+		}
+		fmt.Fprintf(b, "| `%s` | %s |\n", cell(name), cell(f.text))
 	}
 }
 
