@@ -40,7 +40,7 @@ var sourcePath = regexp.MustCompile("`((?:pkg|csi|cmd)/[\\w/.]+)`")
 
 func TestTheIntroductionsNameFilesThatExist(t *testing.T) {
 	root := filepath.Join("..", "..")
-	for _, page := range []string{"CONTRIBUTING.md", "docs/explanations/architecture.md"} {
+	for _, page := range []string{"CONTRIBUTING.md", "docs/development/architecture.md"} {
 		for _, match := range sourcePath.FindAllStringSubmatch(pages(t, root)[page], -1) {
 			if found, _ := filepath.Glob(filepath.Join(root, match[1])); len(found) == 0 {
 				t.Errorf("%s names %s, which does not exist", page, match[1])

@@ -38,7 +38,7 @@ func build(t *testing.T, suite string) string {
 }
 
 // notAnnounced matches the names and messages of the specs that csi-sanity skips because the driver does not announce a capability
-// (docs/reference/compatibility.md, csi-sanity). Any other skipped spec fails the test.
+// (docs/development/coverage.md, csi-sanity). Any other skipped spec fails the test.
 var notAnnounced = regexp.MustCompile(
 	`(?i)modify ?volume|SNAPSHOT_ACCESSIBILITY|StorageHealth|VolumeHealth|readonly field not supported|testnodevolumeattachlimit not enabled`)
 
@@ -143,7 +143,7 @@ func checkReport(t *testing.T, path string) {
 		case strings.Contains(c.Skipped.Message, "pending") || c.Status == "pending":
 			skipped++
 		default:
-			t.Errorf("skipped without a reason that docs/reference/compatibility.md gives: %s (%s)", c.Name, c.Skipped.Message)
+			t.Errorf("skipped without a reason that docs/development/coverage.md gives: %s (%s)", c.Name, c.Skipped.Message)
 		}
 	}
 	t.Logf("%d specs passed, %d skipped for capabilities not announced", passed, skipped)

@@ -30,7 +30,7 @@ var notHere = []struct{ specs, why string }{
 	{`\[Feature:Windows\]`, "there are no Windows nodes"},
 	{`\[Disruptive\]`, "they stop kubelet through SSH and systemd, which these nodes have none of (tests/kube stops it by itself)"},
 	{`\[Feature:SELinux\]`, "the nodes have no SELinux"},
-	{`\[Feature:volumegroupsnapshot\]`, "groups are not announced (docs/reference/compatibility.md)"},
+	{`\[Feature:volumegroupsnapshot\]`, "groups are not announced (docs/development/coverage.md)"},
 	{`any volume data source`, "volume populators are a matter of two programs of Kubernetes that are not built here, not of the driver"},
 	{`\[Feature:snapshotmetadata\]`, "their pods fetch and compile a program from the network, which these nodes have none of"},
 }
