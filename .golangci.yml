@@ -77,6 +77,9 @@ linters:
     rules:
       - path: (_test\.go|tests/|/cephtest/|/nodetest/)
         linters: [gosec, noctx, revive, errcheck, unparam]
+      - path: pkg/kube/api/objectbucket/ # a type's name is its kind in the Kubernetes API
+        linters: [revive]
+        text: stutters
 formatters:
   enable: [gofmt, goimports]
   settings:

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"reflect"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
@@ -23,12 +24,13 @@ func decode(data []byte) ([]entry, error) {
 			lineAt(syntax.Offset-1), describeSyntax(data, int(syntax.Offset)))
 	}
 	if wrong, is := errors.AsType[*json.UnmarshalTypeError](err); is {
-		if wrong.Field == "" {
+		_, field, _ := strings.Cut(wrong.Field, ".") // the path starts with the entry's index
+		if field == "" {
 			return nil, fault.New(fault.Invalid, `line %d: cluster map is not a JSON list of clusters: expected [{"clusterID": ...}, ...]`,
 				lineAt(wrong.Offset))
 		}
 		return nil, fault.New(fault.Invalid, "line %d: the field %s of the cluster map has a wrong value: expected %s",
-			lineAt(wrong.Offset), wrong.Field, describeType(wrong.Type))
+			lineAt(wrong.Offset), field, describeType(wrong.Type))
 	}
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "cluster map is not a JSON list of clusters: %w", err)

@@ -171,10 +171,10 @@ func (w Wishes) once(ctx context.Context, r config.Ref, cmd command.Cmd) (ended 
 	}
 	_ = process.Signal(unix.SIGTERM)
 	select {
-	case <-exit:
+	case <-exit: //nolint:errcheck // the error only reports the signal
 	case <-time.After(stopGracePeriod):
 		_ = process.Kill()
-		<-exit
+		<-exit //nolint:errcheck // likewise
 	}
 	return false, nil
 }

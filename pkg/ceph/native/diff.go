@@ -26,7 +26,7 @@ func (i *images) Diff(ctx context.Context, name, since, snapshot string, from, t
 			for _, extent := range batch {
 				if err := fn(extent); err != nil {
 					cancel()
-					<-done
+					<-done //nolint:errcheck // the error only reports the cancellation
 					return err
 				}
 			}

@@ -26,7 +26,7 @@ func (k key) cipher() cipher.AEAD {
 }
 
 func (k key) seal(content []byte, fsid string) []byte {
-	return k.cipher().Seal(nil, nil, content, []byte(format+fsid))
+	return k.cipher().Seal(nil, nil, content, []byte(format+fsid)) //nolint:gosec // this cipher generates a random nonce itself
 }
 
 func (k key) open(sealed []byte, fsid string) ([]byte, error) {
