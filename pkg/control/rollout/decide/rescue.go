@@ -75,7 +75,6 @@ func CollectOver(response []string, nodes []Node) []string {
 	order := slices.Sorted(slices.Values(response))
 	for i, last := range slices.Backward(order) {
 		if slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == last && n.Not == "" }) {
-
 			return append(slices.Delete(order, i, i+1), last)
 		}
 	}
