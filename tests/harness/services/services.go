@@ -152,9 +152,6 @@ func (s *Services) state() string {
 	return state[:1]
 }
 
-// Wait waits for the process to exit.
-func (s *Services) Wait() { _ = s.csi.Wait() }
-
 func (s *Services) run(wrap, env []string) {
 	s.t.Helper()
 	s.csi = s.start(wrap, env, s.config...)

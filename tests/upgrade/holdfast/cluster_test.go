@@ -27,6 +27,7 @@ type version struct{ name, bin string }
 type cluster struct {
 	t        *testing.T
 	dir      string
+	commit   string // of the released version
 	released version
 	today    version
 }
@@ -51,7 +52,7 @@ func newCluster(t *testing.T, commit string) *cluster {
 	}
 	realceph.Binary(t, "holdfastd")
 	c := &cluster{
-		t: t, released: version{"released", released.ProgramsOf(t, commit)}, today: version{
+		t: t, commit: commit, released: version{"released", released.ProgramsOf(t, commit)}, today: version{
 			"today's", filepath.Dir(realceph.Binary(t, "holdfast")),
 		},
 	}

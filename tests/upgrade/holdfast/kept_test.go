@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/holdfast-storage/holdfast/tests/upgrade/holdfast/released"
 )
 
 // TestWhatTheReleasedVersionStoredIsKept creates a cluster with the released programs and continues with the current ones. The order
@@ -27,15 +29,23 @@ func testStored(t *testing.T, c *cluster) {
 	all := slices.Concat(kinds(), copies("-old"))
 	said := c.said(old)
 
-	c.saysStill(now, said, "while the released daemons serve")
-	c.works(now)
+	// Only the last release may run beside today's programs. The changelog tells users of earlier ones to stop the cluster first.
+	mayMix := c.commit == released.Sixth
+	if mayMix {
+		c.saysStill(now, said, "while the released daemons serve")
+		c.works(now)
+	}
 	c.holdfast(old, "down")
 	c.up(now)
+	c.holdfast(now, "keys", "export", filepath.Join(t.TempDir(), "holdfast.keys")) // a step of the changelog, for the encrypted volume
+	c.holdfast(now, "keys", "confirm")
 	c.saysStill(now, said, "after the upgrade")
-	c.saysStill(old, said, "while today's daemons serve")
 	c.requireOneDiskVerdict(now)
-	c.requireOneDiskVerdict(old)
-	c.works(old)
+	if mayMix {
+		c.saysStill(old, said, "while today's daemons serve")
+		c.requireOneDiskVerdict(old)
+		c.works(old)
+	}
 
 	for _, vol := range all {
 		c.check(now, vol)

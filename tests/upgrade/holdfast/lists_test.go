@@ -73,8 +73,6 @@ func (c *cluster) saysStill(v version, before map[string]string, when string) {
 func (c *cluster) requireOneDiskVerdict(v version) {
 	c.t.Helper()
 	st := read[statusapi.Status](c, v, "status")
-	// The encrypted volume's keys are not exported, which has nothing to do with the verdict.
-	st.Checks = slices.DeleteFunc(st.Checks, func(c health.Check) bool { return c.Code == "HF-KEYS-NOT-EXPORTED" })
 	// The cluster keeps the full ratio of the released version, and the status says so.
 	all := len(st.Checks)
 	if st.Checks = slices.DeleteFunc(st.Checks, func(c health.Check) bool { return c.Code == "HF-RESERVE-LOW" }); len(st.Checks) == all {
