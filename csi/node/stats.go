@@ -112,7 +112,7 @@ func (s *Server) checkInTime(ctx context.Context, v *staged) error {
 		}
 		s.hungChecks.Store(v.Volume, started)
 		go func() {
-			<-done
+			<-done //nolint:errcheck // only waits for the call to return
 			s.hungChecks.Delete(v.Volume)
 		}()
 	}
