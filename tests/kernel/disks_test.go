@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/tests/harness/checkout"
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph/release"
 	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
 	"github.com/holdfast-storage/holdfast/tests/kernel"
@@ -47,6 +48,21 @@ func TestDisks(t *testing.T) {
 	}
 	g, err := machine.Boot(ctx, "disks", l.argv(l.buildSuite("disksuite", "./tests/kernel/disks"), "^Test(NoOccupied|ADisk|Kernel|Health)"),
 		[]string{handover.Keep + "=" + dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.passes(t, ctx, g)
+}
+
+func TestParityLogDuringWrites(t *testing.T) {
+	b := newBench(t)
+	for range 3 {
+		b.disk(64)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), limit+2*time.Minute)
+	defer cancel()
+	l := &lab{t: t, dir: b.dir, root: checkout.Path(".")}
+	g, err := b.machine.Boot(ctx, "log", l.argv(l.buildSuite("disksuite", "./tests/kernel/disks"), "^TestParityLog"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -123,8 +123,8 @@ func (t Tool) Widen(ctx context.Context, a Array, component storage.Bytes) error
 
 // Protect changes the consistency policy to resync, bitmap or ppl. It removes the current one first.
 func (t Tool) Protect(ctx context.Context, a Array, policy string) error {
-	if a.Consistency == policy {
-		return nil
+	if err := t.ResumeWrites(a); err != nil || a.Consistency == policy {
+		return err
 	}
 	switch a.Consistency {
 	case "bitmap":
@@ -132,10 +132,7 @@ func (t Tool) Protect(ctx context.Context, a Array, policy string) error {
 			return err
 		}
 	case "ppl":
-		// Linux 7.2 can panic here if the array is being written: it frees the log while raid5d still flushes a finished write
-		// (ppl_stripe_write_finished). Nothing prevents that yet. A fix must block writes, wait until no stripe and no flush is active, and
-		// unblock the writes even if this process is killed in between.
-		if err := t.manage(ctx, a, "remove the parity log of", "--grow", a.Path(), "--consistency-policy=resync"); err != nil {
+		if err := t.removeLog(ctx, a); err != nil {
 			return err
 		}
 	}

@@ -56,6 +56,8 @@ type Array struct {
 	Consistency string // the sysfs attribute consistency_policy
 	Mismatches  int64  // sectors that the last check found unequal
 	Members     []Member
+	// WritesBlocked is true while Protect removes a parity log, or if it was killed meanwhile. See ResumeWrites.
+	WritesBlocked bool
 }
 
 // Busy reports whether the array is syncing, reshaping or scrubbing, or is about to.
@@ -149,7 +151,7 @@ func (t Tool) read(device string) (Array, error) {
 		Device: device, UUID: r.text("uuid"), Level: r.text("level"), State: r.text("array_state"), Action: r.text("sync_action"),
 		Consistency: r.text("consistency_policy"), Degraded: int(r.number("degraded")), Mismatches: r.number("mismatch_cnt"),
 		Component: storage.Bytes(r.number("component_size")) * storage.KiB, Speed: storage.Bytes(r.number("sync_speed")) * storage.KiB,
-		Capacity: storage.Bytes(block.number("size")) * 512,
+		Capacity: storage.Bytes(block.number("size")) * 512, WritesBlocked: r.text("suspend_hi") == allSectors,
 	}
 	// During a reshape, raid_disks reads "4 (2)": the new number, then the old number.
 	disks, _, _ := strings.Cut(r.text("raid_disks"), " ")

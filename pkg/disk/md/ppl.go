@@ -1,17 +1,21 @@
 package md
 
 import (
+	"context"
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
 // The position of the partial parity log (PPL) on each member, in 512-byte sectors from the member's start. mdadm puts the PPL directly
@@ -82,6 +86,56 @@ func (t Tool) addMemberLog(a Array, m Member, header []byte) error {
 		return err
 	}
 	return t.set(a.Device, "dev-"+m.Device+"/ppl_size", strconv.Itoa(logLength))
+}
+
+const (
+	// allSectors is beyond the end of any array. No other program writes this number to suspend_hi.
+	allSectors = "4611686018427387903"
+	// drainTimeout limits how long removeLog blocks writes. It is enough for disks that must spin up.
+	drainTimeout = 30 * time.Second
+)
+
+// removeLog removes the partial parity log while no write uses it. Since Linux 6.7, the kernel itself only waits until the writes are
+// acknowledged (raid5_change_consistency_policy no longer quiesces the array). It then frees the log under the stripes and the cache
+// flushes that follow each write, and crashes.
+func (t Tool) removeLog(ctx context.Context, a Array) error {
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	a.WritesBlocked = true
+	err := t.set(a.Device, "suspend_lo", "0")
+	if err == nil {
+		err = t.set(a.Device, "suspend_hi", allSectors)
+	}
+	if err == nil {
+		err = wait.Until(ctx, time.Millisecond, func() (bool, error) { return t.isDrained(a) })
+	}
+	if err == nil {
+		err = t.set(a.Device, "consistency_policy", "resync")
+	}
+	if err = errors.Join(err, t.ResumeWrites(a)); err != nil {
+		return fmt.Errorf("remove the parity log of array %s: %w", a.Device, err)
+	}
+	return nil
+}
+
+// isDrained reads the stripes first, because a stripe starts its flushes before it becomes inactive.
+func (t Tool) isDrained(a Array) (bool, error) {
+	r := &attributes{dir: filepath.Join(t.Sys, "block", a.Device, "md")}
+	isDrained := r.text("stripe_cache_active") == "0"
+	for _, m := range a.Members {
+		var reads, writes int
+		_, _ = fmt.Sscan(r.text("dev-"+m.Device+"/block/inflight"), &reads, &writes) // a member that is gone has none
+		isDrained = isDrained && writes == 0
+	}
+	return isDrained, r.err
+}
+
+// ResumeWrites unblocks the writes of an array after a process was killed in Protect. It does nothing to other arrays.
+func (t Tool) ResumeWrites(a Array) error {
+	if !a.WritesBlocked {
+		return nil
+	}
+	return t.set(a.Device, "suspend_hi", "0")
 }
 
 // writeAt writes to a device synchronously.

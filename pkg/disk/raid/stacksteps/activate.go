@@ -83,6 +83,9 @@ func (m *Machine) start(ctx context.Context, want stack.Array, disks []stack.Dis
 	if err != nil {
 		return err
 	}
+	if err := m.MD.ResumeWrites(a); err != nil {
+		return err
+	}
 	// Apply the current speed limit before a reshape resumes. This also replaces any limit that an earlier run set for a pause that has
 	// since ended.
 	if err := m.throttle(a); err != nil {

@@ -133,5 +133,8 @@ func (s *setConsistency) Verify(ctx context.Context) error {
 		return fault.New(fault.Precondition, "array %s has consistency policy %s, but the plan expects %s",
 			s.args.After.Name, a.Consistency, s.args.After.Consistency)
 	}
+	if a.WritesBlocked {
+		return fault.New(fault.Precondition, "writes to array %s are still blocked: run the plan again", s.args.After.Name)
+	}
 	return err
 }
