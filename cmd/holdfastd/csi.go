@@ -275,7 +275,7 @@ func (p *csiParts) serve(ctx context.Context, driver storage.Driver) error {
 		p.admin.AddController(driver, c)
 		background = append(background, c.Clean, c.WatchFences, c.WatchOrphans, func(ctx context.Context) error {
 			return c.SparsifyEvery(ctx, p.flags.sparsifyEvery)
-		})
+		}, func(ctx context.Context) error { return c.WatchCaps(ctx, p.metrics.CapsMissing) })
 	}
 	if slices.Contains(p.flags.services, "node") {
 		n, closeNode, err := p.node(driver)

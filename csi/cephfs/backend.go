@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
@@ -35,11 +36,17 @@ func rootMode(r *record.Record) uint32 {
 // Backend satisfies controller.Backend for CephFS.
 type Backend struct {
 	Log *slog.Logger
+	// CopyWait is how long one call waits for a copy (0 means DefaultCopyWait).
+	CopyWait time.Duration
+
+	copies copyJobs
 
 	mu             sync.Mutex
-	fallbackReason string                   // why the last direct creation fell back to the manager
-	attributes     map[string]attributeWork // by the volume's name
+	fallbackReason string // why the last direct creation fell back to the manager
 }
+
+// Close stops the copies.
+func (b *Backend) Close() { b.copies.stop() }
 
 // Driver names the driver.
 func (b *Backend) Driver() storage.Driver { return storage.CephFS }
@@ -202,7 +209,7 @@ func (b *Backend) Condition(ctx context.Context, site clustermap.Site, r *record
 		return storage.Condition{Message: "the volume is backed directly by a snapshot; no data was copied"}, nil
 	}
 	if r.State == record.Creating {
-		return b.cloneCondition(ctx, site, r)
+		return b.copyCondition(ctx, site, r)
 	}
 	info, err := subvolumes(site, r).Info(ctx, r.BackendName())
 	switch {
@@ -212,7 +219,7 @@ func (b *Backend) Condition(ctx context.Context, site clustermap.Site, r *record
 		}, nil
 	case err != nil:
 		return storage.Condition{}, err
-	case info.State != "" && info.State != "complete":
+	case info.State != "" && info.State != ceph.SubvolumeComplete:
 		return storage.Condition{Abnormal: true, Message: "the subvolume is " + info.State}, nil
 	case info.Quota > 0 && info.Used >= info.Quota:
 		return storage.Condition{Abnormal: true, Message: fmt.Sprintf("the volume is full: %s of %s used", info.Used, info.Quota)}, nil

@@ -19,27 +19,14 @@ func (b *Backend) Delete(ctx context.Context, site clustermap.Site, r *record.Re
 	if r.Foreign != nil {
 		return b.deleteForeign(ctx, site, r)
 	}
-	name, list := r.BackendName(), subvolumes(site, r)
-	var err error
-	if r.Origin != nil {
-		err = b.discard(ctx, list, name)
-	} else {
-		err = removeOrRetire(ctx, list, name)
+	if err := b.stopCopy(ctx, site, r); err != nil {
+		return err
 	}
+	err := removeOrRetire(ctx, subvolumes(site, r), r.BackendName())
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return err
 	}
 	return dropOwnSnapshot(ctx, site, r)
-}
-
-// discard cancels a running clone, which Ceph would refuse to remove, and then calls removeOrRetire.
-func (b *Backend) discard(ctx context.Context, list ceph.Subvolumes, name string) error {
-	if status, err := list.CloneStatus(ctx, name); err == nil && running(status) {
-		if err := list.CancelClone(ctx, name); err != nil && !errors.Is(err, fault.NotFound) {
-			return err
-		}
-	}
-	return removeOrRetire(ctx, list, name)
 }
 
 func removeOrRetire(ctx context.Context, list ceph.Subvolumes, name string) error {

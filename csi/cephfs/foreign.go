@@ -164,7 +164,7 @@ func (b *Backend) deleteForeign(ctx context.Context, site clustermap.Site, r *re
 		}
 	}
 	if known && r.Kind == record.KindVolume {
-		if err := b.discard(ctx, subvolumes(site, r), r.BackendName()); err != nil && !errors.Is(err, fault.NotFound) {
+		if err := removeOrRetire(ctx, subvolumes(site, r), r.BackendName()); err != nil && !errors.Is(err, fault.NotFound) {
 			return err
 		}
 	}

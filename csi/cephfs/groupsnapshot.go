@@ -69,8 +69,8 @@ func releaseQuiesce(ctx context.Context, resume []func(context.Context) error) e
 	return err
 }
 
-// DeleteTogether removes the snapshots one by one. It returns fault.Busy if a snapshot is being cloned; the other snapshots may already be
-// removed by then.
+// DeleteTogether removes the snapshots one by one. It returns fault.Busy if Ceph's manager is cloning a snapshot; the other snapshots may
+// already be removed by then.
 func (b *Backend) DeleteTogether(ctx context.Context, site clustermap.Site, _ *record.Record, members []*record.Record) error {
 	var err error
 	for _, r := range members {

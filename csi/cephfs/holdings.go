@@ -108,7 +108,7 @@ func (b *Backend) Discard(ctx context.Context, site clustermap.Site, h record.Ho
 	if h.Kind == record.HoldingSnapshot {
 		err = subvolumes.RemoveSnapshot(ctx, h.Of, h.Name)
 	} else {
-		err = b.discard(ctx, subvolumes, h.Name)
+		err = removeOrRetire(ctx, subvolumes, h.Name)
 	}
 	if errors.Is(err, fault.NotFound) {
 		return nil

@@ -202,7 +202,7 @@ func (b *bench) legacySnapshot(t *testing.T, v legacy) (id string) {
 	t.Helper()
 	ctx, name := t.Context(), "csi-snap-"+oldSnapshot
 	if b.driver == storage.CephFS {
-		b.must(t, b.fake.Connect().Subvolumes("cephfs", "csi").CreateSnapshot(ctx, oldImage, name))
+		b.must(t, b.fake.Connect().Subvolumes("cephfs", "csi").EnsureSnapshot(ctx, oldImage, name))
 	} else {
 		images := b.fake.Connect().Images("rbd", "")
 		b.must(t, images.CreateSnapshot(ctx, oldImage, name))

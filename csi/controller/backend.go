@@ -13,6 +13,9 @@ import (
 type Backend interface {
 	Driver() storage.Driver
 
+	// Close stops the work in the background, and waits for it.
+	Close()
+
 	// Check validates StorageClass parameters without a cluster. Its error is fault.Invalid, and names the parameter, its value and the
 	// allowed values.
 	Check(parameters map[string]string) error
@@ -25,7 +28,7 @@ type Backend interface {
 	Plan(ctx context.Context, site clustermap.Site, r *record.Record) error
 
 	// Create creates or completes the volume that the record describes, and fills in r.Context. A volume with an Origin has the source's
-	// content. If ctx is done during a copy, the next call resumes it.
+	// content. It returns record.ErrCopying while a copy continues in the background, and the next call waits for it again.
 	Create(ctx context.Context, site clustermap.Site, r *record.Record) error
 
 	// Delete makes the record's volume inaccessible, and leaves slow work to Reap. It succeeds if the volume is already gone, but fails if
@@ -49,7 +52,7 @@ type Backend interface {
 	Snapshot(ctx context.Context, site clustermap.Site, r *record.Record) (crowded bool, err error)
 
 	// DeleteSnapshot removes the snapshot; volumes created from it survive. It succeeds if the snapshot is already gone. It removes nothing
-	// and returns fault.Busy while the snapshot is being cloned. It removes nothing and returns cephcsi.ErrUntouched if the snapshot could
+	// and returns fault.Busy while Ceph clones the snapshot. It removes nothing and returns cephcsi.ErrUntouched if the snapshot could
 	// not be confirmed to match ceph-csi's journal, or if ceph-csi's snapshot-backed volumes use it.
 	DeleteSnapshot(ctx context.Context, site clustermap.Site, r *record.Record) error
 

@@ -23,24 +23,3 @@ func TestACloneWhoseDeletionBeganIsNotUsedAgain(t *testing.T) {
 		t.Errorf("left: %v", left)
 	}
 }
-
-// Ceph reports a copy as complete shortly before it releases the source snapshot. A volume deleted in that interval would keep the snapshot
-// forever.
-func TestACopyIsReadyWhenItsSourceIsLetGo(t *testing.T) {
-	for _, of := range []string{"snapshot", "volume"} {
-		t.Run(of, func(t *testing.T) {
-			fake := cephtest.NewFake()
-			b := newBench(t, storage.CephFS, fake)
-			source := b.make(t, "v")
-			request := b.copyRequest("c", storage.GiB, "", source.GetVolumeId())
-			if of == "snapshot" {
-				request = b.copyRequest("c", storage.GiB, b.snapshot(t, "s", source).GetSnapshotId(), "")
-			}
-			fake.LateCopies(2)
-			b.mustCreate(t, request)
-			if left := fake.LateCopies(0); left != 0 {
-				t.Errorf("it is ready %d questions too early", left)
-			}
-		})
-	}
-}

@@ -223,6 +223,9 @@ func (s *Server) plan(ctx context.Context, site clustermap.Site, fresh *record.R
 	for key, value := range fresh.Owner { // informational: it appears in the PersistentVolume
 		fresh.Context[ownerPrefix+key] = value
 	}
+	if fresh.CopiesFiles() {
+		fresh.MarkOwnCopy(true)
+	}
 	return nil
 }
 
@@ -278,7 +281,7 @@ func finalIfExhausted(err error) error {
 
 // finishCreate creates the record's volume. After a permanent error it removes the partial result, because the caller will not retry.
 func (s *Server) finishCreate(ctx context.Context, site clustermap.Site, held *record.Held) error {
-	var err error
+	err := s.addReader(ctx, site, held.Record)
 	if held.Record.ReadOnly {
 		err = s.addSnapshotUser(ctx, site, held.Record)
 	}
@@ -287,6 +290,7 @@ func (s *Server) finishCreate(ctx context.Context, site clustermap.Site, held *r
 	}
 	if err == nil {
 		held.Record.State = record.Ready
+		held.Record.MarkOwnCopy(false)
 		return held.Finish(ctx)
 	}
 	if isTransient(err) {
@@ -304,8 +308,13 @@ func (s *Server) finishCreate(ctx context.Context, site clustermap.Site, held *r
 // anything.
 func (s *Server) build(ctx context.Context, site clustermap.Site, held *record.Held) error {
 	err := s.discard(ctx, site, held.Record)
-	if err == nil {
-		err = s.callCreate(ctx, site, held.Record)
+	switch r := held.Record; {
+	case err != nil:
+	case r.CopiesFiles() && !r.IsOwnCopy(): // Ceph's manager has started it, whose copy would lack attributes
+		r.MarkOwnCopy(true)
+		err = record.ErrUnsure
+	default:
+		err = s.callCreate(ctx, site, r)
 	}
 	if !errors.Is(err, record.ErrUnsure) {
 		return err
@@ -334,7 +343,7 @@ func (s *Server) callCreate(ctx context.Context, site clustermap.Site, r *record
 func (s *Server) discard(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	for _, incarnation := range r.Abandoned {
 		old := *r
-		old.Incarnation = incarnation
+		old.Incarnation, old.Unmade = incarnation, true
 		if err := s.Backend.Delete(ctx, site, &old); err != nil {
 			return fault.New(fault.Unavailable, "cannot clean up %s, which an earlier call left behind; retry the request: %v",
 				old.BackendName(), err)
@@ -375,8 +384,8 @@ func compatible(have, want *record.Record, requested *csi.CapacityRange) error {
 		return differs("source", have.Origin.Source(), want.Origin.Source())
 	case !fits(have, want):
 		return differs("place", have.Place, want.Places)
-	case !maps.Equal(have.Parameters, want.Parameters):
-		return differs("parameters", have.Parameters, want.Parameters)
+	case !maps.Equal(have.Requested(), want.Requested()):
+		return differs("parameters", have.Requested(), want.Requested())
 	}
 	return nil
 }

@@ -223,8 +223,8 @@ func (s *Server) dropMembers(ctx context.Context, site clustermap.Site, group *r
 	}
 	var records []*record.Record
 	for _, m := range members {
-		if n := len(m.Record.Users); n > 0 {
-			return fault.New(fault.Precondition, "snapshot %q is used by %d read-only volumes: delete them first", m.Record.Name, n)
+		if err := checkUnused(ctx, s.store(site), m.Record); err != nil {
+			return err
 		}
 		records = append(records, m.Record)
 	}

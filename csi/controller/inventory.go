@@ -148,13 +148,13 @@ func (s *Server) describe(ctx context.Context, k storedRecord, names map[string]
 	d := volumeapi.Record{
 		Kind: r.Kind, Driver: r.Driver, Cluster: k.site.Entry.ID, Name: r.Name, ID: r.Handle(k.site.Entry.ID).String(),
 		State: string(r.State), Bytes: r.Size, Block: r.Block, Claim: claimOf(r), Created: r.Created, Backend: r.BackendName(),
-		Adopted: r.Foreign != nil, Context: r.Context, Parameters: r.Parameters, Earlier: earlierHandles(r, k.site.Entry.ID),
+		Adopted: r.Foreign != nil, Context: r.Context, Parameters: r.Requested(), Earlier: earlierHandles(r, k.site.Entry.ID),
 	}
 	if r.Origin != nil {
 		d.Origin = &volumeapi.Origin{Kind: r.Origin.Kind, ID: r.Origin.Handle, Name: names[r.Origin.Handle]}
 	}
 	if r.Rollback != nil {
-		d.RollbackTo = r.Rollback.Snapshot
+		d.RollbackTo = r.Rollback.Source()
 	}
 	if t := r.CurrentTenure(); t != nil {
 		d.Tenure = &volumeapi.Tenure{Node: string(t.Node), Since: t.Since, Latest: t.Latest}

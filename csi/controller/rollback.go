@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -22,9 +21,6 @@ import (
 
 // A rollback changes no data in place. It takes a snapshot of the present state, builds a successor from the wanted snapshot, and then
 // switches the record to the successor in one write. Until that write, the volume is unchanged, and a publication cancels the rollback.
-
-// rollbackWait is how long one call waits for the copy of a CephFS volume. The volume's record is locked meanwhile.
-const rollbackWait = 10 * time.Second
 
 // Rollback gives a volume the content of one of its snapshots, and a new ID. A repeated call continues the work.
 func (s *Server) Rollback(ctx context.Context, request volumeapi.RollbackRequest) (result volumeapi.RolledBack, err error) {
@@ -44,42 +40,16 @@ func (s *Server) Rollback(ctx context.Context, request volumeapi.RollbackRequest
 	if err != nil {
 		return result, fmt.Errorf("take a snapshot of the present state: %w", err)
 	}
-	attributes := &atomic.Pointer[int]{} // the work may outlast this call
-	result.ID, err = edit(ctx, s, h, request.Secrets, func(ctx context.Context, site clustermap.Site, held *record.Held) (string, error) {
-		if now := held.Record.Rollback; now == nil || now.Saved != begun.Saved || now.Snapshot != begun.Snapshot {
-			return "", fault.New(fault.Precondition, "volume %q was used during the rollback, so it was left unchanged", held.Record.Name)
-		}
-		return s.finishRollback(ctx, site, held, request.NodeSecrets, attributes)
-	})
-	result.Done = result.ID != ""
-	if inexact := attributes.Load(); inexact != nil {
-		result.AttributesCopied, result.Inexact = true, *inexact
-	}
-	return result, err
-}
-
-// copyCompleter is a Backend whose copies lack attributes, which it can add with a node's user.
-type copyCompleter interface {
-	CompleteCopy(ctx context.Context, site clustermap.Site, r *record.Record) (inexact int, err error)
-}
-
-// buildSuccessor creates the volume that a rollback switches to. If it copies attributes, it stores the number of inexact entries.
-func (s *Server) buildSuccessor(
-	ctx context.Context, site clustermap.Site, next *record.Record, nodeSecrets map[string]string, attributes *atomic.Pointer[int],
-) error {
-	completer, lacksAttributes := s.Backend.(copyCompleter)
-	if err := s.Backend.Create(ctx, site, next); err != nil || !lacksAttributes || len(nodeSecrets) == 0 {
-		return err
-	}
-	asNode, err := s.connect(ctx, site.Entry.ID, nodeSecrets)
-	if err != nil {
-		return err
-	}
-	inexact, err := completer.CompleteCopy(ctx, asNode, next)
-	if err == nil {
-		attributes.Store(&inexact)
-	}
-	return err
+	progress, err := edit(ctx, s, h, request.Secrets,
+		func(ctx context.Context, site clustermap.Site, held *record.Held) (volumeapi.RolledBack, error) {
+			if now := held.Record.Rollback; now == nil || now.Saved != begun.Saved || !now.SameSource(begun) {
+				return volumeapi.RolledBack{}, fault.New(fault.Precondition, "volume %q was used during the rollback, so it was left unchanged",
+					held.Record.Name)
+			}
+			return s.finishRollback(ctx, site, held)
+		})
+	progress.Saved = begun.Saved
+	return progress, err
 }
 
 func (s *Server) beginRollback(
@@ -89,13 +59,14 @@ func (s *Server) beginRollback(
 	if err := refuseStandby(r); err != nil {
 		return none, err
 	}
+	wanted := record.RollbackTo(r.Driver, request.Snapshot)
 	switch nodes := slices.Sorted(maps.Keys(r.Published)); {
 	case len(nodes) > 0:
 		return none, fault.New(fault.Busy, "volume %q is in use on %v: unmount it there first", r.Name, nodes)
 	case r.Foreign != nil || claimOf(r) != nil:
 		return none, fault.New(fault.Precondition, "volume %q belongs to Kubernetes, which cannot follow a change of its ID: "+
 			"create a new claim from the snapshot instead", r.Name)
-	case r.Rollback != nil && r.Rollback.Snapshot == request.Snapshot:
+	case r.Rollback != nil && r.Rollback.SameSource(wanted):
 		return *r.Rollback, nil
 	}
 	next, err := s.successorOf(ctx, site, r, request.Snapshot, newIncarnation())
@@ -107,11 +78,10 @@ func (s *Server) beginRollback(
 			"a new volume from it", r.Name)
 	}
 	s.cancelRollback(ctx, site, held)
-	saved, err := s.unusedSnapshotName(ctx, site, r)
-	if err != nil {
+	if wanted.Saved, err = s.unusedSnapshotName(ctx, site, r); err != nil {
 		return none, err
 	}
-	r.Rollback = &record.Rollback{Snapshot: request.Snapshot, Saved: saved, Successor: next.Incarnation}
+	wanted.Successor, r.Rollback = next.Incarnation, &wanted
 	r.Abandoned = append(r.Abandoned, next.Incarnation)
 	return *r.Rollback, held.Finish(ctx)
 }
@@ -145,38 +115,40 @@ func (s *Server) successorOf(ctx context.Context, site clustermap.Site, r *recor
 	return next, s.planAt(ctx, site, next)
 }
 
-// finishRollback returns the volume's new ID, or "" if the caller must repeat the call.
-func (s *Server) finishRollback(
-	ctx context.Context, site clustermap.Site, held *record.Held, nodeSecrets map[string]string, attributes *atomic.Pointer[int],
-) (string, error) {
+// finishRollback switches the volume to its successor once that is complete.
+func (s *Server) finishRollback(ctx context.Context, site clustermap.Site, held *record.Held) (none volumeapi.RolledBack, _ error) {
 	old := held.Record
-	next, err := s.successorOf(ctx, site, old, old.Rollback.Snapshot, old.Rollback.Successor)
+	next, err := s.successorOf(ctx, site, old, old.Rollback.Source(), old.Rollback.Successor)
 	if err != nil {
-		return "", err
+		return none, err
 	}
-	building, cancel := ctx, func() {}
-	if old.Driver == storage.CephFS {
-		building, cancel = context.WithTimeout(ctx, rollbackWait)
+	if err = s.addReader(ctx, site, next); err == nil {
+		err = s.Backend.Create(ctx, site, next)
 	}
-	defer cancel()
-	switch err := s.buildSuccessor(building, site, next, nodeSecrets, attributes); {
+	switch {
 	case errors.Is(err, record.ErrUnsure):
+		interrupted := *next
+		interrupted.Abandoned = []string{next.Incarnation}
 		old.Rollback.Successor = newIncarnation()
 		old.Abandoned = append(old.Abandoned, old.Rollback.Successor)
-		return "", held.Finish(ctx)
-	case err != nil && building.Err() != nil && ctx.Err() == nil:
-		return "", nil
+		if err := held.Finish(ctx); err != nil {
+			return none, err
+		}
+		return none, s.discard(ctx, site, &interrupted) // the next attempt may need its space
+	case errors.Is(err, record.ErrCopying):
+		condition, _ := s.Backend.Condition(ctx, site, next) // the progress is optional
+		return volumeapi.RolledBack{Progress: condition.Message}, nil
 	case err != nil && !isTransient(err):
 		s.cancelRollback(ctx, site, held)
-		return "", errors.Join(s.explainMissingSource(ctx, site, next.Origin, err), held.Finish(ctx))
+		return none, errors.Join(s.explainMissingSource(ctx, site, next.Origin, err), held.Finish(ctx))
 	case err != nil:
-		return "", err
+		return none, err
 	}
 	next.State = record.Ready
 	next.Abandoned = append(slices.DeleteFunc(old.Abandoned, func(i string) bool { return i == next.Incarnation }), old.Incarnation)
 	held.Record = next
 	if err := held.Save(ctx); err != nil {
-		return "", err
+		return none, err
 	}
 	s.log(next).Info("volume rolled back", "snapshot", next.Origin.Handle)
 	s.cancelRollback(ctx, site, held)
@@ -186,7 +158,7 @@ func (s *Server) finishRollback(
 	if next.Flatten {
 		s.flattener.enqueue(site, next.Handle(site.Entry.ID).NameHash)
 	}
-	return next.Handle(site.Entry.ID).String(), nil
+	return volumeapi.RolledBack{Done: true, ID: next.Handle(site.Entry.ID).String(), AttributesCopied: true}, nil
 }
 
 // cancelRollback ends an unfinished rollback, and tries to remove what rollbacks have left behind. The caller saves the record.

@@ -79,8 +79,12 @@ func New(config Config) *Server {
 	return &Server{Config: config, flights: keylock.NewGroup(workTimeout), janitor: newJanitor(), flattener: newFlattener()}
 }
 
-// Close waits for the operations in progress.
-func (s *Server) Close() { s.flights.Wait() }
+// Close stops the backend's background work, and waits for the operations in progress.
+func (s *Server) Close() {
+	s.Backend.Close() // operations may be waiting for that work
+	s.flights.Wait()
+	s.Backend.Close() // and they may have started more
+}
 
 // ControllerGetCapabilities lists the supported RPCs.
 func (s *Server) ControllerGetCapabilities(

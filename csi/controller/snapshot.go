@@ -230,8 +230,8 @@ func (s *Server) DeleteSnapshot(ctx context.Context, request *csi.DeleteSnapshot
 			return nil, fault.New(fault.Invalid,
 				"snapshot %q is part of a group snapshot and can only be deleted with it: delete the group snapshot %s", held.Record.Name, group)
 		}
-		if n := len(held.Record.Users); n > 0 {
-			return nil, fault.New(fault.Precondition, "snapshot %q is used by %d read-only volumes: delete them first", held.Record.Name, n)
+		if err := checkUnused(work, s.store(site), held.Record); err != nil {
+			return nil, err
 		}
 		if err := s.checkDeletionOfSnapshot(work, site, held.Record); err != nil {
 			return nil, err

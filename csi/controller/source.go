@@ -202,7 +202,7 @@ func (s *Server) editOrigin(ctx context.Context, site clustermap.Site, r *record
 	if err != nil {
 		return err
 	}
-	work, held, err := s.snapshots(site).Hold(ctx, h.NameHash)
+	work, held, err := s.leaseRecord(ctx, site, record.KindSnapshot, h, false)
 	if err != nil {
 		return err
 	}

@@ -110,11 +110,6 @@ func (c *Client) Secrets(file string) (map[string]string, error) {
 	return all, nil
 }
 
-// NodeSecrets returns the secrets for mounting volumes.
-func (c *Client) NodeSecrets() map[string]string {
-	return maps.Clone(c.secrets["NodePublishVolumeSecret"])
-}
-
 func (c *Client) controller(d storage.Driver) csi.ControllerClient {
 	return csi.NewControllerClient(c.conns[d])
 }

@@ -54,17 +54,26 @@ func (c *Client) findByID(ctx context.Context, id string, driver storage.Driver)
 	if refused != nil {
 		return Volume{}, refused
 	}
-	// After a failed lookup, the message is only less specific.
-	records, _ := c.Admin().Lookup(ctx, volumeapi.Query{Kind: "volume", Name: id, Driver: driver})
-	if slices.ContainsFunc(records, func(r volumeapi.Record) bool { return r.State == "creating" }) {
+	if _, isUnfinished := c.FindUnfinished(ctx, id, driver); isUnfinished {
 		return Volume{}, fault.New(fault.NotFound, "there is no volume %q yet, because its creation has not finished: "+
-			"`holdfast volume why-pending` shows the progress. You can delete the volume when it is ready", id)
+			"`holdfast volume why-pending` shows the progress, and `holdfast volume delete` cancels it", id)
 	}
 	which := ""
 	if driver != "" {
 		which = " of this type"
 	}
 	return Volume{}, fault.New(fault.NotFound, "there is no volume %q%s: `holdfast volume list` shows all volumes", id, which)
+}
+
+// FindUnfinished returns a volume that is being created, which can only be deleted. It returns false if the lookup fails.
+func (c *Client) FindUnfinished(ctx context.Context, nameOrID string, driver storage.Driver) (Volume, bool) {
+	records, _ := c.Admin().Lookup(ctx, volumeapi.Query{Kind: "volume", Name: nameOrID, Driver: driver})
+	for _, r := range records {
+		if r.State == "creating" {
+			return Volume{ID: r.ID, Name: r.Name, Driver: r.Driver, Bytes: r.Bytes}, true
+		}
+	}
+	return Volume{}, false
 }
 
 // lookUp returns the volumes that List would return under the name or ID, with the names of their sources.

@@ -26,6 +26,9 @@ type Backend struct {
 	Runner command.Runner // for cryptsetup, which creates the headers of encrypted volumes
 }
 
+// Close does nothing, because no work outlives its call.
+func (b *Backend) Close() {}
+
 // Driver names the driver.
 func (b *Backend) Driver() storage.Driver { return storage.RBD }
 

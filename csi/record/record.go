@@ -96,6 +96,8 @@ type Record struct {
 	MovedTo string `json:"movedTo,omitempty"`
 	// Users lists the incarnations of the snapshot-backed volumes that use this snapshot.
 	Users []string `json:"users,omitempty"`
+	// Readers maps the keys of the volumes that may be copying this snapshot's files to the handle by which they name it. See Store.Readers.
+	Readers map[string]string `json:"readers,omitempty"`
 	// Members lists the snapshots of a group, sorted by their volumes' record keys.
 	Members []Member `json:"members,omitempty"`
 	// GroupSnapshot is the handle of the group that a snapshot belongs to. The snapshot is deleted only with that group.
@@ -124,7 +126,11 @@ const OwnerTemporary = "holdfast/temporary"
 
 // Rollback describes an unfinished rollback. Its successor is also listed in Abandoned, so removing this description cancels it.
 type Rollback struct {
-	Snapshot  string `json:"snapshot"`  // the handle of the snapshot to return to
+	// One of these is the handle of the snapshot to return to. Files is set if a controller copies the snapshot's files. One that leaves
+	// copies to Ceph's manager then finds no snapshot and starts again, instead of taking the unfinished subvolume for a complete one.
+	Snapshot string `json:"snapshot"`
+	Files    string `json:"files,omitempty"`
+
 	Saved     string `json:"saved"`     // the name of the snapshot of the present state
 	Successor string `json:"successor"` // the incarnation that will replace the volume
 }

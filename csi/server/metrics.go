@@ -28,6 +28,7 @@ type Metrics struct {
 	reclaimedBytes *prometheus.CounterVec
 	orphans        *prometheus.GaugeVec
 	lost           *prometheus.GaugeVec
+	capsMissing    *prometheus.GaugeVec
 }
 
 // NewMetrics returns the metrics in a new registry, which also includes the process and Go runtime metrics. The mapError function returns
@@ -70,6 +71,9 @@ func NewMetrics(version string, mapError func() error) *Metrics {
 	m.lost = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "holdfast_csi_lost", Help: "Number of volumes and snapshots whose data was removed outside of Holdfast. Absent while unknown.",
 	}, []string{"driver"})
+	m.capsMissing = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "holdfast_csi_caps_missing", Help: "1 if the provisioner's Ceph user cannot copy CephFS volumes. Absent while unknown.",
+	}, []string{"cluster_id"})
 	info := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "holdfast_build_info", Help: "The running version.", ConstLabels: prometheus.Labels{"version": version},
 	})
@@ -83,7 +87,7 @@ func NewMetrics(version string, mapError func() error) *Metrics {
 		return 0
 	})
 	m.registry.MustRegister(m.calls, m.latency, m.inFlight, m.attach, m.mkfs, m.fences, m.reclaims, m.reclaimedBytes, m.orphans, m.lost,
-		info, stale, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+		m.capsMissing, info, stale, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
 
@@ -140,6 +144,11 @@ func (m *Metrics) Lost(driver storage.Driver, n int) {
 
 // LostUnknown removes the number of lost volumes and snapshots.
 func (m *Metrics) LostUnknown(driver storage.Driver) { m.lost.DeleteLabelValues(string(driver)) }
+
+// CapsMissing records whether the provisioner's Ceph user lacks caps in a cluster.
+func (m *Metrics) CapsMissing(cluster storage.ClusterID, areMissing bool) {
+	m.capsMissing.WithLabelValues(string(cluster)).Set(map[bool]float64{true: 1}[areMissing])
+}
 
 // Handler serves /metrics and /healthz. /healthz shows only that the process responds: an unreachable cluster or a bad cluster map is no
 // reason to restart it.

@@ -14,9 +14,6 @@ type RollbackRequest struct {
 	ID       string            `json:"id"`
 	Snapshot string            `json:"snapshot"`
 	Secrets  map[string]string `json:"secrets"`
-	// NodeSecrets have a node's Ceph user. With them, a CephFS volume keeps its extended attributes, hard links and special files, which the
-	// controller's own user cannot reach.
-	NodeSecrets map[string]string `json:"node_secrets,omitempty"`
 }
 
 // RolledBack is the result of a rollback.
@@ -24,9 +21,10 @@ type RolledBack struct {
 	Done  bool   `json:"done"`         // false: the data is still being copied, so repeat the request
 	ID    string `json:"id,omitempty"` // the volume's new ID
 	Saved string `json:"saved"`        // the name of the snapshot that has the state before the rollback
-	// AttributesCopied is set if a CephFS volume has got the attributes that Ceph's copy lacks, except for those of Inexact entries.
+	// Progress describes the copy while Done is false. It may be empty.
+	Progress string `json:"progress,omitempty"`
+	// AttributesCopied is false if the controller has left a CephFS volume's copy to Ceph's manager.
 	AttributesCopied bool `json:"attributes_copied,omitempty"`
-	Inexact          int  `json:"inexact,omitempty"`
 }
 
 // Rollback gives a volume that no node uses the content of one of its snapshots.

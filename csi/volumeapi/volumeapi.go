@@ -148,11 +148,11 @@ type Fence struct {
 
 // Work describes an operation in progress.
 type Work struct {
-	What    string    `json:"what"`              // "being made", "being copied: in-progress, 40 % done", ...
+	What    string    `json:"what"`              // "being created", "being flattened: 40 % done", ...
 	Holder  string    `json:"holder,omitempty"`  // the holder of the record's lease; empty if no controller is working on it
 	Touched time.Time `json:"touched,omitempty"` // when a controller last worked on the record
 
-	Copy storage.CopyState `json:"copy,omitempty"` // set while Ceph copies the files of a new volume
+	Copy storage.CopyState `json:"copy,omitempty"` // set while a controller copies the files of a new volume
 }
 
 // Kinds of orphans.

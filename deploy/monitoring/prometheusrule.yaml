@@ -613,6 +613,20 @@ spec:
       for: 30m
       labels:
         severity: warning
+    - alert: HoldfastCSICaps
+      annotations:
+        fix: For an external Ceph cluster, run `holdfast client external` again. It
+          adds the caps, and keeps the keys. Holdfast's own clusters get the caps
+          when all their machines are upgraded.
+        impact: CephFS volumes cannot be cloned, restored from snapshots or rolled
+          back. All other operations work.
+        runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-csi-caps
+        summary: The Ceph user of the CSI controller may not read and write CephFS
+          volumes.
+      expr: max by (cluster, instance) (holdfast_csi_caps_missing) > 0
+      for: 5m
+      labels:
+        severity: warning
     - alert: HoldfastFullSoon
       annotations:
         fix: '1. Delete unneeded volumes and snapshots: `holdfast volume delete NAME`.

@@ -9,7 +9,7 @@ import (
 
 // SubvolumeSpec describes a new CephFS subvolume.
 type SubvolumeSpec struct {
-	Size     storage.Bytes // the quota
+	Size     storage.Bytes // the quota; 0 means none
 	DataPool string        // empty: the file system's default
 	Mode     uint32        // mode of the root directory
 }
@@ -20,37 +20,33 @@ type SubvolumeInfo struct {
 	Quota    storage.Bytes // 0 means no quota
 	Used     storage.Bytes
 	DataPool string
-	State    string // "complete" when usable; SubvolumeRetained, or another CloneState
+	State    string // SubvolumeComplete, SubvolumeRetained, or the state of an unfinished clone of Ceph's manager
 }
 
-// SubvolumeRetained is the state of a removed subvolume whose snapshots were kept.
-const SubvolumeRetained = "snapshot-retained"
+// The states of a subvolume.
+const (
+	SubvolumeComplete = "complete"
+	SubvolumeRetained = "snapshot-retained" // it was removed, but its snapshots were kept
+)
 
 // SubvolumeSnapshot names a snapshot of a subvolume of the same file system and group.
 type SubvolumeSnapshot struct {
 	Subvolume, Snapshot string
 }
 
-// CloneState is the state of the copy of a snapshot into a new subvolume.
-type CloneState string
+// CopySpec describes the copy of a snapshot into a new subvolume.
+type CopySpec struct {
+	From SubvolumeSnapshot
+	// Name and Path are those of the new subvolume, which is empty and has no quota.
+	Name, Path string
+	// Quota applies unless the snapshot's is larger.
+	Quota storage.Bytes
+}
 
-// The states of a copy. The last three are final.
-const (
-	ClonePending    CloneState = "pending"
-	CloneInProgress CloneState = "in-progress"
-	CloneComplete   CloneState = "complete"
-	CloneFailed     CloneState = "failed"
-	CloneCanceled   CloneState = "canceled"
-)
-
-// Running reports whether the copy is pending or in progress.
-func (s CloneState) Running() bool { return s == ClonePending || s == CloneInProgress }
-
-// CloneStatus is the state of a copy.
-type CloneStatus struct {
-	State   CloneState
-	Percent int    // -1 if the cluster does not report progress (before Squid)
-	Reason  string // why the copy failed
+// CopyProgress counts what a running copy has done.
+type CopyProgress struct {
+	Files, Bytes atomic.Int64
+	Total        atomic.Int64 // Ceph's estimate of the bytes, or 0
 }
 
 // Subvolumes gives access to the CephFS subvolumes of one file system and group.
@@ -72,40 +68,28 @@ type Subvolumes interface {
 	// SetQuota raises or lowers the quota with one manager command, for callers that know the current one. It returns fault.Invalid if the
 	// files already take more than size.
 	SetQuota(ctx context.Context, name string, size storage.Bytes) error
-	// Remove deletes a subvolume, even if clients have it mounted. It returns fault.Busy while the subvolume has snapshots or is the target
-	// of a copy.
+	// Remove deletes a subvolume, even if clients have it mounted. It returns fault.Busy while the subvolume has snapshots. If Ceph's manager
+	// is cloning into the subvolume, Remove and Retire cancel that.
 	Remove(ctx context.Context, name string) error
 	List(ctx context.Context) ([]string, error)
 
 	// Retire removes a subvolume but retains its snapshots. The remains of the subvolume are removed with its last snapshot, or at once if
 	// it has no snapshots.
 	Retire(ctx context.Context, name string) error
-	// CreateSnapshot fails with fault.Exists if there is a snapshot of that name.
-	CreateSnapshot(ctx context.Context, name, snapshot string) error
 	// EnsureSnapshot takes a snapshot with one manager command. It succeeds and changes nothing if there is a snapshot of that name.
 	EnsureSnapshot(ctx context.Context, name, snapshot string) error
-	// RemoveSnapshot removes a snapshot, or returns fault.Busy while the snapshot is being copied into clones. Removing the last snapshot
+	// RemoveSnapshot removes a snapshot, or returns fault.Busy while Ceph's manager is cloning the snapshot. Removing the last snapshot
 	// of a retired subvolume also removes the subvolume, either at once or after its data has been purged. If that step was interrupted,
 	// call Remove to finish it, or call RemoveSnapshot with any snapshot name.
 	RemoveSnapshot(ctx context.Context, name, snapshot string) error
 	Snapshots(ctx context.Context, name string) ([]string, error)
-	// Copies lists the clones that a snapshot is being copied into. Ceph reports a clone as complete shortly before it leaves this list. A
-	// clone that is removed in between stays listed forever, and the snapshot can no longer be removed.
-	Copies(ctx context.Context, name, snapshot string) ([]string, error)
-	// Clone starts to copy a snapshot into a new subvolume with the snapshot's quota. The source may be retired. Only spec.DataPool is
-	// used. Clone returns before the copy is done: see CloneStatus. It returns fault.Exists if the name is taken, even by the leftovers of
-	// another copy.
-	Clone(ctx context.Context, name string, from SubvolumeSnapshot, spec SubvolumeSpec) error
-	// CloneStatus returns the progress of a copy. It reports CloneComplete for a subvolume that is not a clone, and returns fault.NotFound
-	// for a retired clone.
-	CloneStatus(ctx context.Context, name string) (CloneStatus, error)
-	// CancelClone stops a running copy, or returns fault.Precondition if there is none. Remove deletes the partial copy.
-	CancelClone(ctx context.Context, name string) error
 
-	// CopyAttributes returns the work of completing a clone that no client uses. Ceph's clone lacks extended attributes, ACLs, special files
-	// and fractions of seconds, and has separate files for hard links. Both paths are relative to the file system's root. The work needs a
-	// user that may change the group's files, as a node's user may.
-	CopyAttributes(snapshot, clone string) AttributeCopy
+	// Copy copies a snapshot's files with all their attributes, and returns when they are stored. Its last step sets the quota, so a target
+	// with a quota is complete. The source may be retired. Copy needs a user that may read and write the group's files, and set their
+	// layouts. It returns fault.NotFound if the snapshot is deleted meanwhile. A name can be the target only once.
+	Copy(ctx context.Context, spec CopySpec, progress *CopyProgress) error
+	// EvictCopier stops a Copy into the named subvolume that another process runs, or ran until it died.
+	EvictCopier(ctx context.Context, name string) error
 	// ChangedFiles finds the files that were written between two snapshots, without reading them or trusting their times. It takes the
 	// paths of the volume's root in both snapshots, relative to the file system's root. The later path may be the volume's root itself, if
 	// no client has the volume mounted. It needs a user that may read the group's files, as a node's user may.

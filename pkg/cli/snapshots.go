@@ -212,7 +212,7 @@ func volumeClone() *cobra.Command {
 		Use: "clone SOURCE NAME", Short: "Create a volume from another volume or a snapshot",
 		Long: "The new volume has the content that SOURCE has now, and does not depend on SOURCE afterwards. An rbd volume is ready at once, " +
 			"because it shares its data with SOURCE until one of the two is written to. A cephfs volume is copied, which takes longer. " +
-			volumeops.CephFSCopyLimits + ". If the command is interrupted, repeat it with the same NAME to continue.",
+			"If the command is interrupted, repeat it with the same NAME to continue.",
 		Example: "  holdfast volume clone data data-copy --size 20GiB\n  holdfast volume clone --from-snapshot before-upgrade data-old",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -237,9 +237,6 @@ func volumeClone() *cobra.Command {
 					return fault.New(fault.Invalid, "--read-only needs --from-snapshot, and a snapshot of a cephfs volume")
 				case readOnly:
 					request = volumeops.BackedBySnapshot(request)
-				case request.Driver == storage.CephFS:
-					fmt.Fprintln(cmd.ErrOrStderr(), "warning:", volumeops.CephFSCopyLimits)
-					fallthrough
 				default:
 					printWarningLines(cmd, volumeops.SpaceWarnings(ctx, c, request))
 				}

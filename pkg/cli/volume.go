@@ -322,11 +322,21 @@ func volumeDelete() *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use: "delete NAME", Short: "Delete a volume and its data",
-		Long:    "On a terminal, the command asks you to type the volume's name. In a script, use the token that --dry-run prints.",
+		Long: "On a terminal, the command asks you to type the volume's name. In a script, use the token that --dry-run prints. " +
+			"Deleting an unfinished clone cancels its copy.",
 		Example: "  holdfast volume delete data --dry-run",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeVolumes,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withVolume(cmd, args[0], func(ctx context.Context, c *csiclient.Client, v csiclient.Volume) error {
+			return withClient(cmd, func(ctx context.Context, c *csiclient.Client, driver storage.Driver) error {
+				v, err := c.Find(ctx, args[0], driver)
+				if errors.Is(err, fault.NotFound) {
+					if unfinished, ok := c.FindUnfinished(ctx, args[0], driver); ok {
+						v, err = unfinished, nil
+					}
+				}
+				if err != nil {
+					return err
+				}
 				warnings, err := volumeOperations(cmd, c).CheckDeletion(ctx, v)
 				if err != nil {
 					return err

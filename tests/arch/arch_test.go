@@ -52,7 +52,7 @@ var outside = map[string][]string{
 	"sigs.k8s.io/controller-runtime":      {"cmd/holdfast-operator", "pkg/kube/operator/", "pkg/kube/rook/swap"},
 	"k8s.io/client-go":                    {"pkg/kube/operator/", "pkg/kube/rook/swap"},
 	"github.com/nicksnyder/go-i18n":       {"pkg/web"},
-	"C":                                   {"pkg/ceph/native"},
+	"C":                                   {"pkg/ceph/native", "pkg/ceph/libcephfs"},
 	"github.com/hashicorp/raft":           {"pkg/control/coordinator/raftnode"},
 	"github.com/hashicorp/raft-boltdb":    {"pkg/control/coordinator/raftnode"},
 	"golang.org/x/crypto/acme":            {"pkg/machine/certstore/acme"},

@@ -44,7 +44,8 @@ func TestEachKindOfClusterReportsEachHealthCodeOrStatesWhyNot(t *testing.T) {
 	}
 	for _, code := range codes.All() {
 		for _, kind := range codes.Kinds() {
-			isRaised := raised[kind][code] || len(codes.Checks(code)) > 0 || code == codes.CephOther || code == codes.MetricsSilent
+			isRaised := raised[kind][code] || len(codes.Checks(code)) > 0 ||
+				slices.Contains([]codes.Code{codes.CephOther, codes.MetricsSilent, codes.CSICaps}, code)
 			if reason := codes.WhyNotReported(code, kind); isRaised == (reason != "") {
 				t.Errorf("%s on %s: a check raises it: %t; the reason in codes.WhyNotReported: %q", code, kind, isRaised, reason)
 			}

@@ -24,8 +24,8 @@ func main() {
 	dir := flag.String("data-dir", "", "data directory of a running cluster")
 	rounds := flag.Int("rounds", 5, "interleaved rounds")
 	volumes := flag.Int("volumes", 48, "volumes a round and side")
-	parts := flag.String("parts", "rbd,cephfs,directly,node,data,direct,objects,backup",
-		"what to measure; growth and backup-memory run only if named")
+	parts := flag.String("parts", "rbd,cephfs,clones,directly,node,data,direct,objects,backup",
+		"what to measure; growth, large-clones and backup-memory run only if named")
 	sizes := flag.String("growth", "300,3000,10000", "numbers of volumes for the part growth")
 	program := flag.String("holdfast", "bin/holdfast", "the program that the parts growth and backup run")
 	only := flag.Int("in-flight", 0, "calls in flight for the parts rbd and cephfs; 0 measures 1, 4 and 16")
@@ -115,6 +115,11 @@ func (b *bench) part(ctx context.Context, name string) error {
 		return b.compareAll(ctx, name, b.plan.inFlight, func() side { return b.csi(storage.RBD) }, b.library.side)
 	case "cephfs":
 		return b.compareAll(ctx, name, b.plan.inFlight, func() side { return b.csi(storage.CephFS) }, b.subvolumes)
+	case "clones":
+		return b.clones(ctx, cloneCase{0, 0, 1}, cloneCase{10000, 8 * storage.KiB, 1}, cloneCase{4, 256 * storage.MiB, 1},
+			cloneCase{10000, 8 * storage.KiB, 4})
+	case "large-clones":
+		return b.clones(ctx, cloneCase{100000, 8 * storage.KiB, 1})
 	case "directly":
 		return b.directly(ctx)
 	case "node":
@@ -132,7 +137,8 @@ func (b *bench) part(ctx context.Context, name string) error {
 	case "objects":
 		return b.objects(ctx)
 	}
-	return fmt.Errorf("part %q is unknown: rbd, cephfs, directly, node, data, direct, objects, backup, backup-memory, growth", name)
+	return fmt.Errorf("part %q is unknown: rbd, cephfs, clones, large-clones, directly, node, data, direct, objects, backup, backup-memory, "+
+		"growth", name)
 }
 
 func (b *bench) compareAll(ctx context.Context, part string, inFlight []int, through, bare func() side) error {
@@ -145,7 +151,9 @@ func (b *bench) compareAll(ctx context.Context, part string, inFlight []int, thr
 }
 
 // memory returns the resident memory of the directory's CSI process.
-func memory(dir string) string {
+func memory(dir string) string { return processStatus(dir, "VmRSS:") }
+
+func processStatus(dir, field string) string {
 	paths, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	for _, path := range paths {
 		line, err := os.ReadFile(path)
@@ -157,7 +165,7 @@ func memory(dir string) string {
 			return err.Error()
 		}
 		for line := range strings.Lines(string(status)) {
-			if rest, ok := strings.CutPrefix(line, "VmRSS:"); ok {
+			if rest, ok := strings.CutPrefix(line, field); ok {
 				return strings.TrimSpace(rest)
 			}
 		}

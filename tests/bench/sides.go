@@ -110,15 +110,7 @@ func (b *bench) subvolumes() side {
 		}},
 		{"expand", func(ctx context.Context, v string) error { return list.SetQuota(ctx, v, 2*storage.GiB) }},
 		{"snapshot", func(ctx context.Context, v string) error { return list.EnsureSnapshot(ctx, v, "s") }},
-		{"restore", func(ctx context.Context, v string) error {
-			if err := list.Clone(ctx, v+"-restored", ceph.SubvolumeSnapshot{Subvolume: v, Snapshot: "s"}, ceph.SubvolumeSpec{}); err != nil {
-				return err
-			}
-			return wait.Until(ctx, 100*time.Millisecond, func() (bool, error) {
-				status, err := list.CloneStatus(ctx, v+"-restored")
-				return status.State == ceph.CloneComplete, err
-			})
-		}},
+		{"restore", func(ctx context.Context, v string) error { return b.cloneByManager(ctx, v, "s", v+"-restored") }},
 		{"delete restored", func(ctx context.Context, v string) error { return list.Remove(ctx, v+"-restored") }},
 		{"delete snapshot", func(ctx context.Context, v string) error { return list.RemoveSnapshot(ctx, v, "s") }},
 		{"delete", list.Remove},

@@ -20,7 +20,7 @@ func (b *bench) snapshotOf(v *volume, name string) *volume {
 	b.must(err)
 	subvolume := path.Base(path.Dir(of.SubvolumePath))
 	subvolumes := b.cluster.Subvolumes(b.Filesystem, b.Entry.SubvolumeGroup)
-	b.must(subvolumes.CreateSnapshot(b.t.Context(), subvolume, name))
+	b.must(subvolumes.EnsureSnapshot(b.t.Context(), subvolume, name))
 	b.t.Cleanup(func() {
 		if err := subvolumes.RemoveSnapshot(context.WithoutCancel(b.t.Context()), subvolume, name); err != nil {
 			b.t.Errorf("remove snapshot: %v", err)

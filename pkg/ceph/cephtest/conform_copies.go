@@ -26,22 +26,12 @@ func eventually(t *testing.T, what string, done func() bool) {
 	}
 }
 
-// waitForCopies waits until no copy holds a snapshot.
-func waitForCopies(t *testing.T, group ceph.Subvolumes, name, snapshot string) {
-	t.Helper()
-	eventually(t, "no copies", func() bool {
-		copies, err := group.Copies(t.Context(), name, snapshot)
-		want(t, "copies", err, nil)
-		return len(copies) == 0
-	})
-}
-
 // newSubvolume creates a subvolume of 1 GiB with a snapshot "s".
 func newSubvolume(t *testing.T, group ceph.Subvolumes) string {
 	t.Helper()
 	name := "hf-conformance-" + rand.Text()
 	want(t, "create", group.Create(t.Context(), name, ceph.SubvolumeSpec{Size: storage.GiB, Mode: 0o750}), nil)
-	want(t, "snapshot", group.CreateSnapshot(t.Context(), name, "s"), nil)
+	want(t, "snapshot", group.EnsureSnapshot(t.Context(), name, "s"), nil)
 	return name
 }
 
@@ -58,14 +48,14 @@ func conformSubvolumeSnapshots(t *testing.T, clients Clients) {
 	ctx := t.Context()
 	group := clients.A.Subvolumes("cephfs", "csi")
 	absent := "hf-conformance-" + rand.Text()
-	want(t, "snapshot of an absent subvolume", group.CreateSnapshot(ctx, absent, "s"), fault.NotFound)
+	want(t, "snapshot of an absent subvolume", group.EnsureSnapshot(ctx, absent, "s"), fault.NotFound)
 	want(t, "removal of a snapshot of an absent subvolume", group.RemoveSnapshot(ctx, absent, "s"), fault.NotFound)
 	_, err := group.Snapshots(ctx, absent)
 	want(t, "snapshots of an absent subvolume", err, fault.NotFound)
 
 	name := newSubvolume(t, group)
-	want(t, "snapshot of a name that is taken", group.CreateSnapshot(ctx, name, "s"), fault.Exists)
-	want(t, "second snapshot", group.CreateSnapshot(ctx, name, "t"), nil)
+	want(t, "snapshot of a name that is taken", group.EnsureSnapshot(ctx, name, "s"), nil)
+	want(t, "second snapshot", group.EnsureSnapshot(ctx, name, "t"), nil)
 	wantSubvolumeSnapshots(t, group, name, "s", "t")
 	want(t, "removal of a subvolume with snapshots", group.Remove(ctx, name), fault.Busy)
 	want(t, "removal of an absent snapshot", group.RemoveSnapshot(ctx, name, "u"), fault.NotFound)
@@ -73,93 +63,47 @@ func conformSubvolumeSnapshots(t *testing.T, clients Clients) {
 	want(t, "second removal", group.RemoveSnapshot(ctx, name, "s"), fault.NotFound)
 	want(t, "removal of the last snapshot", group.RemoveSnapshot(ctx, name, "t"), nil)
 	wantSubvolumeSnapshots(t, group, name)
-	status, err := group.CloneStatus(ctx, name)
-	want(t, "clone status of a subvolume that is not a clone", err, nil)
-	if status.State != ceph.CloneComplete || status.Percent != -1 {
-		t.Fatalf("status %+v", status)
-	}
-	want(t, "cancel of a subvolume that is not a clone", group.CancelClone(ctx, name), fault.Precondition)
 	want(t, "retirement without snapshots", group.Retire(ctx, name), nil)
 	_, err = group.Info(ctx, name)
 	want(t, "info after it", err, fault.NotFound)
 	want(t, "second retirement", group.Retire(ctx, name), fault.NotFound)
 }
 
+// copyInto creates a subvolume, copies a snapshot into it, and returns the copy's error.
+func copyInto(t *testing.T, group ceph.Subvolumes, name string, from ceph.SubvolumeSnapshot, quota storage.Bytes) error {
+	t.Helper()
+	want(t, "create without a quota", group.Create(t.Context(), name, ceph.SubvolumeSpec{Mode: 0o700}), nil)
+	info, err := group.Info(t.Context(), name)
+	want(t, "info", err, nil)
+	return group.Copy(t.Context(), ceph.CopySpec{From: from, Name: name, Path: info.Path, Quota: quota}, &ceph.CopyProgress{})
+}
+
 func conformSubvolumeClones(t *testing.T, clients Clients) {
 	ctx := t.Context()
 	group := clients.A.Subvolumes("cephfs", "csi")
 	source := newSubvolume(t, group)
-	from := ceph.SubvolumeSnapshot{Subvolume: source, Snapshot: "s"}
-	clone := source + "-c"
-	_, err := group.CloneStatus(ctx, clone)
-	want(t, "status of an absent clone", err, fault.NotFound)
-	want(t, "cancel of an absent clone", group.CancelClone(ctx, clone), fault.NotFound)
-	want(t, "clone of an absent snapshot",
-		group.Clone(ctx, clone, ceph.SubvolumeSnapshot{Subvolume: source, Snapshot: "t"}, ceph.SubvolumeSpec{}), fault.NotFound)
-	want(t, "clone of an absent subvolume",
-		group.Clone(ctx, clone, ceph.SubvolumeSnapshot{Subvolume: clone + "x", Snapshot: "s"}, ceph.SubvolumeSpec{}), fault.NotFound)
-	want(t, "clone onto the source", group.Clone(ctx, source, from, ceph.SubvolumeSpec{}), fault.Exists)
-	want(t, "resize of the source", group.Resize(ctx, source, 2*storage.GiB), nil)
-
-	resume := clients.Outside.DelayCopies(t)
-	want(t, "clone", group.Clone(ctx, clone, from, ceph.SubvolumeSpec{DataPool: "cephfs.data"}), nil)
-	want(t, "second clone of the name", group.Clone(ctx, clone, from, ceph.SubvolumeSpec{}), fault.Exists)
-	status, err := group.CloneStatus(ctx, clone)
-	want(t, "status", err, nil)
-	if !status.State.Running() {
-		t.Fatalf("status %+v", status)
+	want(t, "resize of the source", group.Resize(ctx, source, 3*storage.GiB), nil)
+	for name, c := range map[string]struct {
+		from           ceph.SubvolumeSnapshot
+		request, quota storage.Bytes
+		err            error
+	}{
+		"smaller":      {ceph.SubvolumeSnapshot{Subvolume: source, Snapshot: "s"}, storage.MiB, storage.GiB, nil},
+		"larger":       {ceph.SubvolumeSnapshot{Subvolume: source, Snapshot: "s"}, 2 * storage.GiB, 2 * storage.GiB, nil},
+		"no-snapshot":  {ceph.SubvolumeSnapshot{Subvolume: source, Snapshot: "t"}, storage.GiB, 0, fault.NotFound},
+		"no-subvolume": {ceph.SubvolumeSnapshot{Subvolume: source + "x", Snapshot: "s"}, storage.GiB, 0, fault.NotFound},
+	} {
+		clone := source + "-" + name
+		want(t, "copy "+name, copyInto(t, group, clone, c.from, c.request), c.err)
+		info, err := group.Info(ctx, clone)
+		want(t, "info of a copy", err, nil)
+		if info.Quota != c.quota || info.State != ceph.SubvolumeComplete || info.Path == "" || info.DataPool != "cephfs.data" {
+			t.Fatalf("copy %s: %+v", name, info)
+		}
+		want(t, "eviction of a copier that has ended", group.EvictCopier(ctx, clone), nil)
+		want(t, "removal of a copy", group.Remove(ctx, clone), nil)
 	}
-	info, err := group.Info(ctx, clone)
-	want(t, "info of a copy in progress", err, nil)
-	if diff := cmp.Diff(ceph.SubvolumeInfo{State: string(status.State)}, info); diff != "" {
-		t.Fatal(diff)
-	}
-	if copies, err := group.Copies(ctx, source, "s"); err != nil || !slices.Equal(copies, []string{clone}) {
-		t.Fatalf("it is copied into %v, %v", copies, err)
-	}
-	want(t, "removal of a snapshot that is copied", group.RemoveSnapshot(ctx, source, "s"), fault.Busy)
-	want(t, "removal of a copy in progress", group.Remove(ctx, clone), fault.Busy)
-	want(t, "retirement of a copy in progress", group.Retire(ctx, clone), fault.Busy)
-	want(t, "cancel", group.CancelClone(ctx, clone), nil)
-	resume()
-	eventually(t, "canceled", func() bool {
-		status, err = group.CloneStatus(ctx, clone)
-		want(t, "status", err, nil)
-		return !status.State.Running()
-	})
-	if status.State != ceph.CloneCanceled || status.Reason == "" {
-		t.Fatalf("status %+v", status)
-	}
-	want(t, "cancel of a canceled copy", group.CancelClone(ctx, clone), fault.Precondition)
-	info, err = group.Info(ctx, clone)
-	want(t, "info of a canceled copy", err, nil)
-	if diff := cmp.Diff(ceph.SubvolumeInfo{State: string(ceph.CloneCanceled)}, info); diff != "" {
-		t.Fatal(diff)
-	}
-	want(t, "clone of the name of a canceled copy", group.Clone(ctx, clone, from, ceph.SubvolumeSpec{}), fault.Exists)
-	want(t, "removal of a canceled copy", group.Remove(ctx, clone), nil)
-	want(t, "second removal", group.Remove(ctx, clone), fault.NotFound)
-
-	want(t, "clone", group.Clone(ctx, clone, from, ceph.SubvolumeSpec{}), nil)
-	eventually(t, "copied", func() bool {
-		status, err = group.CloneStatus(ctx, clone)
-		want(t, "status", err, nil)
-		return !status.State.Running()
-	})
-	if status.State != ceph.CloneComplete {
-		t.Fatalf("status %+v", status)
-	}
-	info, err = group.Info(ctx, clone)
-	want(t, "info of a clone", err, nil)
-	if info.Quota != storage.GiB || info.State != "complete" || info.Path == "" || info.DataPool != "cephfs.data" {
-		t.Fatalf("clone %+v", info)
-	}
-	want(t, "cancel of a complete copy", group.CancelClone(ctx, clone), fault.Precondition)
-	waitForCopies(t, group, source, "s")
-	want(t, "removal of a clone", group.Remove(ctx, clone), nil)
 	want(t, "removal of the snapshot", group.RemoveSnapshot(ctx, source, "s"), nil)
-	_, err = group.Copies(ctx, source, "s")
-	want(t, "copies of a snapshot that is gone", err, fault.NotFound)
 	want(t, "removal of the source", group.Remove(ctx, source), nil)
 }
 
@@ -168,7 +112,7 @@ func conformRetired(t *testing.T, clients Clients) {
 	group := clients.A.Subvolumes("cephfs", "csi")
 	name := newSubvolume(t, group)
 	clone := name + "-c"
-	want(t, "second snapshot", group.CreateSnapshot(ctx, name, "t"), nil)
+	want(t, "second snapshot", group.EnsureSnapshot(ctx, name, "t"), nil)
 	want(t, "retirement of an absent subvolume", group.Retire(ctx, clone), fault.NotFound)
 	want(t, "retirement", group.Retire(ctx, name), nil)
 	want(t, "second retirement", group.Retire(ctx, name), nil)
@@ -182,25 +126,13 @@ func conformRetired(t *testing.T, clients Clients) {
 	if !contains(names, name) {
 		t.Fatalf("list %v lacks %s", names, name)
 	}
-	want(t, "snapshot of a retired subvolume", group.CreateSnapshot(ctx, name, "u"), fault.NotFound)
-	want(t, "snapshot of a taken name", group.CreateSnapshot(ctx, name, "s"), fault.Exists)
+	want(t, "snapshot of a retired subvolume", group.EnsureSnapshot(ctx, name, "u"), fault.NotFound)
 	want(t, "resize of a retired subvolume", group.Resize(ctx, name, 2*storage.GiB), fault.NotFound)
 	want(t, "removal of a retired subvolume", group.Remove(ctx, name), fault.Busy)
-	want(t, "clone onto it", group.Clone(ctx, name, ceph.SubvolumeSnapshot{Subvolume: name, Snapshot: "s"}, ceph.SubvolumeSpec{}),
-		fault.Exists)
 	wantSubvolumeSnapshots(t, group, name, "s", "t")
-	want(t, "clone of a snapshot of it", group.Clone(ctx, clone, ceph.SubvolumeSnapshot{Subvolume: name, Snapshot: "s"}, ceph.SubvolumeSpec{}),
-		nil)
-	eventually(t, "copied", func() bool {
-		status, err := group.CloneStatus(ctx, clone)
-		want(t, "status", err, nil)
-		return status.State == ceph.CloneComplete
-	})
-	waitForCopies(t, group, name, "s")
-	want(t, "snapshot of a clone", group.CreateSnapshot(ctx, clone, "s"), nil)
+	want(t, "copy of a snapshot of it", copyInto(t, group, clone, ceph.SubvolumeSnapshot{Subvolume: name, Snapshot: "s"}, storage.GiB), nil)
+	want(t, "snapshot of a clone", group.EnsureSnapshot(ctx, clone, "s"), nil)
 	want(t, "retirement of a clone", group.Retire(ctx, clone), nil)
-	_, err = group.CloneStatus(ctx, clone)
-	want(t, "status of a retired clone", err, fault.NotFound)
 	want(t, "removal of a snapshot", group.RemoveSnapshot(ctx, name, "s"), nil)
 	wantSubvolumeSnapshots(t, group, name, "t")
 	want(t, "removal of its last snapshot", group.RemoveSnapshot(ctx, name, "t"), nil)

@@ -28,7 +28,7 @@ func conformQuiesce(t *testing.T, clients Clients) {
 	}
 	want(t, "quiesce", err, nil)
 	for _, name := range names {
-		want(t, "snapshot of a quiesced subvolume", group.CreateSnapshot(ctx, name, "t"), nil)
+		want(t, "snapshot of a quiesced subvolume", group.EnsureSnapshot(ctx, name, "t"), nil)
 	}
 	want(t, "resume", group.Resume(ctx, set), nil)
 	for _, name := range names {

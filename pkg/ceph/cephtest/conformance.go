@@ -39,8 +39,6 @@ type Outside interface {
 	Unlist(t *testing.T, pool, image string)
 	// HalfRemoveSnapshot simulates an interrupted removal: the snapshot is hidden but still exists.
 	HalfRemoveSnapshot(t *testing.T, pool, image, snapshot string)
-	// DelayCopies makes copies of subvolumes stay pending for a few seconds, until resume.
-	DelayCopies(t *testing.T) (resume func())
 	// SetOmap sets omap entries of an object, which is created if necessary.
 	SetOmap(t *testing.T, pool, namespace, name string, pairs map[string]string)
 }

@@ -35,8 +35,7 @@ type Fake struct {
 	subvolumes map[string]*subvolume
 	groups     map[string]*imageGroup
 	quiesced   map[string]time.Time // expiry of each quiesce set
-	holdClones bool
-	lateCopies int // the number of calls of Copies that also report completed copies
+	heldCopies chan struct{}        // see HoldCopies
 	serial     int64
 	hook       func(op string) error
 	hang       chan struct{}

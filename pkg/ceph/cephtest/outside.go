@@ -70,9 +70,3 @@ func (f *Fake) Unlist(_ *testing.T, pool, image string) {
 	defer f.mu.Unlock()
 	f.images[path(pool, "", image)].unlisted = true
 }
-
-// DelayCopies implements Outside.
-func (f *Fake) DelayCopies(*testing.T) (resume func()) {
-	f.HoldClones(true)
-	return func() { f.HoldClones(false) }
-}

@@ -12,18 +12,14 @@ import (
 // subvolume is a fake CephFS subvolume. After Retire, only its snapshots remain.
 type subvolume struct {
 	info      ceph.SubvolumeInfo
-	mode      uint32 // the mode of the root directory
-	snapshots map[string]*subvolumeSnapshot
-	copy      *subvolumeCopy // nil unless the subvolume is a clone
+	mode      uint32                        // the mode of the root directory
+	snapshots map[string]ceph.SubvolumeInfo // the subvolume's info when each was taken
 }
 
-// ready returns an error unless the subvolume is complete.
+// ready returns an error if the subvolume is retired.
 func (v *subvolume) ready(name string) error {
-	switch {
-	case v.retired():
+	if v.retired() {
 		return fault.New(fault.NotFound, "subvolume %s has only snapshots left", name)
-	case v.copy.unfinished():
-		return fault.New(fault.Busy, "subvolume %s is not complete", name)
 	}
 	return nil
 }
@@ -80,9 +76,9 @@ func (s *fakeSubvolumes) place(name string, spec ceph.SubvolumeSpec) (*subvolume
 		return nil, fault.New(fault.Invalid, "pool %s is not a data pool of %s", dataPool, s.filesystem)
 	}
 	s.serial++
-	created := &subvolume{snapshots: map[string]*subvolumeSnapshot{}, info: ceph.SubvolumeInfo{
+	created := &subvolume{snapshots: map[string]ceph.SubvolumeInfo{}, info: ceph.SubvolumeInfo{
 		Path:  fmt.Sprintf("/volumes/%s/%s/%08x", s.group, name, s.serial),
-		Quota: spec.Size, DataPool: dataPool, State: string(ceph.CloneComplete),
+		Quota: spec.Size, DataPool: dataPool, State: ceph.SubvolumeComplete,
 	}}
 	s.subvolumes[s.key(name)] = created
 	return created, nil
@@ -97,9 +93,6 @@ func (s *fakeSubvolumes) Create(ctx context.Context, name string, spec ceph.Subv
 	if found, err := s.get(name); err == nil {
 		if found.retired() {
 			return fault.New(fault.Exists, "subvolume %s is retired", name)
-		}
-		if err := found.ready(name); err != nil {
-			return err
 		}
 		found.info.Quota, found.mode = spec.Size, spec.Mode
 		return nil
@@ -153,11 +146,7 @@ func (f *Fake) SetMode(filesystem, group, name string, mode uint32) {
 
 func (s *fakeSubvolumes) Info(ctx context.Context, name string) (info ceph.SubvolumeInfo, err error) {
 	err = s.with(ctx, "Info", name, func(v *subvolume) error {
-		s.progress(v)
 		info = v.info
-		if v.copy.unfinished() {
-			info = ceph.SubvolumeInfo{State: string(v.copy.status.State)}
-		}
 		return nil
 	})
 	return info, err
@@ -198,9 +187,6 @@ func (s *fakeSubvolumes) Remove(ctx context.Context, name string) error {
 }
 
 func (s *fakeSubvolumes) remove(name string, v *subvolume) error {
-	if v.copy.running() {
-		return fault.New(fault.Busy, "subvolume %s is being copied into", name)
-	}
 	if len(v.snapshots) > 0 {
 		return fault.New(fault.Busy, "subvolume %s has snapshots", name)
 	}

@@ -14,12 +14,6 @@ func unsupported(what string) error {
 	return fault.New(fault.Unsupported, "the fake cluster has no %s", what)
 }
 
-type noAttributes struct{}
-
-func (noAttributes) Continue(context.Context) (int, error) { return 0, unsupported("files") }
-
-func (*fakeSubvolumes) CopyAttributes(_, _ string) ceph.AttributeCopy { return noAttributes{} }
-
 func (*fakeSubvolumes) ChangedFiles(context.Context, string, string, *atomic.Int64) (ceph.FileChanges, error) {
 	return ceph.FileChanges{}, unsupported("files")
 }

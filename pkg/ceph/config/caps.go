@@ -92,8 +92,8 @@ func expandCaps(format string, names []string) string {
 	return strings.Join(list, ", ")
 }
 
-// ProvisionerCaps returns the CSI controller's capabilities: RBD images, the records, and subvolumes, which the manager's volumes module
-// creates on its behalf. It cannot read the files of a CephFS volume, or change pools, users or settings.
+// ProvisionerCaps returns the CSI controller's capabilities: RBD images, the records, and subvolumes with their files, which it copies. The
+// flag "p" allows setting layouts and quotas. It cannot change pools, users or settings.
 func ProvisionerCaps(in Volumes) Caps {
 	var mgr []string
 	for _, filesystem := range in.Filesystems {
@@ -104,7 +104,8 @@ func ProvisionerCaps(in Volumes) Caps {
 	return Caps{
 		"mon": "profile rbd, " + expandCaps("allow r fsname={}", in.Filesystems) + ", " + unfenceCap + ", " + repeerCap,
 		"osd": expandCaps("profile rbd pool={}", in.Pools) + ", allow rwx pool=" + PoolRecords + ", " + expandCaps(cephCSIJournalCap+"{}",
-			in.Filesystems),
+			in.Filesystems) + ", " + expandCaps("allow rw tag cephfs data={}", in.Filesystems),
+		"mds": expandCaps("allow rwp fsname={} path=/volumes", in.Filesystems),
 		"mgr": strings.Join(mgr, ", "),
 	}
 }

@@ -59,6 +59,7 @@ func (c Client) Users(pools []string) []Entity {
 	own := c.Namespace()
 	mon := "profile rbd, allow r fsname=" + Filesystem
 	images := expandCaps("profile rbd pool={} namespace="+own, pools)
+	files := fmt.Sprintf("allow rw namespace=%s tag cephfs data=%s", own, Filesystem)
 	notes := NamespaceNotes + "." + own
 	records := []string{notes, "fences." + own, c.ProbeNamespace()}
 	for _, driver := range []string{"rbd.", "cephfs."} {
@@ -67,13 +68,13 @@ func (c Client) Users(pools []string) []Entity {
 	return []Entity{
 		{Name: c.Provisioner(), Caps: Caps{
 			"mon": mon + ", " + unfenceCap + ", " + repeerCap,
-			"osd": images + ", " + expandCaps("allow rwx pool="+PoolRecords+" namespace='{}'", records),
+			"osd": images + ", " + expandCaps("allow rwx pool="+PoolRecords+" namespace='{}'", records) + ", " + files,
+			"mds": fmt.Sprintf("allow rwp fsname=%s path=/volumes/%s", Filesystem, own),
 			"mgr": c.subvolumeCaps(),
 		}},
 		{Name: c.Node(), Caps: Caps{
 			"mon": mon,
-			"osd": fmt.Sprintf("%s, allow rw namespace=%s tag cephfs data=%s, allow rw pool=%s namespace=%s",
-				images, own, Filesystem, PoolRecords, notes),
+			"osd": fmt.Sprintf("%s, %s, allow rw pool=%s namespace=%s", images, files, PoolRecords, notes),
 			"mds": fmt.Sprintf("allow rw fsname=%s path=/volumes/%s", Filesystem, own),
 		}},
 	}

@@ -1,4 +1,4 @@
-// Package native implements package ceph with go-ceph. It is the only package that imports go-ceph, and therefore cgo. Every call into
+// Package native implements package ceph with go-ceph. It needs cgo, as do libcephfs and treecopy, which only it imports. Every call into
 // Ceph's libraries runs on its own goroutine, which the Dialer owns. A caller whose context is done returns at once, while the call
 // continues until it finishes or Ceph times it out. A libcephfs call has no timeout, and runs until the MDS responds. Close waits for all
 // calls.

@@ -24,6 +24,7 @@ func mountAsAdmin(t *testing.T, cluster realceph.Cluster) *cephfs.MountInfo {
 	fs, err := cephfs.CreateMount()
 	fatal(t, err)
 	fatal(t, fs.ReadConfigFile(filepath.Join(cluster.Dir, "ceph.conf")))
+	fatal(t, fs.SetConfigOption("client_acl_type", "posix_acl"))
 	fatal(t, fs.Mount())
 	t.Cleanup(func() { fatal(t, errors.Join(fs.Unmount(), fs.Release())) })
 	return fs
@@ -59,7 +60,7 @@ func TestChangedFilesAreExactlyThoseThatWereWrittenBetweenTheSnapshots(t *testin
 		fatal(t, err)
 	}
 	snapshot := func(called string) string {
-		fatal(t, group.CreateSnapshot(t.Context(), name, called))
+		fatal(t, group.EnsureSnapshot(t.Context(), name, called))
 		return path.Join(path.Dir(info.Path), ".snap", called, path.Base(info.Path))
 	}
 	const far = 1100 << 20 // in the second task of a file

@@ -17,18 +17,23 @@ import (
 var _ filetree.Opener = (*subvolumes)(nil)
 
 const (
-	// stopTimeout is how long WithFiles waits for work whose context is done.
+	// stopTimeout is how long doPatiently waits for work whose context is done.
 	stopTimeout = 30 * time.Second
 	// dataCache limits the memory for the data of files. Ceph's default is 200 MiB.
 	dataCache = 32 * storage.MiB
 )
 
-func (s *subvolumes) WithFiles(ctx context.Context, dir string, work func(filetree.Tree) error) error {
+// doPatiently is like do, for work that notices when ctx is done. It waits for the work, unless a call into Ceph hangs.
+func (s *subvolumes) doPatiently(ctx context.Context, what string, work func() error) error {
 	patient, abandon := context.WithCancel(context.WithoutCancel(ctx))
 	defer abandon()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopTimeout, abandon) })()
+	return do(patient, s.cluster, what, work)
+}
+
+func (s *subvolumes) WithFiles(ctx context.Context, dir string, work func(filetree.Tree) error) error {
 	var result error
-	err := do(patient, s.cluster, "open the volume's files", func() error {
+	err := s.doPatiently(ctx, "open the volume's files", func() error {
 		for option, size := range map[string]storage.Bytes{"client_oc_size": dataCache, "client_oc_max_dirty": dataCache / 2} {
 			if err := s.cluster.conn.SetConfigOption(option, strconv.FormatInt(int64(size), 10)); err != nil {
 				return err
@@ -202,5 +207,5 @@ func (t fileTree) Usage(dir string) (uint64, error) {
 }
 
 func (t fileTree) SetQuota(dir string, bytes uint64) error {
-	return t.SetXattr(dir, "ceph.quota.max_bytes", strconv.FormatUint(bytes, 10))
+	return t.SetXattr(dir, quotaBytes, strconv.FormatUint(bytes, 10))
 }

@@ -63,7 +63,7 @@ func TestTheDeletionOfASnapshotThatIsBeingReadIsNoticed(t *testing.T) {
 		for _, snapshot := range []string{"a", "b"} {
 			if err := errors.Join(
 				tree.Create(root+"/link", filetree.Entry{Mode: filetree.Symlink}, snapshot), tree.Sync(),
-				group.CreateSnapshot(t.Context(), name, snapshot), tree.Remove(root+"/link", false),
+				group.EnsureSnapshot(t.Context(), name, snapshot), tree.Remove(root+"/link", false),
 			); err != nil {
 				return err
 			}

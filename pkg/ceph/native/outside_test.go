@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ceph/go-ceph/rados"
 	"github.com/ceph/go-ceph/rbd"
@@ -74,19 +73,6 @@ func (o outside) HalfRemoveSnapshot(t *testing.T, pool, image, snapshot string) 
 		op.Exec("rbd", "snapshot_trash_add", binary.LittleEndian.AppendUint64(nil, number))
 		fatal(t, op.Operate(ioctx, "rbd_header."+id, rados.OperationNoFlag))
 	})
-}
-
-// DelayCopies uses the delay that the volumes module has for its own tests.
-func (o outside) DelayCopies(t *testing.T) (resume func()) {
-	const option = "mgr/volumes/snapshot_clone_delay"
-	o.cluster.Tool(t, "ceph", "config", "set", "mgr", option, "10")
-	time.Sleep(2 * time.Second) // the monitors see the change before the manager does
-	resume = func() {
-		o.cluster.Tool(t, "ceph", "config", "set", "mgr", option, "0") // the module is not notified of a removal
-		o.cluster.Tool(t, "ceph", "config", "rm", "mgr", option)
-	}
-	t.Cleanup(resume)
-	return resume
 }
 
 func (o outside) connect(t *testing.T) *rados.Conn {

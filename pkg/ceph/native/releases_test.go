@@ -75,8 +75,8 @@ func TestSubvolumesOfEachRelease(t *testing.T) {
 		same(t, "snapshots", []string{"then"}, names, err)
 		names, err = decodePendingClones(c.Answer(t, "fs subvolume snapshot info"))
 		same(t, "a snapshot at rest", []string{}, names, err)
-		status, err := decodeCloneStatus(c.Answer(t, "fs clone status"))
-		same(t, "a copy that is complete", ceph.CloneStatus{State: ceph.CloneComplete, Percent: -1}, status, err)
+		state, err := decodeCloneState(c.Answer(t, "fs clone status"))
+		same(t, "a copy that is complete", ceph.SubvolumeComplete, state, err)
 	})
 	recorded.Each(t, "retired", func(t *testing.T, c recorded.Cluster) {
 		info, err := decodeSubvolumeInfo(c.Answer(t, "fs subvolume info"))
@@ -88,11 +88,8 @@ func TestCopiesOfEachRelease(t *testing.T) {
 	recorded.Each(t, "copying", func(t *testing.T, c recorded.Cluster) {
 		names, err := decodePendingClones(c.Answer(t, "fs subvolume snapshot info"))
 		same(t, "a snapshot that is copied", []string{"copy"}, names, err)
-		status, err := decodeCloneStatus(c.Answer(t, "fs clone status"))
-		tells := c.Release >= "19" // whether this release reports the copy's progress
-		if err != nil || status.State != ceph.CloneInProgress || tells != (status.Percent >= 0) {
-			t.Errorf("a copy under way is %+v, %v", status, err)
-		}
+		state, err := decodeCloneState(c.Answer(t, "fs clone status"))
+		same(t, "a running copy", "in-progress", state, err)
 	})
 }
 

@@ -1,12 +1,10 @@
 package native
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -34,49 +32,20 @@ func decodeSubvolumeInfo(out []byte) (ceph.SubvolumeInfo, error) {
 	}, nil
 }
 
-// decodeCloneStatus decodes the response to `fs clone status`. Squid adds a progress report whose percentage is a string such as "12.34%"
-// (Ceph's doc/cephfs/fs-volumes.rst).
-func decodeCloneStatus(out []byte) (ceph.CloneStatus, error) {
+// decodeCloneState returns the state from the response to `fs clone status`.
+func decodeCloneState(out []byte) (string, error) {
 	var response struct {
 		Status struct {
-			State   string `json:"state"`
-			Failure struct {
-				Reason json.RawMessage `json:"error_msg"`
-				Errno  json.RawMessage `json:"errno"`
-			} `json:"failure"`
-			Progress struct {
-				Percent json.RawMessage `json:"percentage cloned"`
-			} `json:"progress_report"`
+			State string `json:"state"`
 		} `json:"status"`
 	}
 	if err := json.Unmarshal(out, &response); err != nil {
-		return ceph.CloneStatus{}, fmt.Errorf("decode clone status: %w", err)
+		return "", fmt.Errorf("decode clone status: %w", err)
 	}
-	state := ceph.CloneState(response.Status.State)
-	if state == "" {
-		return ceph.CloneStatus{}, fmt.Errorf("decode clone status: no state in %q", out)
+	if response.Status.State == "" {
+		return "", fmt.Errorf("decode clone status: no state in %q", out)
 	}
-	return ceph.CloneStatus{
-		State: state, Percent: percent(response.Status.Progress.Percent), Reason: plain(response.Status.Failure.Reason),
-	}, nil
-}
-
-// plain returns a JSON string without its quotes, and any other JSON value unchanged.
-func plain(raw json.RawMessage) string {
-	var text string
-	if json.Unmarshal(raw, &text) == nil {
-		return text
-	}
-	return string(bytes.TrimSpace(raw))
-}
-
-// percent parses 12, 12.34 or "12.34%". It returns -1 for anything else.
-func percent(raw json.RawMessage) int {
-	f, err := strconv.ParseFloat(strings.TrimSuffix(strings.TrimSpace(plain(raw)), "%"), 64)
-	if err != nil || !(f >= 0 && f <= 100) {
-		return -1
-	}
-	return int(f)
+	return response.Status.State, nil
 }
 
 // decodePendingClones returns the pending clones from the response to `fs subvolume snapshot info`.

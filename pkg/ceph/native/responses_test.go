@@ -54,12 +54,10 @@ func TestAnswersOfTheVolumesModuleAreRead(t *testing.T) {
 	info, err = decodeSubvolumeInfo([]byte(answerInfoRetired))
 	same(t, "info of a retired subvolume", ceph.SubvolumeInfo{State: ceph.SubvolumeRetained}, info, err)
 
-	status, err := decodeCloneStatus([]byte(answerPending))
-	same(t, "pending", ceph.CloneStatus{State: ceph.ClonePending, Percent: -1}, status, err)
-	status, err = decodeCloneStatus([]byte(answerCanceled))
-	same(t, "canceled", ceph.CloneStatus{State: ceph.CloneCanceled, Percent: -1, Reason: "user interrupted clone operation"}, status, err)
-	status, err = decodeCloneStatus([]byte(answerProgress))
-	same(t, "progress", ceph.CloneStatus{State: ceph.CloneInProgress, Percent: 12}, status, err)
+	for response, want := range map[string]string{answerPending: "pending", answerCanceled: "canceled", answerProgress: "in-progress"} {
+		state, err := decodeCloneState([]byte(response))
+		same(t, "the state of a clone", want, state, err)
+	}
 
 	names, err := decodePendingClones([]byte(answerSnapshot))
 	same(t, "a snapshot at rest", []string{}, names, err)
@@ -84,18 +82,14 @@ func FuzzDecodeSubvolumeInfo(f *testing.F) {
 	})
 }
 
-func FuzzDecodeCloneStatus(f *testing.F) {
+func FuzzDecodeCloneState(f *testing.F) {
 	f.Add([]byte(answerPending))
 	f.Add([]byte(answerCanceled))
 	f.Add([]byte(answerProgress))
 	f.Add([]byte(`{"status": {"state": "failed", "failure": {"errno": 28, "error_msg": 7}, "progress_report": {"percentage cloned": 1e9}}}`))
 	f.Fuzz(func(t *testing.T, response []byte) {
-		status, err := decodeCloneStatus(response)
-		switch {
-		case err != nil && status != (ceph.CloneStatus{}):
-			t.Fatalf("%+v with %v", status, err)
-		case err == nil && (status.State == "" || status.Percent < -1 || status.Percent > 100):
-			t.Fatalf("status %+v", status)
+		if state, err := decodeCloneState(response); (state == "") != (err != nil) {
+			t.Fatalf("%q with %v", state, err)
 		}
 	})
 }

@@ -60,7 +60,11 @@ func requireSnapshot(fs *cephfs.MountInfo, dir string) error {
 	parent, name := path.Split(dir)
 	names, err := readDir(fs, parent)
 	if err == nil && !slices.Contains(names, name) {
-		return fault.New(fault.NotFound, "snapshot %s was deleted while it was read", name)
+		return errSnapshotDeleted(name)
 	}
 	return err
+}
+
+func errSnapshotDeleted(name string) error {
+	return fault.New(fault.NotFound, "snapshot %s was deleted while it was read", name)
 }

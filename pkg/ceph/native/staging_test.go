@@ -10,7 +10,7 @@ import (
 
 // Leftovers of a dead process in the staging area are removed, however incomplete. Entries that may be in use remain.
 func TestTheStagingAreaIsCleared(t *testing.T) {
-	cluster := realceph.Need(t).Directly(t)
+	cluster := realceph.Need(t)
 	dialer := NewDialer()
 	t.Cleanup(dialer.Close)
 	c, err := dialer.Dial(t.Context(), cluster.Entry.Endpoint(), cluster.Credentials)

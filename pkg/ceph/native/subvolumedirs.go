@@ -176,7 +176,7 @@ func write(ctx context.Context, fs *cephfs.MountInfo, outer string, spec ceph.Su
 			return work.Wait()
 		},
 		func() error { return fs.Rename(staged, outer) },
-		set(inner, "ceph.quota.max_bytes", strconv.FormatInt(int64(spec.Size), 10)),
+		set(inner, quotaBytes, strconv.FormatInt(int64(spec.Size), 10)),
 	} {
 		if err := ctx.Err(); err != nil { // the caller has given up
 			return "", err

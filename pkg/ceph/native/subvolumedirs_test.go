@@ -21,7 +21,7 @@ import (
 // directly returns a client that may create subvolumes without the manager.
 func directly(t *testing.T) (realceph.Cluster, ceph.Cluster) {
 	t.Helper()
-	cluster := realceph.Need(t).Directly(t)
+	cluster := realceph.Need(t)
 	dialer := native.NewDialer()
 	t.Cleanup(dialer.Close)
 	c, err := dialer.Dial(t.Context(), cluster.Entry.Endpoint(), cluster.Credentials)

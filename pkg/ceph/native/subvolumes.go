@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"strconv"
 	"syscall"
 
@@ -20,6 +21,8 @@ type subvolumes struct {
 }
 
 var _ ceph.Subvolumes = (*subvolumes)(nil)
+
+func (s *subvolumes) directory() string { return path.Join(subvolumeRoot, s.group) }
 
 func (s *subvolumes) mgr(ctx context.Context, prefix, name string, more map[string]any) ([]byte, error) {
 	cmd := map[string]any{"prefix": prefix, "vol_name": s.filesystem, "group_name": s.group}
@@ -43,7 +46,10 @@ func (s *subvolumes) Create(ctx context.Context, name string, spec ceph.Subvolum
 }
 
 func (s *subvolumes) create(ctx context.Context, name string, spec ceph.SubvolumeSpec) error {
-	more := map[string]any{"size": int64(spec.Size), "mode": strconv.FormatUint(uint64(spec.Mode), 8)}
+	more := map[string]any{"mode": strconv.FormatUint(uint64(spec.Mode), 8)}
+	if spec.Size > 0 {
+		more["size"] = int64(spec.Size)
+	}
 	if spec.DataPool != "" {
 		more["pool_layout"] = spec.DataPool
 	}
@@ -62,8 +68,8 @@ func (s *subvolumes) create(ctx context.Context, name string, spec ceph.Subvolum
 func (s *subvolumes) Info(ctx context.Context, name string) (ceph.SubvolumeInfo, error) {
 	info, err := s.queryInfo(ctx, name)
 	if isAgain(err) { // the subvolume is an incomplete clone
-		status, err := s.queryCloneStatus(ctx, name)
-		return ceph.SubvolumeInfo{State: string(status.State)}, err
+		state, err := s.cloneState(ctx, name)
+		return ceph.SubvolumeInfo{State: state}, err
 	}
 	return info, err
 }
@@ -101,21 +107,33 @@ func (s *subvolumes) Retire(ctx context.Context, name string) error {
 	return s.remove(ctx, name, map[string]any{"retain_snapshots": true})
 }
 
-// remove removes a subvolume. The manager requires force for a clone whose copy failed or was canceled.
+// remove removes a subvolume. The manager refuses that while it clones into the subvolume, and requires force afterwards.
 func (s *subvolumes) remove(ctx context.Context, name string, more map[string]any) error {
 	_, err := s.mgr(ctx, "fs subvolume rm", name, more)
 	if !isAgain(err) {
 		return err
 	}
-	status, statusErr := s.queryCloneStatus(ctx, name)
-	if statusErr != nil {
-		return statusErr
+	switch state, stateErr := s.cloneState(ctx, name); {
+	case errors.Is(stateErr, fault.Unsupported), state == ceph.SubvolumeComplete: // no clone was in the way
+		return err
+	case stateErr != nil:
+		return stateErr
 	}
-	if status.State != ceph.CloneFailed && status.State != ceph.CloneCanceled {
-		return fault.New(fault.Busy, "the subvolume is the target of a running copy; wait for the copy or cancel it: %v", err)
+	_, err = s.mgr(ctx, "fs clone cancel", "", map[string]any{"clone_name": name})
+	if err != nil && !errors.Is(err, fault.Invalid) { // Invalid: the clone has ended
+		return err
 	}
 	_, err = s.mgr(ctx, "fs subvolume rm", name, map[string]any{"force": true})
 	return err
+}
+
+// cloneState returns fault.Unsupported for a subvolume that the manager did not clone.
+func (s *subvolumes) cloneState(ctx context.Context, name string) (string, error) {
+	out, err := s.mgr(ctx, "fs clone status", "", map[string]any{"clone_name": name})
+	if err != nil {
+		return "", err
+	}
+	return decodeCloneState(out)
 }
 
 // isAgain reports whether the manager has refused a command temporarily, because a clone is incomplete or the module is not ready.

@@ -63,6 +63,31 @@ func EnsureClient(ctx context.Context, c ceph.Cluster, name config.Client, wante
 	return users, nil
 }
 
+// EnsureClientCaps gives the users of all clients this version's caps for the pools that they have, and returns the names of those whose
+// caps changed. A revoked client stays revoked.
+func EnsureClientCaps(ctx context.Context, c commands.Conn) (changed []string, err error) {
+	users, err := commands.AuthList(ctx, c)
+	if err != nil {
+		return nil, fmt.Errorf("list the Ceph users: %w", err)
+	}
+	for _, user := range users {
+		name, isClient := config.ClientOfUser(user.Name)
+		if !isClient {
+			continue
+		}
+		var pools []string
+		for _, grant := range config.Caps(user.Caps).RBDPools() {
+			pools = append(pools, strings.Fields(grant)[0])
+		}
+		own := slices.DeleteFunc(name.Users(pools), func(e config.Entity) bool { return e.Name != user.Name })
+		updated, err := EnsureCaps(ctx, c, own...)
+		if changed = append(changed, updated...); err != nil && !errors.Is(err, fault.NotFound) {
+			return changed, err
+		}
+	}
+	return changed, nil
+}
+
 // clientKeyType returns the type that a client's keys must have, or 0 for any.
 func clientKeyType(ctx context.Context, c commands.Conn, name config.Client, wanted config.KeyType) (config.KeyType, error) {
 	types, err := ReadKeyTypes(ctx, c)

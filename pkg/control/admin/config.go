@@ -86,40 +86,6 @@ func sortedOptions(options Options) iter.Seq2[string, string] {
 	}
 }
 
-const (
-	concurrentClones = "mgr/volumes/max_concurrent_clones"
-	clonesDoNotWait  = "mgr/volumes/snapshot_clone_no_wait"
-)
-
-// EnsureSerialClones configures the manager to clone one subvolume at a time, unless an administrator has set another limit. With
-// concurrent clones (the default is 4), a clone that finishes while another starts can leak a lock. The manager then stops responding to
-// volume commands until it restarts. (In 16.2 and newer, lock_timeout_log in mgr_util.py does not release the lock after an exception, and
-// get_oldest_clone_entry in volumes/fs/operations/clone_index.py raises an exception if an entry has vanished.)
-func EnsureSerialClones(ctx context.Context, c commands.Conn) error {
-	current, err := commands.ConfigDump(ctx, c)
-	if err != nil {
-		return fmt.Errorf("read the manager's options: %w", err)
-	}
-	set := func(name, value string) error {
-		if slices.ContainsFunc(current, func(o commands.Option) bool { return o.Name == name }) {
-			return nil
-		}
-		if err := commands.ConfigSet(ctx, c, "mgr", name, value); err != nil {
-			return fmt.Errorf("set %s: %w", name, err)
-		}
-		return nil
-	}
-	if err := set(concurrentClones, "1"); err != nil {
-		return err
-	}
-	// Newer managers refuse a second clone unless clones are allowed to wait. Older managers do not know the option and always let clones
-	// wait.
-	if err := set(clonesDoNotWait, "false"); !errors.Is(err, fault.Invalid) {
-		return err
-	}
-	return nil
-}
-
 // EnsureSnapshotReserve raises CephFS's limit of snapshots by the reserve for backups and mirrors, unless an administrator has set a limit.
 // Users then keep Ceph's default, and a volume that has reached it can be backed up again.
 func EnsureSnapshotReserve(ctx context.Context, c commands.Conn) error {

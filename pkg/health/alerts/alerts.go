@@ -48,6 +48,9 @@ const memberDownQuery = `label_replace(min by (` + alertLabels +
 const volumeLostQuery = `label_replace(max by (` + alertLabels +
 	`) (last_over_time(holdfast_csi_lost[20m])) > 0, "code", "HF-VOLUME-LOST", "", "")`
 
+// capsQuery uses the CSI controllers' own metric, because an external Ceph cluster has no other source of health codes.
+const capsQuery = `max by (` + alertLabels + `) (holdfast_csi_caps_missing) > 0`
+
 // fullSoonQuery requires both little free space and a fast fill rate, because a nearly empty pool may fill quickly without being a problem.
 const fullSoonQuery = `min by (` + alertLabels +
 	`, pool) (holdfast_pool_available_bytes / (holdfast_pool_available_bytes + holdfast_pool_stored_bytes)) < 0.3
@@ -86,6 +89,7 @@ func All() []Alert {
 			codes.BackupFailed, codes.BackupLate, codes.BackupTestFailed, codes.BackupEmpty, codes.SnapshotFailed, codes.BackupCommandsLost,
 		}, ""},
 		{"HoldfastMirror", Warning, "30m", []codes.Code{codes.MirrorFailed, codes.MirrorLate, codes.MirrorDiverged, codes.MirrorLocked}, ""},
+		{"HoldfastCSICaps", Warning, "5m", []codes.Code{codes.CSICaps}, capsQuery},
 		{"HoldfastFullSoon", Warning, "3h", []codes.Code{codes.PoolNearFull}, fullSoonQuery},
 	}
 }

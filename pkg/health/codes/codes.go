@@ -28,6 +28,7 @@ const (
 	DaemonCrashloop Code = "HF-DAEMON-CRASHLOOP"
 	DaemonCrashed   Code = "HF-DAEMON-CRASHED"
 	CSIDown         Code = "HF-CSI-DOWN"
+	CSICaps         Code = "HF-CSI-CAPS"
 	DataUnavailable Code = "HF-DATA-UNAVAILABLE"
 	DataDegraded    Code = "HF-DATA-DEGRADED"
 	DataDamaged     Code = "HF-DATA-DAMAGED"

@@ -119,7 +119,7 @@ func (s Setup) ensureStorage(ctx context.Context, osdMap commands.OSDMap) error 
 		}
 		return commands.PoolEnableApplication(ctx, s.Ceph, config.PoolRecords, admin.RecordsApplication)
 	})
-	if err != nil || len(s.Volumes.Filesystems) == 0 {
+	if err != nil {
 		return err
 	}
 	for _, name := range s.Volumes.Filesystems {
@@ -129,9 +129,7 @@ func (s Setup) ensureStorage(ctx context.Context, osdMap commands.OSDMap) error 
 			return err
 		}
 	}
-	return s.step("let the manager copy one CephFS volume at a time, unless a limit is set", func() error {
-		return admin.EnsureSerialClones(ctx, s.Ceph)
-	})
+	return nil
 }
 
 func (s Setup) ensureUser(ctx context.Context, user config.Entity, existing commands.User, isNew bool) (config.Entity, error) {

@@ -28,8 +28,7 @@ func TestRealCephIsPreparedStepByStep(t *testing.T) {
 	tier.System(t)
 	ceph := realceph.Own(t, scratch.Dir(t, "external"), "--no-csi")
 	ceph.Commands(t, "auth rm "+config.Provisioner, "auth rm "+config.Node, "osd pool create other 8",
-		"config set mon mon_allow_pool_delete true", "osd pool rm .holdfast .holdfast --yes-i-really-really-mean-it",
-		"config rm mgr mgr/volumes/max_concurrent_clones")
+		"config set mon mon_allow_pool_delete true", "osd pool rm .holdfast .holdfast --yes-i-really-really-mean-it")
 	tool := commands.Tool{Runner: command.System{}, Flags: []string{"--conf=" + filepath.Join(ceph.Dir, "ceph.conf")}}
 	run := func(volumes config.Volumes, isDryRun bool) (Access, error) {
 		return Setup{Ceph: tool, Volumes: volumes, DryRun: isDryRun, Report: func(step string) { t.Log(step) }}.Run(t.Context())
@@ -53,7 +52,7 @@ func TestRealCephIsPreparedStepByStep(t *testing.T) {
 			t.Errorf("the node's user lacks %q", want)
 		}
 	}
-	if limit := ceph.Tool(t, "ceph", "config", "get", "mgr", "mgr/volumes/max_concurrent_clones"); strings.TrimSpace(limit) != "1" {
-		t.Errorf("the limit of copies is %s", limit)
+	if !strings.Contains(ceph.Tool(t, "ceph", "auth", "get", config.Provisioner), "allow rwp fsname=cephfs path=/volumes") {
+		t.Error("the provisioner has not got the caps to copy CephFS volumes")
 	}
 }

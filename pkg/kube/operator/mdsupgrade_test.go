@@ -28,7 +28,7 @@ import (
 
 // testMDSUpgrade changes the image of a file system with two ranks and standby-replay. Real servers run in place of the pods.
 func (b *realBed) testMDSUpgrade(t *testing.T) {
-	b.ceph.Commands(t, "fs flag set enable_multiple true --yes-i-really-mean-it", "config rm mgr mgr/volumes/max_concurrent_clones")
+	b.ceph.Commands(t, "fs flag set enable_multiple true --yes-i-really-mean-it")
 	defer b.ceph.Commands(t, "fs fail ranks", "fs rm ranks --yes-i-really-mean-it",
 		"config set mon mon_allow_pool_delete true", // leftover pools would reduce other pools' PGs
 		"osd pool rm ranks-data ranks-data --yes-i-really-really-mean-it",
@@ -62,9 +62,6 @@ func (b *realBed) testMDSUpgrade(t *testing.T) {
 		if seen, err := observe.Take(t.Context(), b.site, &admin.Observer{}); err != nil || !seen.State().Serving {
 			t.Error("a server in standby-replay keeps all daemons from restarting")
 		}
-	}
-	if got := strings.TrimSpace(b.ceph.Tool(t, "ceph", "config", "get", "mgr", "mgr/volumes/max_concurrent_clones")); got != "1" {
-		t.Errorf("the manager clones %s subvolumes at a time", got)
 	}
 	b.forgetRanks(t, &s, fs)
 }

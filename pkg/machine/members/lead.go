@@ -52,9 +52,8 @@ type leaderState struct {
 	absences rollout.Absences
 
 	// Only the lead loop uses these fields.
-	capsSet   bool
-	clonesSet config.Version       // the version of Ceph for which the options for clones have been set
-	resumed   map[string]time.Time // when each machine was last seen in maintenance
+	capsSet bool
+	resumed map[string]time.Time // when each machine was last seen in maintenance
 
 	mu   sync.Mutex
 	work []string

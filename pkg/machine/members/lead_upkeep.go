@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
-	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout/decide"
 	"github.com/holdfast-storage/holdfast/pkg/health"
@@ -25,13 +24,7 @@ func (p *pass) repair(ctx context.Context) error {
 	if p.isUpgrading(ctx) {
 		p.Upkeep.RecheckUpgrade()
 	}
-	err := p.Upkeep.Run(ctx, rollout.Round{Ceph: p.ceph, Seen: seen, Runtime: p, Target: installed})
-	if l := &p.leader; err == nil && l.clonesSet != installed && p.Upkeep.HasFinished(installed) {
-		if err = admin.EnsureSerialClones(ctx, p.ceph); err == nil { // a new release may have another option for that
-			l.clonesSet = installed
-		}
-	}
-	return err
+	return p.Upkeep.Run(ctx, rollout.Round{Ceph: p.ceph, Seen: seen, Runtime: p, Target: installed})
 }
 
 // UpgradeChecks reports on the leader that all daemons run a new version, and that `holdfast upgrade` has not finalized it.

@@ -51,8 +51,7 @@ func (s *Member) Upgrade(ctx context.Context, request machineapi.UpgradeRequest)
 		result.Restarted, err = s.restartForUpgrade(ctx, r.Ceph, step.Daemons)
 	case step.Kind == rollout.Done:
 		var renews bool
-		renews, err = hasOutdatedKey(ctx, r.Ceph, r.All)         // the leader may have finalized the upgrade since the keys were read
-		err = cmp.Or(err, admin.EnsureSerialClones(ctx, r.Ceph)) // the new release may have another option for that
+		renews, err = hasOutdatedKey(ctx, r.Ceph, r.All) // the leader may have finalized the upgrade since the keys were read
 		result.Done = err == nil && !renews
 	default:
 		var note string

@@ -178,6 +178,8 @@ func alertCases() []alertCase {
 		{"a mirror is late", "HoldfastMirror", codes.MirrorLate, mirrorsHave(codes.MirrorLate)},
 		{"a mirror has two primaries", "HoldfastMirror", codes.MirrorDiverged, mirrorsHave(codes.MirrorDiverged)},
 		{"a copy lacks its passphrase", "HoldfastMirror", codes.MirrorLocked, mirrorsHave(codes.MirrorLocked)},
+		{"the provisioner lacks caps", "HoldfastCSICaps", "", func(c *scene) { c.csi.CapsMissing("home", true) }},
+		{"the provisioner has its caps", "", "", func(c *scene) { c.csi.CapsMissing("home", false) }},
 		{"a pool fills up", "HoldfastFullSoon", "", func(c *scene) { c.fill(75); c.later = func() { c.fill(80) } }},
 	}
 }

@@ -99,7 +99,7 @@ func (s *startup) steps() []step {
 		{name: "pools", check: neverDone, do: s.makePools},
 		{name: "file system", check: neverDone, do: s.makeFilesystem, verify: s.awaitMDS, independent: s.state.Formed},
 		{name: "copies", check: neverDone, do: s.recordCopies},
-		{name: "manager", check: neverDone, do: s.prepareManager},
+		{name: "manager", check: neverDone, do: s.makeGroup},
 		{name: "users", check: neverDone, do: s.access.ensureUsers},
 		// Write these files even if the CSI services are disabled, because they may run elsewhere, such as in Kubernetes.
 		{name: "CSI files", check: neverDone, do: s.csi.writeCSIFiles},

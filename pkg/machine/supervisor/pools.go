@@ -155,17 +155,6 @@ func (s *startup) recordCopies(ctx context.Context) error {
 	return admin.RecordCopies(ctx, c, slices.Concat(firstPools, gatewayPools), s.config.Copies())
 }
 
-func (s *startup) prepareManager(ctx context.Context) error {
-	c, err := s.access.connect(ctx)
-	if err != nil {
-		return err
-	}
-	if err := admin.EnsureSerialClones(ctx, c); err != nil {
-		return err
-	}
-	return s.makeGroup(ctx)
-}
-
 // makeGroup creates the subvolume group. Success also proves that the mgr serves commands.
 func (s *startup) makeGroup(ctx context.Context) error {
 	return wait.Within(ctx, mgrTimeout, "the Ceph manager does not accept commands",

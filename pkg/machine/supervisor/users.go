@@ -21,6 +21,11 @@ func (a *cephAccess) ensureUsers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	changed, err = admin.EnsureClientCaps(ctx, c)
+	a.logCaps(changed)
+	if err != nil {
+		return err
+	}
 	return a.grantPoolAccess(ctx)
 }
 

@@ -1,26 +1,27 @@
 package volumeops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
 const (
-	// copyPendingLimit is how long a command waits for Ceph to start a copy.
-	copyPendingLimit = 30 * time.Minute
-	// copyUnknownLimit is how long a command waits while it cannot read the state of a copy, as during a failover of the manager.
+	// copyUnknownLimit is how long a command waits while it cannot read the state of a copy, as during a restart of the CSI services.
 	copyUnknownLimit = 5 * time.Minute
+	// progressInterval is the pause between two lines of progress.
+	progressInterval = 3 * time.Second
 )
 
-// volumeCopy creates a volume from a source. Ceph can need hours for the files of a CephFS volume, which is longer than one call lasts.
+// volumeCopy creates a volume from a source. The files of a CephFS volume can need hours, which is longer than one call lasts.
 type volumeCopy struct {
 	create func(context.Context) (csiclient.Volume, error)
 	lookUp func(context.Context) ([]volumeapi.Record, error)
@@ -36,41 +37,63 @@ func Clone(ctx context.Context, c *csiclient.Client, r csiclient.Request, progre
 	}.await(ctx, progress)
 }
 
-// await repeats the call for as long as Ceph reports that it is copying.
+// await repeats the call whenever a copy has ended or was interrupted. It makes no call while the copy runs, because the call would
+// recreate a volume that is deleted meanwhile.
 func (c volumeCopy) await(ctx context.Context, progress func(string)) (v csiclient.Volume, err error) {
 	started := time.Now()
+	show := func(work volumeapi.Work) {
+		progress(fmt.Sprintf("%s (%s so far)", cmp.Or(work.What, "the state of the copy is unknown"), time.Since(started).Round(time.Second)))
+	}
 	var lastSeen time.Time
-	err = wait.Until(ctx, time.Second, func() (bool, error) {
-		limited, cancel := context.WithTimeout(ctx, Timeout)
-		defer cancel()
-		if v, err = c.create(limited); !errors.Is(err, fault.Unavailable) {
-			return true, err
+	for {
+		if v, err = c.createShowing(ctx, show); !errors.Is(err, fault.Unavailable) {
+			return v, err
 		}
-		work, unread := c.work(ctx)
-		switch {
-		case work.Copy == storage.CopyPending && time.Since(started) > copyPendingLimit:
-			return true, fault.New(fault.Unavailable, "Ceph has not started the copy in %s; it runs four copies at a time. "+
-				"Check `holdfast status`, and run this command again to keep waiting", copyPendingLimit)
-		case work.Copy != "":
-			lastSeen = time.Now()
-		case time.Since(lastSeen) > copyUnknownLimit && (unread == nil || time.Since(started) > copyUnknownLimit):
-			return true, err
-		default:
-			work.What = "the state of the copy is unknown"
+		for isCopying := true; isCopying; {
+			work, unread := c.work(ctx)
+			switch isCopying = work.Copy != ""; {
+			case isCopying:
+				lastSeen = time.Now()
+			case errors.Is(unread, fault.NotFound) && !lastSeen.IsZero():
+				return v, fault.New(fault.Aborted, "the volume was deleted during its copy")
+			case time.Since(lastSeen) > copyUnknownLimit && (!isUnknown(unread) || time.Since(started) > copyUnknownLimit):
+				return v, err
+			}
+			if isCopying || isUnknown(unread) {
+				show(work)
+			}
+			if !wait.For(ctx, progressInterval) {
+				return v, ctx.Err()
+			}
 		}
-		progress(fmt.Sprintf("%s (%s so far)", work.What, time.Since(started).Round(time.Second)))
-		return false, nil
-	})
-	return v, err
+	}
 }
 
-// work returns the operation in progress for the new volume, or the zero value.
+func isUnknown(unread error) bool { return unread != nil && !errors.Is(unread, fault.NotFound) }
+
+// createShowing makes one call, and shows the progress of its copy meanwhile.
+func (c volumeCopy) createShowing(ctx context.Context, show func(volumeapi.Work)) (csiclient.Volume, error) {
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	watcher.Go(func() {
+		for wait.For(ctx, progressInterval) {
+			if work, _ := c.work(ctx); work.Copy != "" {
+				show(work)
+			}
+		}
+	})
+	return c.create(ctx)
+}
+
+// work returns the operation in progress for the new volume, or fault.NotFound if the volume is gone or is being deleted.
 func (c volumeCopy) work(ctx context.Context) (volumeapi.Work, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout/4)
 	defer cancel()
 	found, err := c.lookUp(ctx)
-	if len(found) == 0 || found[0].Work == nil {
-		return volumeapi.Work{}, err
+	if len(found) == 0 || found[0].State == "deleting" {
+		return volumeapi.Work{}, cmp.Or(err, fault.NotFound)
 	}
-	return *found[0].Work, nil
+	return *cmp.Or(found[0].Work, &volumeapi.Work{}), nil
 }

@@ -1,6 +1,7 @@
 package volumeops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,7 +11,6 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/pkg/base/plural"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/share"
@@ -56,7 +56,7 @@ func (o Volumes) rollBackUnused(
 	if err != nil {
 		return result, nil, err
 	}
-	request := volumeapi.RollbackRequest{ID: v.ID, Snapshot: s.ID, Secrets: secrets, NodeSecrets: o.Client.NodeSecrets()}
+	request := volumeapi.RollbackRequest{ID: v.ID, Snapshot: s.ID, Secrets: secrets}
 	for started := time.Now(); ; {
 		if result, err = o.Client.Admin().Rollback(ctx, request); err != nil {
 			return result, nil, fmt.Errorf("roll volume %s back: %w", v.Name, err)
@@ -64,14 +64,11 @@ func (o Volumes) rollBackUnused(
 		if result.Done {
 			break
 		}
-		progress(fmt.Sprintf("copying the snapshot's files (%s so far)", time.Since(started).Round(time.Second)))
+		progress(fmt.Sprintf("%s (%s so far)", cmp.Or(result.Progress, "starting the copy"), time.Since(started).Round(time.Second)))
 	}
 	if v.Driver == storage.CephFS && !result.AttributesCopied {
-		warnings = append(warnings, fmt.Sprintf("the CSI services are of an older version, and %s: restart them with `%s up`, and repeat the "+
-			"rollback", CephFSCopyLimits, o.Command))
-	} else if result.Inexact > 0 {
-		warnings = append(warnings, fmt.Sprintf("the attributes or links of %s could not be copied; snapshot %s still has them",
-			plural.Count(result.Inexact, "file"), s.Name))
+		warnings = append(warnings, fmt.Sprintf("the CSI services are of an older version, whose copy lacks ACLs, extended attributes and "+
+			"hard links: restart them with `%s up`, and repeat the rollback", o.Command))
 	}
 	return result, warnings, nil
 }

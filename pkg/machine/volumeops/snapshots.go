@@ -77,10 +77,6 @@ func RecordOf(ctx context.Context, c *csiclient.Client, kind string, driver stor
 	return found[0], nil
 }
 
-// CephFSCopyLimits describes what the clone of a CephFS volume lacks.
-const CephFSCopyLimits = "Ceph's copy of a snapshot has no extended attributes, ACLs or special files, " +
-	"and turns hard links into separate files"
-
 // CloneRequest gives a request for a clone the settings of its source. The request has the source's ID, driver and size.
 func CloneRequest(ctx context.Context, c *csiclient.Client, request csiclient.Request) (csiclient.Request, error) {
 	kind, id := "volume", request.FromVolume

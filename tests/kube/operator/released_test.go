@@ -59,7 +59,7 @@ func testOperatorUpgrade(t *testing.T, commit string) {
 	if mode := b.kubectl(t, "exec", "deployment/ceph-mon-a", "--container=mon", "--", "stat", "--format=%a", "/ceph/mon.a"); mode != "700" {
 		t.Errorf("the monitor's store has mode %s", mode)
 	}
-	if got := b.ceph(t, "a", "config", "get", "mgr", "mgr/volumes/max_concurrent_clones"); got != "1" {
-		t.Errorf("the manager clones %s subvolumes at a time", got)
+	if got := b.ceph(t, "a", "auth", "get", "client.hf-csi-provisioner"); !strings.Contains(got, "allow rwp") {
+		t.Error("the provisioner has not got the caps to copy CephFS volumes")
 	}
 }

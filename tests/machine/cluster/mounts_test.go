@@ -167,12 +167,13 @@ func (l *lab) requireNoZombies() {
 	}
 }
 
-// TestACloneOutlastsTheTimeoutOfOneCall delays Ceph's copy, as many files would.
-func TestACloneOutlastsTheTimeoutOfOneCall(t *testing.T) {
+// TestCloneOutlastsCall delays the copy with a large hole, whose objects all have to be read.
+func TestCloneOutlastsCall(t *testing.T) {
 	m1 := longLab(t, 1).m(1)
 	m1.up("--disk", m1.disk("2GiB"))
-	m1.must("sh", "-c", `echo kept > "$0/file"`, m1.mount("shared", "cephfs"))
-	m1.ceph("config", "set", "mgr", "mgr/volumes/snapshot_clone_delay", "130")
+	shared := m1.mount("shared", "cephfs")
+	m1.must("holdfast", "volume", "expand", "shared", "200GiB")
+	m1.must("sh", "-c", `echo kept > "$0/file" && truncate -s 100G "$0/hole"`, shared)
 	m1.prints("being copied.*so far", "volume", "clone", "shared", "copy")
 	if got := m1.must("cat", m1.mount("copy", "")+"/file"); got != "kept\n" {
 		t.Errorf("the copy has %q", got)

@@ -138,9 +138,6 @@ func TestRollingUpgrade(t *testing.T) {
 	l.upgradeWithoutAStandby()
 	m1.awaitSettled(3, 3, 1)
 	m1.requireRelease(next)
-	if got := m1.ceph("config", "get", "mgr", "mgr/volumes/snapshot_clone_no_wait"); strings.TrimSpace(got) != "false" {
-		t.Errorf("the option of the new release is %q", got)
-	}
 	l.requireUpgraded(block, files)
 }
 

@@ -86,9 +86,6 @@ func (c *Controller) EnsureFilesystem(ctx context.Context, s *Connection, fs *v1
 	if err := admin.EnsureCSIGroup(ctx, s, fs.Name); err != nil {
 		return err
 	}
-	if err := admin.EnsureSerialClones(ctx, s); err != nil {
-		return err
-	}
 	return EnsureFilesystemPools(ctx, s, fs)
 }
 

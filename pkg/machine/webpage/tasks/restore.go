@@ -89,15 +89,12 @@ func (m Machine) cloneSnapshot(ctx context.Context, a action) (task, error) {
 				r.Warnings = volumeops.SpaceWarnings(ctx, o.Client, request)
 				_, err = volumeops.Clone(ctx, o.Client, request, progress)
 			}
-			if s.Driver == storage.CephFS {
-				r.Warnings = append(r.Warnings, volumeops.CephFSCopyLimits)
-			}
 			return r, err
 		}),
 	}, cmp.Or(err, s.RequireKnownMode())
 }
 
-// deleteUnfinishedCopy stops Ceph's copy of a snapshot. It leaves a volume that has become usable.
+// deleteUnfinishedCopy stops the copy of a snapshot. It leaves a volume that has become usable.
 func deleteUnfinishedCopy(ctx context.Context, c *csiclient.Client, of volumeops.Snapshot, name string) error {
 	records, err := c.Admin().Lookup(ctx, volumeapi.Query{Kind: "volume", Name: name, Driver: of.Driver})
 	for _, r := range records {

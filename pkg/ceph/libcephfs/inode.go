@@ -1,0 +1,181 @@
+package libcephfs
+
+/*
+#include <dirent.h>
+#include <cephfs/libcephfs.h>
+*/
+import "C"
+
+import (
+	"errors"
+	"strings"
+	"syscall"
+	"unsafe"
+)
+
+// Inode is a reference to a file of any type, which stays in the client's cache until Release.
+type Inode struct {
+	mount *Mount
+	in    *C.Inode
+}
+
+// Time is a time since 1970.
+type Time struct{ Seconds, Nanoseconds int64 }
+
+func timeOf(t C.struct_timespec) Time { return Time{int64(t.tv_sec), int64(t.tv_nsec)} }
+
+func (t Time) timespec() C.struct_timespec {
+	return C.struct_timespec{tv_sec: C.time_t(t.Seconds), tv_nsec: C.long(t.Nanoseconds)}
+}
+
+// Stat is the result of lstat(2).
+type Stat struct {
+	Mode, UID, GID, Links uint32
+	Number, Size, Device  uint64
+	Accessed, Modified    Time
+}
+
+// Type returns syscall.S_IFREG, syscall.S_IFDIR and so on.
+func (s Stat) Type() uint32 { return s.Mode & syscall.S_IFMT }
+
+// Layout says how a file's data is stored, or that of a directory's new files. It is zero for a directory that inherits its layout.
+type Layout struct{ StripeUnit, StripeCount, ObjectSize, Pool uint32 }
+
+// Release drops the reference.
+func (i Inode) Release() { C.ceph_ll_put(i.mount.client, i.in) }
+
+// Stat waits for a client that has cached changes of the file, also in a snapshot.
+func (i Inode) Stat() (Stat, error) {
+	var s C.struct_ceph_statx
+	err := check(C.ceph_ll_getattr(i.mount.client, i.in, &s, C.CEPH_STATX_BASIC_STATS, 0, i.mount.asRoot))
+	return statOf(&s), err
+}
+
+func statOf(s *C.struct_ceph_statx) Stat {
+	return Stat{
+		Mode: uint32(s.stx_mode), UID: uint32(s.stx_uid), GID: uint32(s.stx_gid), Links: uint32(s.stx_nlink),
+		Number: uint64(s.stx_ino), Size: uint64(s.stx_size), Device: uint64(s.stx_rdev),
+		Accessed: timeOf(s.stx_atime), Modified: timeOf(s.stx_mtime),
+	}
+}
+
+// SetStat sets the owner, the mode and the times in one step, in which the new owner does not clear the setuid bit.
+func (i Inode) SetStat(s Stat) error {
+	mask := C.int(C.CEPH_SETATTR_UID | C.CEPH_SETATTR_GID | C.CEPH_SETATTR_ATIME | C.CEPH_SETATTR_MTIME)
+	if s.Type() != syscall.S_IFLNK {
+		mask |= C.CEPH_SETATTR_MODE
+	}
+	return check(C.ceph_ll_setattr(i.mount.client, i.in, &C.struct_ceph_statx{
+		stx_mode: C.uint16_t(s.Mode), stx_uid: C.uint32_t(s.UID), stx_gid: C.uint32_t(s.GID),
+		stx_atime: s.Accessed.timespec(), stx_mtime: s.Modified.timespec(),
+	}, mask, i.mount.asRoot))
+}
+
+// SetSize truncates or extends a regular file.
+func (i Inode) SetSize(size uint64) error {
+	return check(C.ceph_ll_setattr(i.mount.client, i.in, &C.struct_ceph_statx{stx_size: C.uint64_t(size)}, C.CEPH_SETATTR_SIZE, i.mount.asRoot))
+}
+
+// Layout needs no request to the MDS.
+func (i Inode) Layout() Layout {
+	var l C.struct_ceph_file_layout
+	C.ceph_ll_file_layout(i.mount.client, i.in, &l)
+	return Layout{uint32(l.fl_stripe_unit), uint32(l.fl_stripe_count), uint32(l.fl_object_size), uint32(l.fl_pg_pool)}
+}
+
+// Readlink returns the target of a symbolic link, whose length is the size in its Stat.
+func (i Inode) Readlink(length uint64) (string, error) {
+	target := make([]byte, length+1)
+	n := C.ceph_ll_readlink(i.mount.client, i.in, pointer(target), C.size_t(len(target)), i.mount.asRoot)
+	return string(target[:max(n, 0)]), check(n)
+}
+
+// sized repeats a call with a larger buffer until the result fits. The call returns the result's length.
+func sized(call func(buffer []byte) C.int) (string, error) {
+	for size := 256; ; size *= 16 {
+		buffer := make([]byte, size)
+		n := call(buffer)
+		if err := check(n); !errors.Is(err, syscall.ERANGE) {
+			return string(buffer[:max(n, 0)]), err
+		}
+	}
+}
+
+// XattrNames lists the extended attributes, including ACLs.
+func (i Inode) XattrNames() ([]string, error) {
+	list, err := sized(func(buffer []byte) C.int {
+		var length C.size_t
+		if result := C.ceph_ll_listxattr(i.mount.client, i.in, pointer(buffer), C.size_t(len(buffer)), &length, i.mount.asRoot); result < 0 {
+			return result
+		}
+		return C.int(length)
+	})
+	return strings.FieldsFunc(list, func(r rune) bool { return r == 0 }), err
+}
+
+// Xattr returns "" for an attribute that is not set.
+func (i Inode) Xattr(name string) (string, error) {
+	value, err := sized(func(buffer []byte) C.int {
+		return C.ceph_ll_getxattr(i.mount.client, i.in, text(name), unsafe.Pointer(pointer(buffer)), C.size_t(len(buffer)), i.mount.asRoot)
+	})
+	if errors.Is(err, syscall.ENODATA) {
+		return "", nil
+	}
+	return value, err
+}
+
+// SetXattr creates or replaces an extended attribute.
+func (i Inode) SetXattr(name, value string) error {
+	return check(C.ceph_ll_setxattr(i.mount.client, i.in, text(name), unsafe.Pointer(text(value)), C.size_t(len(value)), 0, i.mount.asRoot))
+}
+
+// Lookup returns an entry of a directory, with the result of its Stat.
+func (i Inode) Lookup(name string) (Inode, Stat, error) {
+	var in *C.Inode
+	var s C.struct_ceph_statx
+	err := check(C.ceph_ll_lookup(i.mount.client, i.in, text(name), &in, &s, C.CEPH_STATX_BASIC_STATS, 0, i.mount.asRoot))
+	return Inode{i.mount, in}, statOf(&s), err
+}
+
+// List calls fn for each entry of a directory, in any order.
+func (i Inode) List(fn func(name string, isDirectory bool) error) error {
+	var dir *C.struct_ceph_dir_result
+	if err := check(C.ceph_ll_opendir(i.mount.client, i.in, &dir, i.mount.asRoot)); err != nil {
+		return err
+	}
+	defer C.ceph_ll_releasedir(i.mount.client, dir)
+	var entry C.struct_dirent
+	for {
+		if result := C.ceph_readdir_r(i.mount.client, dir, &entry); result <= 0 {
+			return check(result)
+		}
+		if name := C.GoString(&entry.d_name[0]); name != "." && name != ".." {
+			if err := fn(name, entry.d_type == C.DT_DIR); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// Create adds an entry to a directory, with the type and the device number of s, and returns it with its inode number. Only root may access
+// it. target is that of a symbolic link.
+func (i Inode) Create(name string, s Stat, target string) (Inode, uint64, error) {
+	var in *C.Inode
+	var stat C.struct_ceph_statx
+	var result C.int
+	switch m := i.mount; s.Type() {
+	case syscall.S_IFDIR:
+		result = C.ceph_ll_mkdir(m.client, i.in, text(name), 0o700, &in, &stat, C.CEPH_STATX_INO, 0, m.asRoot)
+	case syscall.S_IFLNK:
+		result = C.ceph_ll_symlink(m.client, i.in, text(name), text(target), &in, &stat, C.CEPH_STATX_INO, 0, m.asRoot)
+	default: // for a regular file too, because ceph_ll_create first sends a lookup
+		result = C.ceph_ll_mknod(m.client, i.in, text(name), C.mode_t(s.Type()|0o600), C.dev_t(s.Device), &in, &stat, C.CEPH_STATX_INO, 0,
+			m.asRoot)
+	}
+	return Inode{i.mount, in}, uint64(stat.stx_ino), check(result)
+}
+
+// Link adds a name for an existing file to a directory.
+func (i Inode) Link(name string, existing Inode) error {
+	return check(C.ceph_ll_link(i.mount.client, existing.in, i.in, text(name), i.mount.asRoot))
+}

@@ -1,0 +1,148 @@
+package native
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"unsafe"
+	"uuid"
+
+	"github.com/ceph/go-ceph/rados"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/libcephfs"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/treecopy"
+)
+
+const quotaBytes = "ceph.quota.max_bytes"
+
+func (s *subvolumes) libcephfs(conn *rados.Conn) libcephfs.Filesystem {
+	return libcephfs.Filesystem{Cluster: unsafe.Pointer(conn.Cluster()), Name: s.filesystem}
+}
+
+// copySessions returns the names of the two sessions of the copy into a subvolume.
+func copySessions(name string) (source, target string) { return name + "-source", name + "-target" }
+
+func (s *subvolumes) Copy(ctx context.Context, spec ceph.CopySpec, progress *ceph.CopyProgress) error {
+	return s.doPatiently(ctx, fmt.Sprintf("copy snapshot %s of subvolume %s", spec.From.Snapshot, spec.From.Subvolume), func() error {
+		// The size of the cache applies to all mounts of a connection, so the copy has one of its own.
+		conn, err := s.cluster.dialer.connect(s.cluster.to, s.cluster.as, s.cluster.dialer.timeouts.Mon)
+		if err != nil {
+			return err
+		}
+		defer conn.Shutdown()
+		err = cmp.Or(conn.SetConfigOption("client_cache_size", treecopy.CacheSize), conn.SetConfigOption("client_cache_mid", treecopy.CacheMid))
+		if err != nil {
+			return err
+		}
+		sourceSession, targetSession := copySessions(spec.Name)
+		source, err := mountTree(s.libcephfs(conn), path.Join(s.directory(), spec.From.Subvolume), sourceSession)
+		if err != nil {
+			return err
+		}
+		defer source.Mount.Close()
+		target, err := mountTree(s.libcephfs(conn), spec.Path, targetSession)
+		if err != nil {
+			return err
+		}
+		defer target.Mount.Close()
+		return copySnapshot(ctx, source, target, spec, progress)
+	})
+}
+
+func mountTree(fs libcephfs.Filesystem, dir, session string) (tree treecopy.Tree, err error) {
+	if tree.Mount, err = fs.Mount(dir, session); err != nil {
+		return tree, fmt.Errorf("mount %s of file system %s: %w", dir, fs.Name, err)
+	}
+	if tree.Root, err = tree.Mount.Root(); err != nil {
+		tree.Mount.Close()
+	}
+	return tree, err
+}
+
+// copySnapshot leaves its few inodes to the unmount, which releases them.
+func copySnapshot(ctx context.Context, subvolume, target treecopy.Tree, spec ceph.CopySpec, progress *ceph.CopyProgress) error {
+	snapshots, _, err := subvolume.Root.Lookup(".snap")
+	if err != nil {
+		return err
+	}
+	files, err := filesOfSnapshot(snapshots, spec.From.Snapshot)
+	if err != nil {
+		return err
+	}
+	quota, quotaErr := sizeAttribute(files, quotaBytes)
+	total, totalErr := sizeAttribute(files, "ceph.dir.rbytes")
+	if err := cmp.Or(quotaErr, totalErr); err != nil {
+		return err
+	}
+	progress.Total.Store(int64(total))
+	err = treecopy.Copy(ctx, treecopy.Tree{Mount: subvolume.Mount, Root: files}, target, progress)
+	if err := cmp.Or(ctx.Err(), checkSnapshotExists(snapshots, spec.From.Snapshot), err); err != nil {
+		return err
+	}
+	if err := target.Mount.Sync(); err != nil {
+		return err
+	}
+	// The quota marks the copy as complete, so it is never 0.
+	quota = cmp.Or(max(quota, spec.Quota), storage.Bytes(progress.Bytes.Load())+storage.GiB)
+	return cmp.Or(target.Root.SetXattr(quotaBytes, strconv.FormatInt(int64(quota), 10)), target.Mount.Sync())
+}
+
+// filesOfSnapshot finds the volume's root as the manager does: it is the entry whose name is a UUID (subvolume_v2.py, snapshot_data_path).
+func filesOfSnapshot(snapshots libcephfs.Inode, name string) (none libcephfs.Inode, err error) {
+	snapshot, _, err := snapshots.Lookup(name)
+	if err != nil {
+		return none, err
+	}
+	names, err := namesIn(snapshot)
+	names = slices.DeleteFunc(names, func(name string) bool {
+		_, err := uuid.Parse(name)
+		return err != nil
+	})
+	if err != nil || len(names) != 1 {
+		return none, cmp.Or(err, fault.New(fault.Unsupported, "the subvolume has an unknown layout: `ceph fs subvolume snapshot clone` copies it"))
+	}
+	files, _, err := snapshot.Lookup(names[0])
+	return files, err
+}
+
+// checkSnapshotExists is needed because the files of a deleted snapshot may seem empty or missing. Only a listing is sure to ask the MDS.
+func checkSnapshotExists(snapshots libcephfs.Inode, name string) error {
+	names, err := namesIn(snapshots)
+	if err == nil && !slices.Contains(names, name) {
+		return errSnapshotDeleted(name)
+	}
+	return err
+}
+
+func namesIn(dir libcephfs.Inode) (names []string, err error) {
+	err = dir.List(func(name string, _ bool) error {
+		names = append(names, name)
+		return nil
+	})
+	return names, err
+}
+
+// sizeAttribute returns 0 for an attribute that is not set.
+func sizeAttribute(dir libcephfs.Inode, name string) (storage.Bytes, error) {
+	text, err := dir.Xattr(name)
+	size, invalid := strconv.ParseInt(cmp.Or(text, "0"), 10, 64)
+	return storage.Bytes(size), errors.Join(err, invalid)
+}
+
+func (s *subvolumes) EvictCopier(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, s.cluster.dialer.timeouts.Mon)
+	defer cancel()
+	if err := s.cluster.awaitMDS(ctx, s.filesystem); err != nil { // libcephfs would wait forever
+		return err
+	}
+	return do(ctx, s.cluster, "evict the clients that copy into subvolume "+name, func() error {
+		return s.libcephfs(s.cluster.conn).Evict(copySessions(name))
+	})
+}

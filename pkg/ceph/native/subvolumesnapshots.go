@@ -1,0 +1,77 @@
+package native
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+)
+
+func (s *subvolumes) EnsureSnapshot(ctx context.Context, name, snapshot string) error {
+	_, err := s.snapshot(ctx, "create", name, snapshot)
+	if errors.Is(err, fault.Exists) {
+		return nil
+	}
+	return err
+}
+
+func (s *subvolumes) snapshot(ctx context.Context, verb, name, snapshot string) ([]byte, error) {
+	return s.mgr(ctx, "fs subvolume snapshot "+verb, name, map[string]any{"snap_name": snapshot})
+}
+
+func (s *subvolumes) RemoveSnapshot(ctx context.Context, name, snapshot string) error {
+	_, err := s.snapshot(ctx, "rm", name, snapshot)
+	for tries := 0; isAgain(err) && tries < 5; tries++ {
+		copies, copiesErr := s.pendingClones(ctx, name, snapshot)
+		switch {
+		case copiesErr != nil:
+			return copiesErr
+		case len(copies) > 0:
+			return fault.New(fault.Busy, "the snapshot is being copied into %s; wait for the copy or cancel it: %v", strings.Join(copies, ", "), err)
+		}
+		// The last copy has just finished, or the pool is full. The manager then cannot rewrite the subvolume's metadata, and needs force.
+		force := strings.Contains(err.Error(), "failed to remove snapshot metadata")
+		_, err = s.mgr(ctx, "fs subvolume snapshot rm", name, map[string]any{"snap_name": snapshot, "force": force})
+	}
+	if errors.Is(err, fault.NotFound) {
+		if finishErr := s.finishRetired(ctx, name); finishErr != nil {
+			return finishErr
+		}
+	}
+	return err
+}
+
+func (s *subvolumes) pendingClones(ctx context.Context, name, snapshot string) ([]string, error) {
+	out, err := s.snapshot(ctx, "info", name, snapshot)
+	if err != nil {
+		return nil, err
+	}
+	return decodePendingClones(out)
+}
+
+// finishRetired removes a retired subvolume that has no snapshots left. Such a subvolume remains if the manager dies after removing the
+// last snapshot but before removing the subvolume.
+func (s *subvolumes) finishRetired(ctx context.Context, name string) error {
+	info, err := s.Info(ctx, name)
+	if errors.Is(err, fault.NotFound) || err == nil && info.State != ceph.SubvolumeRetained {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	err = s.Remove(ctx, name)
+	if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Busy) {
+		return nil
+	}
+	return err
+}
+
+func (s *subvolumes) Snapshots(ctx context.Context, name string) ([]string, error) {
+	out, err := s.mgr(ctx, "fs subvolume snapshot ls", name, nil)
+	if err != nil {
+		return nil, err
+	}
+	return decodeNames(out)
+}
