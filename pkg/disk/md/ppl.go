@@ -107,7 +107,7 @@ func (t Tool) removeLog(ctx context.Context, a Array) error {
 		err = t.set(a.Device, "suspend_hi", allSectors)
 	}
 	if err == nil {
-		err = wait.Until(ctx, time.Millisecond, func() (bool, error) { return t.isDrained(a) })
+		err = t.drain(ctx, a)
 	}
 	if err == nil {
 		err = t.set(a.Device, "consistency_policy", "resync")
@@ -118,16 +118,21 @@ func (t Tool) removeLog(ctx context.Context, a Array) error {
 	return nil
 }
 
-// isDrained reads the stripes first, because a stripe starts its flushes before it becomes inactive.
-func (t Tool) isDrained(a Array) (bool, error) {
+// drain waits for the stripes, and then for the cache flushes that they have started. No counter shows those, but a disk completes them
+// before a later flush.
+func (t Tool) drain(ctx context.Context, a Array) error {
 	r := &attributes{dir: filepath.Join(t.Sys, "block", a.Device, "md")}
-	isDrained := r.text("stripe_cache_active") == "0"
+	err := wait.Until(ctx, time.Millisecond, func() (bool, error) { return r.text("stripe_cache_active") == "0", r.err })
 	for _, m := range a.Members {
-		var reads, writes int
-		_, _ = fmt.Sscan(r.text("dev-"+m.Device+"/block/inflight"), &reads, &writes) // a member that is gone has none
-		isDrained = isDrained && writes == 0
+		if err != nil || m.Faulty {
+			continue
+		}
+		var device *os.File
+		if device, err = os.Open("/dev/" + m.Device); err == nil {
+			err = errors.Join(device.Sync(), device.Close())
+		}
 	}
-	return isDrained, r.err
+	return err
 }
 
 // ResumeWrites unblocks the writes of an array after a process was killed in Protect. It does nothing to other arrays.
