@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
@@ -19,8 +20,7 @@ import (
 //
 //   - It is complete if the subvolume has a quota, which the job sets last.
 //   - It is running while the job renews a lease on the volume's record. The lease's description is the progress.
-//   - Otherwise it was interrupted, and starts again under a new incarnation. The lease protects nothing, because two jobs never share a
-//     subvolume.
+//   - Otherwise it was interrupted, and starts again under a new incarnation. Two jobs therefore never share a subvolume.
 
 const (
 	// DefaultCopyWait is shorter than the timeout of Kubernetes' provisioner, so that the claim's event has the progress.
@@ -33,8 +33,8 @@ const (
 func (b *Backend) copy(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	waiting, cancel := context.WithTimeout(ctx, cmp.Or(b.CopyWait, DefaultCopyWait))
 	defer cancel()
-	job, isNew := b.copies.find(r.BackendName()), !r.Resumed && len(r.Earlier) == 0 // a rollback does not record whether it has begun
-	if job == nil && !isNew {
+	job := b.copies.find(r.BackendName())
+	if job == nil && (r.Resumed || isRollback(r)) {
 		if err := awaitOtherController(waiting, site, r); err != nil {
 			return err
 		}
@@ -63,6 +63,9 @@ func (b *Backend) copy(ctx context.Context, site clustermap.Site, r *record.Reco
 	return finishCopy(ctx, site, r)
 }
 
+// isRollback reports whether r is the successor of a rollback, which does not record whether its copy has begun.
+func isRollback(r *record.Record) bool { return len(r.Earlier) > 0 }
+
 func errStillCopying(progress string) error {
 	return fault.As(record.ErrCopying, fault.New(fault.Unavailable, "the volume is being copied: %s; repeat the request later", progress))
 }
@@ -89,6 +92,10 @@ func finishCopy(ctx context.Context, site clustermap.Site, r *record.Record) err
 	if err != nil {
 		return err
 	}
+	if info.State == "pending" || info.State == "in-progress" {
+		wait.For(ctx, time.Second) // callers may repeat the call at once
+		return errStillCopying("Ceph's manager has not finished it")
+	}
 	if info.Quota == 0 {
 		return record.ErrUnsure
 	}
@@ -107,7 +114,13 @@ func (b *Backend) startCopy(ctx context.Context, site clustermap.Site, r *record
 	}
 	spec := ceph.CopySpec{From: ceph.SubvolumeSnapshot{Subvolume: name, Snapshot: r.SourceSnapshot()}, Name: r.BackendName(), Quota: r.Size}
 	empty := ceph.SubvolumeSpec{DataPool: r.Settings()["pool"], Mode: 0o700}
+	mayExist := isRollback(r)
 	return b.copies.start(ctx, spec.Name, r.Owner["pvc/namespace"], beaconOf(site, r), func(ctx context.Context, p *ceph.CopyProgress) error {
+		if mayExist { // another controller may have begun it while this job was waiting
+			if _, err := group.Info(ctx, spec.Name); !errors.Is(err, fault.NotFound) {
+				return cmp.Or(err, errUnwanted)
+			}
+		}
 		if err := group.Create(ctx, spec.Name, empty); err != nil {
 			return err
 		}
@@ -143,13 +156,26 @@ func (b *Backend) copyCondition(ctx context.Context, site clustermap.Site, r *re
 		lease, err = ceph.LeaseState{Held: true, Holder: job.describe()}, nil
 	}
 	if !lease.Held {
-		return storage.Condition{Abnormal: true, Message: "the volume is being created; no controller is copying into it now"}, err
+		message := "the volume is being created; its copy starts with the next request"
+		if isCopied, _ := b.IsCopied(ctx, site, r); isCopied {
+			message = "the volume is being created; its copy is complete, and the next request makes it ready"
+		}
+		return storage.Condition{Abnormal: true, Message: message}, err
 	}
 	state := storage.CopyRunning
 	if lease.Holder == queued {
 		state = storage.CopyPending
 	}
 	return storage.Condition{Abnormal: true, Message: "the volume is being copied: " + lease.Holder, Copy: state}, nil
+}
+
+// IsCopied reports whether the copy into a volume that is not ready has all its files.
+func (b *Backend) IsCopied(ctx context.Context, site clustermap.Site, r *record.Record) (bool, error) {
+	info, err := subvolumes(site, r).Info(ctx, volumeid.BackendName(r.CopyTarget()))
+	if errors.Is(err, fault.NotFound) {
+		return false, nil
+	}
+	return info.Quota > 0, err
 }
 
 // stopCopy stops the copy into a volume that never became ready, whichever controller runs it.

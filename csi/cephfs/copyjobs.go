@@ -2,6 +2,7 @@ package cephfs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -73,21 +74,16 @@ func (c *copyJobs) forget(job *copyJob) {
 }
 
 // start runs work in its turn. The job outlives ctx.
-func (c *copyJobs) start(ctx context.Context, name, tenant string, b beacon, work func(context.Context, *ceph.CopyProgress) error) *copyJob {
+func (c *copyJobs) start(
+	ctx context.Context, name, tenant string, b beacon, work func(context.Context, *ceph.CopyProgress) error,
+) *copyJob {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	job := &copyJob{name: name, tenant: tenant, cancel: cancel, admitted: make(chan struct{}), done: make(chan struct{})}
 	c.change(func() { c.jobs = append(c.jobs, job) })
 	c.running.Go(func() {
 		defer cancel()
-		job.err = b.during(ctx, job.describe, func(ctx context.Context) error {
-			select {
-			case <-job.admitted:
-				return work(ctx, &job.progress)
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		})
-		if job.err == nil {
+		job.err = b.during(ctx, job, func(ctx context.Context) error { return work(ctx, &job.progress) })
+		if job.err == nil || errors.Is(job.err, errUnwanted) {
 			c.forget(job)
 		}
 		c.change(func() { close(job.done) })

@@ -31,6 +31,9 @@ type Backend interface {
 	// content. It returns record.ErrCopying while a copy continues in the background, and the next call waits for it again.
 	Create(ctx context.Context, site clustermap.Site, r *record.Record) error
 
+	// IsCopied reports whether a volume that is being created or rolled back no longer needs its source.
+	IsCopied(ctx context.Context, site clustermap.Site, r *record.Record) (bool, error)
+
 	// Delete makes the record's volume inaccessible, and leaves slow work to Reap. It succeeds if the volume is already gone, but fails if
 	// the pool or file system is unreadable. Snapshots, and volumes created from them, survive. Two errors mean that nothing was removed:
 	// fault.Busy while clients use the volume, and cephcsi.ErrUntouched if the volume could not be confirmed to match ceph-csi's journal.

@@ -1,6 +1,7 @@
 package controller_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -83,10 +84,53 @@ func TestCopyRestartsAfterItsController(t *testing.T) {
 		id := b.inspect(t, "c").ID
 		b.Close()
 		b.resume()
+		wantClass(t, b.remove(t, b.id("v")), fault.Busy) // the next attempt needs it
 		if v := b.another(t).mustCreate(t, request); v.GetVolumeId() == id {
 			t.Error("the unfinished copy became the volume")
 		}
 		b.wantNothingLeft(t, "c")
+	})
+}
+
+func TestCopyThatIsCompleteNeedsNoSource(t *testing.T) {
+	withSlowCopies(t, func(t *testing.T, b slowCopies) {
+		wantClass(t, b.create(t, b.restore("c")), record.ErrCopying)
+		b.resume()
+		synctest.Wait()
+		b.must(t, b.dropSnapshot(t, b.snapshotID("s")))
+		b.another(t).mustCreate(t, b.restore("c"))
+		b.wantNothingLeft(t, "c")
+	})
+}
+
+func TestRollbackCanceledElsewhereStopsWaitingCopy(t *testing.T) {
+	withSlowCopies(t, func(t *testing.T, b slowCopies) {
+		ahead := []string{"1", "2", "3", "4"}
+		for _, name := range ahead {
+			wantClass(t, b.create(t, b.restore(name)), record.ErrCopying)
+		}
+		result, err := b.Rollback(t.Context(), volumeapi.RollbackRequest{ID: b.id("v"), Snapshot: b.snapshotID("s")})
+		b.must(t, err)
+		b.must(t, b.another(t).publishTo(t, b.id("v"), "hf1:n1"))
+		if n := b.calls(func() { b.resume(); synctest.Wait() }, "Subvolumes.Create"); n > 0 || !strings.Contains(result.Progress, "waiting") {
+			t.Errorf("%d subvolumes were created after %+v", n, result)
+		}
+	})
+}
+
+func TestCapsAreReportedUntilGranted(t *testing.T) {
+	withSlowCopies(t, func(t *testing.T, b slowCopies) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		b.failing("Subvolumes.EvictCopier", fault.Denied)
+		var reports []bool
+		b.must(t, b.WatchCaps(ctx, func(_ storage.ClusterID, areMissing bool) {
+			reports = append(reports, areMissing)
+			b.fake.Hook(nil)
+		}))
+		if fmt.Sprint(reports) != "[true false]" {
+			t.Errorf("reported %v", reports)
+		}
 	})
 }
 
@@ -148,7 +192,8 @@ func TestCopyIsNotSharedWithReleasedController(t *testing.T) {
 		held.Record.Parameters = request.GetParameters()
 		b.must(t, held.Finish(work))
 		held.Release(work)
-		b.must(t, b.fake.Connect().Subvolumes("cephfs", "csi").Create(t.Context(), held.Record.BackendName(), ceph.SubvolumeSpec{Size: storage.GiB}))
+		group := b.fake.Connect().Subvolumes("cephfs", "csi")
+		b.must(t, group.Create(t.Context(), held.Record.BackendName(), ceph.SubvolumeSpec{Size: storage.GiB}))
 		b.resume()
 		if v := b.another(t).mustCreate(t, request); strings.Contains(v.GetVolumeId(), held.Record.Incarnation) {
 			t.Error("the manager's clone became the volume")

@@ -281,7 +281,7 @@ func finalIfExhausted(err error) error {
 
 // finishCreate creates the record's volume. After a permanent error it removes the partial result, because the caller will not retry.
 func (s *Server) finishCreate(ctx context.Context, site clustermap.Site, held *record.Held) error {
-	err := s.addReader(ctx, site, held.Record)
+	var err error
 	if held.Record.ReadOnly {
 		err = s.addSnapshotUser(ctx, site, held.Record)
 	}
@@ -307,10 +307,13 @@ func (s *Server) finishCreate(ctx context.Context, site clustermap.Site, held *r
 // incarnation. It saves the new incarnation first. That write fails if the lease was lost, so a controller without the lease cannot remove
 // anything.
 func (s *Server) build(ctx context.Context, site clustermap.Site, held *record.Held) error {
-	err := s.discard(ctx, site, held.Record)
+	hasSource, err := s.addReader(ctx, site, held.Record)
+	if err == nil {
+		err = s.discard(ctx, site, held.Record)
+	}
 	switch r := held.Record; {
 	case err != nil:
-	case r.CopiesFiles() && !r.IsOwnCopy(): // Ceph's manager has started it, whose copy would lack attributes
+	case hasSource && !r.IsOwnCopy(): // Ceph's manager has started it, whose copy would lack attributes
 		r.MarkOwnCopy(true)
 		err = record.ErrUnsure
 	default:

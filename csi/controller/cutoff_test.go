@@ -104,6 +104,11 @@ func (b *bench) clear(t *testing.T) {
 	for name := range b.asked.groups {
 		b.must(t, b.dropGroup(t, name))
 	}
+	for _, request := range b.asked.volumes { // a volume cannot be deleted before its copies have their files
+		if b.driver == storage.CephFS && request.GetVolumeContentSource() != nil {
+			_, _ = b.CreateVolume(t.Context(), request) // the repetition below checks the result
+		}
+	}
 	for name, request := range b.asked.volumes {
 		response, err := b.CreateVolume(t.Context(), request)
 		if errors.Is(err, fault.NotFound) && request.GetVolumeContentSource() != nil {

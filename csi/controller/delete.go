@@ -50,6 +50,9 @@ func (s *Server) deleteVolume(ctx context.Context, site clustermap.Site, h volum
 		return fault.New(fault.Busy, "volume %q is published to %v: unpublish it there first%s",
 			held.Record.Name, nodes, unpublishAdvice(held.Record, nodes[0]))
 	}
+	if err := checkUnused(work, s, site, held.Record); err != nil {
+		return err
+	}
 	if err := s.finishDelete(work, site, held); err != nil {
 		return held.Outcome(err)
 	}

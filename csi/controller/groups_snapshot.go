@@ -223,7 +223,7 @@ func (s *Server) dropMembers(ctx context.Context, site clustermap.Site, group *r
 	}
 	var records []*record.Record
 	for _, m := range members {
-		if err := checkUnused(ctx, s.store(site), m.Record); err != nil {
+		if err := checkUnused(ctx, s, site, m.Record); err != nil {
 			return err
 		}
 		records = append(records, m.Record)

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
@@ -10,38 +11,47 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 )
 
-// addReader keeps a snapshot from being deleted while its files are copied into r. The stored record of r must already name the snapshot.
-// A volume needs no such protection, because its copy reads a snapshot of its own.
-func (s *Server) addReader(ctx context.Context, site clustermap.Site, r *record.Record) error {
-	if !r.CopiesFiles() || r.Origin.Kind != record.KindSnapshot {
-		return nil
+// addReader keeps a snapshot or volume from being deleted while its files are copied into r, also if the copy has to start again. The
+// stored record of r must already name the source. A source that is gone is no error, because the copy may be complete.
+func (s *Server) addReader(ctx context.Context, site clustermap.Site, r *record.Record) (hasSource bool, _ error) {
+	if !r.CopiesFiles() {
+		return false, nil
 	}
-	return s.editOrigin(ctx, site, r, func(snapshot *record.Record) error {
-		if snapshot.State != record.Ready {
-			return fault.New(fault.NotFound, "snapshot %s is %s", r.Origin.Handle, snapshot.State)
+	err := s.editOrigin(ctx, site, r, func(source *record.Record) error {
+		if source.State != record.Ready {
+			return fault.NotFound
 		}
-		if snapshot.Readers == nil {
-			snapshot.Readers = map[string]string{}
+		if source.Readers == nil {
+			source.Readers = map[string]string{}
 		}
-		snapshot.Readers[volumeid.Hash(r.Driver, r.Kind, r.Name)] = r.Origin.Handle
-		_, err := s.store(site).Readers(ctx, snapshot)
+		source.Readers[volumeid.Hash(r.Driver, r.Kind, r.Name)] = r.Origin.Handle
+		_, err := s.store(site).Readers(ctx, source)
 		return err
 	})
+	if errors.Is(err, fault.NotFound) {
+		return false, nil
+	}
+	return true, err
 }
 
-// checkUnused refuses to delete a snapshot whose files a volume needs.
-func checkUnused(ctx context.Context, volumes *record.Store, snapshot *record.Record) error {
-	if n := len(snapshot.Users); n > 0 {
-		return fault.New(fault.Precondition, "snapshot %q is used by %d read-only volumes: delete them first", snapshot.Name, n)
+// checkUnused refuses to delete a snapshot or volume whose files another volume needs.
+func checkUnused(ctx context.Context, s *Server, site clustermap.Site, source *record.Record) error {
+	if n := len(source.Users); n > 0 {
+		return fault.New(fault.Precondition, "snapshot %q is used by %d read-only volumes: delete them first", source.Name, n)
 	}
-	readers, err := volumes.Readers(ctx, snapshot)
-	if err != nil || len(readers) == 0 {
-		return err
+	readers, err := s.store(site).Readers(ctx, source)
+	for _, r := range readers {
+		switch isCopied, err := s.Backend.IsCopied(ctx, site, r); {
+		case err != nil:
+			return err
+		case isCopied:
+		case r.Rollback != nil:
+			return fault.New(fault.Busy, "volume %q is being rolled back to snapshot %q: repeat the rollback to finish it, or mount the volume "+
+				"to cancel it", r.Name, source.Name)
+		default:
+			return fault.New(fault.Busy, "%s %q is being copied into volume %q: `holdfast volume why-pending %[4]s` shows the progress, and "+
+				"`holdfast volume delete %[4]s` cancels the copy", source.Kind, source.Name, r.Name, shell.Quote(r.Name))
+		}
 	}
-	if r := readers[0]; r.Rollback != nil {
-		return fault.New(fault.Busy, "volume %q is being rolled back to snapshot %q: repeat the rollback to finish it, or mount the volume to "+
-			"cancel it", r.Name, snapshot.Name)
-	}
-	return fault.New(fault.Busy, "snapshot %q is being copied into volume %q: wait for the copy, or cancel it with `holdfast volume delete %s`",
-		snapshot.Name, readers[0].Name, shell.Quote(readers[0].Name))
+	return err
 }

@@ -122,7 +122,7 @@ func (s *Server) finishRollback(ctx context.Context, site clustermap.Site, held 
 	if err != nil {
 		return none, err
 	}
-	if err = s.addReader(ctx, site, next); err == nil {
+	if _, err = s.addReader(ctx, site, next); err == nil {
 		err = s.Backend.Create(ctx, site, next)
 	}
 	switch {

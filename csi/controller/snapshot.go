@@ -230,7 +230,7 @@ func (s *Server) DeleteSnapshot(ctx context.Context, request *csi.DeleteSnapshot
 			return nil, fault.New(fault.Invalid,
 				"snapshot %q is part of a group snapshot and can only be deleted with it: delete the group snapshot %s", held.Record.Name, group)
 		}
-		if err := checkUnused(work, s.store(site), held.Record); err != nil {
+		if err := checkUnused(work, s, site, held.Record); err != nil {
 			return nil, err
 		}
 		if err := s.checkDeletionOfSnapshot(work, site, held.Record); err != nil {

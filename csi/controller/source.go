@@ -196,13 +196,13 @@ func (s *Server) removeSnapshotUser(ctx context.Context, site clustermap.Site, r
 	return err
 }
 
-// editOrigin changes the record of r's source snapshot, under its lease.
+// editOrigin changes the record of r's source, under its lease.
 func (s *Server) editOrigin(ctx context.Context, site clustermap.Site, r *record.Record, change func(*record.Record) error) error {
 	h, err := s.handle(r.Origin.Handle)
 	if err != nil {
 		return err
 	}
-	work, held, err := s.leaseRecord(ctx, site, record.KindSnapshot, h, false)
+	work, held, err := s.leaseRecord(ctx, site, r.Origin.Kind, h, false)
 	if err != nil {
 		return err
 	}

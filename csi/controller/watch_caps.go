@@ -50,9 +50,12 @@ func (s *Server) WatchCaps(ctx context.Context, report func(cluster storage.Clus
 func checkCopyCaps(ctx context.Context, site clustermap.Site) error {
 	filesystems, err := site.Cluster.Filesystems(ctx)
 	for _, fs := range filesystems {
-		if err == nil {
-			err = site.Cluster.Subvolumes(fs.Name, site.Entry.SubvolumeGroup).EvictCopier(ctx, "hf-none")
+		const none = "hf-none"
+		group := site.Cluster.Subvolumes(fs.Name, site.Entry.SubvolumeGroup)
+		if _, unknown := group.Info(ctx, none); errors.Is(unknown, fault.Denied) { // the file system is not for Holdfast
+			continue
 		}
+		err = errors.Join(err, group.EvictCopier(ctx, none))
 	}
 	return err
 }

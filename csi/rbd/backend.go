@@ -29,6 +29,11 @@ type Backend struct {
 // Close does nothing, because no work outlives its call.
 func (b *Backend) Close() {}
 
+// IsCopied is true, because an image needs no copy of its source's data.
+func (b *Backend) IsCopied(context.Context, clustermap.Site, *record.Record) (bool, error) {
+	return true, nil
+}
+
 // Driver names the driver.
 func (b *Backend) Driver() storage.Driver { return storage.RBD }
 

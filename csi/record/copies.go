@@ -18,6 +18,17 @@ func (r *Record) CopiesFiles() bool {
 	return r.Driver == storage.CephFS && r.Kind == KindVolume && r.Origin != nil && !r.ReadOnly
 }
 
+// CopyTarget returns the incarnation that is being built for the volume, or "" if there is none.
+func (r *Record) CopyTarget() string {
+	switch {
+	case r.State == Creating:
+		return r.Incarnation
+	case r.State == Ready && r.Rollback != nil:
+		return r.Rollback.Successor
+	}
+	return ""
+}
+
 // ownCopy is a parameter that a volume has while a controller copies files into it. A controller that leaves copies to Ceph's manager would
 // take the unfinished subvolume for a complete one, but refuses a record whose parameters differ from the request's.
 const ownCopy = "holdfast/unfinished-copy"
@@ -27,7 +38,8 @@ func (r *Record) IsOwnCopy() bool { return r.Parameters[ownCopy] != "" }
 
 // MarkOwnCopy sets the result of IsOwnCopy.
 func (r *Record) MarkOwnCopy(isUnfinished bool) {
-	if r.Parameters = r.Requested(); isUnfinished {
+	r.Parameters = r.Requested()
+	if isUnfinished {
 		r.Parameters[ownCopy] = "upgrade this controller"
 	}
 }
@@ -56,19 +68,26 @@ func (r Rollback) SameSource(other Rollback) bool {
 	return r.Files == other.Files && r.Snapshot == other.Snapshot
 }
 
-// Readers returns the volumes of this store that are being created from a snapshot, or rolled back to it. It removes the others from the
-// snapshot's list, so that no copy has to do that when it ends.
-func (s *Store) Readers(ctx context.Context, snapshot *Record) (volumes []*Record, err error) {
-	for key, handle := range snapshot.Readers {
+// Readers returns the volumes of this store that are being created from a source, or rolled back to it. It removes the others from the
+// source's list, so that no copy has to do that when it ends.
+func (s *Store) Readers(ctx context.Context, source *Record) (volumes []*Record, err error) {
+	for key, handle := range source.Readers {
 		r, err := s.Read(ctx, key)
 		if err != nil && !errors.Is(err, fault.NotFound) {
 			return nil, err
 		}
-		if err == nil && (r.State == Creating && r.Origin != nil && r.Origin.Handle == handle || r.Rollback != nil && r.Rollback.Files == handle) {
+		if err == nil && r.isReading(handle) {
 			volumes = append(volumes, r)
 		} else {
-			delete(snapshot.Readers, key)
+			delete(source.Readers, key)
 		}
 	}
 	return volumes, nil
+}
+
+func (r *Record) isReading(handle string) bool {
+	if r.Rollback != nil {
+		return r.Rollback.Files == handle
+	}
+	return r.State == Creating && r.Origin != nil && r.Origin.Handle == handle
 }

@@ -96,7 +96,7 @@ type Record struct {
 	MovedTo string `json:"movedTo,omitempty"`
 	// Users lists the incarnations of the snapshot-backed volumes that use this snapshot.
 	Users []string `json:"users,omitempty"`
-	// Readers maps the keys of the volumes that may be copying this snapshot's files to the handle by which they name it. See Store.Readers.
+	// Readers maps the keys of the volumes that may be copying this source's files to the handle by which they name it. See Store.Readers.
 	Readers map[string]string `json:"readers,omitempty"`
 	// Members lists the snapshots of a group, sorted by their volumes' record keys.
 	Members []Member `json:"members,omitempty"`

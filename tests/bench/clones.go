@@ -62,11 +62,7 @@ func (b *bench) compareClones(ctx context.Context, c cloneCase) (err error) {
 	var own, manager, ratios []float64
 	for round := range min(b.rounds, 3) {
 		x, err := b.timeClones(ctx, c, round, func(name string) (func() error, error) {
-			var v csiclient.Volume
-			err := wait.Retry(ctx, time.Millisecond, time.Hour, func() (err error) {
-				v, err = b.client.Create(ctx, csiclient.Request{Name: name, Driver: storage.CephFS, Bytes: source.Bytes, FromSnapshot: snapshot.ID})
-				return err
-			}, func(err error) bool { return errors.Is(err, fault.Unavailable) })
+			v, err := b.create(ctx, csiclient.Request{Name: name, Driver: storage.CephFS, Bytes: source.Bytes, FromSnapshot: snapshot.ID})
 			return func() error { return b.client.Delete(ctx, v) }, err
 		})
 		if err != nil {
@@ -85,8 +81,19 @@ func (b *bench) compareClones(ctx context.Context, c cloneCase) (err error) {
 	return nil
 }
 
+// create repeats the call while a copy runs.
+func (b *bench) create(ctx context.Context, r csiclient.Request) (v csiclient.Volume, err error) {
+	err = wait.Retry(ctx, time.Millisecond, time.Hour, func() (err error) {
+		v, err = b.client.Create(ctx, r)
+		return err
+	}, func(err error) bool { return errors.Is(err, fault.Unavailable) })
+	return v, err
+}
+
 // timeClones returns the seconds for all clones. It removes them afterwards, and waits until Ceph has freed their space.
-func (b *bench) timeClones(ctx context.Context, c cloneCase, round int, clone func(name string) (remove func() error, _ error)) (float64, error) {
+func (b *bench) timeClones(
+	ctx context.Context, c cloneCase, round int, clone func(name string) (remove func() error, _ error),
+) (float64, error) {
 	var all errgroup.Group
 	removals, start := make([]func() error, c.atOnce), time.Now()
 	for i := range removals {
@@ -120,7 +127,8 @@ func (b *bench) cloneByManager(ctx context.Context, subvolume, snapshot, name st
 		return err
 	}
 	return wait.Until(ctx, 100*time.Millisecond, func() (bool, error) {
-		status, err := b.cluster.Mgr(ctx, map[string]any{"prefix": "fs clone status", "vol_name": "cephfs", "group_name": group, "clone_name": name}, nil)
+		query := map[string]any{"prefix": "fs clone status", "vol_name": "cephfs", "group_name": group, "clone_name": name}
+		status, err := b.cluster.Mgr(ctx, query, nil)
 		return strings.Contains(string(status), strconv.Quote(ceph.SubvolumeComplete)), err
 	})
 }

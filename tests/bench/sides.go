@@ -38,7 +38,7 @@ func (b *bench) csi(driver storage.Driver) side {
 	ids := newKnown[string]()
 	create := func(ctx context.Context, name string, r csiclient.Request) error {
 		r.Name, r.Driver = name, driver
-		v, err := b.client.Create(ctx, r)
+		v, err := b.create(ctx, r)
 		ids.put(name, v.ID)
 		return err
 	}

@@ -58,7 +58,7 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
-          resources: {requests: {cpu: 50m, memory: 96Mi}, limits: {memory: 512Mi}}
+          resources: {requests: {cpu: 50m, memory: 96Mi}, limits: {memory: 1Gi}} # for six copies of volumes
           volumeMounts:
             - {name: socket, mountPath: /csi}
             - {name: tmp, mountPath: /tmp}

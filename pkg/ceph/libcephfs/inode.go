@@ -73,7 +73,8 @@ func (i Inode) SetStat(s Stat) error {
 
 // SetSize truncates or extends a regular file.
 func (i Inode) SetSize(size uint64) error {
-	return check(C.ceph_ll_setattr(i.mount.client, i.in, &C.struct_ceph_statx{stx_size: C.uint64_t(size)}, C.CEPH_SETATTR_SIZE, i.mount.asRoot))
+	s := C.struct_ceph_statx{stx_size: C.uint64_t(size)}
+	return check(C.ceph_ll_setattr(i.mount.client, i.in, &s, C.CEPH_SETATTR_SIZE, i.mount.asRoot))
 }
 
 // Layout needs no request to the MDS.

@@ -8,6 +8,8 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"sync"
+	"syscall"
 	"unsafe"
 	"uuid"
 
@@ -36,38 +38,62 @@ func (s *subvolumes) Copy(ctx context.Context, spec ceph.CopySpec, progress *cep
 		if err != nil {
 			return err
 		}
-		defer conn.Shutdown()
-		err = cmp.Or(conn.SetConfigOption("client_cache_size", treecopy.CacheSize), conn.SetConfigOption("client_cache_mid", treecopy.CacheMid))
-		if err != nil {
-			return err
+		c := &copyMounts{conn: conn, fs: s.libcephfs(conn)}
+		if err = c.mount(path.Join(s.directory(), spec.From.Subvolume), spec); err == nil {
+			err = c.copySnapshot(ctx, spec, s.cluster.dialer.buffers, progress)
 		}
-		sourceSession, targetSession := copySessions(spec.Name)
-		source, err := mountTree(s.libcephfs(conn), path.Join(s.directory(), spec.From.Subvolume), sourceSession)
-		if err != nil {
-			return err
+		if err == nil { // unmounting waits up to a second for a timer of libcephfs, and nothing is left to store
+			s.cluster.dialer.calls.Go(c.close)
+			return nil
 		}
-		defer source.Mount.Close()
-		target, err := mountTree(s.libcephfs(conn), spec.Path, targetSession)
-		if err != nil {
-			return err
+		c.close()
+		if errno(err) == syscall.ESHUTDOWN { // without the number, which would condemn the shared connection
+			return fault.New(fault.Unavailable, "the MDS has evicted the copy's client: %v", err)
 		}
-		defer target.Mount.Close()
-		return copySnapshot(ctx, source, target, spec, progress)
+		return err
 	})
 }
 
-func mountTree(fs libcephfs.Filesystem, dir, session string) (tree treecopy.Tree, err error) {
-	if tree.Mount, err = fs.Mount(dir, session); err != nil {
-		return tree, fmt.Errorf("mount %s of file system %s: %w", dir, fs.Name, err)
+// copyMounts are the mounts of one copy: the source's whole subvolume, and the target's root.
+type copyMounts struct {
+	conn              *rados.Conn
+	fs                libcephfs.Filesystem
+	subvolume, target treecopy.Tree
+}
+
+func (c *copyMounts) mount(source string, spec ceph.CopySpec) error {
+	err := cmp.Or(c.conn.SetConfigOption("client_cache_size", treecopy.CacheSize),
+		c.conn.SetConfigOption("client_cache_mid", treecopy.CacheMid))
+	open := func(tree *treecopy.Tree, dir, session string) {
+		if err != nil {
+			return
+		}
+		if tree.Mount, err = c.fs.Mount(dir, session); err != nil {
+			err = fmt.Errorf("mount %s of file system %s: %w", dir, c.fs.Name, err)
+			return
+		}
+		tree.Root, err = tree.Mount.Root()
 	}
-	if tree.Root, err = tree.Mount.Root(); err != nil {
-		tree.Mount.Close()
+	sourceSession, targetSession := copySessions(spec.Name)
+	open(&c.subvolume, source, sourceSession)
+	open(&c.target, spec.Path, targetSession)
+	return err
+}
+
+func (c *copyMounts) close() {
+	var both sync.WaitGroup
+	for _, mount := range []*libcephfs.Mount{c.subvolume.Mount, c.target.Mount} {
+		if mount != nil {
+			both.Go(mount.Close)
+		}
 	}
-	return tree, err
+	both.Wait()
+	c.conn.Shutdown()
 }
 
 // copySnapshot leaves its few inodes to the unmount, which releases them.
-func copySnapshot(ctx context.Context, subvolume, target treecopy.Tree, spec ceph.CopySpec, progress *ceph.CopyProgress) error {
+func (c *copyMounts) copySnapshot(ctx context.Context, spec ceph.CopySpec, buffers *treecopy.Buffers, progress *ceph.CopyProgress) error {
+	subvolume, target := c.subvolume, c.target
 	snapshots, _, err := subvolume.Root.Lookup(".snap")
 	if err != nil {
 		return err
@@ -82,7 +108,7 @@ func copySnapshot(ctx context.Context, subvolume, target treecopy.Tree, spec cep
 		return err
 	}
 	progress.Total.Store(int64(total))
-	err = treecopy.Copy(ctx, treecopy.Tree{Mount: subvolume.Mount, Root: files}, target, progress)
+	err = treecopy.Copy(ctx, treecopy.Tree{Mount: subvolume.Mount, Root: files}, target, buffers, progress)
 	if err := cmp.Or(ctx.Err(), checkSnapshotExists(snapshots, spec.From.Snapshot), err); err != nil {
 		return err
 	}
@@ -106,7 +132,8 @@ func filesOfSnapshot(snapshots libcephfs.Inode, name string) (none libcephfs.Ino
 		return err != nil
 	})
 	if err != nil || len(names) != 1 {
-		return none, cmp.Or(err, fault.New(fault.Unsupported, "the subvolume has an unknown layout: `ceph fs subvolume snapshot clone` copies it"))
+		return none, cmp.Or(err,
+			fault.New(fault.Unsupported, "the subvolume has an unknown layout: `ceph fs subvolume snapshot clone` copies it"))
 	}
 	files, _, err := snapshot.Lookup(names[0])
 	return files, err

@@ -107,7 +107,8 @@ func newClientBench(t *testing.T, cluster realceph.Cluster) *copyBench {
 	client := config.Client("copy-" + strings.ToLower(crand.Text()[:8]))
 	cluster.Tool(t, "ceph", "fs", "subvolumegroup", "create", "cephfs", client.Namespace())
 	t.Cleanup(func() { cluster.Tool(t, "ceph", "fs", "subvolumegroup", "rm", "cephfs", client.Namespace()) })
-	fatal(t, mountAsAdmin(t, cluster).SetXattr("/volumes/"+client.Namespace(), "ceph.dir.layout.pool_namespace", []byte(client.Namespace()), 0))
+	fatal(t, mountAsAdmin(t, cluster).SetXattr("/volumes/"+client.Namespace(), "ceph.dir.layout.pool_namespace",
+		[]byte(client.Namespace()), 0))
 	user := client.Users([]string{"rbd"})[0]
 	return newCopyBench(t, cluster, newUser(t, cluster, user.Name, user.Caps), client.Namespace())
 }
@@ -219,7 +220,8 @@ func TestRemoveCancelsCloneOfManager(t *testing.T) {
 	writeFileAt(t, b.fs, b.root+"/file", 0, []byte("x"))
 	fatal(t, errors.Join(b.fs.Chown(b.root+"/file", 1<<32-2, 1<<32-2), b.fs.SyncFs(), b.group.EnsureSnapshot(t.Context(), b.source, "s")))
 	clone := b.source + "-clone"
-	cluster.Tool(t, "ceph", "fs", "subvolume", "snapshot", "clone", "cephfs", b.source, "s", clone, "--group_name=csi", "--target_group_name=csi")
+	cluster.Tool(t, "ceph", "fs", "subvolume", "snapshot", "clone", "cephfs", b.source, "s", clone,
+		"--group_name=csi", "--target_group_name=csi")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	fatal(t, wait.Retry(ctx, time.Second, time.Minute, func() error { return b.group.Remove(ctx, clone) },

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config/csiuser"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/treecopy"
 )
 
 // Timeouts limit the calls that cannot be interrupted. A zero field means the default.
@@ -50,6 +51,7 @@ func (t Timeouts) withDefaults() Timeouts {
 // Dialer shares one connection for each endpoint and user.
 type Dialer struct {
 	timeouts Timeouts
+	buffers  *treecopy.Buffers
 
 	mu      sync.Mutex
 	slots   map[string]*slot
@@ -78,7 +80,7 @@ func NewDialer() *Dialer { return NewDialerWith(Timeouts{}) }
 
 // NewDialerWith returns a Dialer with the given timeouts. The caller must close it.
 func NewDialerWith(timeouts Timeouts) *Dialer {
-	return &Dialer{timeouts: timeouts.withDefaults(), slots: map[string]*slot{}, closeCh: make(chan struct{})}
+	return &Dialer{timeouts: timeouts.withDefaults(), buffers: treecopy.NewBuffers(), slots: map[string]*slot{}, closeCh: make(chan struct{})}
 }
 
 // Dial returns the shared connection, and connects first if necessary. Concurrent callers wait for the same attempt.

@@ -196,7 +196,8 @@ func describeTree(t *testing.T, fs *cephfs.MountInfo, root string) map[string]st
 			for _, entry := range namesOf(t, fs, root+name) {
 				queue = append(queue, name+"/"+entry)
 			}
-			if attributes = append(attributes, "ceph.dir.layout"); name != "" {
+			attributes = append(attributes, "ceph.dir.layout")
+			if name != "" {
 				attributes = append(attributes, "ceph.quota")
 			}
 		case syscall.S_IFLNK:

@@ -6,9 +6,11 @@ import (
 	"context"
 	"errors"
 	"os"
+	"sync"
 	"syscall"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph/libcephfs"
 )
@@ -17,10 +19,39 @@ const (
 	// maxChunk is the size of an object in Ceph's default layout.
 	maxChunk = 4 << 20
 	// bufferMemory limits the data in flight. libcephfs has a second copy of it.
-	bufferMemory = 4 * maxChunk
+	bufferMemory = 6 * maxChunk
 	// holeSize is the unit in which zeros are left out. CephFS does not report where a file's holes are.
 	holeSize = 16 << 10
 )
+
+// Buffers is the memory for data that all copies of a process share. They get it in the order of their requests.
+type Buffers struct {
+	free   *semaphore.Weighted
+	chunks sync.Pool
+}
+
+// NewBuffers allocates nothing yet.
+func NewBuffers() *Buffers {
+	return &Buffers{free: semaphore.NewWeighted(bufferMemory), chunks: sync.Pool{New: func() any { return new([maxChunk]byte) }}}
+}
+
+func (b *Buffers) get(ctx context.Context, length uint64) ([]byte, error) {
+	if err := b.free.Acquire(ctx, int64(length)); err != nil {
+		return nil, err
+	}
+	if length == maxChunk {
+		chunk, _ := b.chunks.Get().(*[maxChunk]byte)
+		return chunk[:], nil
+	}
+	return make([]byte, length), nil
+}
+
+func (b *Buffers) put(data []byte) {
+	if len(data) == maxChunk {
+		b.chunks.Put((*[maxChunk]byte)(data))
+	}
+	b.free.Release(int64(len(data)))
+}
 
 // copyData copies a regular file's content, in several chunks at a time.
 func (c *copier) copyData(ctx context.Context, from file, to libcephfs.Inode) (err error) {
@@ -36,11 +67,12 @@ func (c *copier) copyData(ctx context.Context, from file, to libcephfs.Inode) (e
 	chunks, ctx := errgroup.WithContext(ctx)
 	for offset := uint64(0); offset < size && err == nil; {
 		start, length := offset, min(maxChunk, size-offset, unit-offset%unit)
-		if err = c.buffers.Acquire(ctx, int64(length)); err == nil {
+		var data []byte
+		if data, err = c.buffers.get(ctx, length); err == nil {
 			chunks.Go(func() error {
-				defer c.buffers.Release(int64(length))
+				defer c.buffers.put(data)
 				defer c.progress.Bytes.Add(int64(length))
-				return copyChunk(ctx, from.data, target, make([]byte, length), start)
+				return copyChunk(ctx, from.data, target, data, start)
 			})
 		}
 		offset += length

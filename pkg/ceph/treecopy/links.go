@@ -52,7 +52,8 @@ func (l *links) store(source uint64, file linked) error {
 	if l.copies == nil {
 		l.copies = map[uint64]linked{}
 	}
-	if l.copies[source] = file; file.missing == 0 {
+	l.copies[source] = file
+	if file.missing == 0 {
 		delete(l.copies, source)
 	}
 	if len(l.copies) > maxLinked {

@@ -38,7 +38,7 @@ const (
 	fileWorkers, directoryWorkers = 32, 256
 	// maxPending limits the memory for the directories that were found but not finished. Each costs its name and pendingCost bytes, and
 	// an ancestor of the current directory ancestorCost more.
-	maxPending, pendingCost, ancestorCost = 64 << 20, 32, 8 << 10
+	maxPending, pendingCost, ancestorCost = 32 << 20, 32, 8 << 10
 )
 
 // Tree is a directory of a mount. The root of a source must be the result of lookups whose inodes are all unreleased.
@@ -53,9 +53,10 @@ type copier struct {
 	progress *ceph.CopyProgress
 	fail     context.CancelCauseFunc
 
-	directories, files, buffers *semaphore.Weighted
-	links                       links
-	pending                     int // only the reader uses it
+	directories, files *semaphore.Weighted
+	buffers            *Buffers
+	links              links
+	pending            int // only the reader uses it
 }
 
 // directory is a directory of the source, and its copy.
@@ -68,13 +69,12 @@ type directory struct {
 
 // Copy gives the target's root the content and the attributes of the source's root. The target keeps its pool, its RADOS namespace and its
 // quota. Copy returns only after all its calls into Ceph, also if ctx is done. The caller must sync the target.
-func Copy(ctx context.Context, from, to Tree, progress *ceph.CopyProgress) error {
+func Copy(ctx context.Context, from, to Tree, buffers *Buffers, progress *ceph.CopyProgress) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	c := &copier{
-		from: from, to: to, progress: progress, fail: fail,
+		from: from, to: to, progress: progress, buffers: buffers, fail: fail,
 		directories: semaphore.NewWeighted(directoryWorkers), files: semaphore.NewWeighted(fileWorkers),
-		buffers: semaphore.NewWeighted(bufferMemory),
 	}
 	root := &directory{from: from.Root, to: to.Root, name: "/"}
 	c.report(root, "", c.walk(ctx, root))
@@ -146,7 +146,8 @@ func (c *copier) startDirectory(ctx context.Context, in *directory, name string)
 
 // finish copies a directory's attributes after its entries, which would change its times, inherit its default ACL, and exceed its quota.
 func (d *directory) finish(ctx context.Context) error {
-	if d.entries.Wait(); ctx.Err() != nil {
+	d.entries.Wait()
+	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	if d.parent != nil {
@@ -185,7 +186,8 @@ func readFile(in libcephfs.Inode, name string) (f file, _ error) {
 	case stat.Type() == syscall.S_IFLNK:
 		f.target, err = from.Readlink(stat.Size)
 	case stat.Type() == syscall.S_IFREG:
-		if f.layout = from.Layout(); stat.Size > 0 {
+		f.layout = from.Layout()
+		if stat.Size > 0 {
 			f.data, err = from.Open(os.O_RDONLY)
 		}
 	}

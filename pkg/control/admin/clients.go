@@ -81,7 +81,8 @@ func EnsureClientCaps(ctx context.Context, c commands.Conn) (changed []string, e
 		}
 		own := slices.DeleteFunc(name.Users(pools), func(e config.Entity) bool { return e.Name != user.Name })
 		updated, err := EnsureCaps(ctx, c, own...)
-		if changed = append(changed, updated...); err != nil && !errors.Is(err, fault.NotFound) {
+		changed = append(changed, updated...)
+		if err != nil && !errors.Is(err, fault.NotFound) {
 			return changed, err
 		}
 	}

@@ -41,10 +41,13 @@ func Clone(ctx context.Context, c *csiclient.Client, r csiclient.Request, progre
 // recreate a volume that is deleted meanwhile.
 func (c volumeCopy) await(ctx context.Context, progress func(string)) (v csiclient.Volume, err error) {
 	started := time.Now()
+	var lastSeen time.Time
 	show := func(work volumeapi.Work) {
+		if work.Copy != "" {
+			lastSeen = time.Now()
+		}
 		progress(fmt.Sprintf("%s (%s so far)", cmp.Or(work.What, "the state of the copy is unknown"), time.Since(started).Round(time.Second)))
 	}
-	var lastSeen time.Time
 	for {
 		if v, err = c.createShowing(ctx, show); !errors.Is(err, fault.Unavailable) {
 			return v, err
@@ -53,7 +56,6 @@ func (c volumeCopy) await(ctx context.Context, progress func(string)) (v csiclie
 			work, unread := c.work(ctx)
 			switch isCopying = work.Copy != ""; {
 			case isCopying:
-				lastSeen = time.Now()
 			case errors.Is(unread, fault.NotFound) && !lastSeen.IsZero():
 				return v, fault.New(fault.Aborted, "the volume was deleted during its copy")
 			case time.Since(lastSeen) > copyUnknownLimit && (!isUnknown(unread) || time.Since(started) > copyUnknownLimit):

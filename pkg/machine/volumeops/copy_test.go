@@ -38,7 +38,8 @@ func TestCloneWaitsOnlyWhileCopying(t *testing.T) {
 			minute := func() int { return int(time.Since(start) / time.Minute) }
 			c := volumeCopy{
 				create: func(ctx context.Context) (csiclient.Volume, error) {
-					if wait.For(ctx, 20*time.Second); minute() >= len(test.states) {
+					wait.For(ctx, 20*time.Second)
+					if minute() >= len(test.states) {
 						return csiclient.Volume{Name: "copy"}, nil
 					}
 					return csiclient.Volume{}, fault.New(fault.Unavailable, "the call did not finish")

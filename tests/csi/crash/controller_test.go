@@ -254,7 +254,7 @@ func (a *attempt) strike() {
 		a.err = a.entry.call(ctx, c, &a.subject)
 		if a.dead = a.err != nil && p.passed() >= a.at; a.dead {
 			a.subject, a.err = before, nil // the response never arrived
-			if a.direct {
+			if a.run.driver == "cephfs" {  // its sessions would delay the other attempts, which are all struck before any is healed
 				a.err = a.evict(pid)
 			}
 		}

@@ -222,6 +222,7 @@ func TestBrokenCluster(t *testing.T) {
 	t.Run("nor does an MDS that answers late, where volumes are made without the manager", func(t *testing.T) { lateMDS(t, b) })
 	t.Run("a deleted volume's snapshot that was taken by hand keeps its data, and all goes with it", func(t *testing.T) { kept(t, b) })
 	t.Run("a full cluster gives RESOURCE_EXHAUSTED, and volumes can still be deleted", func(t *testing.T) { full(t, b) })
+	t.Run("a copy survives its controller, and ends with a full pool or a deletion", func(t *testing.T) { interruptedCopies(t, b) })
 	t.Run("many volumes at once, each name asked for three times, make one volume a name", func(t *testing.T) { many(t, b) })
 	t.Run("no key stands in a log or in a process's arguments", func(t *testing.T) { secrets(t, b) })
 }

@@ -301,11 +301,15 @@ func TestWhyPending(t *testing.T) {
 	}
 }
 
-// Ceph copies a CephFS snapshot slowly. Users can see its progress in the meantime.
+// The copy of a large hole takes some seconds. Users can see its progress in the meantime.
 func TestACopyTellsHowFarItIs(t *testing.T) {
 	b := newBed(t)
-	v := b.volume(t, "--type", "cephfs", "--size", "64MiB")
-	write(t, filepath.Join(b.mount(t, v), "file"), bytes.Repeat([]byte("data"), 8<<20))
+	v := b.volume(t, "--type", "cephfs", "--size", "32GiB")
+	file := filepath.Join(b.mount(t, v), "file")
+	write(t, file, []byte("data"))
+	if err := os.Truncate(file, 16<<30); err != nil {
+		t.Fatal(err)
+	}
 	b.run(t, "umount", v.ID)
 	name := v.Name + "-copied"
 	copied := make(chan error, 1)

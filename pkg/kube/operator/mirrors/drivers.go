@@ -2,6 +2,7 @@ package mirrors
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/csi/manifests"
 	"github.com/holdfast-storage/holdfast/csi/rbd"
+	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -134,7 +136,9 @@ func (d *drivers) create(ctx context.Context, class *storagev1.StorageClass, r c
 	parameters := map[string]string{}
 	maps.Copy(parameters, class.Parameters)
 	maps.DeleteFunc(parameters, func(key, _ string) bool { return strings.HasPrefix(key, sidecarPrefix) })
-	_, err = d.servers[r.Driver].CreateVolume(ctx, r.ForCSI(parameters, secrets))
+	for err = record.ErrCopying; errors.Is(err, record.ErrCopying); { // each call waits for the copy
+		_, err = d.servers[r.Driver].CreateVolume(ctx, r.ForCSI(parameters, secrets))
+	}
 	return err
 }
 
