@@ -122,7 +122,7 @@ func TestCapsAreReportedUntilGranted(t *testing.T) {
 	withSlowCopies(t, func(t *testing.T, b slowCopies) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		b.failing("Subvolumes.EvictCopier", fault.Denied)
+		b.failing("Subvolumes.CheckCopyCaps", fault.Denied)
 		var reports []bool
 		b.must(t, b.WatchCaps(ctx, func(_ storage.ClusterID, areMissing bool) {
 			reports = append(reports, areMissing)

@@ -46,16 +46,15 @@ func (s *Server) WatchCaps(ctx context.Context, report func(cluster storage.Clus
 	return nil
 }
 
-// checkCopyCaps opens a session with each MDS, which refuses a user without caps. Unlike a mount, that cannot block other clients.
+// checkCopyCaps checks each file system whose subvolumes the user may manage.
 func checkCopyCaps(ctx context.Context, site clustermap.Site) error {
 	filesystems, err := site.Cluster.Filesystems(ctx)
 	for _, fs := range filesystems {
-		const none = "hf-none"
 		group := site.Cluster.Subvolumes(fs.Name, site.Entry.SubvolumeGroup)
-		if _, unknown := group.Info(ctx, none); errors.Is(unknown, fault.Denied) { // the file system is not for Holdfast
+		if _, unknown := group.Info(ctx, "hf-none"); errors.Is(unknown, fault.Denied) {
 			continue
 		}
-		err = errors.Join(err, group.EvictCopier(ctx, none))
+		err = errors.Join(err, group.CheckCopyCaps(ctx))
 	}
 	return err
 }

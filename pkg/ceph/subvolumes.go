@@ -88,6 +88,8 @@ type Subvolumes interface {
 	// with a quota is complete. The source may be retired. Copy needs a user that may read and write the group's files, and set their
 	// layouts. It returns fault.NotFound if the snapshot is deleted meanwhile. A name can be the target only once.
 	Copy(ctx context.Context, spec CopySpec, progress *CopyProgress) error
+	// CheckCopyCaps returns fault.Denied if the user may not read the group's files.
+	CheckCopyCaps(ctx context.Context) error
 	// EvictCopier stops a Copy into the named subvolume that another process runs, or ran until it died.
 	EvictCopier(ctx context.Context, name string) error
 	// ChangedFiles finds the files that were written between two snapshots, without reading them or trusting their times. It takes the

@@ -88,7 +88,9 @@ func systemParts() []part {
 		{
 			name: "volumes", shows: "the `holdfast volume` commands on a real cluster", minutes: 6.5, cores: 0.5,
 			needs: []command{buildVault}, cluster: true,
-			run: []command{test("-timeout 40m -skip "+manualTest, "./tests/csi/volumes")},
+			run: []command{
+				test("-timeout 40m -skip "+manualTest, "./tests/csi/volumes"), test("-timeout 10m -run TestCopyLargerThanCache", "./pkg/ceph/native"),
+			},
 		},
 		{
 			name: "reboot", shows: "the Debian package under systemd: a volume and an added disk, after a shutdown and a power cut", minutes: 4,

@@ -82,6 +82,7 @@ func conformSubvolumeClones(t *testing.T, clients Clients) {
 	ctx := t.Context()
 	group := clients.A.Subvolumes("cephfs", "csi")
 	source := newSubvolume(t, group)
+	want(t, "caps", group.CheckCopyCaps(ctx), nil)
 	want(t, "resize of the source", group.Resize(ctx, source, 3*storage.GiB), nil)
 	for name, c := range map[string]struct {
 		from           ceph.SubvolumeSnapshot

@@ -77,8 +77,16 @@ func (s *fakeSubvolumes) Copy(ctx context.Context, spec ceph.CopySpec, _ *ceph.C
 	})
 }
 
+func (s *fakeSubvolumes) CheckCopyCaps(ctx context.Context) error {
+	return s.doNothing(ctx, "CheckCopyCaps", "")
+}
+
 func (s *fakeSubvolumes) EvictCopier(ctx context.Context, name string) error {
-	if err := s.begin(ctx, "EvictCopier", name); err != nil {
+	return s.doNothing(ctx, "EvictCopier", name)
+}
+
+func (s *fakeSubvolumes) doNothing(ctx context.Context, op, name string) error {
+	if err := s.begin(ctx, op, name); err != nil {
 		return err
 	}
 	s.mu.Unlock()

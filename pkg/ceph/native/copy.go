@@ -33,8 +33,7 @@ func copySessions(name string) (source, target string) { return name + "-source"
 
 func (s *subvolumes) Copy(ctx context.Context, spec ceph.CopySpec, progress *ceph.CopyProgress) error {
 	return s.doPatiently(ctx, fmt.Sprintf("copy snapshot %s of subvolume %s", spec.From.Snapshot, spec.From.Subvolume), func() error {
-		// The size of the cache applies to all mounts of a connection, so the copy has one of its own.
-		conn, err := s.cluster.dialer.connect(s.cluster.to, s.cluster.as, s.cluster.dialer.timeouts.Mon)
+		conn, err := s.connectForCopy(ctx) // the size of the cache applies to all mounts of a connection, so the copy has its own
 		if err != nil {
 			return err
 		}
@@ -49,6 +48,45 @@ func (s *subvolumes) Copy(ctx context.Context, spec ceph.CopySpec, progress *cep
 		c.close()
 		if errno(err) == syscall.ESHUTDOWN { // without the number, which would condemn the shared connection
 			return fault.New(fault.Unavailable, "the MDS has evicted the copy's client: %v", err)
+		}
+		return err
+	})
+}
+
+// connectForCopy opens a connection, which has the user's current caps, and checks them on the data pool. The MDS cannot be asked: from
+// Ceph 18 on, a user without caps for it gets no response at all.
+func (s *subvolumes) connectForCopy(ctx context.Context) (*rados.Conn, error) {
+	list, err := s.cluster.Filesystems(ctx)
+	i := slices.IndexFunc(list, func(f ceph.Filesystem) bool { return f.Name == s.filesystem && len(f.DataPools) > 0 })
+	if i < 0 {
+		return nil, cmp.Or(err, fault.New(fault.NotFound, "file system %s does not exist", s.filesystem))
+	}
+	conn, err := s.cluster.dialer.connect(s.cluster.to, s.cluster.as, s.cluster.dialer.timeouts.Mon)
+	if err != nil {
+		return nil, err
+	}
+	pool, err := conn.OpenIOContext(list[i].DataPools[0])
+	if err == nil {
+		for _, namespace := range []string{"", s.group} { // a client has only the namespace of its group
+			pool.SetNamespace(namespace)
+			if _, err = pool.Stat("none"); errno(err) != syscall.EPERM {
+				break
+			}
+		}
+		pool.Destroy()
+	}
+	if err != nil && errno(err) != syscall.ENOENT {
+		conn.Shutdown()
+		return nil, fmt.Errorf("read pool %s: %w", list[i].DataPools[0], err)
+	}
+	return conn, nil
+}
+
+func (s *subvolumes) CheckCopyCaps(ctx context.Context) error {
+	return do(ctx, s.cluster, "check the caps for the files of "+s.filesystem, func() error {
+		conn, err := s.connectForCopy(ctx)
+		if err == nil {
+			conn.Shutdown()
 		}
 		return err
 	})
@@ -170,6 +208,11 @@ func (s *subvolumes) EvictCopier(ctx context.Context, name string) error {
 		return err
 	}
 	return do(ctx, s.cluster, "evict the clients that copy into subvolume "+name, func() error {
-		return s.libcephfs(s.cluster.conn).Evict(copySessions(name))
+		conn, err := s.connectForCopy(ctx)
+		if err != nil {
+			return err
+		}
+		defer conn.Shutdown()
+		return s.libcephfs(conn).Evict(copySessions(name))
 	})
 }

@@ -202,11 +202,15 @@ func TestCopyWithoutCapsIsDenied(t *testing.T) {
 	cluster := realceph.Need(t)
 	caps := config.ProvisionerCaps(config.FirstVolumes())
 	delete(caps, "mds")
+	caps["osd"] = strings.TrimSuffix(caps["osd"], ", allow rw tag cephfs data=cephfs")
 	b := newCopyBench(t, cluster, newUser(t, cluster, "client.copy-"+crand.Text(), caps), "csi")
 	fatal(t, b.group.EnsureSnapshot(t.Context(), b.source, "s"))
 	spec := b.newSpec(t)
 	if err := b.group.Copy(t.Context(), spec, &ceph.CopyProgress{}); !errors.Is(err, fault.Denied) {
 		t.Errorf("copy: %v", err)
+	}
+	if err := b.group.CheckCopyCaps(t.Context()); !errors.Is(err, fault.Denied) {
+		t.Errorf("check: %v", err)
 	}
 	if err := b.group.EvictCopier(t.Context(), spec.Name); !errors.Is(err, fault.Denied) {
 		t.Errorf("evict: %v", err)
