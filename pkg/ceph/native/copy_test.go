@@ -127,10 +127,12 @@ func TestCopyEqualsRandomTree(t *testing.T) {
 		t.Errorf("the copy of a file with one byte between holes has %d objects", n)
 	}
 
+	// The copies are emptied too, because the manager of Ceph 20 stops purging at a directory whose name is not UTF-8.
+	removeEntries(t, b.fs, spec.Path)
 	removeEntries(t, b.fs, b.root)
-	b.wantCopy(t, want)
+	removeEntries(t, b.fs, b.wantCopy(t, want).Path)
 	fatal(t, b.group.Retire(t.Context(), b.source))
-	b.wantCopy(t, want)
+	removeEntries(t, b.fs, b.wantCopy(t, want).Path)
 }
 
 // libcephfs reads the present directory in place of the snapshot's if its entry has left the cache.

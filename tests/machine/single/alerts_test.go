@@ -67,8 +67,8 @@ func testAlertsFind(t *testing.T, s *prometheus) {
 			return len(list) > 0 && list[0]["cluster"] == "home" && list[0]["instance"] != ""
 		})
 	}
-	if figures != 2 {
-		t.Errorf("%d alerts are made of figures, want 2", figures)
+	if figures != 3 {
+		t.Errorf("%d alerts are made of figures, want 3", figures)
 	}
 }
 
