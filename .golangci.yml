@@ -80,6 +80,9 @@ linters:
       - path: pkg/kube/api/objectbucket/ # a type's name is its kind in the Kubernetes API
         linters: [revive]
         text: stutters
+      - path: pkg/ceph/libcephfs/ # cgo generates such expressions to check pointers
+        linters: [gocritic]
+        text: dupSubExpr
 formatters:
   enable: [gofmt, goimports]
   settings:

@@ -25,7 +25,7 @@ import (
 const quotaBytes = "ceph.quota.max_bytes"
 
 func (s *subvolumes) libcephfs(conn *rados.Conn) libcephfs.Filesystem {
-	return libcephfs.Filesystem{Cluster: unsafe.Pointer(conn.Cluster()), Name: s.filesystem}
+	return libcephfs.Filesystem{Cluster: unsafe.Pointer(conn.Cluster()), Name: s.filesystem} //nolint:gosec // a rados_t, for another cgo package
 }
 
 // copySessions returns the names of the two sessions of the copy into a subvolume.

@@ -31,7 +31,10 @@ import (
 
 // CacheSize and CacheMid are the client_cache_size and client_cache_mid that the source's mount needs. One response to a listing has up to
 // 2,000 entries, and libcephfs puts them behind the midpoint of its cache.
-const CacheSize, CacheMid = "4000", "0.1"
+const (
+	CacheSize = "4000"
+	CacheMid  = "0.1"
+)
 
 const (
 	// fileWorkers is the number of files that are written at a time, and directoryWorkers that of the directories that wait for theirs.
@@ -206,7 +209,7 @@ func (c *copier) startFile(ctx context.Context, in *directory, name string) erro
 	in.entries.Go(func() {
 		defer c.files.Release(1)
 		if f.data != nil {
-			defer f.data.Close()
+			defer func() { _ = f.data.Close() }() // it was only read
 		}
 		c.report(in, name, c.writeFile(ctx, in.to, name, f))
 		c.progress.Files.Add(1)
