@@ -6,7 +6,14 @@ package native
 // glibc creates up to eight heaps per processor (mallopt(3), M_ARENA_MAX). librados and librbd allocate memory on one thread and free it on
 // another, so every heap becomes fragmented, and the process keeps the size that its peak number of concurrent calls needed. The limit must
 // be set in a C constructor: glibc fixes it when a second thread first allocates, which is before any Go code runs.
-__attribute__((constructor)) static void limit_arenas(void) { mallopt(M_ARENA_MAX, 2); }
+//
+// Buffers of whole objects get mappings of their own. By default, glibc raises that threshold to the largest buffer that was freed, and the
+// heaps then grow to several times the data in flight.
+__attribute__((constructor)) static void limit_heaps(void) {
+	mallopt(M_ARENA_MAX, 2);
+	mallopt(M_MMAP_THRESHOLD, 2 << 20);
+	mallopt(M_TRIM_THRESHOLD, 8 << 20);
+}
 */
 import "C"
 
