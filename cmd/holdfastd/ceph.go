@@ -3,6 +3,7 @@
 package main
 
 import (
+	"log/slog"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
@@ -14,5 +15,9 @@ func needsCeph() error { return nil }
 func newDialer() dialer { return native.NewDialer() }
 
 // newRequestDialer returns a dialer for services that dial for every request. The dialer uses a short timeout for closing connections to
-// monitors that were replaced.
-func newRequestDialer() dialer { return native.NewDialerWith(native.Timeouts{Superseded: time.Minute}) }
+// monitors that were replaced. owner identifies the process across restarts.
+func newRequestDialer(owner string, log *slog.Logger) dialer {
+	d := native.NewDialerWith(native.Timeouts{Superseded: time.Minute})
+	d.BypassManager(owner, log)
+	return d
+}

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"log/slog"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -18,7 +19,7 @@ func needsCeph() error {
 
 func newDialer() dialer { return noCeph{} }
 
-func newRequestDialer() dialer { return noCeph{} }
+func newRequestDialer(string, *slog.Logger) dialer { return noCeph{} }
 
 // noCeph is a stub dialer that cannot connect to any cluster.
 type noCeph struct{}

@@ -207,7 +207,7 @@ func (f *csiFlags) run(cmd *cobra.Command) error {
 	if err := f.readTopology(cmd.Context()); err != nil {
 		return err
 	}
-	dialer := newRequestDialer()
+	dialer := newRequestDialer(f.nodeID+" "+*f.endpoints[storage.CephFS], log)
 	defer dialer.Close()
 	p := &csiParts{
 		flags: f, version: manual.Version(version), log: log, dialer: dialer, clusters: clusters, kms: keys,

@@ -1,5 +1,5 @@
-// Package cephfs stores CSI volumes as CephFS subvolumes named "hf-<incarnation>", created by the manager's volumes module. It imports
-// package ceph and the records. The controller decides the names and the order of operations.
+// Package cephfs stores CSI volumes as CephFS subvolumes named "hf-<incarnation>". It imports package ceph and the records.
+// The controller decides the names and the order of operations.
 package cephfs
 
 import (
@@ -9,8 +9,6 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
@@ -36,13 +34,8 @@ func rootMode(r *record.Record) uint32 {
 // Backend satisfies controller.Backend for CephFS.
 type Backend struct {
 	Log *slog.Logger
-	// CopyWait is how long one call waits for a copy (0 means DefaultCopyWait).
-	CopyWait time.Duration
 
 	copies copyJobs
-
-	mu             sync.Mutex
-	fallbackReason string // why the last direct creation fell back to the manager
 }
 
 // Close stops the copies.

@@ -16,22 +16,23 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 )
 
-// A copy may take hours, so it is a job in the background, for which each call only waits a while. Any controller can tell its state:
+// A copy may take hours, so it is a job in the background, for which each call only waits a while. Any controller can read its state:
 //
 //   - It is complete if the subvolume has a quota, which the job sets last.
 //   - It is running while the job renews a lease on the volume's record. The lease's description is the progress.
 //   - Otherwise it was interrupted, and starts again under a new incarnation. Two jobs therefore never share a subvolume.
 
 const (
-	// DefaultCopyWait is shorter than the timeout of Kubernetes' provisioner, so that the claim's event has the progress.
-	DefaultCopyWait = 20 * time.Second
+	// copyWait is how long one call waits for a copy. It is shorter than the timeout of Kubernetes' provisioner, so that the claim's event
+	// has the progress.
+	copyWait = 20 * time.Second
 	// copyPollInterval is the interval for polling another controller's copy.
 	copyPollInterval = 500 * time.Millisecond
 )
 
 // copy creates the subvolume with the files of the origin's snapshot. If the origin is a volume, it uses a temporary snapshot.
 func (b *Backend) copy(ctx context.Context, site clustermap.Site, r *record.Record) error {
-	waiting, cancel := context.WithTimeout(ctx, cmp.Or(b.CopyWait, DefaultCopyWait))
+	waiting, cancel := context.WithTimeout(ctx, copyWait)
 	defer cancel()
 	job := b.copies.find(r.BackendName())
 	if job == nil && (r.Resumed || isRollback(r)) {
@@ -121,14 +122,11 @@ func (b *Backend) startCopy(ctx context.Context, site clustermap.Site, r *record
 				return cmp.Or(err, errUnwanted)
 			}
 		}
-		if err := group.Create(ctx, spec.Name, empty); err != nil {
-			return err
-		}
-		info, err := group.Info(ctx, spec.Name)
+		path, err := group.Create(ctx, spec.Name, empty)
 		if err != nil {
 			return err
 		}
-		spec.Path = info.Path
+		spec.Path = path
 		return group.Copy(ctx, spec, p)
 	}), nil
 }
@@ -205,12 +203,5 @@ func dropOwnSnapshot(ctx context.Context, site clustermap.Site, r *record.Record
 	if r.Origin == nil || r.Origin.Kind != record.KindVolume {
 		return nil
 	}
-	from, name, err := source(ctx, site, r)
-	if err == nil {
-		err = from.RemoveSnapshot(ctx, name, r.BackendName())
-	}
-	if errors.Is(err, fault.NotFound) {
-		return nil
-	}
-	return err
+	return removeSnapshot(ctx, site, r)
 }

@@ -2,8 +2,6 @@ package cephfs
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
@@ -26,7 +24,7 @@ func (b *Backend) Create(ctx context.Context, site clustermap.Site, r *record.Re
 	case r.Resumed:
 		return record.ErrUnsure
 	default:
-		return b.createEmpty(ctx, site, r)
+		return createEmpty(ctx, site, r)
 	}
 }
 
@@ -39,45 +37,13 @@ func (b *Backend) Locate(ctx context.Context, site clustermap.Site, r *record.Re
 	return info.Path, err
 }
 
-// createEmpty creates an empty subvolume. It bypasses the manager if the cluster map requests that and the cluster allows it.
-func (b *Backend) createEmpty(ctx context.Context, site clustermap.Site, r *record.Record) error {
-	group, spec := subvolumes(site, r), ceph.SubvolumeSpec{Size: r.Size, DataPool: r.Settings()["pool"], Mode: rootMode(r)}
-	if site.Entry.CreateDirectly {
-		path, err := group.CreateDirectly(ctx, r.BackendName(), spec)
-		b.logFallback(site, err)
-		if err == nil {
-			r.Context["subvolumePath"] = path
-			return nil
-		}
-		if !errors.Is(err, fault.Unsupported) { // a fallback to the manager would reuse a partly created subvolume
-			return fmt.Errorf("%w: subvolume %s: %s", record.ErrUnsure, r.BackendName(), err.Error()) // no %w: the cause's class must not leak
-		}
-	}
-	if err := group.Create(ctx, r.BackendName(), spec); err != nil {
-		return err
-	}
-	path, err := b.Locate(ctx, site, r)
+func createEmpty(ctx context.Context, site clustermap.Site, r *record.Record) error {
+	spec := ceph.SubvolumeSpec{Size: r.Size, DataPool: r.Settings()["pool"], Mode: rootMode(r)}
+	path, err := subvolumes(site, r).Create(ctx, r.BackendName(), spec)
 	if err == nil {
 		r.Context["subvolumePath"] = path
 	}
 	return err
-}
-
-// logFallback logs why direct creation falls back to the manager, each time the reason changes. A nil err means no fallback.
-func (b *Backend) logFallback(site clustermap.Site, err error) {
-	reason := ""
-	if err != nil {
-		reason = err.Error()
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if reason == b.fallbackReason {
-		return
-	}
-	b.fallbackReason = reason
-	if reason != "" {
-		b.Log.Info("creating volumes through the Ceph manager, because direct creation is not possible", "cluster", site.Entry.ID, "why", reason)
-	}
 }
 
 // source returns the group and the name of the origin's subvolume.

@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 )
 
-// Delete removes the subvolume, but retains its snapshots. Ceph moves it to the trash and frees its space in the background, even while
-// clients have it mounted.
+// Delete removes the subvolume, but retains its snapshots. It moves to the trash, even while clients have it mounted, and its space is
+// freed in the background.
 func (b *Backend) Delete(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	if r.ReadOnly {
 		return nil
@@ -42,7 +42,12 @@ func (b *Backend) Flatten(context.Context, clustermap.Site, *record.Record, func
 	return nil
 }
 
-// Reap does nothing, because Ceph purges removed subvolumes itself.
-func (b *Backend) Reap(context.Context, clustermap.Site, func(context.Context, string) (bool, error)) (bool, error) {
-	return false, nil
+// Reap frees the space of removed subvolumes.
+func (b *Backend) Reap(ctx context.Context, site clustermap.Site, _ func(context.Context, string) (bool, error)) (more bool, err error) {
+	filesystems, err := site.Cluster.Filesystems(ctx)
+	for _, fs := range filesystems {
+		isLeft, purgeErr := site.Cluster.Subvolumes(fs.Name, site.Entry.SubvolumeGroup).Purge(ctx)
+		more, err = more || isLeft, errors.Join(err, purgeErr)
+	}
+	return more, err
 }

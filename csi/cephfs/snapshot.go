@@ -81,6 +81,11 @@ func (b *Backend) DeleteSnapshot(ctx context.Context, site clustermap.Site, r *r
 	if r.Foreign != nil {
 		return b.deleteForeign(ctx, site, r)
 	}
+	return removeSnapshot(ctx, site, r)
+}
+
+// removeSnapshot removes the snapshot of r's origin that has r's name.
+func removeSnapshot(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	from, name, err := source(ctx, site, r)
 	if err == nil {
 		err = from.RemoveSnapshot(ctx, name, r.BackendName())

@@ -35,7 +35,6 @@ type Cluster struct {
 	Monitors       []string
 	RadosNamespace string // for RBD images; empty: the pool's default namespace
 	SubvolumeGroup string // for CephFS subvolumes; never empty
-	CreateDirectly bool   // create CephFS subvolumes without the manager, if the user's caps allow it
 	CephCSI        CephCSI
 	WhenNamed      bool // the cluster is used only if the parameters name it, never by default
 	// ReadLocations has the CRUSH locations of the nodes that read from the nearest copy, in the kernel's form: "host:n1|zone:a".
@@ -101,7 +100,6 @@ type entry struct {
 	CephFS struct {
 		SubvolumeGroup string `json:"subvolumeGroup"`
 		RadosNamespace string `json:"radosNamespace"`
-		CreateDirectly bool   `json:"createDirectly"` // a Holdfast extension
 	} `json:"cephFS"`
 	CephCSI struct {
 		ClusterIDs []string `json:"clusterIDs"`
@@ -135,7 +133,7 @@ func Parse(data []byte) ([]Cluster, error) {
 		c := Cluster{
 			ID: storage.ClusterID(e.ClusterID), Monitors: e.Monitors,
 			RadosNamespace: e.RBD.RadosNamespace, SubvolumeGroup: e.CephFS.SubvolumeGroup,
-			CreateDirectly: e.CephFS.CreateDirectly, WhenNamed: e.WhenNamed, ReadLocations: e.ReadLocations, Isolated: e.Isolated,
+			WhenNamed: e.WhenNamed, ReadLocations: e.ReadLocations, Isolated: e.Isolated,
 			CephCSI: CephCSI{
 				Aliases:   e.CephCSI.ClusterIDs,
 				Instance:  cmp.Or(e.CephCSI.InstanceID, cephcsi.DefaultInstance),

@@ -12,7 +12,7 @@ func TestErrorsNameTheLineAndTheField(t *testing.T) {
 		good + "// b\n]":                                    "line 3: cluster map is not a JSON list of clusters: JSON allows no comments",
 		good + `{"clusterID": "b",` + "\n":                  "line 3: cluster map is not a JSON list of clusters: a closing bracket",
 		good + "{\n" + `"monitors": "m"}]`:                  "line 4: the field monitors of the cluster map has a wrong value: expected a list",
-		good + `{"cephFS": {"createDirectly": "true"}}]`:    "line 3: the field cephFS.createDirectly",
+		good + `{"cephFS": {"subvolumeGroup": true}}]`:      "line 3: the field cephFS.subvolumeGroup",
 		good + `{"clusterID": "b",` + "\n" + `"mons": []}]`: `line 3: cluster map: cluster "b" has no monitors`,
 		"": "the file is empty",
 	} {

@@ -35,7 +35,8 @@ func (b *bench) legacy(t *testing.T, more map[string]string) legacy {
 	location := int64(4)
 	if b.driver == storage.CephFS {
 		v.pool, v.namespace, location = "cephfs.meta", "csi", 1
-		b.must(t, b.fake.Connect().Subvolumes("cephfs", "csi").Create(t.Context(), oldImage, ceph.SubvolumeSpec{Size: storage.GiB}))
+		_, err := b.fake.Connect().Subvolumes("cephfs", "csi").Create(t.Context(), oldImage, ceph.SubvolumeSpec{Size: storage.GiB})
+		b.must(t, err)
 	} else {
 		b.must(t, b.fake.Connect().Images("rbd", "").Create(t.Context(), oldImage, ceph.ImageSpec{Size: storage.GiB}))
 	}

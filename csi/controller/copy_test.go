@@ -193,7 +193,8 @@ func TestCopyIsNotSharedWithReleasedController(t *testing.T) {
 		b.must(t, held.Finish(work))
 		held.Release(work)
 		group := b.fake.Connect().Subvolumes("cephfs", "csi")
-		b.must(t, group.Create(t.Context(), held.Record.BackendName(), ceph.SubvolumeSpec{Size: storage.GiB}))
+		_, err = group.Create(t.Context(), held.Record.BackendName(), ceph.SubvolumeSpec{Size: storage.GiB})
+		b.must(t, err)
 		b.resume()
 		if v := b.another(t).mustCreate(t, request); strings.Contains(v.GetVolumeId(), held.Record.Incarnation) {
 			t.Error("the manager's clone became the volume")

@@ -44,10 +44,13 @@ func TestWhatIsMadeAfterTheRecordIsGoneIsTakenBack(t *testing.T) {
 func TestWhatIsMadeLateIsTakenBackWhateverTheErrorIs(t *testing.T) {
 	b := newBench(t, storage.CephFS, cephtest.NewFake())
 	b.fake.Hook(func(op string) error {
-		if !strings.HasPrefix(op, "Subvolumes.Info ") {
+		name, isCreation := strings.CutPrefix(op, "Subvolumes.Create ")
+		if !isCreation {
 			return nil
 		}
 		b.fake.Hook(nil)
+		_, err := b.fake.Connect().Subvolumes("cephfs", "csi").Create(t.Context(), name, ceph.SubvolumeSpec{Size: storage.GiB})
+		b.must(t, err)
 		b.fake.Advance(time.Minute)
 		objects := b.fake.Connect().Objects(record.Pool, "cephfs")
 		lease := ceph.Lease{Name: "holdfast", Cookie: "another", TTL: time.Minute}

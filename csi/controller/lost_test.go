@@ -142,7 +142,10 @@ func (b *bench) lose(t *testing.T, v *csi.Volume) (restore func()) {
 	}
 	subvolumes := b.fake.Connect().Subvolumes("cephfs", "csi")
 	b.must(t, subvolumes.Remove(t.Context(), name))
-	return func() { b.must(t, subvolumes.Create(t.Context(), name, ceph.SubvolumeSpec{Size: storage.GiB})) }
+	return func() {
+		_, err := subvolumes.Create(t.Context(), name, ceph.SubvolumeSpec{Size: storage.GiB})
+		b.must(t, err)
+	}
 }
 
 // watchOrphans runs the periodic search until the returned function is called.

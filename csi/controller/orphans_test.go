@@ -27,7 +27,8 @@ func (b *bench) drop(t *testing.T) {
 	if b.driver == storage.RBD {
 		b.must(t, b.fake.Connect().Images("rbd", "").Create(t.Context(), stray, ceph.ImageSpec{Size: storage.GiB}))
 	} else {
-		b.must(t, b.fake.Connect().Subvolumes("cephfs", "csi").Create(t.Context(), stray, ceph.SubvolumeSpec{Size: storage.GiB}))
+		_, err := b.fake.Connect().Subvolumes("cephfs", "csi").Create(t.Context(), stray, ceph.SubvolumeSpec{Size: storage.GiB})
+		b.must(t, err)
 	}
 }
 

@@ -51,32 +51,28 @@ type CopyProgress struct {
 
 // Subvolumes gives access to the CephFS subvolumes of one file system and group.
 type Subvolumes interface {
-	// Create creates a subvolume, and its group if necessary. If the subvolume exists, Ceph applies the requested quota and mode and
-	// returns no error. Do not reuse the name of a retired subvolume: Ceph would put the new one next to the old snapshots.
-	Create(ctx context.Context, name string, spec SubvolumeSpec) error
-	// CreateDirectly creates a subvolume with a new name by writing to the file system, and returns its path. By contrast, Create goes
-	// through the manager, which runs one command at a time.
-	//
-	// CreateDirectly returns fault.Unsupported and creates nothing if the user may not write to the group, or if Ceph's layout is unknown.
-	// It also returns fault.Unsupported until this process has inspected a subvolume that the manager created in the group; the next call of
-	// Create does that. Any other error may leave a partial subvolume, which Remove deletes.
-	CreateDirectly(ctx context.Context, name string, spec SubvolumeSpec) (path string, err error)
+	// Create creates a subvolume, and its group if necessary, and returns the path of its files. If the subvolume exists, Ceph applies the
+	// requested quota and mode and returns no error. An error may leave a partial subvolume, which Remove deletes. Do not reuse the name of a
+	// retired subvolume: Ceph would put the new one next to the old snapshots.
+	Create(ctx context.Context, name string, spec SubvolumeSpec) (path string, err error)
 	Info(ctx context.Context, name string) (SubvolumeInfo, error)
 	// Resize sets the quota. It first reads the current quota, and returns fault.Range if size is smaller. It overwrites a concurrent
 	// change.
 	Resize(ctx context.Context, name string, size storage.Bytes) error
-	// SetQuota raises or lowers the quota with one manager command, for callers that know the current one. It returns fault.Invalid if the
-	// files already take more than size.
+	// SetQuota raises or lowers the quota, for callers that know the current one. It returns fault.Invalid if the files
+	// already take more than size.
 	SetQuota(ctx context.Context, name string, size storage.Bytes) error
 	// Remove deletes a subvolume, even if clients have it mounted. It returns fault.Busy while the subvolume has snapshots. If Ceph's manager
-	// is cloning into the subvolume, Remove and Retire cancel that.
+	// is cloning into the subvolume, Remove and Retire cancel that. No snapshot of the subvolume may be taken at the same time.
 	Remove(ctx context.Context, name string) error
+	// Purge frees the space of the removed subvolumes of all groups, where Ceph's manager does not. It reports whether it must be repeated.
+	Purge(ctx context.Context) (more bool, err error)
 	List(ctx context.Context) ([]string, error)
 
 	// Retire removes a subvolume but retains its snapshots. The remains of the subvolume are removed with its last snapshot, or at once if
 	// it has no snapshots.
 	Retire(ctx context.Context, name string) error
-	// EnsureSnapshot takes a snapshot with one manager command. It succeeds and changes nothing if there is a snapshot of that name.
+	// EnsureSnapshot takes a snapshot. It succeeds and changes nothing if there is a snapshot of that name.
 	EnsureSnapshot(ctx context.Context, name, snapshot string) error
 	// RemoveSnapshot removes a snapshot, or returns fault.Busy while Ceph's manager is cloning the snapshot. Removing the last snapshot
 	// of a retired subvolume also removes the subvolume, either at once or after its data has been purged. If that step was interrupted,

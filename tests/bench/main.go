@@ -24,7 +24,7 @@ func main() {
 	dir := flag.String("data-dir", "", "data directory of a running cluster")
 	rounds := flag.Int("rounds", 5, "interleaved rounds")
 	volumes := flag.Int("volumes", 48, "volumes a round and side")
-	parts := flag.String("parts", "rbd,cephfs,clones,directly,node,data,direct,objects,backup",
+	parts := flag.String("parts", "rbd,cephfs,clones,node,data,direct,objects,backup",
 		"what to measure; growth, large-clones and backup-memory run only if named")
 	sizes := flag.String("growth", "300,3000,10000", "numbers of volumes for the part growth")
 	program := flag.String("holdfast", "bin/holdfast", "the program that the parts growth and backup run")
@@ -120,8 +120,6 @@ func (b *bench) part(ctx context.Context, name string) error {
 			cloneCase{10000, 8 * storage.KiB, 4})
 	case "large-clones":
 		return b.clones(ctx, cloneCase{100000, 8 * storage.KiB, 1})
-	case "directly":
-		return b.directly(ctx)
 	case "node":
 		return b.compareAll(ctx, name, []int{1, 4}, b.nodeSide, b.handSide)
 	case "data":
@@ -137,7 +135,7 @@ func (b *bench) part(ctx context.Context, name string) error {
 	case "objects":
 		return b.objects(ctx)
 	}
-	return fmt.Errorf("part %q is unknown: rbd, cephfs, clones, large-clones, directly, node, data, direct, objects, backup, backup-memory, "+
+	return fmt.Errorf("part %q is unknown: rbd, cephfs, clones, large-clones, node, data, direct, objects, backup, backup-memory, "+
 		"growth", name)
 }
 

@@ -2,12 +2,15 @@ package main
 
 import (
 	"context"
+	"encoding/json"
+	"path/filepath"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -74,7 +77,11 @@ func (b *bench) csi(driver storage.Driver) side {
 			call{"delete clone", func(ctx context.Context, v string) error { return remove(ctx, v+"-clone") }},
 		)
 	}
-	return side{settle: b.settle, calls: append(calls, call{"delete", remove})}
+	settle := b.settle
+	if driver == storage.CephFS {
+		settle = b.awaitPurge
+	}
+	return side{settle: settle, calls: append(calls, call{"delete", remove})}
 }
 
 // settle waits until background work has freed the deleted images.
@@ -95,17 +102,30 @@ func (b *bench) settle(ctx context.Context) error {
 	})
 }
 
+// awaitPurge waits until the trash of the subvolumes is empty. The manager purges only four of them a second.
+func (b *bench) awaitPurge(ctx context.Context) error {
+	return wait.Until(ctx, time.Second, func() (bool, error) {
+		result, err := b.runner.Run(ctx, command.Cmd{
+			Name: "ceph", Args: []string{"--conf", filepath.Join(b.dir, "ceph.conf"), "fs", "volume", "info", "cephfs", "-f", "json"},
+		})
+		var info struct {
+			Pending int `json:"pending_subvolume_deletions"`
+		}
+		if err == nil {
+			err = json.Unmarshal(result.Stdout, &info)
+		}
+		return info.Pending == 0, err
+	})
+}
+
 func nothing(context.Context) error { return nil }
 
 // subvolumes returns the side that calls the manager directly.
 func (b *bench) subvolumes() side {
 	list := b.cluster.Subvolumes("cephfs", clustermap.DefaultSubvolumeGroup)
-	return side{settle: nothing, calls: []call{
+	return side{settle: b.awaitPurge, calls: []call{
 		{"create", func(ctx context.Context, v string) error {
-			if err := list.Create(ctx, v, ceph.SubvolumeSpec{Size: storage.GiB, Mode: 0o777}); err != nil {
-				return err
-			}
-			_, err := list.Info(ctx, v) // a volume is usable only once its path is known
+			_, err := list.Create(ctx, v, ceph.SubvolumeSpec{Size: storage.GiB, Mode: 0o777})
 			return err
 		}},
 		{"expand", func(ctx context.Context, v string) error { return list.SetQuota(ctx, v, 2*storage.GiB) }},

@@ -199,7 +199,8 @@ func (b *bench) directoryVolume(size storage.Bytes) *volume {
 	b.t.Helper()
 	h := volumeid.Handle{Driver: storage.CephFS, Cluster: b.Entry.ID, Pool: 1, NameHash: random(16), Incarnation: random(16)}
 	name, subvolumes := volumeid.BackendName(h.Incarnation), b.cluster.Subvolumes(b.Filesystem, b.Entry.SubvolumeGroup)
-	if err := subvolumes.Create(b.t.Context(), name, ceph.SubvolumeSpec{Size: size, Mode: 0o777}); err != nil {
+	root, err := subvolumes.Create(b.t.Context(), name, ceph.SubvolumeSpec{Size: size, Mode: 0o777})
+	if err != nil {
 		b.t.Fatal(err)
 	}
 	b.t.Cleanup(func() {
@@ -209,12 +210,8 @@ func (b *bench) directoryVolume(size storage.Bytes) *volume {
 			b.t.Errorf("remove subvolume: %v", err)
 		}
 	})
-	info, err := subvolumes.Info(b.t.Context(), name)
-	if err != nil {
-		b.t.Fatal(err)
-	}
 	c := volumeid.Context{
-		ClusterID: string(b.Entry.ID), Name: "시험 볼륨 📂", Filesystem: b.Filesystem, SubvolumePath: info.Path, Mounter: b.FSMounter,
+		ClusterID: string(b.Entry.ID), Name: "시험 볼륨 📂", Filesystem: b.Filesystem, SubvolumePath: root, Mounter: b.FSMounter,
 	}
 	return &volume{b: b, id: h.String(), context: c.Map(), staging: b.path("staging-" + h.Incarnation[:4]), size: size}
 }

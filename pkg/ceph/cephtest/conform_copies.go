@@ -30,7 +30,7 @@ func eventually(t *testing.T, what string, done func() bool) {
 func newSubvolume(t *testing.T, group ceph.Subvolumes) string {
 	t.Helper()
 	name := "hf-conformance-" + rand.Text()
-	want(t, "create", group.Create(t.Context(), name, ceph.SubvolumeSpec{Size: storage.GiB, Mode: 0o750}), nil)
+	want(t, "create", errorOf(group.Create(t.Context(), name, ceph.SubvolumeSpec{Size: storage.GiB, Mode: 0o750})), nil)
 	want(t, "snapshot", group.EnsureSnapshot(t.Context(), name, "s"), nil)
 	return name
 }
@@ -72,7 +72,7 @@ func conformSubvolumeSnapshots(t *testing.T, clients Clients) {
 // copyInto creates a subvolume, copies a snapshot into it, and returns the copy's error.
 func copyInto(t *testing.T, group ceph.Subvolumes, name string, from ceph.SubvolumeSnapshot, quota storage.Bytes) error {
 	t.Helper()
-	want(t, "create without a quota", group.Create(t.Context(), name, ceph.SubvolumeSpec{Mode: 0o700}), nil)
+	want(t, "create without a quota", errorOf(group.Create(t.Context(), name, ceph.SubvolumeSpec{Mode: 0o700})), nil)
 	info, err := group.Info(t.Context(), name)
 	want(t, "info", err, nil)
 	return group.Copy(t.Context(), ceph.CopySpec{From: from, Name: name, Path: info.Path, Quota: quota}, &ceph.CopyProgress{})

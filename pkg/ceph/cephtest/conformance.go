@@ -65,16 +65,24 @@ func Conformance(t *testing.T, clients Clients) {
 	t.Run("images that are not listed", func(t *testing.T) { conformUnlisted(t, clients) })
 	t.Run("images in use", func(t *testing.T) { conformUse(t, clients) })
 	t.Run("image differences", func(t *testing.T) { conformDiff(t, clients) })
-	t.Run("subvolumes", func(t *testing.T) { conformSubvolumes(t, clients) })
-	t.Run("subvolume snapshots", func(t *testing.T) { conformSubvolumeSnapshots(t, clients) })
-	t.Run("subvolumes whose clients are held back", func(t *testing.T) { conformQuiesce(t, clients) })
-	t.Run("subvolume clones", func(t *testing.T) { conformSubvolumeClones(t, clients) })
-	t.Run("retired subvolumes", func(t *testing.T) { conformRetired(t, clients) })
+	SubvolumeConformance(t, clients)
 	t.Run("cluster", func(t *testing.T) { conformCluster(t, clients) })
 	t.Run("notes", func(t *testing.T) { conformNotes(t, clients) })
 	t.Run("omaps", func(t *testing.T) { conformOmaps(t, clients) })
 	t.Run("fencing", func(t *testing.T) { conformFencing(t, clients) })
 }
+
+// SubvolumeConformance runs the part of the suite that concerns CephFS, with client A.
+func SubvolumeConformance(t *testing.T, clients Clients) {
+	t.Run("subvolumes", func(t *testing.T) { conformSubvolumes(t, clients) })
+	t.Run("subvolume snapshots", func(t *testing.T) { conformSubvolumeSnapshots(t, clients) })
+	t.Run("subvolumes whose clients are held back", func(t *testing.T) { conformQuiesce(t, clients) })
+	t.Run("subvolume clones", func(t *testing.T) { conformSubvolumeClones(t, clients) })
+	t.Run("retired subvolumes", func(t *testing.T) { conformRetired(t, clients) })
+}
+
+// errorOf drops the first result of a call.
+func errorOf[T any](_ T, err error) error { return err }
 
 func want(t *testing.T, what string, got, class error) {
 	t.Helper()
@@ -319,12 +327,12 @@ func conformSubvolumes(t *testing.T, clients Clients) {
 	want(t, "info of an absent subvolume", err, fault.NotFound)
 	want(t, "removal of an absent subvolume", group.Remove(ctx, name), fault.NotFound)
 	// A user with access to only one file system cannot tell whether another file system exists.
-	if err := clients.A.Subvolumes("nofs", "csi").Create(ctx, name, spec); !errors.Is(err, fault.Denied) {
+	if _, err := clients.A.Subvolumes("nofs", "csi").Create(ctx, name, spec); !errors.Is(err, fault.Denied) {
 		want(t, "create in an absent file system", err, fault.NotFound)
 	}
-	want(t, "create", group.Create(ctx, name, spec), nil)
-	want(t, "create of a larger one", group.Create(ctx, name, ceph.SubvolumeSpec{Size: 4 * storage.GiB, Mode: 0o777}), nil)
-	want(t, "second create", group.Create(ctx, name, spec), nil)
+	want(t, "create", errorOf(group.Create(ctx, name, spec)), nil)
+	want(t, "create of a larger one", errorOf(group.Create(ctx, name, ceph.SubvolumeSpec{Size: 4 * storage.GiB, Mode: 0o777})), nil)
+	want(t, "second create", errorOf(group.Create(ctx, name, spec)), nil)
 	if info, err := group.Info(ctx, name); err != nil || info.Quota != spec.Size {
 		t.Fatalf("info after a second create %+v, %v", info, err)
 	}

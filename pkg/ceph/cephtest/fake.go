@@ -175,9 +175,7 @@ func (f *Fake) pool(name string) (*ceph.PoolInfo, error) {
 // connection is one client's view of the cluster.
 type connection struct {
 	*Fake
-	client          int64
-	directRequested bool // direct creation of subvolumes was requested
-	templateSeen    bool // a manager-created subvolume was seen after that request
+	client int64
 }
 
 var _ ceph.Cluster = (*connection)(nil)

@@ -84,42 +84,26 @@ func (s *fakeSubvolumes) place(name string, spec ceph.SubvolumeSpec) (*subvolume
 	return created, nil
 }
 
-func (s *fakeSubvolumes) Create(ctx context.Context, name string, spec ceph.SubvolumeSpec) error {
+func (s *fakeSubvolumes) Create(ctx context.Context, name string, spec ceph.SubvolumeSpec) (string, error) {
 	if err := s.begin(ctx, "Create", name); err != nil {
-		return err
+		return "", err
 	}
 	defer s.mu.Unlock()
-	s.templateSeen = s.directRequested
-	if found, err := s.get(name); err == nil {
-		if found.retired() {
-			return fault.New(fault.Exists, "subvolume %s is retired", name)
+	found, err := s.get(name)
+	if err != nil {
+		if found, err = s.place(name, spec); err != nil {
+			return "", err
 		}
-		found.info.Quota, found.mode = spec.Size, spec.Mode
-		return nil
 	}
-	created, err := s.place(name, spec)
-	if err == nil {
-		created.mode = spec.Mode
+	if found.retired() {
+		return "", fault.New(fault.Exists, "subvolume %s is retired", name)
 	}
-	return err
+	found.info.Quota, found.mode = spec.Size, spec.Mode
+	return found.info.Path, nil
 }
 
-func (s *fakeSubvolumes) CreateDirectly(ctx context.Context, name string, spec ceph.SubvolumeSpec) (string, error) {
-	if err := s.begin(ctx, "CreateDirectly", name); err != nil {
-		return "", err
-	}
-	defer s.mu.Unlock()
-	s.directRequested = true
-	if !s.templateSeen {
-		return "", fault.New(fault.Unsupported, "the manager has not yet created a subvolume to use as a template")
-	}
-	created, err := s.place(name, spec)
-	if err != nil {
-		return "", err
-	}
-	created.mode = spec.Mode
-	return created.info.Path, nil
-}
+// Purge has nothing to do, because Remove frees the space.
+func (s *fakeSubvolumes) Purge(context.Context) (bool, error) { return false, nil }
 
 // MoveSubvolumes changes the paths of all subvolumes, as a Ceph upgrade with a new layout might.
 func (f *Fake) MoveSubvolumes() {

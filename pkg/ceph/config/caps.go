@@ -93,7 +93,7 @@ func expandCaps(format string, names []string) string {
 }
 
 // ProvisionerCaps returns the CSI controller's capabilities: RBD images, the records, and subvolumes with their files, which it copies. The
-// flag "p" allows setting layouts and quotas. It cannot change pools, users or settings.
+// flag "p" allows setting layouts and quotas, and "s" taking snapshots. It cannot change pools, users or settings.
 func ProvisionerCaps(in Volumes) Caps {
 	var mgr []string
 	for _, filesystem := range in.Filesystems {
@@ -105,7 +105,7 @@ func ProvisionerCaps(in Volumes) Caps {
 		"mon": "profile rbd, " + expandCaps("allow r fsname={}", in.Filesystems) + ", " + unfenceCap + ", " + repeerCap,
 		"osd": expandCaps("profile rbd pool={}", in.Pools) + ", allow rwx pool=" + PoolRecords + ", " + expandCaps(cephCSIJournalCap+"{}",
 			in.Filesystems) + ", " + expandCaps("allow rw tag cephfs data={}", in.Filesystems),
-		"mds": expandCaps("allow rwp fsname={} path=/volumes", in.Filesystems),
+		"mds": expandCaps("allow rwps fsname={} path=/volumes", in.Filesystems),
 		"mgr": strings.Join(mgr, ", "),
 	}
 }

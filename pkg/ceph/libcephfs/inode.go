@@ -1,9 +1,6 @@
 package libcephfs
 
-/*
-#include <dirent.h>
-#include <cephfs/libcephfs.h>
-*/
+// #include <cephfs/libcephfs.h>
 import "C"
 
 import (
@@ -38,8 +35,11 @@ type Stat struct {
 // Type returns syscall.S_IFREG, syscall.S_IFDIR and so on.
 func (s Stat) Type() uint32 { return s.Mode & syscall.S_IFMT }
 
-// Layout says how a file's data is stored, or that of a directory's new files. It is zero for a directory that inherits its layout.
+// Layout specifies how a file's data is stored, or that of a directory's new files. It is zero for a directory that inherits its layout.
 type Layout struct{ StripeUnit, StripeCount, ObjectSize, Pool uint32 }
+
+// Mount returns the mount that has the inode.
+func (i Inode) Mount() *Mount { return i.mount }
 
 // Release drops the reference.
 func (i Inode) Release() { C.ceph_ll_put(i.mount.client, i.in) }
@@ -69,6 +69,12 @@ func (i Inode) SetStat(s Stat) error {
 		stx_mode: C.uint16_t(s.Mode), stx_uid: C.uint32_t(s.UID), stx_gid: C.uint32_t(s.GID),
 		stx_atime: s.Accessed.timespec(), stx_mtime: s.Modified.timespec(),
 	}, mask, i.mount.asRoot))
+}
+
+// SetOwner changes the owner and the group.
+func (i Inode) SetOwner(uid, gid uint32) error {
+	s := C.struct_ceph_statx{stx_uid: C.uint32_t(uid), stx_gid: C.uint32_t(gid)}
+	return check(C.ceph_ll_setattr(i.mount.client, i.in, &s, C.CEPH_SETATTR_UID|C.CEPH_SETATTR_GID, i.mount.asRoot))
 }
 
 // SetSize truncates or extends a regular file.
@@ -128,55 +134,4 @@ func (i Inode) Xattr(name string) (string, error) {
 // SetXattr creates or replaces an extended attribute.
 func (i Inode) SetXattr(name, value string) error {
 	return check(C.ceph_ll_setxattr(i.mount.client, i.in, text(name), unsafe.Pointer(text(value)), C.size_t(len(value)), 0, i.mount.asRoot))
-}
-
-// Lookup returns an entry of a directory, with the result of its Stat.
-func (i Inode) Lookup(name string) (Inode, Stat, error) {
-	var in *C.Inode
-	var s C.struct_ceph_statx
-	err := check(C.ceph_ll_lookup(i.mount.client, i.in, text(name), &in, &s, C.CEPH_STATX_BASIC_STATS, 0, i.mount.asRoot))
-	return Inode{i.mount, in}, statOf(&s), err
-}
-
-// List calls fn for each entry of a directory, in any order.
-func (i Inode) List(fn func(name string, isDirectory bool) error) error {
-	var dir *C.struct_ceph_dir_result
-	if err := check(C.ceph_ll_opendir(i.mount.client, i.in, &dir, i.mount.asRoot)); err != nil {
-		return err
-	}
-	defer C.ceph_ll_releasedir(i.mount.client, dir)
-	var entry C.struct_dirent
-	for {
-		if result := C.ceph_readdir_r(i.mount.client, dir, &entry); result <= 0 {
-			return check(result)
-		}
-		if name := C.GoString(&entry.d_name[0]); name != "." && name != ".." {
-			if err := fn(name, entry.d_type == C.DT_DIR); err != nil {
-				return err
-			}
-		}
-	}
-}
-
-// Create adds an entry to a directory, with the type and the device number of s, and returns it with its inode number. Only root may access
-// it. target is that of a symbolic link.
-func (i Inode) Create(name string, s Stat, target string) (Inode, uint64, error) {
-	var in *C.Inode
-	var stat C.struct_ceph_statx
-	var result C.int
-	switch m := i.mount; s.Type() {
-	case syscall.S_IFDIR:
-		result = C.ceph_ll_mkdir(m.client, i.in, text(name), 0o700, &in, &stat, C.CEPH_STATX_INO, 0, m.asRoot)
-	case syscall.S_IFLNK:
-		result = C.ceph_ll_symlink(m.client, i.in, text(name), text(target), &in, &stat, C.CEPH_STATX_INO, 0, m.asRoot)
-	default: // for a regular file too, because ceph_ll_create first sends a lookup
-		result = C.ceph_ll_mknod(m.client, i.in, text(name), C.mode_t(s.Type()|0o600), C.dev_t(s.Device), &in, &stat, C.CEPH_STATX_INO, 0,
-			m.asRoot)
-	}
-	return Inode{i.mount, in}, uint64(stat.stx_ino), check(result)
-}
-
-// Link adds a name for an existing file to a directory.
-func (i Inode) Link(name string, existing Inode) error {
-	return check(C.ceph_ll_link(i.mount.client, existing.in, i.in, text(name), i.mount.asRoot))
 }

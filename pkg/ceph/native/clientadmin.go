@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/subvolumedir"
 )
 
 var _ ceph.ClientAdmin = (*cluster)(nil)
@@ -44,7 +45,7 @@ func (c *cluster) ImageNamespaces(ctx context.Context, pool string) ([]string, e
 // SetGroupNamespace sets the layout of the group's directory, which new directories and files inherit.
 func (c *cluster) SetGroupNamespace(ctx context.Context, filesystem, group, namespace string) error {
 	return do(ctx, c, "set the RADOS namespace of subvolume group "+group, func() error {
-		fs, err := (&subvolumes{cluster: c, filesystem: filesystem, group: group}).mount()
+		fs, err := (&subvolumes{cluster: c, filesystem: filesystem, group: group}).mountAt(subvolumedir.Root, comparingCache)
 		if err != nil {
 			return err
 		}

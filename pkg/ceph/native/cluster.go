@@ -34,10 +34,9 @@ type cluster struct {
 	filesystems *memo[[]ceph.Filesystem]
 
 	mu      sync.Mutex
-	active  int                       // calls in progress
-	used    time.Time                 // when the last call finished
-	retired bool                      // accepts no new calls, and closes after the last running call
-	groups  map[[2]string]*groupMount // by file system and subvolume group
+	active  int       // calls in progress
+	used    time.Time // when the last call finished
+	retired bool      // accepts no new calls, and closes after the last running call
 }
 
 // enter registers a call. It returns false if the connection is retired.

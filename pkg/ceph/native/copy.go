@@ -19,10 +19,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/libcephfs"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/subvolumedir"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/treecopy"
 )
-
-const quotaBytes = "ceph.quota.max_bytes"
 
 func (s *subvolumes) libcephfs(conn *rados.Conn) libcephfs.Filesystem {
 	return libcephfs.Filesystem{Cluster: unsafe.Pointer(conn.Cluster()), Name: s.filesystem} //nolint:gosec // a rados_t, for another cgo package
@@ -33,7 +32,8 @@ func copySessions(name string) (source, target string) { return name + "-source"
 
 func (s *subvolumes) Copy(ctx context.Context, spec ceph.CopySpec, progress *ceph.CopyProgress) error {
 	return s.doPatiently(ctx, fmt.Sprintf("copy snapshot %s of subvolume %s", spec.From.Snapshot, spec.From.Subvolume), func() error {
-		conn, err := s.connectForCopy(ctx) // the size of the cache applies to all mounts of a connection, so the copy has its own
+		conn, err := s.connectForFiles(ctx, true, [2]string{"client_cache_size", treecopy.CacheSize},
+			[2]string{"client_cache_mid", treecopy.CacheMid})
 		if err != nil {
 			return err
 		}
@@ -53,25 +53,24 @@ func (s *subvolumes) Copy(ctx context.Context, spec ceph.CopySpec, progress *cep
 	})
 }
 
-// connectForCopy opens a connection, which has the user's current caps, and checks them on the data pool. The MDS cannot be asked: from
-// Ceph 18 on, a user without caps for it gets no response at all.
-func (s *subvolumes) connectForCopy(ctx context.Context) (*rados.Conn, error) {
+// connectForFiles opens a connection, because libcephfs' options apply to all mounts of one. It has the user's current caps, which it
+// checks on the data pool: from Ceph 18 on, the MDS does not respond to a user without any. A client has only the RADOS namespace of its
+// group, which is enough if isForGroup is set.
+func (s *subvolumes) connectForFiles(ctx context.Context, isForGroup bool, options ...[2]string) (*rados.Conn, error) {
 	list, err := s.cluster.Filesystems(ctx)
 	i := slices.IndexFunc(list, func(f ceph.Filesystem) bool { return f.Name == s.filesystem && len(f.DataPools) > 0 })
 	if i < 0 {
 		return nil, cmp.Or(err, fault.New(fault.NotFound, "file system %s does not exist", s.filesystem))
 	}
-	conn, err := s.cluster.dialer.connect(s.cluster.to, s.cluster.as, s.cluster.dialer.timeouts.Mon)
+	conn, err := s.cluster.dialer.connect(s.cluster.to, s.cluster.as, s.cluster.dialer.timeouts.Mon, options...)
 	if err != nil {
 		return nil, err
 	}
 	pool, err := conn.OpenIOContext(list[i].DataPools[0])
 	if err == nil {
-		for _, namespace := range []string{"", s.group} { // a client has only the namespace of its group
-			pool.SetNamespace(namespace)
-			if _, err = pool.Stat("none"); errno(err) != syscall.EPERM {
-				break
-			}
+		if _, err = pool.Stat("none"); errno(err) == syscall.EPERM && isForGroup {
+			pool.SetNamespace(s.group)
+			_, err = pool.Stat("none")
 		}
 		pool.Destroy()
 	}
@@ -84,7 +83,7 @@ func (s *subvolumes) connectForCopy(ctx context.Context) (*rados.Conn, error) {
 
 func (s *subvolumes) CheckCopyCaps(ctx context.Context) error {
 	return do(ctx, s.cluster, "check the caps for the files of "+s.filesystem, func() error {
-		conn, err := s.connectForCopy(ctx)
+		conn, err := s.connectForFiles(ctx, true)
 		if err == nil {
 			conn.Shutdown()
 		}
@@ -100,8 +99,7 @@ type copyMounts struct {
 }
 
 func (c *copyMounts) mount(source string, spec ceph.CopySpec) error {
-	err := cmp.Or(c.conn.SetConfigOption("client_cache_size", treecopy.CacheSize),
-		c.conn.SetConfigOption("client_cache_mid", treecopy.CacheMid))
+	var err error
 	open := func(tree *treecopy.Tree, dir, session string) {
 		if err != nil {
 			return
@@ -140,7 +138,7 @@ func (c *copyMounts) copySnapshot(ctx context.Context, spec ceph.CopySpec, buffe
 	if err != nil {
 		return err
 	}
-	quota, quotaErr := sizeAttribute(files, quotaBytes)
+	quota, quotaErr := sizeAttribute(files, subvolumedir.QuotaBytes)
 	total, totalErr := sizeAttribute(files, "ceph.dir.rbytes")
 	if err := cmp.Or(quotaErr, totalErr); err != nil {
 		return err
@@ -155,7 +153,7 @@ func (c *copyMounts) copySnapshot(ctx context.Context, spec ceph.CopySpec, buffe
 	}
 	// The quota marks the copy as complete, so it is never 0.
 	quota = cmp.Or(max(quota, spec.Quota), storage.Bytes(progress.Bytes.Load())+storage.GiB)
-	return cmp.Or(target.Root.SetXattr(quotaBytes, strconv.FormatInt(int64(quota), 10)), target.Mount.Sync())
+	return cmp.Or(target.Root.SetXattr(subvolumedir.QuotaBytes, strconv.FormatInt(int64(quota), 10)), target.Mount.Sync())
 }
 
 // filesOfSnapshot finds the volume's root as the manager does: it is the entry whose name is a UUID (subvolume_v2.py, snapshot_data_path).
@@ -177,7 +175,7 @@ func filesOfSnapshot(snapshots libcephfs.Inode, name string) (none libcephfs.Ino
 	return files, err
 }
 
-// checkSnapshotExists is needed because the files of a deleted snapshot may seem empty or missing. Only a listing is sure to ask the MDS.
+// checkSnapshotExists is needed because the files of a deleted snapshot may seem empty or missing. Only a listing is sure to reach the MDS.
 func checkSnapshotExists(snapshots libcephfs.Inode, name string) error {
 	names, err := namesIn(snapshots)
 	if err == nil && !slices.Contains(names, name) {
@@ -208,7 +206,7 @@ func (s *subvolumes) EvictCopier(ctx context.Context, name string) error {
 		return err
 	}
 	return do(ctx, s.cluster, "evict the clients that copy into subvolume "+name, func() error {
-		conn, err := s.connectForCopy(ctx)
+		conn, err := s.connectForFiles(ctx, true)
 		if err != nil {
 			return err
 		}

@@ -61,7 +61,8 @@ func newCopyBench(t *testing.T, cluster realceph.Cluster, as ceph.Credentials, g
 func (b *copyBench) create(t *testing.T) (name, root string) {
 	t.Helper()
 	name = "hf-copy-" + crand.Text()
-	fatal(t, b.group.Create(t.Context(), name, ceph.SubvolumeSpec{Mode: 0o700}))
+	root, err := b.group.Create(t.Context(), name, ceph.SubvolumeSpec{Mode: 0o700})
+	fatal(t, err)
 	t.Cleanup(func() {
 		ctx := context.WithoutCancel(t.Context())
 		for _, err := range []error{b.group.RemoveSnapshot(ctx, name, "s"), b.group.Remove(ctx, name)} {
@@ -70,9 +71,7 @@ func (b *copyBench) create(t *testing.T) (name, root string) {
 			}
 		}
 	})
-	info, err := b.group.Info(t.Context(), name)
-	fatal(t, err)
-	return name, info.Path
+	return name, root
 }
 
 func (b *copyBench) newSpec(t *testing.T) ceph.CopySpec {

@@ -1,7 +1,7 @@
-// Package native implements package ceph with go-ceph. It needs cgo, as do libcephfs and treecopy, which only it imports. Every call into
-// Ceph's libraries runs on its own goroutine, which the Dialer owns. A caller whose context is done returns at once, while the call
-// continues until it finishes or Ceph times it out. A libcephfs call has no timeout, and runs until the MDS responds. Close waits for all
-// calls.
+// Package native implements package ceph with go-ceph. It needs cgo, as do libcephfs, subvolumedir and treecopy, which only it imports.
+// Every call into Ceph's libraries runs on its own goroutine, which the Dialer owns. A caller whose context is done returns at once, while
+// the call continues until it finishes or Ceph times it out. A libcephfs call has no timeout, and runs until the MDS responds. Close waits
+// for all calls.
 package native
 
 import (
@@ -9,8 +9,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"maps"
-	"slices"
+	"log/slog"
 	"strconv"
 	"strings"
 	"sync"
@@ -52,8 +51,11 @@ func (t Timeouts) withDefaults() Timeouts {
 type Dialer struct {
 	timeouts Timeouts
 	buffers  *treecopy.Buffers
+	owner    string // see BypassManager
+	log      *slog.Logger
 
 	mu      sync.Mutex
+	mounts  map[string]*volumeMounts // by the name of their sessions
 	slots   map[string]*slot
 	closed  bool
 	closeCh chan struct{} // closed by Close
@@ -137,7 +139,7 @@ func (d *Dialer) slotFor(to ceph.Endpoint, as ceph.Credentials) (*slot, error) {
 				},
 				renew: func() bool { return d.renew(key, s) }, createdAt: time.Now(), used: time.Now(),
 				pools: newMemo[[]ceph.PoolInfo](), filesystems: newMemo[[]ceph.Filesystem](),
-				groups: map[[2]string]*groupMount{}, to: to, as: as,
+				to: to, as: as,
 			}
 			d.supersede(s)
 		}
@@ -216,8 +218,8 @@ func (d *Dialer) closeWhenIdle(c *cluster) {
 	}
 }
 
-// connect opens a connection. Its monitor commands time out after monTimeout, or never if that is 0.
-func (d *Dialer) connect(to ceph.Endpoint, as ceph.Credentials, monTimeout time.Duration) (*rados.Conn, error) {
+// connect opens a connection. Its monitor commands time out after monTimeout, or never if that is 0. more overrides the options.
+func (d *Dialer) connect(to ceph.Endpoint, as ceph.Credentials, monTimeout time.Duration, more ...[2]string) (*rados.Conn, error) {
 	// A cluster name is required. Without one, librados postpones option changes until the monitors send their configuration. It may then
 	// resize its thread pool from one of that pool's own threads, and abort with "Resource deadlock avoided". The name is not "ceph", so
 	// that no file in /etc/ceph is read.
@@ -251,7 +253,7 @@ func (d *Dialer) connect(to ceph.Endpoint, as ceph.Credentials, monTimeout time.
 		// Without it, libcephfs refuses to read and set ACLs. It cannot be changed once the connection is open.
 		{"client_acl_type", "posix_acl"},
 	}
-	for _, o := range options {
+	for _, o := range append(options, more...) {
 		if err := conn.SetConfigOption(o[0], o[1]); err != nil {
 			return nil, fmt.Errorf("set ceph option %s: %w", o[0], classify(err))
 		}
@@ -264,12 +266,6 @@ func (d *Dialer) connect(to ceph.Endpoint, as ceph.Credentials, monTimeout time.
 
 func (c *cluster) shutdown() {
 	c.manager.close()
-	c.mu.Lock()
-	groups := slices.Collect(maps.Values(c.groups))
-	c.mu.Unlock()
-	for _, group := range groups {
-		group.close()
-	}
 	c.conn.Shutdown()
 }
 

@@ -42,15 +42,14 @@ func TestChangedFilesAreExactlyThoseThatWereWrittenBetweenTheSnapshots(t *testin
 	node := cluster.Secrets(t)["NodeStageVolumeSecret"]
 	group, name := dial(cluster.Credentials), "hf-changes-"+rand.Text()
 	comparer := dial(ceph.Credentials{User: node["userID"], Key: storage.NewSecret(node["userKey"])})
-	fatal(t, group.Create(t.Context(), name, ceph.SubvolumeSpec{Size: 100 * storage.GiB, Mode: 0o777}))
-	info, err := group.Info(t.Context(), name)
+	root, err := group.Create(t.Context(), name, ceph.SubvolumeSpec{Size: 100 * storage.GiB, Mode: 0o777})
 	fatal(t, err)
 	fs, files, names := mountAsAdmin(t, cluster), map[string]*cephfs.File{}, map[uint64]string{}
-	fatal(t, fs.MakeDir(info.Path+"/striped", 0o755))
-	fatal(t, fs.SetXattr(info.Path+"/striped", "ceph.dir.layout", []byte("stripe_unit=65536 stripe_count=4"), cephfs.XattrDefault))
+	fatal(t, fs.MakeDir(root+"/striped", 0o755))
+	fatal(t, fs.SetXattr(root+"/striped", "ceph.dir.layout", []byte("stripe_unit=65536 stripe_count=4"), cephfs.XattrDefault))
 	write := func(name string, offset int64) {
 		if files[name] == nil {
-			files[name], err = fs.Open(path.Join(info.Path, name), os.O_RDWR|os.O_CREATE, 0o600)
+			files[name], err = fs.Open(path.Join(root, name), os.O_RDWR|os.O_CREATE, 0o600)
 			fatal(t, err)
 			stat, err := files[name].Fstatx(cephfs.StatxIno, 0)
 			fatal(t, err)
@@ -61,7 +60,7 @@ func TestChangedFilesAreExactlyThoseThatWereWrittenBetweenTheSnapshots(t *testin
 	}
 	snapshot := func(called string) string {
 		fatal(t, group.EnsureSnapshot(t.Context(), name, called))
-		return path.Join(path.Dir(info.Path), ".snap", called, path.Base(info.Path))
+		return path.Join(path.Dir(root), ".snap", called, path.Base(root))
 	}
 	const far = 1100 << 20 // in the second task of a file
 	for _, name := range []string{"idle", "first", "far", "punched", "deleted", "later", "striped/idle", "striped/third"} {
@@ -78,7 +77,7 @@ func TestChangedFilesAreExactlyThoseThatWereWrittenBetweenTheSnapshots(t *testin
 	write("deleted", 0)
 	fatal(t, files["punched"].Fallocate(cephfs.FallocFlPunchHole|cephfs.FallocFlKeepSize, 0, 4<<20))
 	until := snapshot("b")
-	fatal(t, fs.Unlink(info.Path+"/deleted"))
+	fatal(t, fs.Unlink(root+"/deleted"))
 	write("later", 0)
 
 	changes, err := comparer.ChangedFiles(t.Context(), since, until, &atomic.Int64{})

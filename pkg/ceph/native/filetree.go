@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/filetree"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/subvolumedir"
 )
 
 var _ filetree.Opener = (*subvolumes)(nil)
@@ -207,5 +208,5 @@ func (t fileTree) Usage(dir string) (uint64, error) {
 }
 
 func (t fileTree) SetQuota(dir string, bytes uint64) error {
-	return t.SetXattr(dir, quotaBytes, strconv.FormatUint(bytes, 10))
+	return t.SetXattr(dir, subvolumedir.QuotaBytes, strconv.FormatUint(bytes, 10))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/subvolumedir"
 )
 
 const mdsPollInterval = 250 * time.Millisecond
@@ -67,7 +68,7 @@ func (s *subvolumes) tellMDS(ctx context.Context, server, prefix string) ([]byte
 		return nil, err
 	}
 	return call(ctx, s.cluster, fmt.Sprintf("command %q of mds.%s", prefix, server), func() ([]byte, error) {
-		fs, err := s.mountAt(subvolumeRoot, comparingCache) // the size also applies to the connection's other mounts
+		fs, err := s.mountAt(subvolumedir.Root, comparingCache) // the size also applies to the connection's other mounts
 		if err != nil {
 			return nil, err
 		}

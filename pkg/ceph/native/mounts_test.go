@@ -30,10 +30,9 @@ func subvolumeOfAdmin(t *testing.T) (group ceph.Subvolumes, name, dir string) {
 	t.Helper()
 	key := storage.NewSecret(strings.TrimSpace(realceph.Need(t).Tool(t, "ceph", "auth", "get-key", "client.admin")))
 	group, name = dialGroup(t, ceph.Credentials{User: "admin", Key: key}), "hf-mounted-"+rand.Text()
-	fatal(t, group.Create(t.Context(), name, ceph.SubvolumeSpec{Size: storage.GiB, Mode: 0o777}))
-	info, err := group.Info(t.Context(), name)
+	dir, err := group.Create(t.Context(), name, gibibyte)
 	fatal(t, err)
-	return group, name, info.Path
+	return group, name, dir
 }
 
 func TestTheClientsOfADirectoryAreFound(t *testing.T) {

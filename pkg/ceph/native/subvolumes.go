@@ -12,9 +12,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/subvolumedir"
 )
 
-// subvolumes implements ceph.Subvolumes using the commands of the manager's volumes module.
+// subvolumes implements ceph.Subvolumes using the commands of the manager's volumes module, unless it can act directly.
 type subvolumes struct {
 	cluster           *cluster
 	filesystem, group string
@@ -22,7 +23,7 @@ type subvolumes struct {
 
 var _ ceph.Subvolumes = (*subvolumes)(nil)
 
-func (s *subvolumes) directory() string { return path.Join(subvolumeRoot, s.group) }
+func (s *subvolumes) directory() string { return path.Join(subvolumedir.Root, s.group) }
 
 func (s *subvolumes) mgr(ctx context.Context, prefix, name string, more map[string]any) ([]byte, error) {
 	cmd := map[string]any{"prefix": prefix, "vol_name": s.filesystem, "group_name": s.group}
@@ -37,15 +38,33 @@ func (s *subvolumes) mgr(ctx context.Context, prefix, name string, more map[stri
 	return out, nil
 }
 
-func (s *subvolumes) Create(ctx context.Context, name string, spec ceph.SubvolumeSpec) error {
-	err := s.create(ctx, name, spec)
-	if err == nil {
-		s.checkTemplate(ctx, name)
+func (s *subvolumes) Create(ctx context.Context, name string, spec ceph.SubvolumeSpec) (string, error) {
+	mounts := s.mounts()
+	if mounts != nil && mounts.isFormatKnown.Load() {
+		var created string // only read if the function has returned
+		err := s.directly(ctx, "create", name, func(ctx context.Context, dir subvolumedir.Subvolume) (err error) {
+			created, err = dir.Create(ctx, spec)
+			return err
+		})
+		if err == nil {
+			return created, nil
+		}
+		if !errors.Is(err, errUseManager) {
+			return "", err
+		}
 	}
-	return err
+	if err := s.createByManager(ctx, name, spec); err != nil {
+		return "", err
+	}
+	info, err := s.Info(ctx, name)
+	if err == nil && mounts != nil && !mounts.isFormatKnown.Load() &&
+		s.directly(ctx, "check", name, func(ctx context.Context, dir subvolumedir.Subvolume) error { return dir.Check(ctx) }) == nil {
+		mounts.isFormatKnown.Store(true)
+	}
+	return info.Path, err
 }
 
-func (s *subvolumes) create(ctx context.Context, name string, spec ceph.SubvolumeSpec) error {
+func (s *subvolumes) createByManager(ctx context.Context, name string, spec ceph.SubvolumeSpec) error {
 	more := map[string]any{"mode": strconv.FormatUint(uint64(spec.Mode), 8)}
 	if spec.Size > 0 {
 		more["size"] = int64(spec.Size)
@@ -95,12 +114,29 @@ func (s *subvolumes) Resize(ctx context.Context, name string, size storage.Bytes
 }
 
 func (s *subvolumes) SetQuota(ctx context.Context, name string, size storage.Bytes) error {
-	_, err := s.mgr(ctx, "fs subvolume resize", name, map[string]any{"new_size": strconv.FormatInt(int64(size), 10), "no_shrink": true})
+	err := s.directly(ctx, "resize", name, func(ctx context.Context, dir subvolumedir.Subvolume) error { return dir.SetQuota(ctx, size) })
+	if !errors.Is(err, errUseManager) {
+		return err
+	}
+	_, err = s.mgr(ctx, "fs subvolume resize", name, map[string]any{"new_size": strconv.FormatInt(int64(size), 10), "no_shrink": true})
 	return err
 }
 
 func (s *subvolumes) Remove(ctx context.Context, name string) error {
-	return s.remove(ctx, name, nil)
+	err := s.directly(ctx, "remove", name, func(ctx context.Context, dir subvolumedir.Subvolume) error {
+		defer s.mounts().purge.request()
+		return dir.Remove(ctx)
+	})
+	if !errors.Is(err, errUseManager) {
+		return err
+	}
+	if err = s.remove(ctx, name, nil); !errors.Is(err, fault.NotFound) {
+		return err
+	}
+	if staged := s.remove(ctx, subvolumedir.StagedName(name), nil); !errors.Is(staged, fault.NotFound) {
+		return staged // a direct creation was interrupted
+	}
+	return err
 }
 
 func (s *subvolumes) Retire(ctx context.Context, name string) error {
@@ -120,7 +156,7 @@ func (s *subvolumes) remove(ctx context.Context, name string, more map[string]an
 		return stateErr
 	}
 	_, err = s.mgr(ctx, "fs clone cancel", "", map[string]any{"clone_name": name})
-	if err != nil && !errors.Is(err, fault.Invalid) { // Invalid: the clone has ended
+	if err != nil && !errors.Is(err, fault.Invalid) { // Invalid: the clone has finished
 		return err
 	}
 	_, err = s.mgr(ctx, "fs subvolume rm", name, map[string]any{"force": true})

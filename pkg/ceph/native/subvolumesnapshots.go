@@ -7,10 +7,17 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/subvolumedir"
 )
 
 func (s *subvolumes) EnsureSnapshot(ctx context.Context, name, snapshot string) error {
-	_, err := s.snapshot(ctx, "create", name, snapshot)
+	err := s.directly(ctx, "snapshot", name, func(ctx context.Context, dir subvolumedir.Subvolume) error {
+		return dir.EnsureSnapshot(ctx, snapshot)
+	})
+	if !errors.Is(err, errUseManager) {
+		return err
+	}
+	_, err = s.snapshot(ctx, "create", name, snapshot)
 	if errors.Is(err, fault.Exists) {
 		return nil
 	}
@@ -69,6 +76,17 @@ func (s *subvolumes) finishRetired(ctx context.Context, name string) error {
 }
 
 func (s *subvolumes) Snapshots(ctx context.Context, name string) ([]string, error) {
+	var names []string // only read if the function has returned
+	err := s.directly(ctx, "list the snapshots of", name, func(ctx context.Context, dir subvolumedir.Subvolume) (err error) {
+		names, err = dir.Snapshots(ctx)
+		return err
+	})
+	if err == nil {
+		return names, nil
+	}
+	if !errors.Is(err, errUseManager) {
+		return nil, err
+	}
 	out, err := s.mgr(ctx, "fs subvolume snapshot ls", name, nil)
 	if err != nil {
 		return nil, err

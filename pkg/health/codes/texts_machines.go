@@ -42,8 +42,8 @@ func supervisorTexts() map[Code]Text {
 		},
 		CSICaps: {
 			Meaning:  "The Ceph user of the CSI controller may not read and write CephFS volumes.",
-			Impact:   "CephFS volumes cannot be cloned, restored from snapshots or rolled back. All other operations work.",
-			Diagnose: "`ceph auth get client.hf-csi-provisioner` shows no caps for `mds`.",
+			Impact:   "CephFS volumes cannot be cloned, restored from snapshots or rolled back. All other operations work, but more slowly.",
+			Diagnose: "`ceph auth get client.hf-csi-provisioner` lacks the caps for `mds`, or `tag cephfs data` for `osd`.",
 			Fix: "For an external Ceph cluster, run `holdfast client external` again. It adds the caps, and keeps the keys. " +
 				"Holdfast's own clusters get the caps when all their machines are upgraded.",
 			Verify: "The metric holdfast_csi_caps_missing is 0 within a minute.",

@@ -52,7 +52,7 @@ func TestRealCephIsPreparedStepByStep(t *testing.T) {
 			t.Errorf("the node's user lacks %q", want)
 		}
 	}
-	if !strings.Contains(ceph.Tool(t, "ceph", "auth", "get", config.Provisioner), "allow rwp fsname=cephfs path=/volumes") {
+	if !strings.Contains(ceph.Tool(t, "ceph", "auth", "get", config.Provisioner), "allow rwps fsname=cephfs path=/volumes") {
 		t.Error("the provisioner has not got the caps to copy CephFS volumes")
 	}
 }

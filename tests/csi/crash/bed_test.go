@@ -71,13 +71,6 @@ func newBed(t *testing.T) *bed {
 	return b
 }
 
-// directly returns the fixture for controllers that create CephFS volumes without the manager.
-func (b *bed) directly() *bed {
-	other := *b
-	other.cluster = b.cluster.Directly(b.t)
-	return &other
-}
-
 // evict evicts a process's CephFS sessions. Otherwise the MDS would evict them only a minute after the process died, and other clients
 // would wait that long for the process's caps.
 func (b *bed) evict(pid int) error {

@@ -30,14 +30,14 @@ const (
 type variant struct {
 	title, driver, features string
 	rare                    bool
-	direct                  bool // created without the manager; affects only CreateVolume
+	byManager               bool // the first volume of a process, which the manager creates
 }
 
 var variants = []variant{
 	{title: "rbd", driver: "rbd"},
 	{title: "rbd with all features", driver: "rbd", features: "layering,exclusive-lock,object-map,fast-diff,deep-flatten", rare: true},
 	{title: "cephfs", driver: "cephfs"},
-	{title: "cephfs directly", driver: "cephfs", rare: true, direct: true},
+	{title: "cephfs by the manager", driver: "cephfs", rare: true, byManager: true},
 }
 
 // A controller is killed at each point of each RPC. One run retries the call and must get the same volume; another deletes the volume and
@@ -54,13 +54,12 @@ func TestControllerKilledAtEachPoint(t *testing.T) {
 		if v.rare && !tier.IsLong() {
 			continue
 		}
-		entries, of := b.entries(), b
-		if v.direct {
-			entries, of = entries[:1], b.directly()
-		}
-		for _, e := range entries {
+		for _, e := range b.entries() {
+			if v.byManager && e.rpc != "CreateVolume" {
+				continue
+			}
 			for _, k := range []kind{calls, messages} {
-				r := &run{bed: of, t: t, shim: shim, entry: e, variant: v, kind: k}
+				r := &run{bed: b, t: t, shim: shim, entry: e, variant: v, kind: k}
 				if only.MatchString(r.name()) {
 					runs = append(runs, r)
 				}
@@ -218,7 +217,7 @@ func (r *run) under(do func(c csi.ControllerClient, pid int, p *page)) {
 	if _, err := c.GetCapacity(r.t.Context(), &csi.GetCapacityRequest{Parameters: r.params[r.driver]}); err != nil {
 		r.t.Fatal(err)
 	}
-	if r.direct { // direct creation starts with the second volume
+	if r.driver == "cephfs" && !r.byManager && r.entry.rpc == "CreateVolume" { // direct creation starts with the second volume
 		first := &subject{driver: r.driver, name: r.title + " first " + filepath.Base(s.Dir)}
 		if err := errors.Join(r.create(r.t.Context(), c, first), r.delete(r.t.Context(), c, first)); err != nil {
 			r.t.Fatal(err)

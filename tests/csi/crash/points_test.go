@@ -30,7 +30,7 @@ func (k kind) String() string { return map[kind]string{calls: "calls", messages:
 
 // inProcess matches the calls that only prepare or free memory. A kill there is equivalent to a kill at the previous call.
 var inProcess = regexp.MustCompile(
-	`_op_[a-z0-9_]*$|_options_|_cleanup$|^rados_(create|release)_|^rados_buffer_free|^rados_conf_|_list_free$|^rbd_snap_list_end|^rados_ioctx_(create|destroy|set_namespace)$|^rados_set_pool_full_try$|^rados_get_|^rbd_version|^rados_version|^ceph_(userperm|conf|create_from|select|init|mount_perms)`)
+	`_op_[a-z0-9_]*$|_options_|_cleanup$|^rados_(create|release)_|^rados_buffer_free|^rados_conf_|_list_free$|^rbd_snap_list_end|^rados_ioctx_(create|destroy|set_namespace)$|^rados_set_pool_full_try$|^rados_get_|^rbd_version|^rados_version|^ceph_(userperm|conf|create_from|select|init|mount_perms|ll_put)`)
 
 func reaches(name string) bool {
 	return strings.HasSuffix(name, "_operate") || strings.HasSuffix(name, "_operate2") || !inProcess.MatchString(name)

@@ -220,6 +220,7 @@ func TestBrokenCluster(t *testing.T) {
 	t.Run("callers of a cluster that hangs get UNAVAILABLE in time, and a retry afterwards finishes", func(t *testing.T) { hangs(t, b) })
 	t.Run("a manager that answers late does not take the services down", func(t *testing.T) { lateManager(t, b) })
 	t.Run("nor does an MDS that answers late, where volumes are made without the manager", func(t *testing.T) { lateMDS(t, b) })
+	t.Run("a restarted controller evicts the session of its predecessor", func(t *testing.T) { killedWithMount(t, b) })
 	t.Run("a deleted volume's snapshot that was taken by hand keeps its data, and all goes with it", func(t *testing.T) { kept(t, b) })
 	t.Run("a full cluster gives RESOURCE_EXHAUSTED, and volumes can still be deleted", func(t *testing.T) { full(t, b) })
 	t.Run("a copy survives its controller, and ends with a full pool or a deletion", func(t *testing.T) { interruptedCopies(t, b) })
@@ -285,20 +286,35 @@ func lateManager(t *testing.T, b *bed) {
 }
 
 func lateMDS(t *testing.T, b *bed) {
-	back, err := realceph.SwitchDirectly(b.dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := back(); err != nil {
-			t.Error(err)
-		}
-	}()
 	for _, name := range []string{"the manager's", "direct"} {
 		id, _, _ := b.create(t, storage.CephFS, name, time.Minute)
 		b.delete(t, storage.CephFS, id)
 	}
 	lateManager(t, b)
+}
+
+// killedWithMount kills the controller while it still has the mount of its last call.
+func killedWithMount(t *testing.T, b *bed) {
+	b.signal(t, b.pids(t, "csi"), syscall.SIGKILL) // the earlier faults have paused the direct access
+	var id string
+	b.await(t, "serving", func() bool {
+		id, _, _ = b.create(t, storage.CephFS, "killed", time.Minute)
+		return id != ""
+	})
+	pids := b.pids(t, "csi")
+	b.delete(t, storage.CephFS, id)
+	b.signal(t, pids, syscall.SIGSTOP)
+	session := fmt.Sprintf(`"pid": "%d"`, pids[0])
+	hasSession := func() bool { return strings.Contains(b.ceph(t, "tell", "mds.a", "session", "ls"), session) }
+	hadSession := hasSession()
+	b.signal(t, pids, syscall.SIGKILL)
+	if !hadSession {
+		t.Fatal("the controller had no session")
+	}
+	b.await(t, "free of the dead session", func() bool { return !hasSession() }) // the MDS would keep it for five minutes
+	if left := b.left(t); len(left) != 0 {
+		t.Errorf("left %v", left)
+	}
 }
 
 func kept(t *testing.T, b *bed) {

@@ -1,0 +1,77 @@
+package subvolumedir
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"strings"
+	"syscall"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph/libcephfs"
+)
+
+// ownPath matches the metadata of a subvolume that Holdfast has created.
+var ownPath = regexp.MustCompile(`\npath = ` + Root + `/[^/]+/hf-`)
+
+// Sweep frees the space of Holdfast's subvolumes that the module has removed or retired, in all groups. It checks every subvolume. It
+// returns the retired subvolumes in which it found files, because the module keeps those even without snapshots.
+//
+// The module of Ceph 20 fails at a directory whose name is not UTF-8 (cephfs.pyx, rmdir). It then repeats a removed subvolume forever, and
+// purges no other. It forgets the files of a retired one.
+func Sweep(ctx context.Context, volumes libcephfs.Inode) (retired []Subvolume, err error) {
+	_, err = purgeEntries(ctx, volumes, trashDir, isOwnOrPartlyPurged)
+	listErr := eachDirectory(ctx, volumes, func(name string) bool { return !strings.HasPrefix(name, "_") },
+		func(groupName string, group libcephfs.Inode) error {
+			return eachDirectory(ctx, group, func(name string) bool { return strings.HasPrefix(name, "hf-") },
+				func(name string, base libcephfs.Inode) error {
+					hasFiles := false
+					_, purgeErr := purgeEntries(ctx, base, ".trash", func(libcephfs.Inode, string) bool {
+						hasFiles = hasFiles || isRetired(base)
+						return hasFiles
+					})
+					if hasFiles {
+						retired = append(retired, Subvolume{volumes, groupName, name})
+					}
+					err = errors.Join(err, purgeErr)
+					return nil
+				})
+		})
+	return retired, errors.Join(err, listErr)
+}
+
+func isRetired(base libcephfs.Inode) bool {
+	var r references
+	defer r.release()
+	meta, _ := r.readMeta(base)
+	return strings.Contains(meta, "\nstate = snapshot-retained\n")
+}
+
+// isOwnOrPartlyPurged spares the untouched subvolumes of other programs, whose purge an administrator may have paused.
+func isOwnOrPartlyPurged(trash libcephfs.Inode, name string) bool {
+	var r references
+	defer r.release()
+	base, err := r.walk(trash, name)
+	if err != nil {
+		return false
+	}
+	if _, _, err := r.lookup(base, metaFile, syscall.S_IFREG); err != nil {
+		return errors.Is(err, ErrUnknown)
+	}
+	meta, _ := r.readMeta(base)
+	return ownPath.MatchString(meta)
+}
+
+func eachDirectory(ctx context.Context, parent libcephfs.Inode, isChosen func(string) bool, fn func(string, libcephfs.Inode) error) error {
+	return ignoreGone(parent.List(func(name string, isDirectory bool) error {
+		if !isDirectory || !isChosen(name) || ctx.Err() != nil {
+			return ctx.Err()
+		}
+		var r references
+		defer r.release()
+		dir, err := r.walk(parent, name)
+		if err != nil {
+			return ignoreGone(err)
+		}
+		return fn(name, dir)
+	}))
+}
