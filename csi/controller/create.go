@@ -311,8 +311,12 @@ func (s *Server) build(ctx context.Context, site clustermap.Site, held *record.H
 	if err == nil {
 		err = s.discard(ctx, site, held.Record)
 	}
+	// A snapshot of a volume that is being deleted could move to the trash with it.
+	isSourceGone := held.Record.CopiesFiles() && !hasSource && held.Record.Origin.Kind == record.KindVolume
 	switch r := held.Record; {
 	case err != nil:
+	case isSourceGone && !r.Resumed:
+		err = record.ErrUnsure
 	case hasSource && !r.IsOwnCopy(): // Ceph's manager has started it, whose copy would lack attributes
 		r.MarkOwnCopy(true)
 		err = record.ErrUnsure
@@ -321,6 +325,9 @@ func (s *Server) build(ctx context.Context, site clustermap.Site, held *record.H
 	}
 	if !errors.Is(err, record.ErrUnsure) {
 		return err
+	}
+	if isSourceGone {
+		return fault.New(fault.NotFound, "the source of volume %q has been deleted", held.Record.Name)
 	}
 	held.Record.Abandon(newIncarnation())
 	if err := held.Save(ctx); err != nil {

@@ -185,6 +185,9 @@ func (s *Server) withVolumeLeases(
 		return err
 	}
 	defer volume.Release(ctx)
+	if err := checkNotMovingToTrash(volume.Record); err != nil {
+		return err
+	}
 	return volume.Outcome(s.withVolumeLeases(inner, site, members[1:], work))
 }
 

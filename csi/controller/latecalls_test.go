@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -105,5 +106,36 @@ func TestLooksThatFailEnd(t *testing.T) {
 	}
 	if requests < 4 || requests != last {
 		t.Errorf("asked %d times, and on", requests)
+	}
+}
+
+// The deletion of a CephFS volume may still be running after its call has timed out.
+func TestSnapshotOfVolumeMovingToTrashFails(t *testing.T) {
+	for name, request := range map[string]func(*bench) error{
+		"snapshot": func(b *bench) error {
+			_, err := b.CreateSnapshot(t.Context(), b.snapshotRequest("s", b.id("v")))
+			return err
+		},
+		"clone": func(b *bench) error { return b.create(t, b.copyRequest("c", storage.GiB, "", b.id("v"))) },
+	} {
+		b := newBench(t, storage.CephFS, cephtest.NewFake())
+		b.make(t, "v")
+		b.fake.Hook(func(op string) error {
+			if strings.HasPrefix(op, "Subvolumes.EnsureSnapshot ") {
+				return fault.Unavailable
+			}
+			return nil
+		})
+		wantClass(t, request(b), fault.Unavailable) // its record exists now
+		work, held, err := record.NewStore(b.fake.Connect().Objects(record.Pool, "cephfs"), "test").
+			Hold(t.Context(), volumeid.Hash(storage.CephFS, record.KindVolume, "v"))
+		b.must(t, err)
+		held.Record.State = record.Deleting
+		b.must(t, held.Finish(work))
+		held.Release(t.Context())
+		b.fake.Hook(nil)
+		if err := request(b); !errors.Is(err, fault.NotFound) {
+			t.Errorf("the %s of a volume that is being deleted: %v", name, err)
+		}
 	}
 }

@@ -194,11 +194,23 @@ func (s *Server) withVolumeLease(ctx context.Context, site clustermap.Site, r *r
 		return err
 	}
 	defer volume.Release(ctx)
+	if err := checkNotMovingToTrash(volume.Record); err != nil {
+		return err
+	}
 	err = volume.Outcome(work(held))
 	if errors.Is(err, record.ErrCrowded) {
 		s.janitor.scheduleFlatten(site, r.Origin.Volume)
 	}
 	return err
+}
+
+// checkNotMovingToTrash refuses a snapshot of a CephFS volume whose deletion has started. That deletion may still be running without the
+// lease, because calls into CephFS cannot be interrupted.
+func checkNotMovingToTrash(volume *record.Record) error {
+	if volume.Driver == storage.CephFS && volume.State == record.Deleting {
+		return fault.New(fault.NotFound, "volume %q is being deleted", volume.Name)
+	}
+	return nil
 }
 
 // DeleteSnapshot removes a snapshot, and succeeds if the snapshot does not exist. Volumes created from it survive.

@@ -72,7 +72,8 @@ func (s *subvolumes) directly(ctx context.Context, verb, name string, fn func(co
 		"`ceph health detail` shows which: %v", err)
 }
 
-// isOfMount reports whether an error would also hit other subvolumes, unlike an unknown pool or too many snapshots.
+// isOfMount reports whether an error would also hit other subvolumes, unlike an unknown pool or a refused snapshot.
 func isOfMount(err error) bool {
-	return !slices.Contains([]syscall.Errno{0, syscall.EINVAL, syscall.EMLINK, syscall.ENOENT, syscall.EEXIST}, errno(err))
+	ofCall := []syscall.Errno{0, syscall.EINVAL, syscall.EMLINK, syscall.ENOENT, syscall.EEXIST, syscall.EPERM, syscall.EACCES}
+	return !slices.Contains(ofCall, errno(err))
 }

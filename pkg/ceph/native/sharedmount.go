@@ -38,6 +38,7 @@ type volumeMounts struct {
 	// isFormatKnown is set when a new subvolume of the manager had the format that package subvolumedir writes.
 	isFormatKnown atomic.Bool
 	purge, sweep  schedule
+	isPurging     atomic.Bool
 
 	mu          sync.Mutex // also guards the users of each mount
 	current     *sharedMount
@@ -108,7 +109,12 @@ func (v *volumeMounts) serve(s *subvolumes, m *sharedMount) {
 	case <-m.unused:
 		return
 	}
+	slow := time.AfterFunc(s.cluster.dialer.timeouts.Mon, func() {
+		v.log.Warn("the metadata server does not accept the mount, so CephFS volumes are changed through the Ceph manager: " +
+			"check `ceph health detail`, and that the provisioner's Ceph user has caps for mds")
+	})
 	unmount, err := v.mount(s, m, session)
+	slow.Stop()
 	if m.err = classify(err); errors.Is(m.err, fault.NotFound) { // the manager has not created the first group yet
 		v.retire(m)
 	} else if err != nil {

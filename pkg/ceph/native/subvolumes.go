@@ -41,8 +41,10 @@ func (s *subvolumes) mgr(ctx context.Context, prefix, name string, more map[stri
 func (s *subvolumes) Create(ctx context.Context, name string, spec ceph.SubvolumeSpec) (string, error) {
 	mounts := s.mounts()
 	if mounts != nil && mounts.isFormatKnown.Load() {
-		var created string // only read if the function has returned
+		var created string // these are only read if the function has returned
+		isStarted := false
 		err := s.directly(ctx, "create", name, func(ctx context.Context, dir subvolumedir.Subvolume) (err error) {
+			isStarted = true
 			created, err = dir.Create(ctx, spec)
 			return err
 		})
@@ -51,6 +53,11 @@ func (s *subvolumes) Create(ctx context.Context, name string, spec ceph.Subvolum
 		}
 		if !errors.Is(err, errUseManager) {
 			return "", err
+		}
+		if isStarted {
+			if err := s.remove(ctx, subvolumedir.StagedName(name), nil); err != nil && !errors.Is(err, fault.NotFound) {
+				return "", err
+			}
 		}
 	}
 	if err := s.createByManager(ctx, name, spec); err != nil {

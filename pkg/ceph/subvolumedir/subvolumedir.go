@@ -172,14 +172,14 @@ func (r *references) makeDir(parent libcephfs.Inode, name string, mode uint32) (
 // Snapshots lists the subvolume's snapshots.
 func (s Subvolume) Snapshots(ctx context.Context) (names []string, err error) {
 	err = s.with(ctx, func(o *opened) (err error) {
-		names, err = o.snapshots()
+		names, err = o.snapshotsOf(o.base)
 		return err
 	})
 	return names, err
 }
 
-func (o *opened) snapshots() (names []string, err error) {
-	dir, err := o.walk(o.base, ".snap")
+func (r *references) snapshotsOf(base libcephfs.Inode) (names []string, err error) {
+	dir, err := r.walk(base, ".snap")
 	if err != nil {
 		return nil, err
 	}
@@ -195,16 +195,26 @@ func (o *opened) snapshots() (names []string, err error) {
 // Remove moves a subvolume to the module's trash, for Purge. It returns ErrUnknown if the subvolume has snapshots.
 func (s Subvolume) Remove(ctx context.Context) error {
 	return s.with(ctx, func(o *opened) error {
-		if snapshots, err := o.snapshots(); err != nil || len(snapshots) > 0 {
+		if snapshots, err := o.snapshotsOf(o.base); err != nil || len(snapshots) > 0 {
 			return cmp.Or(err, ErrUnknown)
 		}
 		// The module lists there the Ceph users that it has created for the subvolume. It goes first, because nothing else would remove it.
 		if err := s.Volumes.Unlink("_" + s.Group + ":" + s.Name + metaFile); err != nil && !errors.Is(err, syscall.ENOENT) {
 			return err
 		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		if err := s.moveToTrash(o.group, s.Name, o.uuid); err != nil {
 			return err
 		}
-		return s.Volumes.Mount().Sync()
+		if err := s.Volumes.Mount().Sync(); err != nil {
+			return err
+		}
+		// Sync also succeeds if the MDS has dropped the session with the rename. The lookup then reaches the MDS.
+		if _, err := o.walk(o.group, s.Name); !errors.Is(err, ErrUnknown) {
+			return cmp.Or(err, ErrUnknown)
+		}
+		return nil
 	})
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"regexp"
 	"strings"
-	"syscall"
+	"uuid"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph/libcephfs"
 )
@@ -54,11 +54,15 @@ func isOwnOrPartlyPurged(trash libcephfs.Inode, name string) bool {
 	if err != nil {
 		return false
 	}
-	if _, _, err := r.lookup(base, metaFile, syscall.S_IFREG); err != nil {
-		return errors.Is(err, ErrUnknown)
+	if meta, err := r.readMeta(base); err == nil {
+		return ownPath.MatchString(meta)
 	}
-	meta, _ := r.readMeta(base)
-	return ownPath.MatchString(meta)
+	entries := 0 // the module has removed the metadata file if only the directory of the files is left
+	return base.List(func(name string, _ bool) error {
+		entries++
+		_, err := uuid.Parse(name)
+		return err
+	}) == nil && entries == 1
 }
 
 func eachDirectory(ctx context.Context, parent libcephfs.Inode, isChosen func(string) bool, fn func(string, libcephfs.Inode) error) error {

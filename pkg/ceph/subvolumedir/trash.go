@@ -3,6 +3,7 @@ package subvolumedir
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -62,7 +63,7 @@ func purgeEntries(
 				err := removeTree(ctx, trash, name)
 				if errors.Is(err, syscall.ENOTEMPTY) {
 					isLeft.Store(true)
-					return nil
+					return checkNoSnapshots(trash, name)
 				}
 				return ignoreGone(err)
 			})
@@ -71,6 +72,21 @@ func purgeEntries(
 	})
 	err = errors.Join(work.Wait(), ignoreGone(err))
 	return isLeft.Load(), err
+}
+
+// checkNoSnapshots explains why an entry cannot be removed, if a snapshot was taken while it moved to the trash.
+func checkNoSnapshots(trash libcephfs.Inode, name string) error {
+	var r references
+	defer r.release()
+	base, err := r.walk(trash, name)
+	if err != nil {
+		return ignoreGone(err)
+	}
+	if snapshots, _ := r.snapshotsOf(base); len(snapshots) > 0 {
+		return fmt.Errorf("the deleted subvolume %s in %s/%s has the snapshots %v: remove them from its .snap directory to free its space",
+			name, Root, trashDir, snapshots)
+	}
+	return nil
 }
 
 // removeTree follows no symbolic link.
