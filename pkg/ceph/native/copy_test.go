@@ -3,6 +3,7 @@ package native_test
 import (
 	"context"
 	crand "crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -148,7 +149,33 @@ func TestCopyLargerThanCache(t *testing.T) {
 	want := describeTree(t, b.fs, b.root)
 	fatal(t, b.group.EnsureSnapshot(t.Context(), b.source, "s"))
 	removeEntries(t, b.fs, b.root)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	most := make(chan int, 1)
+	go func() { most <- mostCapsOfTarget(ctx, cluster, b.root) }()
 	b.wantCopy(t, want)
+	stop()
+	if n := <-most; n == 0 || n > 8000 { // each one costs the client and the MDS some kilobytes
+		t.Errorf("the copier had the caps of up to %d new files", n)
+	}
+}
+
+// mostCapsOfTarget watches the sessions of the copies in the group of a subvolume until ctx is done.
+func mostCapsOfTarget(ctx context.Context, cluster realceph.Cluster, root string) (most int) {
+	for wait.For(ctx, 200*time.Millisecond) {
+		var sessions []struct {
+			Caps     int                         `json:"num_caps"`
+			Metadata struct{ UUID, Root string } `json:"client_metadata"`
+		}
+		out, _ := cluster.TryTool("ceph", "tell", "mds.a", "session", "ls")
+		_ = json.Unmarshal([]byte(out), &sessions) // the result is 0 if that always fails
+		for _, s := range sessions {
+			if strings.HasSuffix(s.Metadata.UUID, "-target") && strings.HasPrefix(s.Metadata.Root, path.Dir(path.Dir(root))) {
+				most = max(most, s.Caps)
+			}
+		}
+	}
+	return most
 }
 
 func TestCopyHasUnflushedWrites(t *testing.T) {

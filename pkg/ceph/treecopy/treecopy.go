@@ -39,6 +39,9 @@ const (
 const (
 	// fileWorkers is the number of files that are written at a time, and directoryWorkers that of the directories that wait for theirs.
 	fileWorkers, directoryWorkers = 32, 256
+	// syncInterval is the number of entries after which the target is synced. Until then, libcephfs keeps each changed inode in memory, and
+	// the MDS keeps its caps.
+	syncInterval = 2000
 	// maxPending limits the memory for the directories that were found but not finished. Each costs its name and pendingCost bytes, and
 	// an ancestor of the current directory ancestorCost more.
 	maxPending, pendingCost, ancestorCost = 32 << 20, 32, 8 << 10
@@ -59,7 +62,7 @@ type copier struct {
 	directories, files *semaphore.Weighted
 	buffers            *Buffers
 	links              links
-	pending            int // only the reader uses it
+	pending, started   int // only the reader uses them
 }
 
 // directory is a directory of the source, and its copy.
@@ -106,6 +109,7 @@ func (c *copier) walk(ctx context.Context, d *directory) error {
 	var subdirectories []string
 	err := d.from.List(func(name string, isDirectory bool) error {
 		if !isDirectory {
+			c.report(d, name, c.syncIfDue())
 			c.report(d, name, c.startFile(ctx, d, name))
 			return ctx.Err()
 		}
@@ -119,10 +123,18 @@ func (c *copier) walk(ctx context.Context, d *directory) error {
 		if err != nil {
 			break
 		}
+		c.report(d, name, c.syncIfDue())
 		c.report(d, name, c.startDirectory(ctx, d, name))
 		err = ctx.Err()
 	}
 	return err
+}
+
+func (c *copier) syncIfDue() error {
+	if c.started++; c.started%syncInterval != 0 {
+		return nil
+	}
+	return c.to.Mount.Sync()
 }
 
 func (c *copier) startDirectory(ctx context.Context, in *directory, name string) error {
