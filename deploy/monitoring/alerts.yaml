@@ -118,10 +118,10 @@ groups:
         page on disaster recovery before you repair anything.{{ else if eq $labels.code
         "HF-CSI-DOWN" }}The supervisor restarts the service. If the service keeps
         exiting, the log names the reason.{{ else if eq $labels.code "HF-MGR-DOWN"
-        }}The supervisor restarts the manager within seconds. If the manager keeps
-        exiting, its log names the reason.{{ else if eq $labels.code "HF-ADDRESS-LOST"
-        }}Give the machine its old address again, or move the cluster: `holdfast down`,
-        then `holdfast up --ceph-addr NEWADDRESS`.{{ else if eq $labels.code "HF-SHARE-DOWN"
+        }}The manager is restarted automatically. If the manager keeps exiting, its
+        log names the reason.{{ else if eq $labels.code "HF-ADDRESS-LOST" }}Give the
+        machine its old address again, or move the cluster: `holdfast down`, then
+        `holdfast up --ceph-addr NEWADDRESS`.{{ else if eq $labels.code "HF-SHARE-DOWN"
         }}Fix the cause in the message; the servers are restarted automatically. If
         their machine is down, start it, or let another one take over with `holdfast
         share address`. On Kubernetes, they always move.{{ end }}'
@@ -139,15 +139,15 @@ groups:
         else if eq $labels.code "HF-ADDRESS-LOST" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-address-lost{{
         else if eq $labels.code "HF-SHARE-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-share-down{{
         end }}'
-      summary: '{{ if eq $labels.code "HF-MDS-DOWN" }}The metadata server of CephFS
-        is not active, the file system is damaged or missing, or it has fewer servers
-        than its max_mds.{{ else if eq $labels.code "HF-CSI-DOWN" }}A CSI service
-        should be running, but its socket does not respond.{{ else if eq $labels.code
-        "HF-MGR-DOWN" }}No manager daemon is active.{{ else if eq $labels.code "HF-ADDRESS-LOST"
-        }}The machine no longer has the IP address on which the cluster of `holdfast
-        up` listens.{{ else if eq $labels.code "HF-SHARE-DOWN" }}The server of an
-        SMB or NFS share does not respond, is starting, or cannot be checked.{{ end
-        }}'
+      summary: '{{ if eq $labels.code "HF-MDS-DOWN" }}A metadata server of CephFS
+        is not active or does not respond, the file system is damaged, read-only or
+        missing, or it has fewer servers than its max_mds.{{ else if eq $labels.code
+        "HF-CSI-DOWN" }}A CSI service should be running, but its socket does not respond.{{
+        else if eq $labels.code "HF-MGR-DOWN" }}No manager daemon is active.{{ else
+        if eq $labels.code "HF-ADDRESS-LOST" }}The machine no longer has the IP address
+        on which the cluster of `holdfast up` listens.{{ else if eq $labels.code "HF-SHARE-DOWN"
+        }}The server of an SMB or NFS share does not respond, is starting, or cannot
+        be checked.{{ end }}'
     expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-MDS-DOWN|HF-CSI-DOWN|HF-MGR-DOWN|HF-ADDRESS-LOST|HF-SHARE-DOWN"})
       > 0
     for: 5m
@@ -231,25 +231,25 @@ groups:
       severity: warning
   - alert: HoldfastOSDDown
     annotations:
-      fix: '{{ if eq $labels.code "HF-OSD-DOWN" }}The supervisor restarts the OSD.
-        If the OSD keeps exiting, check the free space on the host''s file system
-        and the health of the disk. If the disk is dead, run `holdfast disks list`
-        and `holdfast osd prepare NEWDISK --yes`. When Ceph has copied the data, run
-        `holdfast osd remove ID --yes` for the dead OSD.{{ else if eq $labels.code
-        "HF-MON-DOWN" }}The supervisor restarts the monitor. If the monitor keeps
-        exiting, its log names the reason.{{ else if eq $labels.code "HF-DAEMON-CRASHLOOP"
-        }}Fix the cause that the log names: no disk space, no memory (`dmesg | grep
-        -i oom`), a port that is in use, or a wrong option.{{ else if eq $labels.code
-        "HF-MACHINE-DOWN" }}Start the machine and run `holdfast up` there, or end
-        its maintenance with `holdfast nodes maintenance NAME --end`. If it is lost,
-        run `holdfast nodes remove NAME`; if the others have no quorum without it,
-        run `holdfast rescue` first.{{ else if eq $labels.code "HF-MACHINE-REFUSED"
-        }}If this machine was removed, run `holdfast down --wipe --force` here, wipe
-        its disks, and join it again. Reinstall its system first if a thief had it.{{
-        else if eq $labels.code "HF-OSD-DIVERGED" }}To save that data, move the disks
-        to a machine that cannot reach the cluster, and run `holdfast rescue` there.
-        Otherwise run `holdfast osd remove ID` on its machine, with the token that
-        also wipes the disk, and add the disk with `holdfast osd prepare`.{{ end }}'
+      fix: '{{ if eq $labels.code "HF-OSD-DOWN" }}The OSD is restarted automatically.
+        If it keeps exiting, check the free space on the host''s file system and the
+        health of the disk. If the disk is dead, run `holdfast disks list` and `holdfast
+        osd prepare NEWDISK --yes`. When Ceph has copied the data, run `holdfast osd
+        remove ID --yes` for the dead OSD.{{ else if eq $labels.code "HF-MON-DOWN"
+        }}The monitor is restarted automatically. If the monitor keeps exiting, its
+        log names the reason.{{ else if eq $labels.code "HF-DAEMON-CRASHLOOP" }}Fix
+        the cause that the log names: no disk space, no memory (`dmesg | grep -i oom`),
+        a port that is in use, or a wrong option.{{ else if eq $labels.code "HF-MACHINE-DOWN"
+        }}Start the machine and run `holdfast up` there, or end its maintenance with
+        `holdfast nodes maintenance NAME --end`. If it is lost, run `holdfast nodes
+        remove NAME`; if the others have no quorum without it, run `holdfast rescue`
+        first.{{ else if eq $labels.code "HF-MACHINE-REFUSED" }}If this machine was
+        removed, run `holdfast down --wipe --force` here, wipe its disks, and join
+        it again. Reinstall its system first if a thief had it.{{ else if eq $labels.code
+        "HF-OSD-DIVERGED" }}To save that data, move the disks to a machine that cannot
+        reach the cluster, and run `holdfast rescue` there. Otherwise run `holdfast
+        osd remove ID` on its machine, with the token that also wipes the disk, and
+        add the disk with `holdfast osd prepare`.{{ end }}'
       impact: '{{ if eq $labels.code "HF-OSD-DOWN" }}The copies on this OSD are missing,
         so the data has less redundancy. Writes stop for data that has fewer copies
         left than min_size.{{ else if eq $labels.code "HF-MON-DOWN" }}There is no

@@ -3,6 +3,8 @@ package commands
 import (
 	"context"
 	"encoding/json"
+	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
@@ -28,6 +30,10 @@ type Filesystem struct {
 		Max   int    `json:"max_mds"`
 		Flags int    `json:"flags"`
 		In    []int  `json:"in"` // the file system's ranks
+		// Failed lists the ranks that wait for a server.
+		Failed []int `json:"failed"`
+		// StandbysWanted is the number of standbys and followers below which Ceph warns.
+		StandbysWanted int `json:"standby_count_wanted"`
 		// Stopped lists the former ranks that were shut down cleanly.
 		Stopped []int `json:"stopped"`
 		// Info lists the metadata servers that hold a rank or follow one as standby-replay. Each process has a key of its own.
@@ -83,6 +89,35 @@ func (f Filesystem) ServersOfAllRanks() (names []string) {
 	return names
 }
 
+// CountUnservedRanks counts the ranks that have neither a responsive server nor a follower. Damaged ranks take no server, and do not count.
+func (f Filesystem) CountUnservedRanks() int {
+	unserved := map[int]bool{}
+	for _, rank := range f.MDSMap.Failed {
+		unserved[rank] = true
+	}
+	for _, server := range f.MDSMap.Info {
+		unserved[server.Rank] = true
+	}
+	for _, server := range f.MDSMap.Info {
+		if server.LaggySince == "" {
+			delete(unserved, server.Rank)
+		}
+	}
+	return len(unserved)
+}
+
+// FollowersOfServedRanks returns the sorted names of the standby-replay servers whose rank has an active server.
+func (f Filesystem) FollowersOfServedRanks() (names []string) {
+	servers := slices.Collect(maps.Values(f.MDSMap.Info))
+	for _, server := range servers {
+		if server.isFollowing() && slices.ContainsFunc(servers, func(m MDS) bool { return m.Rank == server.Rank && m.isActive() }) {
+			names = append(names, server.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // IsOnline reports whether a metadata server serves the root directory, which belongs to rank 0.
 func (f Filesystem) IsOnline() bool {
 	for _, server := range f.MDSMap.Info {
@@ -115,6 +150,11 @@ func FSRecover(ctx context.Context, c Conn, name, metadataPool, dataPool string,
 // FSSet changes a setting of a file system, such as max_mds.
 func FSSet(ctx context.Context, c Conn, name, setting, value string) error {
 	return mon(ctx, c, "fs set", args{"fs_name": name, "var": setting, "val": value})
+}
+
+// MDSFail removes a metadata server from the map. If it is running, it restarts as a standby.
+func MDSFail(ctx context.Context, c Conn, name string) error {
+	return mon(ctx, c, "mds fail", args{"role_or_gid": name})
 }
 
 // FSAddDataPool lets a file system store files in another pool.

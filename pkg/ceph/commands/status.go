@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/health/pgstate"
 )
@@ -95,6 +96,13 @@ func CurrentPGs(ctx context.Context, c Conn) (pgs PGSummary, known bool, err err
 
 // HasActiveMDS reports whether some file system has an active metadata server.
 func (s Status) HasActiveMDS() bool { return slices.Contains(s.FSMap.ByRank, Rank{"up:active"}) }
+
+// HasSilentMDS reports whether the server of some rank sends no beacons, and no standby has replaced it. Ceph has no health check for that.
+func (s Status) HasSilentMDS() bool {
+	return slices.ContainsFunc(s.FSMap.ByRank, func(r Rank) bool {
+		return strings.HasSuffix(r.Status, "(laggy or crashed)") && !strings.HasPrefix(r.Status, "up:standby-replay")
+	})
+}
 
 // RanksServe reports whether all ranks of all file systems are stable, meaning that none is starting, recovering or stopping.
 func (s Status) RanksServe() bool {

@@ -3,6 +3,8 @@ package admin
 import (
 	"context"
 	"fmt"
+	"strconv"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
@@ -15,6 +17,30 @@ const ranksKey = "holdfast/ranks-before-upgrade"
 type Ranks struct {
 	Active int  `json:"active"`
 	Replay bool `json:"replay,omitempty"`
+}
+
+// Standbys returns the number of further servers that lets every rank fail over. A follower can take only its own rank.
+func (r Ranks) Standbys() int {
+	if r.Replay {
+		return r.Active
+	}
+	return 1
+}
+
+// ServerIDs names the active servers and the standbys of a file system as Rook does: FS-a to FS-z, then FS-aa.
+func (r Ranks) ServerIDs(filesystem string) (ids []string) {
+	for i := range r.Active + r.Standbys() {
+		ids = append(ids, fmt.Sprintf("%s-%s%c", filesystem, strings.Repeat("a", i/26), 'a'+i%26))
+	}
+	return ids
+}
+
+// ExpectStandbys makes Ceph warn when a file system has fewer standbys than ranks needs.
+func ExpectStandbys(ctx context.Context, c commands.Conn, fs *commands.Filesystem, ranks Ranks) error {
+	if fs.MDSMap.StandbysWanted == ranks.Standbys() {
+		return nil
+	}
+	return commands.FSSet(ctx, c, fs.MDSMap.Name, "standby_count_wanted", strconv.Itoa(ranks.Standbys()))
 }
 
 // RanksOf returns the current settings of a file system.

@@ -159,6 +159,12 @@ func (e Evidence) cephChecks() (list []health.Check) {
 			Message: "some data can be neither read nor written, because too few of its copies are up",
 		})
 	}
+	if e.Snapshot.Status.HasSilentMDS() {
+		list = append(list, health.Check{
+			Code: string(codes.MDSDown), Severity: health.Warn, Action: e.action(codes.MDSDown),
+			Message: "a metadata server does not respond, and no standby has taken over its part of CephFS",
+		})
+	}
 	return list
 }
 

@@ -16,7 +16,7 @@ func OfCeph(code string) Code {
 		return MonDown
 	case "MGR_DOWN":
 		return MgrDown
-	case "FS_DEGRADED", "FS_WITH_FAILED_MDS", "MDS_ALL_DOWN", "MDS_UP_LESS_THAN_MAX", "MDS_DAMAGE":
+	case "FS_DEGRADED", "FS_WITH_FAILED_MDS", "MDS_ALL_DOWN", "MDS_UP_LESS_THAN_MAX", "MDS_DAMAGE", "MDS_READ_ONLY":
 		return MDSDown
 	case "PG_AVAILABILITY":
 		return DataUnavailable

@@ -13,20 +13,20 @@ func daemonTexts() map[Code]Text {
 		MonDown: {
 			Meaning:  "One monitor is missing. The others still have a majority.",
 			Impact:   "There is no impact yet. If one more monitor fails, the cluster stops.",
-			Diagnose: "`holdfast status`; DIR/log/mon.X.log.",
-			Fix:      "The supervisor restarts the monitor. If the monitor keeps exiting, its log names the reason.",
+			Diagnose: "`holdfast status`; DIR/log/mon.X.log, or the log of the monitor's pod.",
+			Fix:      "The monitor is restarted automatically. If the monitor keeps exiting, its log names the reason.",
 			Verify:   "`holdfast status` shows no HF-MON-DOWN.",
 		},
 		MgrDown: {
 			Meaning:  "No manager daemon is active.",
 			Impact:   "Reads and writes work. CephFS volumes cannot be created or deleted, and statistics do not change.",
-			Diagnose: "`holdfast status`; DIR/log/mgr.x.log.",
-			Fix:      "The supervisor restarts the manager within seconds. If the manager keeps exiting, its log names the reason.",
+			Diagnose: "`holdfast status`; DIR/log/mgr.x.log, or the log of the manager's pod.",
+			Fix:      "The manager is restarted automatically. If the manager keeps exiting, its log names the reason.",
 			Verify:   "`holdfast status` shows no HF-MGR-DOWN.",
 		},
 		MDSDown: {
-			Meaning: "The metadata server of CephFS is not active, the file system is damaged or missing, or it has fewer servers " +
-				"than its max_mds.",
+			Meaning: "A metadata server of CephFS is not active or does not respond, the file system is damaged, read-only or missing, " +
+				"or it has fewer servers than its max_mds.",
 			Impact:   "CephFS volumes hang until a server is active again. RBD volumes work.",
 			Diagnose: "`ceph fs status`; DIR/log/mds.a.log.",
 			Fix: "A restart takes a few seconds. If you have run `ceph fs fail`, undo it with `ceph fs set NAME joinable true`. " +
@@ -66,7 +66,7 @@ func osdTexts() map[Code]Text {
 			Impact: "The copies on this OSD are missing, so the data has less redundancy. Writes stop for data that has fewer copies left " +
 				"than min_size.",
 			Diagnose: "`holdfast status` lists the OSDs and their restarts. Also see DIR/log/osd.N.log, and `dmesg` for disk errors.",
-			Fix: "The supervisor restarts the OSD. If the OSD keeps exiting, check the free space on the host's file system and the health " +
+			Fix: "The OSD is restarted automatically. If it keeps exiting, check the free space on the host's file system and the health " +
 				"of the disk. If the disk is dead, run `holdfast disks list` and `holdfast osd prepare NEWDISK --yes`. " +
 				"When Ceph has copied the data, run `holdfast osd remove ID --yes` for the dead OSD.",
 			Verify: "`holdfast status -w` shows all OSDs up and the data redundant.",

@@ -137,7 +137,7 @@ func (f facts) mdsAction() string {
 	for name := range checks {
 		lacksServers = lacksServers && (name == "MDS_UP_LESS_THAN_MAX" || codes.OfCeph(name) != codes.MDSDown)
 	}
-	if !lacksServers || !f.observed.Status.HasActiveMDS() {
+	if !lacksServers || !f.observed.Status.HasActiveMDS() || f.observed.Status.HasSilentMDS() {
 		return ""
 	}
 	return fmt.Sprintf("CephFS works, but max_mds is higher than the number of running metadata servers: if none is expected back, run `%s`",
