@@ -191,11 +191,10 @@ func confirmFinish(cmd *cobra.Command, t *steps.Takeover, given string) (bool, e
 }
 
 func printRookRemains(w io.Writer, r steps.Remains) {
-	if len(r.HelmClasses) > 0 {
-		fmt.Fprintf(w, "These classes still use Rook's drivers. Uninstall their Helm release, and then repeat `takeover finish`:\n  %s\n",
-			strings.Join(r.HelmClasses, "\n  "))
-	}
 	switch {
+	case len(r.HelmClasses) > 0:
+		fmt.Fprintf(w, "These classes still use Rook's drivers:\n  %s\n"+
+			"next: uninstall their Helm release, and then repeat `kubectl holdfast takeover finish`\n", strings.Join(r.HelmClasses, "\n  "))
 	case r.Volumes > 0:
 		fmt.Fprintf(w, "ceph-csi still serves volumes or snapshots (%d), so keep it and Rook's operator chart.\n"+
 			"next: kubectl holdfast takeover volumes\n", r.Volumes)

@@ -92,6 +92,8 @@ func DefaultPolicy(ctx context.Context, c commands.Conn, profile placement.Profi
 	return placement.Policy{Profile: profile, Bytes: max(1, raw/3/storage.Bytes(share))}, nil
 }
 
+const minRecordsPGs = 8
+
 // EnsureRecordsPool runs a plan that creates the pool for the volume records. This is the first pool of a multi-machine cluster. From then
 // on, new OSDs start without a weight, so that only plans move data.
 func EnsureRecordsPool(ctx context.Context, c ceph.Cluster) error {
@@ -102,10 +104,17 @@ func EnsureRecordsPool(ctx context.Context, c ceph.Cluster) error {
 		return err
 	}
 	policy, err := DefaultPolicy(ctx, c, placement.CephFS, RecordsShare) // this profile does not set an application on the pool
-	if err == nil {
-		err = ensurePlannedPool(ctx, c, config.PoolRecords, policy)
-	}
 	if err != nil {
+		return err
+	}
+	known, err := c.Pools(ctx)
+	if err != nil {
+		return fmt.Errorf("list the pools: %w", err)
+	}
+	if slices.ContainsFunc(known, func(p ceph.PoolInfo) bool { return !isInternal(p.Name) }) { // a take-over; its pools have the OSDs' PGs
+		policy.MaxPGs = minRecordsPGs
+	}
+	if err := ensurePlannedPool(ctx, c, config.PoolRecords, policy); err != nil {
 		return err
 	}
 	return enableApplication(ctx, c, config.PoolRecords, RecordsApplication)

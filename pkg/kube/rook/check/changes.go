@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/plural"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 )
 
 func (c *check) listLostFeatures() {
@@ -53,7 +54,9 @@ func (c *check) listLaterChanges() {
 	if len(unmanaged) > 0 {
 		c.Later = append(c.Later, "no object describes these pools, so they stay as they are: "+plural.List(unmanaged, listed))
 	}
-	c.Later = append(c.Later, "Ceph's balancer is turned off, because Holdfast's plans balance the data",
+	c.Later = append(c.Later, "Holdfast creates the pool "+config.PoolRecords+" for its records, whose PGs count towards Ceph's limit",
+		"Rook's toolbox is removed: run `kubectl holdfast ceph`, or set spec.toolbox.enabled",
+		"Ceph's balancer is turned off, because Holdfast's plans balance the data",
 		"plans may propose other numbers of PGs for the pools, and wait for your approval",
 		"Ceph refuses to delete pools (mon_allow_pool_delete), and new OSDs get their weight from Holdfast (osd_crush_initial_weight)")
 }

@@ -33,6 +33,7 @@ func (m *model) check() Report {
 func TestAHealthyClusterHasNoObstacleAndListsItsRestarts(t *testing.T) {
 	m := newModel(t)
 	m.edit("ceph", "osd dump", "fast, size: 3", "fast, size: 4")
+	m.edit("deployments", osd1, "v1.20.6", "v1.21.0")
 	m.edit(pools, "fast", "spec: {", "spec: {deviceClass: nvme, enableRBDStats: true, ")
 	m.edit("storageclasses", "block", "pool: fast", "pool: fast, baseIops: '9'")
 	r := m.check()
@@ -73,6 +74,10 @@ const (
 var changes = []change{
 	{"ceph", "versions", "': 11", "': 10, 'ceph version 20.2.3 (0)': 1", "unhealthy Ceph: its daemons have 2 versions"},
 	{"ceph", "versions", "20.2.4", "19.2.3", "preparation Ceph: it has version 19.2.3"},
+	{"ceph", "versions", "20.2.4", "20.2.3", "preparation Ceph: it has version 20.2.3"},
+	{"networkpolicies", "mds", "app: dns", "app: rook-ceph-mon", "preparation NetworkPolicy mds"},
+	{clusterResource, "lab", "{cephx: {}}", "{cephx: {allowedCiphers: [aes256k]}}", "preparation CephCluster lab: the monitors refuse"},
+	{"deployments", osd1, "v1.20.6", "v2.0.0", "unrecognized Rook: it has written"},
 	{"ceph", "versions", "20.2.4", "20.2.5", "preparation Holdfast's image: it has Ceph 20.2.4"},
 	{"ceph", "versions", "20.2.4", "Development", "unrecognized Ceph: "},
 	{"ceph", "versions", "{overall", "{rbd-mirror: {a: 1}, overall", "unsupported Ceph: it has daemons of the type rbd-mirror"},

@@ -10,7 +10,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/pgstate"
 )
 
-// checkVersions requires the release of Holdfast's image. With another one, there would be no way back.
+// checkVersions requires the exact version of Holdfast's image. Even a point release can use a type of key that older monitors cannot
+// decode, and store a feature that keeps them from returning, as 20.2.4 does.
 func (c *check) checkVersions() {
 	for _, kind := range slices.Sorted(maps.Keys(c.ceph.versions)) {
 		if !slices.Contains([]string{"mon", "mgr", "osd", "mds", "rgw", "overall"}, kind) && len(c.ceph.versions[kind]) > 0 {
@@ -27,12 +28,12 @@ func (c *check) checkVersions() {
 	case err != nil:
 		c.refuse(Unrecognized, "Ceph", "use a released version of Ceph", "%v", err)
 	case c.image.Major == 0: // that is an obstacle already
-	case running.Major < c.image.Major:
-		c.refuse(Preparation, "Ceph", fmt.Sprintf("upgrade it to %d with Rook first", c.image.Major),
-			"it has version %s, and Holdfast's image has %s",
-			running, c.image)
+	case running.Compare(c.image) < 0:
+		c.refuse(Preparation, "Ceph",
+			fmt.Sprintf("upgrade it with Rook first: set spec.cephVersion.image of Rook's CephCluster to an image of Ceph %s", c.image),
+			"it has version %s, and Holdfast's image has %s", running, c.image)
 	case running.Compare(c.image) > 0:
-		c.refuse(Preparation, "Holdfast's image", "use an image with Ceph "+running.String()+" or a later point release",
+		c.refuse(Preparation, "Holdfast's image", "use an image with Ceph "+running.String(),
 			"it has Ceph %s, which is older than the cluster's %s", c.image, running)
 	}
 }

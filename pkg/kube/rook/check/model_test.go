@@ -63,6 +63,8 @@ func newModel(t *testing.T) *model {
 	m.add("cephclients.ceph.rook.io", "app", resource("CephClient", "app", "caps: {mon: allow r}", "cephx: {keyGeneration: 1}"))
 	m.add("storageclasses", "block", "{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: block}, "+
 		"provisioner: storage.rbd.csi.ceph.com, parameters: {clusterID: storage, pool: fast}}")
+	m.add("networkpolicies", "mds", "{metadata: {name: mds}, spec: {podSelector: {matchLabels: {app: rook-ceph-mds}}, "+
+		"egress: [{to: [{podSelector: {matchLabels: {app: dns}}}]}]}}")
 	m.add("operators", "holdfast", "{kind: Deployment, metadata: {name: holdfast-operator, namespace: storage}}")
 	m.add("rook", "operator", "{metadata: {name: rook-ceph-operator, namespace: storage}, spec: {template: {spec: {serviceAccountName: "+
 		"system}}}}")

@@ -3,6 +3,7 @@ package check
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -76,6 +77,12 @@ func (c *check) checkResources() {
 			c.checkResource(o)
 		}
 	}
+	for _, policy := range c.networkPolicies {
+		if policy.namesRooksDaemons() {
+			c.refuse(Preparation, "NetworkPolicy "+policy.Metadata.Name, "remove the policy for the time of the take-over",
+				"it allows connections with Rook's daemons by their labels, and would cut its pods off from Holdfast's")
+		}
+	}
 	for _, o := range slices.Concat(c.resources, c.claims) {
 		c.checkNotDeleted(o.String(), o.Metadata.DeletionTimestamp != "")
 	}
@@ -115,6 +122,11 @@ func (c *check) checkResource(o object) {
 	if r.Spec.CleanupPolicy.Confirmation != "" {
 		c.refuse(Preparation, o.String(), "clear spec.cleanupPolicy.confirmation",
 			"its cleanupPolicy is confirmed, so Rook would erase all disks if the object were deleted")
+	}
+	var cephx struct{ AllowedCiphers []string }
+	if json.Unmarshal(r.Spec.Security.Cephx, &cephx) == nil && len(cephx.AllowedCiphers) > 0 && !slices.Contains(cephx.AllowedCiphers, "aes") {
+		c.refuse(Preparation, o.String(), "add aes to spec.security.cephx.allowedCiphers",
+			"the monitors refuse keys of the type aes, which Holdfast's nodes need for older kernels")
 	}
 	switch {
 	case r.Status.Phase != "Ready":
@@ -171,8 +183,15 @@ func (c *check) rookCluster() rookResource {
 	return c.resourceOf(own[slices.IndexFunc(own, func(o object) bool { return o.Kind == "CephCluster" })]) // Survey requires one
 }
 
-// testedRook is the only release of Rook whose objects and directories are known.
-const testedRook = "v1.20."
+// oldestRook is the minor version of the first release of Rook 1 whose objects and directories are known. A later release passes if the
+// other checks recognize all its objects.
+const oldestRook = 20
+
+func isKnownRook(version string) bool {
+	var minor int
+	_, err := fmt.Sscanf(version, "v1.%d.", &minor)
+	return err == nil && minor >= oldestRook
+}
 
 // knownApps are the values of the label app of Rook's Deployments, without their prefix.
 var knownApps = []string{"mon", "mgr", "osd", "mds", "rgw", "crashcollector", "exporter", "tools"}
@@ -184,9 +203,11 @@ func (c *check) checkDeployments() {
 		case !slices.Contains(knownApps, app):
 			c.refuse(Unrecognized, d.String(), copyInstead, "it is part of Rook's cluster, but Holdfast has no such daemon")
 		case !slices.Contains(knownApps[:5], app):
-		case !strings.HasPrefix(version, testedRook):
-			c.refuse(Preparation, "Rook", "use Rook "+testedRook+"x, and wait until it has updated all daemons",
-				"it has written Deployments with the version %s", cmp.Or(version, "unknown"))
+		case !strings.HasPrefix(version, "v1."):
+			c.refuse(Unrecognized, "Rook", copyInstead, "it has written Deployments with the version %s", cmp.Or(version, "unknown"))
+		case !isKnownRook(version):
+			c.refuse(Preparation, "Rook", fmt.Sprintf("upgrade it to 1.%d or later, and wait until it has updated all daemons", oldestRook),
+				"it has written Deployments with the version %s", version)
 		case len(slices.DeleteFunc(c.daemons(app), func(other deployment) bool { return other.daemonID() != d.daemonID() })) > 1:
 			c.refuse(Unrecognized, d.String(), letRookWork, "another Deployment runs the same daemon")
 		case d.Status.ReadyReplicas == 0:

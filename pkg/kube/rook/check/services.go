@@ -8,6 +8,8 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/kube/rook/state"
+
+	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 )
 
 // checkManagers lists the standby first.
@@ -37,7 +39,7 @@ func (c *check) checkAllListed(kind string, ids []string) {
 
 const filesystemLabel = "rook_file_system"
 
-// checkMetadataServers lists the standbys first. Rook runs one for each active server, and Holdfast one for each file system.
+// checkMetadataServers lists the standbys first. Rook runs one for each active server, and Holdfast only with standby-replay.
 func (c *check) checkMetadataServers() {
 	kept, active := map[string]bool{}, map[string]bool{}
 	for _, fs := range c.ceph.filesystems {
@@ -47,8 +49,8 @@ func (c *check) checkMetadataServers() {
 		} else if fs.Active() != fs.MDSMap.Max {
 			c.refuse(Unhealthy, "file system "+name, waitOrFix, "%d of its %d ranks are active", fs.Active(), fs.MDSMap.Max)
 		}
-		for i := range fs.MDSMap.Max + 1 {
-			kept[fmt.Sprintf("%s-%c", name, 'a'+i)] = true
+		for _, id := range admin.RanksOf(&fs).ServerIDs(name) {
+			kept[id] = true
 		}
 		for server := range maps.Values(fs.MDSMap.Info) {
 			active[server.Name] = server.State == "up:active"
@@ -66,7 +68,7 @@ func (c *check) checkMetadataServers() {
 			restart.Effect = "its file system pauses until a standby has taken over"
 		}
 		if !kept[id] {
-			restart.Effect += "; `finish` removes it, because each file system keeps one standby"
+			restart.Effect += "; `finish` removes it, because a file system without activeStandby keeps one standby"
 		}
 		if active[id] {
 			ranks = append(ranks, restart)

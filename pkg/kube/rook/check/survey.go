@@ -34,7 +34,8 @@ type Cluster struct {
 	// certificates has the keys of each Secret that a gateway names.
 	certificates map[string][]string
 
-	rookOperators []deployment // in all namespaces
+	networkPolicies []networkPolicy
+	rookOperators   []deployment // in all namespaces
 
 	operators, ownClusters []object // Holdfast's, in all namespaces
 	ownIdentity            []string // the keys of the Secret that the take-over would create
@@ -132,6 +133,7 @@ func (s surveyor) readKubernetes(ctx context.Context) {
 	s.deployments = listOf[deployment](ctx, s, "deployments", "--selector=rook_cluster")
 	s.services = listOf[service](ctx, s, "services")
 	s.configMaps = listOf[configMap](ctx, s, "configmaps")
+	s.networkPolicies = listOf[networkPolicy](ctx, s, "networkpolicies")
 	s.nodes = listOf[node](ctx, s, "nodes")
 	s.classes = slices.Concat(listOf[object](ctx, s, "storageclasses"),
 		listOf[object](ctx, s, "volumesnapshotclasses.snapshot.storage.k8s.io"))

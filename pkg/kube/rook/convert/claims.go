@@ -26,7 +26,7 @@ func (c *conversion) convertClaims(spec *node) {
 			}
 		}
 		if encrypt := spec.get("storage", "config", "encryptedDevice"); encrypt.str() == "true" && !set.get("encrypted").isTrue() {
-			c.warn(set, "this set is not encrypted, because config.encryptedDevice applies only to the nodes' disks: set encrypted: true")
+			c.warn(set, "unlike in Rook, config.encryptedDevice also encrypts this set")
 		}
 		templates = append(templates, set.get("volumeClaimTemplates").list()...)
 	}

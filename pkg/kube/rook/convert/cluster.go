@@ -131,7 +131,8 @@ func (c *conversion) convertSecurity(security *node) {
 const noProbes = "Holdfast has its own probes and health checks"
 
 func (c *conversion) convertNetwork(spec *node) {
-	network := spec.get("network")
+	network := spec.ensure("network")
+	network.ensure("connections").ensure("encryption").setDefault("enabled", false) // Holdfast's default differs from Rook's
 	if old := network.get("hostNetwork"); old.isTrue() && slices.Contains([]string{"", "host"}, network.get("provider").str()) {
 		network.put("provider", newScalar(old.at, "host"))
 		c.note(network.take("hostNetwork"), Changed, "it becomes provider: host")

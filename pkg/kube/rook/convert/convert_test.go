@@ -50,6 +50,9 @@ func convert(t *testing.T, input string, options Options) (result Result, output
 	return result, strings.ReplaceAll(string(text), `"`, ""), reportOf(result)
 }
 
+// emptyCluster is the output for a CephCluster without settings.
+const emptyCluster = "spec:{network:{connections:{encryption:{enabled:false}}}}"
+
 func TestInputsKeepTheirMeaning(t *testing.T) {
 	const filter = "cephClusterSpec: {storage: {deviceFilter: sdb}}"
 	for name, c := range map[string]struct{ input, output, note string }{
@@ -91,12 +94,12 @@ func TestInputsKeepTheirMeaning(t *testing.T) {
 		"a pool on SSDs":     {resource("CephBlockPool", "deviceClass: ssd, replicated: {size: 3}"), "deviceClass:ssd", "includes NVMe disks"},
 		"stray values":       {fluxWith("") + "\n---\ntoolbox: {enabled: true}", "toolbox:{enabled:true}", "does not refer to these values"},
 		"no patches": {clusterWith("") + "---\n{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, spec: {patches: []}}",
-			"spec:{}", "not part of"},
+			emptyCluster, "not part of"},
 		"a default min_size":    {clusterWith("cephConfig: {global: {osd_pool_default_min_size: '2'}}"), "", "no effect on Holdfast's pools"},
-		"the operator's values": {clusterWith("") + "---\n{monitoring: {enabled: true}, tolerations: [{}]}", "spec:{}", "Rook's operator"},
+		"the operator's values": {clusterWith("") + "---\n{monitoring: {enabled: true}, tolerations: [{}]}", emptyCluster, "Rook's operator"},
 		"two address ranges": {clusterWith("network: {provider: host, addressRanges: {public: [10.0.0.0/24]}}, " +
 			"cephConfig: {global: {public_network: 10.9.0.0/24}}"), "public:[10.9.0.0/24]", "these ranges are replaced"},
-		"Rook wipes other OSDs": {clusterWith("cleanupPolicy: {wipeDevicesFromOtherClusters: true}"), "spec:{}", "turn this off in Rook"},
+		"Rook wipes other OSDs": {clusterWith("cleanupPolicy: {wipeDevicesFromOtherClusters: true}"), emptyCluster, "turn this off in Rook"},
 		"a bucket claim":        {clusterWith("") + "---\n{apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucketClaim}", "", "replace Rook's"},
 		"the toolbox": {clusterWith("") + "---\n{apiVersion: apps/v1, kind: Deployment, metadata: {name: rook-ceph-tools}}",
 			"toolbox:{enabled:true}", ""},

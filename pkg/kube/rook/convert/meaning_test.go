@@ -32,7 +32,9 @@ func TestNothingDiffersFromRookWithoutALine(t *testing.T) {
 		"the pool of NFS":   {store + namedPool("nfs", "name: .nfs"), "", "the pool .nfs belongs to Ceph"},
 		"a class of NFS": {store + "\n---\n{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: n}, " +
 			"provisioner: rook-ceph.nfs.csi.ceph.com}", "", "no CSI driver for NFS"},
-		"a set and config":     {deviceSetWith("config: {encryptedDevice: 'true'}", ""), "name:a", "this set is not encrypted"},
+		"a Service of NFS": {clusterWith("") + "\n---\n{apiVersion: v1, kind: Service, metadata: {name: nfs}, " +
+			"spec: {selector: {app: rook-ceph-nfs}}}", "CephCluster", "create a Share"},
+		"a set and config":     {deviceSetWith("config: {encryptedDevice: 'true'}", ""), "name:a", "also encrypts this set"},
 		"the label of claims":  {spreadBy("matchExpressions: [{key: ceph.rook.io/pvc, operator: Exists}]"), "key:holdfast.io/device-set", ""},
 		"the label of a set":   {spreadBy("matchLabels: {ceph.rook.io/DeviceSet: a}"), "{holdfast.io/device-set:a}", ""},
 		"one of Rook's claims": {spreadBy("matchLabels: {ceph.rook.io/pvc: a}"), "name:a", "no Holdfast pod has the label"},
@@ -47,12 +49,12 @@ func TestNothingDiffersFromRookWithoutALine(t *testing.T) {
 		"a store's other pools": {store + namedPool("log", "name: one.rgw.log, replicated: {size: 3}"), "[[{apiVersion:holdfast.io/v1alpha1," +
 			"kind:CephObjectStore", "layout of the store's metadataPool"},
 		"ratios in ceph.conf": {clusterWith("storage: {fullRatio: 0.9}, cephConfig: {global: {mon_osd_full_ratio: '.8', " +
-			"mon_osd_nearfull_ratio: '.7'}}"), "spec:{storage:{fullRatio:0.9,nearFullRatio:0.7}}", "becomes storage.nearFullRatio"},
-		"a module that the image lacks": {clusterWith("mgr: {modules: [{name: diskprediction_local, enabled: true}]}"), "spec:{}",
+			"mon_osd_nearfull_ratio: '.7'}}"), "storage:{fullRatio:0.9,nearFullRatio:0.7}}", "becomes storage.nearFullRatio"},
+		"a module that the image lacks": {clusterWith("mgr: {modules: [{name: diskprediction_local, enabled: true}]}"), emptyCluster,
 			"image lacks"},
 		"a filter that selects nothing": {disksWith("deviceFilter: ^/dev/sdb"), "deviceFilter:^/dev/sdb", "selects no disk"},
-		"a misspelled field":            {clusterWith("dashoard: {enabled: true}"), "spec:{}", "it probably means dashboard"},
-		"a misplaced field":             {clusterWith("mon: {modules: [{name: stats}]}"), "spec:{}", "it probably means spec.mgr.modules"},
+		"a misspelled field":            {clusterWith("dashoard: {enabled: true}"), emptyCluster, "it probably means dashboard"},
+		"a misplaced field":             {clusterWith("mon: {modules: [{name: stats}]}"), emptyCluster, "it probably means spec.mgr.modules"},
 		"two monitors":                  {clusterWith("mon: {count: 2}, " + disks), "mon:{count:3}", "warning: spec.mon.count"},
 		"one monitor that may share its node": {clusterWith("mon: {count: 1, allowMultiplePerNode: true}, network: {provider: host}"),
 			"allowMultiplePerNode:true", ""},
@@ -86,7 +88,7 @@ func TestNothingDiffersFromRookWithoutALine(t *testing.T) {
 		"placement.all and gateways": {clusterWith("placement: {all: "+affinity("a")+"}") + store, "rgw:{nodeAffinity:{}}", "added and empty"},
 		"tolerations and gateways": {clusterWith("placement: {all: {tolerations: [{key: a}]}}") + store, "",
 			"also applies to metadata servers"},
-		"a cluster's gateways": {clusterWith("resources: {rgw: {limits: {memory: 1Gi}}}"), "spec:{}", "set it in spec.gateway"},
+		"a cluster's gateways": {clusterWith("resources: {rgw: {limits: {memory: 1Gi}}}"), emptyCluster, "set it in spec.gateway"},
 		"a class of group snapshots": {store + "---\n{apiVersion: a/v1, kind: VolumeGroupSnapshotClass, driver: rook-ceph.rbd.csi.ceph.com}", "",
 			"Holdfast installs its own"},
 		"another class of Rook's drivers": {store + "---\n{apiVersion: a/v1, kind: VolumeSnapshotClass, driver: rook-ceph.nfs.csi.ceph.com}", "",

@@ -134,9 +134,10 @@ func unwrap(values *node) *node {
 
 func (c *conversion) skip(document *node) {
 	kind, name := document.get("kind").str(), document.get("metadata", "name").str()
-	namesService, namesChart := false, isRookish(document)
+	namesService, namesNFS, namesChart := false, false, isRookish(document)
 	document.get("spec").walk(func(n *node) {
 		namesService = namesService || strings.HasPrefix(n.str(), "rook-ceph-")
+		namesNFS = namesNFS || strings.HasPrefix(n.str(), "rook-ceph-nfs")
 		namesChart = namesChart || strings.Contains(n.str(), clusterChart)
 	})
 	switch {
@@ -148,6 +149,8 @@ func (c *conversion) skip(document *node) {
 	case changesObjects(document):
 		c.refuse(document, "this %s changes or adds objects: convert the output of `kustomize build` (for Flux, "+
 			"`flux build kustomization`), or the live objects", kind)
+	case namesNFS && kind == "Service":
+		c.warn(document, "Service %s is skipped: create a Share, which has a Service of its own (docs/guides/shares-kubernetes.md)", name)
 	case namesService && slices.Contains([]string{"Ingress", "HTTPRoute", "Service"}, kind):
 		c.warn(document, "%s %s is skipped: write one for Holdfast's Service CLUSTER-rgw-STORE, or for CLUSTER-ui, which also needs "+
 			"spec.ui.url (docs/guides/web-page-kubernetes.md)", kind, name)

@@ -23,6 +23,8 @@ spec:
     count: 3
   network:
     connections:
+      encryption:
+        enabled: false
       requireMsgr2: true
     provider: host
   resources:

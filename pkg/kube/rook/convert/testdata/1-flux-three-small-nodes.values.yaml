@@ -37,6 +37,8 @@ cephClusterSpec:
     count: 3
   network:
     connections:
+      encryption:
+        enabled: false
       requireMsgr2: true
     provider: host
   resources:

@@ -23,6 +23,10 @@ spec:
           requests:
             storage: 10Gi
         storageClassName: local
+  network:
+    connections:
+      encryption:
+        enabled: false
   priorityClassNames:
     mgr: system-cluster-critical
     mon: system-node-critical

@@ -14,6 +14,10 @@ cephClusterSpec:
           requests:
             storage: 10Gi
         storageClassName: local
+  network:
+    connections:
+      encryption:
+        enabled: false
   priorityClassNames:
     mgr: system-cluster-critical
     mon: system-node-critical

@@ -17,6 +17,10 @@ spec:
     enabled: true
   mon:
     count: 3
+  network:
+    connections:
+      encryption:
+        enabled: false
   resources:
     mgr:
       limits:

@@ -24,6 +24,10 @@ cephClusterSpec:
     enabled: true
   mon:
     count: 3
+  network:
+    connections:
+      encryption:
+        enabled: false
   resources:
     mgr:
       limits:

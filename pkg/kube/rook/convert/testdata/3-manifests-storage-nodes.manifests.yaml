@@ -12,6 +12,10 @@ spec:
     count: 2
   mon:
     count: 3
+  network:
+    connections:
+      encryption:
+        enabled: false
   placement:
     all:
       nodeAffinity:

@@ -3,6 +3,10 @@ cephClusterSpec:
     count: 2
   mon:
     count: 3
+  network:
+    connections:
+      encryption:
+        enabled: false
   placement:
     all:
       nodeAffinity:

@@ -25,6 +25,9 @@ cephClusterSpec:
       - 198.51.100.0/24
       public:
       - 192.0.2.0/24
+    connections:
+      encryption:
+        enabled: false
     provider: host
   placement:
     mon:

@@ -10,6 +10,10 @@ metadata:
 spec:
   mon:
     count: 3
+  network:
+    connections:
+      encryption:
+        enabled: false
   storage:
     config:
       databaseSizeMB: "61440"

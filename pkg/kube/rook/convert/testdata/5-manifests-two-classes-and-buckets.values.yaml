@@ -1,6 +1,10 @@
 cephClusterSpec:
   mon:
     count: 3
+  network:
+    connections:
+      encryption:
+        enabled: false
   storage:
     config:
       databaseSizeMB: "61440"

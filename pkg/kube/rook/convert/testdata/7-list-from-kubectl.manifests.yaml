@@ -31,6 +31,9 @@ spec:
     addressRanges:
       public:
       - 192.0.2.0/24
+    connections:
+      encryption:
+        enabled: false
     provider: host
   storage:
     deviceFilter: ^nvme[1-9]n1$

@@ -40,6 +40,9 @@ cephClusterSpec:
     addressRanges:
       public:
       - 192.0.2.0/24
+    connections:
+      encryption:
+        enabled: false
     provider: host
   storage:
     deviceFilter: ^nvme[1-9]n1$

@@ -12,6 +12,10 @@ spec:
     enabled: true
   mon:
     count: 3
+  network:
+    connections:
+      encryption:
+        enabled: false
   resources:
     osd:
       limits:

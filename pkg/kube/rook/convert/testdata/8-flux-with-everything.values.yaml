@@ -26,6 +26,10 @@ cephClusterSpec:
     enabled: true
   mon:
     count: 3
+  network:
+    connections:
+      encryption:
+        enabled: false
   resources:
     osd:
       limits:

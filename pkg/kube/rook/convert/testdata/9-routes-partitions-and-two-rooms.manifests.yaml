@@ -13,6 +13,10 @@ spec:
     port: 7000
   mon:
     count: 3
+  network:
+    connections:
+      encryption:
+        enabled: false
   resources:
     mgr:
       limits:

@@ -24,6 +24,10 @@ cephClusterSpec:
     port: 7000
   mon:
     count: 3
+  network:
+    connections:
+      encryption:
+        enabled: false
   resources:
     mgr:
       limits:
