@@ -70,7 +70,7 @@ rules:
     resources: [persistentvolumeclaims]
     verbs: [get, list, create, delete]
   - apiGroups: [""]
-    resources: [persistentvolumes] # to bind a restored volume to its claim, and to have temporary volumes deleted
+    resources: [persistentvolumes] # to bind a restored volume to its claim, to have temporary volumes deleted, and to retain OSDs
     verbs: [patch]
   - apiGroups: [batch]
     resources: [jobs]
@@ -462,7 +462,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata: {name: holdfast-backup-jobs}
 spec: {policyName: holdfast-backup-jobs, validationActions: [Deny]}
 ---
-# The operator changes only the volumes of its temporary claims, and cannot move a volume to another namespace.
+# The operator changes only the volumes of its temporary claims, and the reclaim policy of those in its own namespace. It cannot
+# move a volume to another namespace.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: holdfast-backup-volumes}
@@ -476,8 +477,11 @@ spec:
   validations:
     - expression: >-
         oldObject.spec.?claimRef.?name.orValue('').startsWith('holdfast-run-') &&
-        object.spec.?claimRef.?namespace.orValue('') == oldObject.spec.claimRef.namespace
-      message: Holdfast's operator may change only the volumes of its temporary claims, within their namespace
+        object.spec.?claimRef.?namespace.orValue('') == oldObject.spec.claimRef.namespace ||
+        request.userInfo.username == 'system:serviceaccount:' + oldObject.spec.?claimRef.?namespace.orValue('') + ':holdfast-operator' &&
+        object.spec.?claimRef == oldObject.spec.?claimRef && (object.spec.persistentVolumeReclaimPolicy == 'Retain' ||
+        'holdfast.io/retained-for' in oldObject.metadata.?labels.orValue({}))
+      message: Holdfast's operator may change only the volumes of its temporary claims, within their namespace, and retain those of its OSDs
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -684,10 +684,11 @@ spec:
                       encryption:
                         default: {}
                         description: Encryption encrypts all connections between daemons
-                          and with clients. It needs Linux 5.11 on the nodes.
+                          and with clients. Kernel mounts then need Linux 5.11.
                         properties:
                           enabled:
-                            default: false
+                            description: Enabled is true by default for a new cluster.
+                              An existing cluster keeps its setting.
                             type: boolean
                             x-kubernetes-validations:
                             - message: 'spec.network.connections.encryption.enabled:
@@ -2354,8 +2355,8 @@ spec:
                         [''true'', ''false'']'
                   defaultMatch:
                     description: |-
-                      DefaultMatch is the Helm chart's selector for values that select no disks. In a cluster that was created with it and has kept it, it
-                      takes the place of Match and UseAllDevices. In any other cluster it has no effect.
+                      DefaultMatch is set by the Helm chart for values that select no disks. It has an effect only in a cluster that has always taken its
+                      disks by this selector.
                     maxLength: 1000
                     type: string
                   deviceFilter:

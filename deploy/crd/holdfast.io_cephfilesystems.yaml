@@ -716,7 +716,7 @@ spec:
               metadataServer:
                 default: {}
                 description: MetadataServerSpec is the desired state of the metadata
-                  servers. There is always one additional standby.
+                  servers. One more runs as a standby.
                 properties:
                   activeCount:
                     default: 1
@@ -725,8 +725,8 @@ spec:
                     - message: 'spec.metadataServer.activeCount: want 1 to 16'
                       rule: self >= 1 && self <= 16
                   activeStandby:
-                    description: ActiveStandby makes the standbys follow the journals
-                      of the active servers, so that they take over faster.
+                    description: ActiveStandby runs a standby for each active server,
+                      which follows its journal and so takes over faster.
                     type: boolean
                   annotations:
                     additionalProperties:

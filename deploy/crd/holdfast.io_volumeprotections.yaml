@@ -676,6 +676,148 @@ spec:
                       for which a test has finished or failed.
                     type: string
                 type: object
+              retention:
+                description: RetentionStatus has the rules by which snapshots and
+                  backups expire. A shorter rule in the spec takes effect after a
+                  week.
+                properties:
+                  backups:
+                    description: |-
+                      RetentionRule is the number of hours, days, weeks, months and years of which one item is kept. The shortest of these periods is also the
+                      schedule. Periods are in UTC.
+                    properties:
+                      daily:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                      hourly:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                      monthly:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                      weekly:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                      yearly:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'want the number to keep for at least one period, as
+                        in {daily: 7}'
+                      rule: self.?hourly.orValue(0) + self.?daily.orValue(0) + self.?weekly.orValue(0)
+                        + self.?monthly.orValue(0) + self.?yearly.orValue(0) > 0
+                  next:
+                    description: RetentionRules are the rules for snapshots and for
+                      backups.
+                    properties:
+                      backups:
+                        description: |-
+                          RetentionRule is the number of hours, days, weeks, months and years of which one item is kept. The shortest of these periods is also the
+                          schedule. Periods are in UTC.
+                        properties:
+                          daily:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                          hourly:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                          monthly:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                          weekly:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                          yearly:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                        type: object
+                        x-kubernetes-validations:
+                        - message: 'want the number to keep for at least one period,
+                            as in {daily: 7}'
+                          rule: self.?hourly.orValue(0) + self.?daily.orValue(0) +
+                            self.?weekly.orValue(0) + self.?monthly.orValue(0) + self.?yearly.orValue(0)
+                            > 0
+                      snapshots:
+                        description: |-
+                          RetentionRule is the number of hours, days, weeks, months and years of which one item is kept. The shortest of these periods is also the
+                          schedule. Periods are in UTC.
+                        properties:
+                          daily:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                          hourly:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                          monthly:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                          weekly:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                          yearly:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                        type: object
+                        x-kubernetes-validations:
+                        - message: 'want the number to keep for at least one period,
+                            as in {daily: 7}'
+                          rule: self.?hourly.orValue(0) + self.?daily.orValue(0) +
+                            self.?weekly.orValue(0) + self.?monthly.orValue(0) + self.?yearly.orValue(0)
+                            > 0
+                    type: object
+                  snapshots:
+                    description: |-
+                      RetentionRule is the number of hours, days, weeks, months and years of which one item is kept. The shortest of these periods is also the
+                      schedule. Periods are in UTC.
+                    properties:
+                      daily:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                      hourly:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                      monthly:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                      weekly:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                      yearly:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'want the number to keep for at least one period, as
+                        in {daily: 7}'
+                      rule: self.?hourly.orValue(0) + self.?daily.orValue(0) + self.?weekly.orValue(0)
+                        + self.?monthly.orValue(0) + self.?yearly.orValue(0) > 0
+                  until:
+                    description: Until is the time at which the shorter rules in Next
+                      take effect.
+                    format: date-time
+                    type: string
+                type: object
               run:
                 description: Run is the backup or test in progress. One runs at a
                   time.

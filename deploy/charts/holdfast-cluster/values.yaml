@@ -6,8 +6,7 @@ annotations: {} # of the CephCluster
 labels: {}
 
 # The spec of the CephCluster: see docs/reference/operator-reference.md. The default has three monitors.
-# WITHOUT THE KEY storage, EVERY BLANK DISK OF AT LEAST 100 GB BECOMES AN OSD. With it, only the disks that you select do.
-# After an upgrade without it, further disks wait for your approval.
+# Without the key storage, blank disks wait for your approval: `kubectl holdfast status` shows the command.
 cephClusterSpec: {}
 #  dashboard: {enabled: true}
 #  storage:

@@ -9,10 +9,11 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ceph/go-ceph/cephfs"
+
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
-	"github.com/holdfast-storage/holdfast/pkg/ceph/subvolumedir"
 )
 
 const mdsPollInterval = 250 * time.Millisecond
@@ -35,8 +36,24 @@ func (c *cluster) awaitMDS(ctx context.Context, filesystem string) error {
 	})
 }
 
-// MountedBy asks every rank, because a client connects only to those that it needs.
 func (s *subvolumes) MountedBy(ctx context.Context, dir string) (hosts []string, err error) {
+	sessions, err := s.sessions(ctx)
+	for _, session := range sessions {
+		if session.HasMounted(dir) {
+			hosts = append(hosts, session.Host())
+		}
+	}
+	return hosts, err
+}
+
+// HasFuseClients reports whether ceph-fuse has mounted the file system.
+func (s *subvolumes) HasFuseClients(ctx context.Context) (bool, error) {
+	sessions, err := s.sessions(ctx)
+	return slices.ContainsFunc(sessions, func(s commands.MDSSession) bool { return s.Metadata.MountPoint != "" }), err
+}
+
+// sessions queries every rank, because a client connects only to those that it needs.
+func (s *subvolumes) sessions(ctx context.Context) (list []commands.MDSSession, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cluster.dialer.timeouts.Mon)
 	defer cancel()
 	all, err := commands.FSDump(ctx, s.cluster)
@@ -52,13 +69,9 @@ func (s *subvolumes) MountedBy(ctx context.Context, dir string) (hosts []string,
 		if err != nil {
 			return nil, err
 		}
-		for _, session := range sessions {
-			if session.HasMounted(dir) {
-				hosts = append(hosts, session.Host())
-			}
-		}
+		list = append(list, sessions...)
 	}
-	return hosts, nil
+	return list, nil
 }
 
 // tellMDS takes a server's name, because libcephfs aborts the process for a rank that has just failed (MDSMap::get_info).
@@ -68,11 +81,14 @@ func (s *subvolumes) tellMDS(ctx context.Context, server, prefix string) ([]byte
 		return nil, err
 	}
 	return call(ctx, s.cluster, fmt.Sprintf("command %q of mds.%s", prefix, server), func() ([]byte, error) {
-		fs, err := s.mountAt(subvolumedir.Root, comparingCache) // the size also applies to the connection's other mounts
+		fs, err := cephfs.CreateFromRados(s.cluster.conn) // it is not mounted, so it gets no caps that could block other clients
 		if err != nil {
 			return nil, err
 		}
-		defer unmount(fs)
+		defer fs.Release() //nolint:errcheck // it fails only for a mount
+		if err := fs.Init(); err != nil {
+			return nil, err
+		}
 		out, status, err := fs.MdsCommand(server, [][]byte{line})
 		if errno(err) == syscall.ENOENT {
 			return nil, fault.New(fault.Unavailable, "the metadata server has just failed: repeat the command")

@@ -33,10 +33,12 @@ type Duty string
 // The duties.
 const (
 	RepeerLaggyPGs      Duty = "repeer laggy PGs"
+	FailOverRanks       Duty = "find a metadata server for a rank of CephFS"
 	ResetFullRatio      Duty = "restore the full ratio"
 	FitReserve          Duty = "fit the full ratios to the cluster's size"
 	RepairDamage        Duty = "repair the damage that a scrub has found"
 	ReserveSnapshots    Duty = "reserve snapshots for backups and mirrors"
+	ProtectFuseClients  Duty = "configure the MDS for ceph-fuse"
 	RecreateFilesystem  Duty = "recreate the removed file system"
 	RestartStuckMonitor Duty = "restart the monitor with a stuck operation"
 	CompleteUpgrade     Duty = "finish the upgrade"
@@ -50,9 +52,11 @@ var duties = []struct {
 	run      func(*Upkeep, context.Context, Round) error
 }{
 	{RepeerLaggyPGs, true, (*Upkeep).repeerLaggyPGs},
+	{FailOverRanks, true, (*Upkeep).failOverRanks},
 	{ResetFullRatio, false, (*Upkeep).resetFullRatio},
 	{FitReserve, false, (*Upkeep).fitReserve},
 	{ReserveSnapshots, false, (*Upkeep).reserveSnapshots},
+	{ProtectFuseClients, false, (*Upkeep).protectFuseClients},
 	{RecreateFilesystem, false, (*Upkeep).recreateFilesystem},
 	{RestartStuckMonitor, false, (*Upkeep).restartStuckMonitor},
 	{CompleteUpgrade, false, (*Upkeep).completeUpgrade},
@@ -93,11 +97,14 @@ type Upkeep struct {
 
 	laggy    admin.LaggyRepair
 	hasLaggy atomic.Bool
+	ranks    admin.RankFailover
 	damage   admin.ScrubRepair
 
 	ratioChecked      time.Time
 	reserveChecked    time.Time
 	damageChecked     time.Time
+	repliesChecked    time.Time
+	hasDurableReplies bool
 	hasSnapshotRoom   bool
 	filesystemChecked time.Time
 	filesystemMissing time.Time // zero while it exists
@@ -152,6 +159,14 @@ func (u *Upkeep) repeerLaggyPGs(ctx context.Context, round Round) error {
 	check, err := u.laggy.Run(ctx, round.Ceph, round.Seen)
 	check.Log(u.Log)
 	u.hasLaggy.Store(u.laggy.Waiting())
+	return err
+}
+
+func (u *Upkeep) failOverRanks(ctx context.Context, round Round) error {
+	servers, err := u.ranks.Run(ctx, round.Ceph, round.Seen)
+	if len(servers) > 0 {
+		u.Log.Warn("restarted standby-replay servers, so that they take over ranks without a server", "servers", servers)
+	}
 	return err
 }
 

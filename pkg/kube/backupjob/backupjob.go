@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/restic"
+	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/changes"
@@ -51,6 +52,7 @@ type Request struct {
 	RepositoryID string `json:"repositoryID,omitempty"`
 
 	Backup    backup.Backup     `json:"backup,omitzero"`     // to save
+	Keep      retention.Rule    `json:"keep,omitzero"`       // the rule by which the volume's backups expire
 	KeepAll   bool              `json:"keepAll,omitempty"`   // the repository is damaged; see backup.Policy
 	Tested    map[string]string `json:"tested,omitempty"`    // the IDs of the backups to test, by claim
 	Full      bool              `json:"full,omitempty"`      // the test reads all data

@@ -38,7 +38,7 @@ func (j *job) save(ctx context.Context) (err error) {
 	}
 	result, err := backup.Save(ctx, j.repo, backup.Request{
 		Backup: b, Source: source, Progress: j.logProgress, Snapshot: j.Snapshot, Changes: j.changes,
-		Policy: func() backup.Policy { return backup.Policy{Keep: b.Volume.Backups, Damaged: j.KeepAll} },
+		Policy: func() backup.Policy { return backup.Policy{Keep: j.Keep, Damaged: j.KeepAll} },
 	})
 	if errors.Is(err, restic.ErrUnreadable) && os.Geteuid() != 0 {
 		return fmt.Errorf("as user %d (spec.job.runAs), %w", os.Geteuid(), err)

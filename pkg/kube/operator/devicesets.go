@@ -106,9 +106,6 @@ func (d deviceSets) reconcile(ctx context.Context, status *v1alpha1.CephClusterS
 	for _, text := range result.Warnings {
 		status.Warnings = append(status.Warnings, field+text)
 	}
-	if spec.Encrypted() && slices.ContainsFunc(spec.DeviceSets, func(s v1alpha1.DeviceSet) bool { return !s.Encrypted }) {
-		status.Warnings = append(status.Warnings, field+"config.encryptedDevice applies only to the nodes' disks: set encrypted in each set")
-	}
 	return conditions.JoinTasks(tasks...), cmp.Or(result.Refusal, err)
 }
 
@@ -137,7 +134,7 @@ func (d deviceSets) run(ctx context.Context) error {
 	defer api.Close()
 	result, err := (&devicesets.Controller{
 		Owner: claimOwner(d.Client, d.objects), Ceph: reached, Planner: claimPlanner{d, api}, Sets: d.cluster.Spec.Storage.DeviceSets,
-		Approved: approval.Tokens(d.cluster.Annotations), Log: d.log, Token: approval.TokenOf,
+		Approved: approval.Tokens(d.cluster.Annotations), Log: d.log, Token: approval.TokenOf, Encrypt: d.cluster.Spec.Storage.Encrypted(),
 		ReadSets: func(ctx context.Context) ([]v1alpha1.DeviceSet, error) {
 			return readDeviceSets(ctx, d.Client, d.cluster)
 		},

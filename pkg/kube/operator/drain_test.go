@@ -62,7 +62,8 @@ func (b *realBed) testDrains(t *testing.T) {
 		d.Nodes = nil
 		for _, name := range cordoned {
 			name, anyway := strings.CutSuffix(name, "!")
-			d.Nodes = append(d.Nodes, decide.Node{Name: name, Cordoned: true, Anyway: anyway})
+			name, autoscaled := strings.CutSuffix(name, "~")
+			d.Nodes = append(d.Nodes, decide.Node{Name: name, Cordoned: true, Anyway: anyway, Autoscaled: autoscaled})
 		}
 		now = now.Add(after)
 		if err := d.Reconcile(t.Context(), now); err != nil {
@@ -95,6 +96,10 @@ func (b *realBed) testDrains(t *testing.T) {
 		t.Error(message)
 	}
 	is("without a cordon", "", false)
+	if message := look(time.Second, "other~"); !strings.Contains(message, "an autoscaler would delete the node with the data of osd.2") {
+		t.Error(message)
+	}
+	is("an autoscaler's taint", "", false)
 	if message := look(time.Second, "other"); !strings.Contains(message, "other may be drained") {
 		t.Error(message)
 	}

@@ -3,9 +3,11 @@ package operator
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +18,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/control/admin"
+	"github.com/holdfast-storage/holdfast/pkg/control/rollout"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout/decide"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/observe"
@@ -40,7 +44,7 @@ func (b *realBed) testMDSUpgrade(t *testing.T) {
 	s := *b.site
 	b.observer.Assume(name, operatortest.Observed("a"))
 	defer b.observer.Forget(name)
-	images := map[string]string{} // by server
+	images, servers := map[string]string{}, map[string]*os.Process{} // by server
 	for _, image := range []string{"old", "new"} {
 		s.Builder.Image = image
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -51,9 +55,10 @@ func (b *realBed) testMDSUpgrade(t *testing.T) {
 				return false, err
 			}
 			waits = b.resources.EnsureFilesystem(ctx, &s, fs)
-			done := b.runMetadataServers(t, images, image, before)
+			done := b.runMetadataServers(t, images, servers, image, before)
 			status := b.ceph.Tool(t, "ceph", "status", "--format=json")
-			return done && waits == nil && before.Active() == 2 && strings.Contains(status, "up:standby-replay"), nil
+			return done && waits == nil && before.Active() == 2 && strings.Count(status, "up:standby-replay") == 2 &&
+				before.MDSMap.StandbysWanted == 2, nil
 		})
 		cancel()
 		if err != nil {
@@ -63,7 +68,52 @@ func (b *realBed) testMDSUpgrade(t *testing.T) {
 			t.Error("a server in standby-replay keeps all daemons from restarting")
 		}
 	}
+	b.loseRankWithFollower(t, servers)
 	b.forgetRanks(t, &s, fs)
+}
+
+// loseRankWithFollower kills the server of rank 1 and its follower, as a power cut of their node would.
+func (b *realBed) loseRankWithFollower(t *testing.T, servers map[string]*os.Process) {
+	t.Helper()
+	before, err := admin.FindFilesystem(t.Context(), b.site, "ranks")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var killed []string
+	for _, server := range before.MDSMap.Info {
+		if server.Rank == 1 {
+			killed = append(killed, server.Name)
+			if err := servers["mds."+server.Name].Kill(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	upkeep, wasSilent := rollout.Upkeep{Log: slog.New(slog.NewTextHandler(t.Output(), nil))}, false
+	err = wait.Until(ctx, time.Second, func() (bool, error) {
+		seen, err := observe.Take(ctx, b.site, &admin.Observer{})
+		if err != nil {
+			return false, err
+		}
+		if seen.Status.HasSilentMDS() {
+			wasSilent = true
+			verdict := admin.Evidence{Snapshot: seen.Snapshot, Probe: health.ProbeWritten}.Report().Verdict
+			if verdict.Writes == "work" {
+				t.Errorf("the verdict is %+v", verdict)
+			}
+		}
+		if err := upkeep.RunUrgent(ctx, rollout.Round{Ceph: b.site, Seen: seen.Snapshot}); err != nil {
+			return false, err
+		}
+		now, err := admin.FindFilesystem(ctx, b.site, "ranks")
+		return err == nil && now.Active() == 2 && !slices.ContainsFunc(now.ServersOfAllRanks(), func(name string) bool {
+			return slices.Contains(killed, name)
+		}), err
+	})
+	if err != nil || len(killed) != 2 || !wasSilent {
+		t.Fatalf("after the loss of %v, whose silence was seen: %t: %v", killed, wasSilent, err)
+	}
 }
 
 // forgetRanks leaves the monitors with only the pools of a file system that has two ranks, as after a monitor rebuild.
@@ -90,7 +140,9 @@ func (b *realBed) forgetRanks(t *testing.T, s *resources.Connection, fs *v1alpha
 // runMetadataServers starts a server for each new Deployment and reports whether all servers have the wanted image. The Deployments never
 // become available, so no restart rule delays their changes. The caller passes the file system's state from before the Deployments were
 // last applied.
-func (b *realBed) runMetadataServers(t *testing.T, images map[string]string, wanted string, now *commands.Filesystem) bool {
+func (b *realBed) runMetadataServers(
+	t *testing.T, images map[string]string, servers map[string]*os.Process, wanted string, now *commands.Filesystem,
+) bool {
 	t.Helper()
 	var list appsv1.DeploymentList
 	if err := b.List(t.Context(), &list, client.MatchingLabels{pods.LabelKind: "mds"}); err != nil {
@@ -110,6 +162,7 @@ func (b *realBed) runMetadataServers(t *testing.T, images map[string]string, wan
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
+			servers[server] = cmd.Process
 			t.Cleanup(func() { _ = cmd.Wait() })
 		case had != workloads.ImageOf(&d) && (now.MDSMap.Max != 1 || len(now.MDSMap.Info) != 1):
 			t.Errorf("%s gets the image %s while the file system is %+v", server, workloads.ImageOf(&d), now.MDSMap)

@@ -106,23 +106,27 @@ func TestVolumesOfCephCSIPreventTheDeletionBeforeAndAfterTheirAdoption(t *testin
 	}
 }
 
-func TestTheChartsDefaultTakesDisksOnlyInAClusterThatAlwaysHadIt(t *testing.T) {
+func TestChartsDefaultTakesDisksOnlyWhereItAlwaysHas(t *testing.T) {
 	byDefault := v1alpha1.StorageSpec{DefaultMatch: "size=100GB..", UseAllDevices: true}
 	chosen := v1alpha1.StorageSpec{Match: "model=ACME*"}
 	for history, c := range map[string]struct {
-		specs []v1alpha1.StorageSpec
-		takes bool
+		specs        []v1alpha1.StorageSpec
+		hadIt, takes bool
 	}{
-		"created with it":        {[]v1alpha1.StorageSpec{byDefault, byDefault}, true},
-		"created without it":     {[]v1alpha1.StorageSpec{chosen, byDefault}, false},
-		"narrowed and then lost": {[]v1alpha1.StorageSpec{byDefault, chosen, byDefault}, false},
+		"a new cluster":          {[]v1alpha1.StorageSpec{byDefault, byDefault}, false, false},
+		"it has taken disks":     {[]v1alpha1.StorageSpec{byDefault, byDefault}, true, true},
+		"narrowed and then lost": {[]v1alpha1.StorageSpec{byDefault, chosen, byDefault}, true, false},
 	} {
 		api := bed(t)
 		var selection diskSelection
 		for i, spec := range c.specs {
 			id, err := identity.Ensure(t.Context(), api.Client, name, api.Ceph, "")
 			noError(t, err)
-			noError(t, id.TrustDefaultMatch(t.Context(), api.Client, &spec, i == 0))
+			if i == 0 && c.hadIt {
+				metav1.SetMetaDataAnnotation(&id.Secret.ObjectMeta, "holdfast.io/default-match", byDefault.DefaultMatch)
+				noError(t, api.Client.Update(t.Context(), id.Secret))
+			}
+			noError(t, id.TrustDefaultMatch(t.Context(), api.Client, &spec))
 			selection = diskSelectionOf(spec, "n1", nil)
 		}
 		if (selection.Matches != nil) != c.takes || selection.rest == c.takes {

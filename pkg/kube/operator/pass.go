@@ -188,7 +188,7 @@ func (p *clusterPass) placeMonitors(ctx context.Context) (err error) {
 	if p.id, err = p.c.keys.Of(p.name, p.id).StartAt(ctx, keyrotation.SpecOf(p.cluster), isNew); err != nil {
 		return err
 	}
-	if err := p.id.TrustDefaultMatch(ctx, p.c.Client, &p.cluster.Spec.Storage, isNew); err != nil {
+	if err := p.id.TrustDefaultMatch(ctx, p.c.Client, &p.cluster.Spec.Storage); err != nil {
 		return err
 	}
 	if p.monitors, err = p.c.ensureMonitorList(ctx, p.cluster, p.objects, p.id, p.monitors); err != nil {

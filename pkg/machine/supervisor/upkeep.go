@@ -23,8 +23,9 @@ const upkeepInterval = 15 * time.Second
 
 func newUpkeep(log *slog.Logger, isMember bool) *rollout.Upkeep {
 	u := &rollout.Upkeep{Log: log, Filesystem: firstFilesystem(), IsOnlyMachine: !isMember}
+	u.Omitted = map[rollout.Duty]string{rollout.ProtectFuseClients: "each supervisor reads the sessions from its own MDS's socket"}
 	if !isMember {
-		u.Omitted = map[rollout.Duty]string{rollout.RestartStuckMonitor: "Ceph drops a request while a monitor joins, and none joins here"}
+		u.Omitted[rollout.RestartStuckMonitor] = "Ceph drops a request while a monitor joins, and none joins here"
 	}
 	return u
 }

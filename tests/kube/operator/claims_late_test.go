@@ -139,6 +139,12 @@ func testConcurrentEvictions(t *testing.T, b bed) {
 	b.awaitOneEviction(t)
 	const taint = "karpenter.sh/disrupted:NoSchedule"
 	b.kubectl(t, append(append([]string{"taint", "nodes"}, b.NodeNames()...), taint)...)
+	b.awaitStatusText(t, "task", "an autoscaler would delete the node")
+	if nodes := b.evictAll(t); len(nodes) > 0 {
+		t.Fatalf("an autoscaler could evict pods with local data from %v", nodes)
+	}
+	b.kubectl(t, append([]string{"cordon"}, b.NodeNames()...)...)
+	b.kubectl(t, append(append([]string{"taint", "nodes"}, b.NodeNames()...), taint+"-")...)
 	evicted := map[string]bool{}
 	evict := func() {
 		for _, node := range b.evictAll(t) {
@@ -156,7 +162,7 @@ func testConcurrentEvictions(t *testing.T, b bed) {
 	for range 10 {
 		evict()
 	}
-	b.kubectl(t, append(append([]string{"taint", "nodes"}, b.NodeNames()...), taint+"-")...)
+	b.kubectl(t, append([]string{"uncordon"}, b.NodeNames()...)...)
 	b.awaitIdle(t)
 	b.awaitOneEviction(t)
 }

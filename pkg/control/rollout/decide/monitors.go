@@ -32,7 +32,9 @@ type Node struct {
 	Since time.Time
 
 	Cordoned bool
-	Anyway   bool // an administrator allows a drain regardless of the consequences
+	// Autoscaled is true if an autoscaler is about to remove the node. Cordoned is then true too.
+	Autoscaled bool
+	Anyway     bool // an administrator allows a drain regardless of the consequences
 }
 
 // monitorIDs are the names of a new cluster's monitors.

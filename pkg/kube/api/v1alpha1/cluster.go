@@ -163,8 +163,8 @@ type StorageSpec struct {
 	// +kubebuilder:validation:XValidation:rule="!self.matches('(^|,) *(name|dev|device|path) *=')",message="spec.storage.match: names of devices such as sdb change between boots: want size=, model=, serial=, by-id=, bus= or rotational="
 	// +kubebuilder:validation:XValidation:rule="!self.matches('(^|,) *count *=')",message="spec.storage.match: count= is only for plans on the command line: remove it, because the operator uses every matching disk"
 	Match string `json:"match,omitempty"`
-	// DefaultMatch is the Helm chart's selector for values that select no disks. In a cluster that was created with it and has kept it, it
-	// takes the place of Match and UseAllDevices. In any other cluster it has no effect.
+	// DefaultMatch is set by the Helm chart for values that select no disks. It has an effect only in a cluster that has always taken its
+	// disks by this selector.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=1000

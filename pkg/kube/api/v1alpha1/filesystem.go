@@ -73,12 +73,12 @@ type DataPoolSpec struct {
 	PoolSpec `json:",inline"`
 }
 
-// MetadataServerSpec is the desired state of the metadata servers. There is always one additional standby.
+// MetadataServerSpec is the desired state of the metadata servers. One more runs as a standby.
 type MetadataServerSpec struct {
 	// +kubebuilder:default=1
 	// +kubebuilder:validation:XValidation:rule="self >= 1 && self <= 16",message="spec.metadataServer.activeCount: want 1 to 16"
 	ActiveCount int `json:"activeCount,omitempty"`
-	// ActiveStandby makes the standbys follow the journals of the active servers, so that they take over faster.
+	// ActiveStandby runs a standby for each active server, which follows its journal and so takes over faster.
 	//
 	// +optional
 	ActiveStandby bool `json:"activeStandby,omitempty"`

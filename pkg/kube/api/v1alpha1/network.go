@@ -1,5 +1,7 @@
 package v1alpha1
 
+import "cmp"
+
 // HostNetwork is the network provider that puts the daemons on the networks of their nodes.
 const HostNetwork = "host"
 
@@ -69,9 +71,14 @@ type Connections struct {
 	RequireMsgr2 bool `json:"requireMsgr2,omitempty"`
 }
 
-// Encryption encrypts all connections between daemons and with clients. It needs Linux 5.11 on the nodes.
+// Encryption encrypts all connections between daemons and with clients. Kernel mounts then need Linux 5.11.
 type Encryption struct {
-	// +kubebuilder:default=false
+	// Enabled is true by default for a new cluster. An existing cluster keeps its setting.
+	//
+	// +optional
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.network.connections.encryption.enabled: cannot be changed after the cluster was created"
-	Enabled bool `json:"enabled,omitempty"`
+	Enabled *bool `json:"enabled,omitempty"`
 }
+
+// IsEnabledOr returns the setting, or the given one if the spec has none.
+func (e Encryption) IsEnabledOr(otherwise bool) bool { return *cmp.Or(e.Enabled, &otherwise) }

@@ -14,6 +14,12 @@ const (
 	TestNow = "holdfast.io/test-now"
 )
 
+// The condition of a VolumeProtection whose earlier, longer rules are still in effect, and its reason.
+const (
+	HistoryHeld         = "HistoryHeld"
+	ReasonRuleShortened = "RuleShortened"
+)
+
 // Reasons of the Ready condition of a VolumeProtection.
 const (
 	ReasonSnapshotsUnavailable = "SnapshotsUnavailable" // the cluster lacks the CRDs of VolumeSnapshots
@@ -162,6 +168,8 @@ type VolumeProtectionStatus struct {
 	Claims []ProtectedClaim `json:"claims,omitempty"`
 	// +optional
 	Repository BackupRepositoryStatus `json:"repository,omitzero"`
+	// +optional
+	Retention RetentionStatus `json:"retention,omitzero"`
 	// Run is the backup or test in progress. One runs at a time.
 	//
 	// +optional
@@ -283,4 +291,24 @@ type BackupFailure struct {
 	Message string      `json:"message"`
 	// Count is the number of runs that failed in a row.
 	Count int `json:"count"`
+}
+
+// RetentionRules are the rules for snapshots and for backups.
+type RetentionRules struct {
+	// +optional
+	Snapshots RetentionRule `json:"snapshots,omitzero"`
+	// +optional
+	Backups RetentionRule `json:"backups,omitzero"`
+}
+
+// RetentionStatus has the rules by which snapshots and backups expire. A shorter rule in the spec takes effect after a week.
+type RetentionStatus struct {
+	RetentionRules `json:",inline"`
+
+	// Until is the time at which the shorter rules in Next take effect.
+	//
+	// +optional
+	Until *metav1.Time `json:"until,omitempty"`
+	// +optional
+	Next RetentionRules `json:"next,omitzero"`
 }

@@ -91,6 +91,9 @@ func (p *protection) step(ctx context.Context, r run) (*backupjob.Report, error)
 		return nil, err
 	}
 	request.KeepAll = p.Status.Repository.Damaged // the older backups may be the only intact ones
+	if !RuleOf(p.Spec.Backups).IsZero() {
+		request.Keep = RuleOf(&p.Status.Retention.Backups)
+	}
 	if claim := p.claims[status.Name]; claim != nil && status.LastBackupID == "" {
 		request.MayBePlaceholder = claim.Annotations[annotationRestore] == "" && claim.Annotations[backupjob.AnnotationNewData] != "yes" &&
 			p.Annotations[backupjob.AnnotationNewData] != "yes"

@@ -63,6 +63,7 @@ func (c *Controller) reconcileProtection(ctx context.Context, request ctrl.Reque
 }
 
 func (p *protection) reconcile(ctx context.Context) error {
+	p.holdHistory()
 	if err := p.selectClaims(ctx); err != nil {
 		if slices.ContainsFunc(p.Status.Claims, func(c v1alpha1.ProtectedClaim) bool { return c.KeptSnapshot != "" }) {
 			err = errors.Join(err, p.releaseSnapshots(ctx)) // a wrong selector must not keep a pool full

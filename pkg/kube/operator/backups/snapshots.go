@@ -128,7 +128,7 @@ func (p *protection) reconcileSnapshots(ctx context.Context, status *v1alpha1.Pr
 	}
 	due, blocked := rule.Due(timeOf(status.LastSnapshot), now), false
 	var errs []error
-	for _, snapshot := range retention.Expired(rule, ready, takenAt, now) {
+	for _, snapshot := range retention.Expired(RuleOf(&p.Status.Retention.Snapshots), ready, takenAt, now) {
 		errs = append(errs, p.deleteSnapshot(ctx, snapshot))
 	}
 	for _, snapshot := range pending {

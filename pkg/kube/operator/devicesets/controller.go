@@ -30,6 +30,7 @@ type Controller struct {
 	Ceph     commands.Conn
 	Planner  Planner
 	Sets     []v1alpha1.DeviceSet
+	Encrypt  bool     // the new OSDs of all sets are encrypted
 	Approved []string // the tokens of the approved plans
 	Log      *slog.Logger
 	// ReadSets returns the sets that the spec has now.
@@ -167,7 +168,7 @@ func (p *pass) membersOf(set v1alpha1.DeviceSet) []*OSD {
 }
 
 func (p *pass) checkSet(ctx context.Context, set v1alpha1.DeviceSet) error {
-	data, _ := set.Templates()
+	data, db := set.Templates()
 	members := p.membersOf(set)
 	var claims []*corev1.PersistentVolumeClaim
 	for _, o := range filter(members, (*OSD).canGrow) {
@@ -178,6 +179,10 @@ func (p *pass) checkSet(ctx context.Context, set v1alpha1.DeviceSet) error {
 	}
 	if len(members) >= set.Count {
 		return nil
+	}
+	if p.Encrypt && db != nil {
+		return fault.New(fault.Invalid, "a metadata template cannot be combined with config.encryptedDevice, because the DB would not be "+
+			"encrypted: remove one of them")
 	}
 	for _, t := range set.VolumeClaimTemplates {
 		if err := p.checkTemplate(ctx, t); err != nil {
@@ -210,6 +215,12 @@ func (p *pass) propose(ctx context.Context, plan v1alpha1.ProposedPlan, subject 
 
 func (p *pass) task(format string, arguments ...any) {
 	p.Tasks = append(p.Tasks, fmt.Sprintf(format, arguments...))
+}
+
+// stall reports work that does not continue without the user, so that Helm, Flux and Argo CD stop waiting for it.
+func (p *pass) stall(format string, arguments ...any) {
+	p.task(format, arguments...)
+	p.Refusal = cmp.Or(p.Refusal, fault.New(fault.Invalid, format, arguments...))
 }
 
 // weightOf returns an OSD's CRUSH weight, in TiB.

@@ -194,7 +194,7 @@ func TestAnExpansionStopsAtAnOSDWithoutNewFreeSpace(t *testing.T) {
 	b.keepsOldFree, b.Sets[0].VolumeClaimTemplates[0] = true, template("data", "20Gi")
 	b.approve()
 	r := b.settle()
-	if !strings.Contains(fmt.Sprint(r.Tasks), "as used") || requested(b.list()[1].Data) != small || b.find(0).weight != b.find(1).weight {
+	if !isStalledBy(r, "as used") || requested(b.list()[1].Data) != small || b.find(0).weight != b.find(1).weight {
 		t.Errorf("%+v", r)
 	}
 }

@@ -20,6 +20,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/pods"
 )
 
+const dbSuffix = "-db"
+
 // createClaims creates the missing data claims of a set.
 func (p *pass) createClaims(ctx context.Context, set v1alpha1.DeviceSet) error {
 	data, _ := set.Templates()
@@ -27,7 +29,7 @@ func (p *pass) createClaims(ctx context.Context, set v1alpha1.DeviceSet) error {
 		o := &OSD{UUID: uuid.NewV4().String(), Set: set.Name}
 		o.Data = p.newOSDClaim(o, fmt.Sprintf("%s-%s-%.8s", p.Objects.Name, set.Name, o.UUID), data)
 		o.Data.Annotations[annotationState] = string(stateNew)
-		if set.Encrypted {
+		if set.Encrypted || p.Encrypt {
 			o.Data.Annotations[annotationEncrypted] = flag(true)
 		}
 		if err := p.API.Create(ctx, o.Data); err != nil {
@@ -81,14 +83,17 @@ func (p *pass) provision(ctx context.Context, o *OSD) error {
 	if err := annotate(ctx, p.API, o.Data, changes); err != nil {
 		return err
 	}
-	return p.updateRecord(ctx, o)
+	if err := p.updateRecord(ctx, o); err != nil || o.IsNew() {
+		return err
+	}
+	return p.retainVolumes(ctx, o)
 }
 
 // register creates the DB claim first, because an OSD gets its pod as soon as Ceph has it.
 func (p *pass) register(ctx context.Context, o *OSD, set v1alpha1.DeviceSet) error {
 	isEncrypted := o.Devices().Encrypted
 	if _, db := set.Templates(); db != nil && o.DB == nil && !isEncrypted {
-		claim := p.newOSDClaim(o, o.Claim()+"-db", *db)
+		claim := p.newOSDClaim(o, o.Claim()+dbSuffix, *db)
 		claim.Annotations[annotationDB] = flag(true)
 		if err := p.API.Create(ctx, claim); err != nil {
 			return fmt.Errorf("create the claim for the DB: %w", err)

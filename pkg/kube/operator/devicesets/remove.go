@@ -22,7 +22,7 @@ import (
 // purgeTimeout limits the wait for one OSD to stop and become safe to destroy.
 const purgeTimeout = 3 * time.Minute
 
-const reclaimNote = "the claims are deleted last; their volumes are then deleted too, unless their reclaim policy is Retain"
+const reclaimNote = "the claims are deleted last; their volumes are then deleted too, unless you have chosen the reclaim policy Retain"
 
 func (o *OSD) isChosen() bool { return o.annotation(annotationRemove) == "yes" }
 
@@ -183,6 +183,9 @@ func (p *pass) purge(ctx context.Context, o *OSD, isLost bool) error {
 		if err := commands.RemoveBucket(ctx, p.Ceph, host); err != nil {
 			return fmt.Errorf("remove the host %s from the CRUSH map: %w", host, err)
 		}
+	}
+	if err := p.releaseVolumes(ctx, o); err != nil {
+		return err
 	}
 	if err := p.releaseSecret(ctx, o); err != nil {
 		return fmt.Errorf("release the Secret %s: %w", o.Claim(), err)

@@ -66,7 +66,7 @@ func (p *pass) proposeResize(ctx context.Context, set v1alpha1.DeviceSet) error 
 			r.DBSize = dbSize
 		}
 		if last.Failure != "" && last.Size == r.Size && last.DBSize == r.DBSize {
-			p.task("the expansion of %s has failed: %s; correct the size, or remove the cause and approve the plan again", o, last.Failure)
+			p.stall("the expansion of %s has failed: %s; correct the size, or remove the cause and approve the plan again", o, last.Failure)
 		}
 		journals[o], changes = r, append(changes, p.weightChange(o, max(size, o.size())+max(r.DBSize, o.dbSize()))...)
 	}
@@ -158,7 +158,7 @@ func (p *pass) failResize(ctx context.Context, o *OSD, why string) error {
 	last := o.resize()
 	r := o.revokedResize()
 	r.Size, r.DBSize, r.Failure = last.Size, last.DBSize, why
-	p.task("the expansion of %s has failed: %s", o, why)
+	p.stall("the expansion of %s has failed: %s", o, why)
 	return p.endPlan(ctx, o, o.resizeAnnotations(r))
 }
 
@@ -191,6 +191,9 @@ func (p *pass) advanceResizes(ctx context.Context) (failed error) {
 			p.hasRestartedToGrow(o) && !p.isResizeWanted(o) {
 			p.task("the expansion of %s ends, because it has not grown and the edit was undone", o)
 			return cmp.Or(failed, p.endPlan(ctx, o, o.resizeAnnotations(last.ended())))
+		}
+		if wait == countsSpaceAsUsed {
+			p.Refusal = cmp.Or(p.Refusal, fault.New(fault.Invalid, "%s %s", o, wait))
 		}
 		err := p.storeResize(ctx, o, next)
 		if o.resize().Phase == phaseApproved && (apierrors.IsForbidden(err) || apierrors.IsInvalid(err)) { // for example because of a quota

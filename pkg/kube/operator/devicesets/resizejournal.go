@@ -127,6 +127,8 @@ func (o *OSD) whyResizeFails() string {
 	return ""
 }
 
+const countsSpaceAsUsed = "has grown, but counts the new space as used, so its weight is not raised: see docs/guides/operator-claims.md"
+
 // nextResize returns the OSD's next journal, and describes its state. total and used are 0 while the OSD does not report them.
 func (o *OSD) nextResize(total, used storage.Bytes) (resize, string) {
 	r := o.resize()
@@ -158,7 +160,7 @@ func (o *OSD) nextResize(total, used storage.Bytes) (resize, string) {
 		return r, fmt.Sprintf("must restart to grow to %s; if it has restarted, its device is smaller than its claim reports: check the "+
 			"volume's driver, or undo the edit", r.Size)
 	case total-dbGrowth > r.Total && used-dbGrowth-r.Used > (total-dbGrowth-r.Total)/2:
-		return r, "has grown, but counts the new space as used, so its weight is not raised: see docs/guides/operator-claims.md"
+		return r, countsSpaceAsUsed
 	}
 	r.Phase, r.Total = phaseWeight, total
 	return r, "has grown"

@@ -27,6 +27,7 @@ func (p *pass) describe() {
 			p.Warnings = append(p.Warnings, set.Name+": tuneDeviceClass and tuneFastDeviceClass are ignored: set options in spec.cephConfig")
 		}
 		members := filter(p.membersOf(set), func(o *OSD) bool { return o.Data != nil && o.entry != nil && !o.isLeaving() })
+		set.Encrypted = set.Encrypted || p.Encrypt
 		for _, field := range creationFields(set) {
 			p.warnAboutOSDs(members, field.differs, "the change of "+field.name+" applies only to new OSDs: to replace these, add another set, "+
 				"and lower the count of "+set.Name)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/kube/conditions"
 )
 
 func (b *bed) setSize(size string) { b.Sets[0].VolumeClaimTemplates[0] = template("data", size) }
@@ -125,6 +126,11 @@ func TestRestoringTheCountKeepsTheOSDWhereverTheRemovalIs(t *testing.T) {
 	}
 }
 
+func isStalledBy(r Result, cause string) bool {
+	ready := conditions.ReadinessOf(r.Refusal)
+	return ready.Reason == v1alpha1.ReasonInvalidSpec && strings.Contains(ready.Message, cause)
+}
+
 func TestAnImpossibleSizeEndsThePlanAndCanBeCorrected(t *testing.T) {
 	for want, fail := range map[string]func(*corev1.PersistentVolumeClaim){
 		"the driver cannot expand": func(c *corev1.PersistentVolumeClaim) {
@@ -144,7 +150,7 @@ func TestAnImpossibleSizeEndsThePlanAndCanBeCorrected(t *testing.T) {
 			must(t, b.kube.Status().Update(t.Context(), claim))
 			b.settle()
 			<-time.After(2 * offlineRetry)
-			if r := b.settle(); !strings.Contains(r.Unapplied(), want) || len(r.Plans) != 1 || b.find(0).UpFrom != 1 || b.find(0).Up != 1 {
+			if r := b.settle(); !isStalledBy(r, want) || len(r.Plans) != 1 || b.find(0).UpFrom != 1 || b.find(0).Up != 1 {
 				t.Errorf("%s: osd.0 is %+v: %+v", want, b.find(0), r)
 			}
 			b.expectRequests(requested(claim), small, small)
@@ -163,7 +169,7 @@ func TestAQuotaEndsTheExpansionUntilItIsApprovedAgain(t *testing.T) {
 	b.quota = small
 	b.setSize("20Gi")
 	b.approve()
-	if r := b.settle(); !strings.Contains(r.Unapplied(), "exceeded quota") || len(r.Plans) != 1 || len(r.Plans[0].Disks) != 2 {
+	if r := b.settle(); !isStalledBy(r, "exceeded quota") || len(r.Plans) != 1 || len(r.Plans[0].Disks) != 2 {
 		t.Errorf("%+v", r)
 	}
 	b.quota = 0

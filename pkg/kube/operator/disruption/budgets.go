@@ -150,7 +150,7 @@ func (d *Drains) reportDrains(ctx context.Context, hosts []*host, next decide.Dr
 		case next.Waits[n.Name] != "":
 			reason = "DrainWaits"
 			text = fmt.Sprintf("the drain of %s is blocked: %s", n.Name, next.Waits[n.Name])
-			if i >= 0 && hosts[i].Needed == next.Waits[n.Name] {
+			if i >= 0 && hosts[i].Needed == next.Waits[n.Name] && (!n.Autoscaled || d.localDaemonOf(hosts[i]) == "") {
 				text += ". " + howToForceDrain(hosts[i])
 			}
 		case i < 0 || !slices.Contains(next.Open, n.Name) || !hosts[i].Runs && !n.Anyway: // nothing to report for an empty node

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -241,10 +242,16 @@ func (d *Drains) hosts(ctx context.Context, budget *Budget) ([]*host, error) {
 	for _, h := range list {
 		was := budget.DrainOf(h.Name)
 		h.Open, h.Since, h.Stopped = was.Open, was.Since, was.Stopped
+		var node decide.Node
 		if i := slices.IndexFunc(d.Nodes, func(n decide.Node) bool { return n.Name == h.Name }); i >= 0 {
-			h.Cordoned, h.Anyway = d.Nodes[i].Cordoned, d.Nodes[i].Anyway
+			node = d.Nodes[i]
 		}
-		if h.Cordoned && !h.Anyway {
+		h.Cordoned, h.Anyway = node.Cordoned, node.Anyway
+		switch local := d.localDaemonOf(h); {
+		case !h.Cordoned || h.Anyway:
+		case node.Autoscaled && local != "":
+			h.Needed = "an autoscaler would delete the node with the data of " + local + ": exclude the node from scaling"
+		default:
 			need := rollout.WhyHostsNeeded(ctx, d, []*host{h}, list)
 			h.Needed, h.Refused = need.Reason, need.Refused
 		}
@@ -252,6 +259,21 @@ func (d *Drains) hosts(ctx context.Context, budget *Budget) ([]*host, error) {
 	d.setDomains(ctx, list)
 	awaitDisruptions(list, budget)
 	return list, nil
+}
+
+// localDaemonOf returns a daemon whose data cannot leave a host, or "".
+func (d *Drains) localDaemonOf(h *host) string {
+	for _, id := range h.OSDs {
+		if number, _ := strconv.Atoi(id); !admin.IsClaimHost(d.Observed.Claims[number].Host) {
+			return string(config.OSD) + "." + id
+		}
+	}
+	for _, m := range d.Described.Monitors {
+		if m.Claim == "" && slices.Contains(h.Monitors, m.ID) {
+			return string(config.Mon) + "." + m.ID
+		}
+	}
+	return ""
 }
 
 // awaitDisruptions blocks the drains outside of a failure domain in which an eviction has begun, until Ceph's state shows its effect.

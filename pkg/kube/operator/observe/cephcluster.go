@@ -50,7 +50,7 @@ func MonitorList(ctx context.Context, api client.Reader, cluster client.ObjectKe
 func NewMonitorList(objects pods.Cluster, network v1alpha1.Network) daemon.Cluster {
 	return daemon.Cluster{
 		FSID: objects.FSID, HostDir: objects.HostDir, HostNetwork: objects.HostNetwork,
-		Encrypted: network.Connections.Encryption.Enabled, Msgr2Only: network.Connections.RequireMsgr2,
+		Encrypted: network.Connections.Encryption.IsEnabledOr(true), Msgr2Only: network.Connections.RequireMsgr2,
 	}
 }
 

@@ -36,8 +36,9 @@ func NodeChanged(e event.UpdateEvent) bool {
 func nodeOf(n *corev1.Node, placement v1alpha1.Placement) decide.Node {
 	node := decide.Node{
 		Name: n.Name, Zone: n.Labels[corev1.LabelTopologyZone], Not: whyUnschedulable(n, placement.Tolerations),
-		Cordoned: n.Spec.Unschedulable || slices.ContainsFunc(n.Spec.Taints, isDrainTaint),
-		Anyway:   n.Annotations[v1alpha1.Drain] == v1alpha1.DrainAnyway,
+		Cordoned:   n.Spec.Unschedulable || slices.ContainsFunc(n.Spec.Taints, isDrainTaint),
+		Autoscaled: slices.ContainsFunc(n.Spec.Taints, isDrainTaint),
+		Anyway:     n.Annotations[v1alpha1.Drain] == v1alpha1.DrainAnyway,
 	}
 	if i := slices.IndexFunc(n.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Type == corev1.NodeInternalIP }); i >= 0 {
 		node.Address = n.Status.Addresses[i].Address

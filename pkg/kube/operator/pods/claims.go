@@ -87,7 +87,7 @@ func (c Cluster) OSDOnClaim(o ClaimOSD) *appsv1.Deployment {
 	if o.Format || o.Portable || o.Host == "" {
 		c.spreadOSD(pod, o)
 	} else {
-		pod.Spec.Affinity, pod.Spec.Tolerations = onNode(o.Host), tolerateUnreachable()
+		pinToData(pod, o.Host)
 	}
 	c.customize(pod, string(r.Kind))
 	return d

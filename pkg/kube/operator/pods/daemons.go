@@ -29,7 +29,6 @@ func (c Cluster) Monitor(m daemon.Monitor) *appsv1.Deployment {
 	r := config.Ref{Kind: config.Mon, ID: m.ID}
 	d := c.daemon(r, IdentityName(c.Name))
 	spec := &d.Spec.Template.Spec
-	spec.Affinity = onNode(m.Node)
 	spec.Containers[0].Args[0] = "--address=" + c.listenAddress(m)
 	spec.Volumes = append(spec.Volumes, hostPath("store", c.hostDir()+"/"+r.Name()))
 	spec.Containers[0].VolumeMounts = append(spec.Containers[0].VolumeMounts, corev1.VolumeMount{
@@ -66,7 +65,6 @@ func (c Cluster) Monitor(m daemon.Monitor) *appsv1.Deployment {
 			SecretName: IdentityName(c.Name), DefaultMode: new(int32(0o400)), Items: items,
 		}},
 	})
-	spec.Tolerations = tolerateUnreachable()
 	c.addCoordinator(spec, m)
 	// These variables make `kubectl exec ... -- ceph -s` work. This container has the administrator's key anyway, unlike the coordinator's
 	// container.
@@ -77,6 +75,8 @@ func (c Cluster) Monitor(m daemon.Monitor) *appsv1.Deployment {
 	spec.SecurityContext.SELinuxOptions = &corev1.SELinuxOptions{Type: "spc_t"}
 	if m.Claim != "" {
 		c.moveToClaim(&d.Spec.Template, m)
+	} else {
+		pinToData(&d.Spec.Template, m.Node)
 	}
 	c.customize(&d.Spec.Template, string(r.Kind))
 	return d

@@ -194,8 +194,8 @@ func (c Cluster) OSD(id int, node string) *appsv1.Deployment {
 	r := config.OSDRef(id)
 	d := c.daemon(r, "")
 	spec := &d.Spec.Template.Spec
-	spec.Affinity = onNode(node)
-	spec.SecurityContext, spec.Tolerations = nil, tolerateUnreachable() // the OSD opens the disk, as root
+	pinToData(&d.Spec.Template, node)
+	spec.SecurityContext = nil // the OSD opens the disk, as root
 	spec.Volumes = []corev1.Volume{existingHostPath("dev", "/dev"), hostPath("data", c.HostDir), hostPath("run", c.desiredOSDsDir())}
 	o := &spec.Containers[0]
 	c.addOSDMemoryLimits(o)
@@ -242,6 +242,15 @@ func NodeOfPod(pod *corev1.PodTemplateSpec) string {
 		}
 	}
 	return ""
+}
+
+// pinToData binds a daemon to the node that has its data. Autoscalers must not remove that node. Karpenter ignores matchFields, and would
+// expect the pod to start elsewhere.
+func pinToData(pod *corev1.PodTemplateSpec, node string) {
+	pod.Spec.Affinity, pod.Spec.Tolerations = onNode(node), tolerateUnreachable()
+	pod.Annotations = merged(pod.Annotations, map[string]string{
+		"karpenter.sh/do-not-disrupt": "true", "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
+	})
 }
 
 func onNode(node string) *corev1.Affinity {

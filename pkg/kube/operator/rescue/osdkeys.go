@@ -199,7 +199,7 @@ func (k osdKeys) exportChecks(ctx context.Context, secret *corev1.Secret) ([]hea
 		return nil, nil
 	}
 	return []health.Check{{
-		Code: string(codes.KeysNotExported), Severity: health.Info,
+		Code: string(codes.KeysNotExported), Severity: health.Warn,
 		Message: "no export has the keys of " + strings.Join(affected, " and ") + ", so they can be lost with Kubernetes",
 		Action:  "kubectl holdfast keys export -n " + shell.Quote(k.cluster.Namespace) + " FILE",
 	}}, nil

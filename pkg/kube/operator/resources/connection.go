@@ -23,6 +23,7 @@ type Connection struct {
 	Observed      observe.Observation
 	Pending       PendingOSDs
 	zones         int                  // the number of zones with OSDs
+	zoneOf        map[string]string    // by node
 	clusterPolicy *v1alpha1.PolicySpec // the CephCluster's default for pools
 	// Approved holds the approval tokens from the CephCluster's annotations.
 	Approved []string
@@ -92,6 +93,10 @@ func (c *Controller) Connect(ctx context.Context, namespace string) (*Connection
 		return nil, err
 	}
 	s.Pending, s.zones = pending, countZones(nodes, seen)
+	s.zoneOf = map[string]string{}
+	for _, n := range nodes {
+		s.zoneOf[n.Name] = n.Zone
+	}
 	isSpread := pending.isNew || s.zones > 1 // an established cluster in one zone is probably meant to stay there
 	s.Pending.lacksZone = isSpread && pending.onClaims > 0 && mayGetZonesAsDefault(cluster, s.clusterPolicy, nodes)
 	s.PlacementStatus = func(ctx context.Context) (string, error) {

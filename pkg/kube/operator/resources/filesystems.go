@@ -83,10 +83,17 @@ func (c *Controller) EnsureFilesystem(ctx context.Context, s *Connection, fs *v1
 		return conditions.WithReason(v1alpha1.ReasonDaemonsStarting,
 			fault.New(fault.Precondition, "%d of %d metadata servers are active%s", active, wanted, reason))
 	}
+	if err := admin.ExpectStandbys(ctx, s, now, ranksOf(fs)); err != nil {
+		return fmt.Errorf("set the number of standbys: %w", err)
+	}
 	if err := admin.EnsureCSIGroup(ctx, s, fs.Name); err != nil {
 		return err
 	}
 	return EnsureFilesystemPools(ctx, s, fs)
+}
+
+func ranksOf(fs *v1alpha1.CephFilesystem) admin.Ranks {
+	return admin.Ranks{Active: fs.Spec.MetadataServer.ActiveCount, Replay: fs.Spec.MetadataServer.ActiveStandby}
 }
 
 // guardFilesystem protects a CephFilesystem from deletion while it has volumes.
@@ -100,11 +107,11 @@ func (c *Controller) guardFilesystem(ctx context.Context, s *Connection, fs *v1a
 	return workloads.SetDeletionGuard(ctx, c.Client, fs.DeepCopy(), holds)
 }
 
-// startMetadataServers runs the active servers and one standby, all assigned to this file system.
+// startMetadataServers runs the active servers and the standbys, all assigned to this file system.
 func (c *Controller) startMetadataServers(ctx context.Context, s *Connection, fs *v1alpha1.CephFilesystem, step mdsStep) error {
 	objects, wanted := workloads.MetadataServersOf(s.Builder, fs), map[string]bool{}
-	for i := range fs.Spec.MetadataServer.ActiveCount + 1 {
-		r := config.Ref{Kind: config.MDS, ID: fmt.Sprintf("%s-%c", fs.Name, 'a'+i)}
+	for _, id := range ranksOf(fs).ServerIDs(fs.Name) {
+		r := config.Ref{Kind: config.MDS, ID: id}
 		wanted[objects.ObjectName(r)] = true
 		server, err := admin.EnsureMDS(ctx, s, r, fs.Name)
 		if err != nil {

@@ -60,6 +60,37 @@ func TestTwoCopiesOnEachOfTwoHostsInRealCeph(t *testing.T) {
 	}
 	testChangedGrouping(t, ceph, s, w)
 	testInternalPoolsInTwoRooms(t, ceph, s, w)
+	testZonesByDefault(t, ceph, s)
+}
+
+func testZonesByDefault(t *testing.T, ceph realceph.Cluster, s *Connection) {
+	t.Helper()
+	pool := func(name string, size int) poolSpec {
+		w := poolSpec{name: name, share: 1, spec: &v1alpha1.PoolSpec{Parameters: map[string]v1alpha1.Parameter{"pg_num_max": "8"}}}
+		if size > 0 {
+			w.spec.Replicated = &v1alpha1.ReplicatedSpec{Size: size}
+		}
+		return w
+	}
+	expect := func(w poolSpec, domain string) {
+		t.Helper()
+		for range 2 {
+			if now, err := s.reconcilePool(t.Context(), w); err != nil || now.FailureDomain != domain {
+				t.Errorf("pool %s is %+v, %v; want the failure domain %s", w.name, now, err, domain)
+			}
+		}
+	}
+	expect(pool("earlier", 3), "host")
+	s.zones, s.zoneOf = 3, map[string]string{}
+	s.Observed = operatortest.WithOSDs(operatortest.Observed("a"), "h0", "h1", "h2", "h3", "h4")
+	for osd, zone := range []string{"a", "a", "b", "b", "c"} {
+		s.zoneOf[fmt.Sprint("h", osd)] = zone
+		ceph.Commands(t, fmt.Sprintf("osd crush move h%d zone=%s root=default", osd, zone))
+	}
+	expect(pool("earlier", 3), "host")
+	expect(pool("plain", 0), "zone")
+	expect(pool("three", 3), "zone")
+	expect(pool("four", 4), "host")
 }
 
 func testChangedGrouping(t *testing.T, ceph realceph.Cluster, s *Connection, w poolSpec) {

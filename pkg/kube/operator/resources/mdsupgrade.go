@@ -31,7 +31,7 @@ type mdsStep struct {
 func (c *Controller) planMetadataServers(
 	ctx context.Context, objects pods.Cluster, fs *v1alpha1.CephFilesystem, now *commands.Filesystem,
 ) (step mdsStep, err error) {
-	step.ranks = admin.Ranks{Active: fs.Spec.MetadataServer.ActiveCount, Replay: fs.Spec.MetadataServer.ActiveStandby}
+	step.ranks = ranksOf(fs)
 	if now == nil {
 		return step, nil
 	}

@@ -87,6 +87,10 @@ func (p *PendingChange) Error() string {
 // reconcilePool creates or changes a pool to match its spec, and returns the pool's status. A change that copies a lot of data, or that
 // lowers min_size to 1, is planned but waits for approval.
 func (s *Connection) reconcilePool(ctx context.Context, w poolSpec) (*v1alpha1.PoolStatus, error) {
+	w, err := s.withDefaultZones(ctx, w)
+	if err != nil {
+		return w.last, err
+	}
 	if err := s.ensureFlags(ctx, w, false); err != nil {
 		return w.last, err
 	}

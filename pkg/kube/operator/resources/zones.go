@@ -7,6 +7,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout/decide"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/devicesets"
@@ -46,4 +47,37 @@ func mayGetZonesAsDefault(cluster *v1alpha1.CephCluster, policy *v1alpha1.Policy
 	delete(zones, "")
 	return len(zones) >= minZonesForDefault && (policy == nil || policy.FailureDomain == "") &&
 		slices.ContainsFunc(cluster.Spec.Storage.DeviceSets, func(s v1alpha1.DeviceSet) bool { return s.Portable })
+}
+
+// withDefaultZones gives a pool that names no failure domain the domain "zone", if the pool has it already, or is new and fits the zones.
+func (s *Connection) withDefaultZones(ctx context.Context, w poolSpec) (poolSpec, error) {
+	if s.zones < minZonesForDefault || s.namedDomain(w) != "" {
+		return w, nil
+	}
+	now, err := s.statusOf(ctx, w.name)
+	isSpread := now != nil && now.FailureDomain == "zone"
+	if err == nil && now == nil {
+		isSpread, err = s.fitsZones(ctx, w)
+	}
+	if isSpread {
+		w.spec = w.spec.DeepCopy()
+		w.spec.FailureDomain = "zone"
+	}
+	return w, err
+}
+
+// fitsZones reports whether all of a pool's OSDs have a zone, and there is one for each copy or shard. It goes by the nodes' labels, so a
+// pool waits for hosts that are not in their zones yet.
+func (s *Connection) fitsZones(ctx context.Context, w poolSpec) (bool, error) {
+	tree, err := commands.OSDTree(ctx, s)
+	own, _ := policyOf(w.spec) // the plan returns these errors
+	cluster, _ := readPolicy(s.clusterPolicy)
+	class, zones := cmp.Or(own.Class, cluster.Class), map[string]bool{}
+	for _, n := range tree.Nodes {
+		if n.ID >= 0 && (class == "" || n.Class == class) {
+			zones[s.zoneOf[s.Observed.Nodes[n.ID]]] = true
+		}
+	}
+	needed := cmp.Or(own.DataChunks+own.CodingChunks, own.Size, max(own.WantedCopies(), cluster.WantedCopies()))
+	return !zones[""] && len(zones) >= max(needed, minZonesForDefault), err
 }

@@ -836,7 +836,7 @@ spec:
           adds the caps, and keeps the keys. Holdfast's own clusters get the caps
           when all their machines are upgraded.
         impact: CephFS volumes cannot be cloned, restored from snapshots or rolled
-          back. All other operations work.
+          back. All other operations work, but more slowly.
         runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-csi-caps
         summary: The Ceph user of the CSI controller may not read and write CephFS
           volumes.

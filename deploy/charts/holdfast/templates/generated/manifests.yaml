@@ -1406,10 +1406,10 @@ spec:
                           rule: '!has(self.enabled) || !self.enabled'
                       encryption:
                         default: {}
-                        description: Encryption encrypts all connections between daemons and with clients. It needs Linux 5.11 on the nodes.
+                        description: Encryption encrypts all connections between daemons and with clients. Kernel mounts then need Linux 5.11.
                         properties:
                           enabled:
-                            default: false
+                            description: Enabled is true by default for a new cluster. An existing cluster keeps its setting.
                             type: boolean
                             x-kubernetes-validations:
                             - message: 'spec.network.connections.encryption.enabled: cannot be changed after the cluster was created'
@@ -2958,8 +2958,8 @@ spec:
                       rule: '!has(self.encryptedDevice) || self.encryptedDevice in [''true'', ''false'']'
                   defaultMatch:
                     description: |-
-                      DefaultMatch is the Helm chart's selector for values that select no disks. In a cluster that was created with it and has kept it, it
-                      takes the place of Match and UseAllDevices. In any other cluster it has no effect.
+                      DefaultMatch is set by the Helm chart for values that select no disks. It has an effect only in a cluster that has always taken its
+                      disks by this selector.
                     maxLength: 1000
                     type: string
                   deviceFilter:
@@ -6559,7 +6559,7 @@ spec:
                   rule: '!has(self.replicated) || !has(self.replicated.replicasPerFailureDomain) || self.replicated.replicasPerFailureDomain <= 1 || has(self.failureDomain) && self.failureDomain != ''osd'' && self.failureDomain != (has(self.replicated.subFailureDomain) && self.replicated.subFailureDomain.size() > 0 ? self.replicated.subFailureDomain : ''host'')'
               metadataServer:
                 default: {}
-                description: MetadataServerSpec is the desired state of the metadata servers. There is always one additional standby.
+                description: MetadataServerSpec is the desired state of the metadata servers. One more runs as a standby.
                 properties:
                   activeCount:
                     default: 1
@@ -6568,7 +6568,7 @@ spec:
                     - message: 'spec.metadataServer.activeCount: want 1 to 16'
                       rule: self >= 1 && self <= 16
                   activeStandby:
-                    description: ActiveStandby makes the standbys follow the journals of the active servers, so that they take over faster.
+                    description: ActiveStandby runs a standby for each active server, which follows its journal and so takes over faster.
                     type: boolean
                   annotations:
                     additionalProperties:
@@ -11675,6 +11675,134 @@ spec:
                     description: TestRequest is the last value of the annotation holdfast.io/test-now for which a test has finished or failed.
                     type: string
                 type: object
+              retention:
+                description: RetentionStatus has the rules by which snapshots and backups expire. A shorter rule in the spec takes effect after a week.
+                properties:
+                  backups:
+                    description: |-
+                      RetentionRule is the number of hours, days, weeks, months and years of which one item is kept. The shortest of these periods is also the
+                      schedule. Periods are in UTC.
+                    properties:
+                      daily:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                      hourly:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                      monthly:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                      weekly:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                      yearly:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'want the number to keep for at least one period, as in {daily: 7}'
+                      rule: self.?hourly.orValue(0) + self.?daily.orValue(0) + self.?weekly.orValue(0) + self.?monthly.orValue(0) + self.?yearly.orValue(0) > 0
+                  next:
+                    description: RetentionRules are the rules for snapshots and for backups.
+                    properties:
+                      backups:
+                        description: |-
+                          RetentionRule is the number of hours, days, weeks, months and years of which one item is kept. The shortest of these periods is also the
+                          schedule. Periods are in UTC.
+                        properties:
+                          daily:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                          hourly:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                          monthly:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                          weekly:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                          yearly:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                        type: object
+                        x-kubernetes-validations:
+                        - message: 'want the number to keep for at least one period, as in {daily: 7}'
+                          rule: self.?hourly.orValue(0) + self.?daily.orValue(0) + self.?weekly.orValue(0) + self.?monthly.orValue(0) + self.?yearly.orValue(0) > 0
+                      snapshots:
+                        description: |-
+                          RetentionRule is the number of hours, days, weeks, months and years of which one item is kept. The shortest of these periods is also the
+                          schedule. Periods are in UTC.
+                        properties:
+                          daily:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                          hourly:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                          monthly:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                          weekly:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                          yearly:
+                            maximum: 10000
+                            minimum: 0
+                            type: integer
+                        type: object
+                        x-kubernetes-validations:
+                        - message: 'want the number to keep for at least one period, as in {daily: 7}'
+                          rule: self.?hourly.orValue(0) + self.?daily.orValue(0) + self.?weekly.orValue(0) + self.?monthly.orValue(0) + self.?yearly.orValue(0) > 0
+                    type: object
+                  snapshots:
+                    description: |-
+                      RetentionRule is the number of hours, days, weeks, months and years of which one item is kept. The shortest of these periods is also the
+                      schedule. Periods are in UTC.
+                    properties:
+                      daily:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                      hourly:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                      monthly:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                      weekly:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                      yearly:
+                        maximum: 10000
+                        minimum: 0
+                        type: integer
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'want the number to keep for at least one period, as in {daily: 7}'
+                      rule: self.?hourly.orValue(0) + self.?daily.orValue(0) + self.?weekly.orValue(0) + self.?monthly.orValue(0) + self.?yearly.orValue(0) > 0
+                  until:
+                    description: Until is the time at which the shorter rules in Next take effect.
+                    format: date-time
+                    type: string
+                type: object
               run:
                 description: Run is the backup or test in progress. One runs at a time.
                 properties:
@@ -12465,7 +12593,7 @@ rules:
     resources: [persistentvolumeclaims]
     verbs: [get, list, create, delete]
   - apiGroups: [""]
-    resources: [persistentvolumes] # to bind a restored volume to its claim, and to have temporary volumes deleted
+    resources: [persistentvolumes] # to bind a restored volume to its claim, to have temporary volumes deleted, and to retain OSDs
     verbs: [patch]
   - apiGroups: [batch]
     resources: [jobs]
@@ -12856,8 +12984,11 @@ spec:
   validations:
     - expression: >-
         oldObject.spec.?claimRef.?name.orValue('').startsWith('holdfast-run-') &&
-        object.spec.?claimRef.?namespace.orValue('') == oldObject.spec.claimRef.namespace
-      message: Holdfast's operator may change only the volumes of its temporary claims, within their namespace
+        object.spec.?claimRef.?namespace.orValue('') == oldObject.spec.claimRef.namespace ||
+        request.userInfo.username == 'system:serviceaccount:' + oldObject.spec.?claimRef.?namespace.orValue('') + ':holdfast-operator' &&
+        object.spec.?claimRef == oldObject.spec.?claimRef && (object.spec.persistentVolumeReclaimPolicy == 'Retain' ||
+        'holdfast.io/retained-for' in oldObject.metadata.?labels.orValue({}))
+      message: Holdfast's operator may change only the volumes of its temporary claims, within their namespace, and retain those of its OSDs
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -1,0 +1,51 @@
+package backups
+
+import (
+	"cmp"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
+)
+
+// historyHold is how long the earlier rules stay in effect after an edit that shortens them. An edit has no confirmation, so this is the
+// time to notice a mistake.
+const historyHold = 7 * 24 * time.Hour
+
+// longerOf returns the rule that keeps each period as long as either one does.
+func longerOf(a, b v1alpha1.RetentionRule) v1alpha1.RetentionRule {
+	return v1alpha1.RetentionRule{
+		Hourly: max(a.Hourly, b.Hourly), Daily: max(a.Daily, b.Daily), Weekly: max(a.Weekly, b.Weekly), Monthly: max(a.Monthly, b.Monthly),
+		Yearly: max(a.Yearly, b.Yearly),
+	}
+}
+
+// holdHistory updates the rules by which snapshots and backups expire.
+func (p *protection) holdHistory() {
+	kept, none := &p.Status.Retention, &v1alpha1.RetentionRule{}
+	// Without a rule nothing expires, so the last one remains the measure for the next.
+	wanted := v1alpha1.RetentionRules{
+		Snapshots: cmp.Or(*cmp.Or(p.Spec.Snapshots, none), kept.Snapshots), Backups: cmp.Or(*cmp.Or(p.Spec.Backups, none), kept.Backups),
+	}
+	kept.RetentionRules = v1alpha1.RetentionRules{
+		Snapshots: longerOf(kept.Snapshots, wanted.Snapshots), Backups: longerOf(kept.Backups, wanted.Backups),
+	}
+	isNewEdit := kept.Until == nil || kept.Next != wanted
+	if kept.RetentionRules == wanted || !isNewEdit && !p.now().Before(kept.Until.Time) {
+		*kept = v1alpha1.RetentionStatus{RetentionRules: wanted}
+		meta.RemoveStatusCondition(&p.Status.Conditions, v1alpha1.HistoryHeld)
+		return
+	}
+	if isNewEdit {
+		kept.Next, kept.Until = wanted, new(metav1.NewTime(p.now().Add(historyHold)))
+	}
+	message := "the new rules keep fewer snapshots or backups, and the others are deleted from " + kept.Until.UTC().Format(time.RFC3339) +
+		" on: to keep them, set the rules in status.retention again"
+	setCondition(&p.Status.Conditions, p.Generation, v1alpha1.HistoryHeld, true, v1alpha1.ReasonRuleShortened, message)
+	if isNewEdit {
+		p.events = append(p.events, event{corev1.EventTypeWarning, v1alpha1.ReasonRuleShortened, message})
+	}
+}
