@@ -30,6 +30,8 @@ type Store struct {
 	Version uint64 `json:"version,omitempty"`
 	// Members lists the monitors in the store's monitor map.
 	Members []string `json:"members,omitempty"`
+	// OffersV1 is true if the monitor has an address for the protocol v1, which an encrypted cluster on Kubernetes lacks.
+	OffersV1 bool `json:"offers_v1,omitempty"`
 	// Rebuilt identifies the database, collected from the OSDs, from which the store was built. It is "" if the store was not rebuilt.
 	Rebuilt string `json:"rebuilt,omitempty"`
 	// Wrong explains why the store is unusable; "" if it is usable.
@@ -111,7 +113,7 @@ func Examine(ctx context.Context, runner command.Runner, p config.Paths, r confi
 	}
 	s.Version = binary.LittleEndian.Uint64(number)
 	stored, err := readMonitorMap(ctx, runner, monmap)
-	s.Members = stored.ids
+	s.Members, s.OffersV1 = stored.ids, strings.Contains(stored.addresses[r.ID], "v1:")
 	return s, err
 }
 

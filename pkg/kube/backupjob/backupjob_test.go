@@ -133,7 +133,7 @@ func TestBackupsAreKeptOnRequestAndAnEmptyOneIsReported(t *testing.T) {
 			must(t, os.Remove(file))
 		}
 		b := backup.Backup{Time: time.Now().AddDate(0, 0, day-3), Scheduled: true, Volume: volume}
-		saved = append(saved, runIn(t, root, Request{Action: Backup, HasDirectory: true, KeepAll: true, Backup: b}))
+		saved = append(saved, runIn(t, root, Request{Action: Backup, HasDirectory: true, Keep: volume.Backups, KeepAll: true, Backup: b}))
 		if !saved[day].Done || saved[day].Wiped != (day == 2) {
 			t.Fatalf("day %d: %+v", day, saved[day])
 		}

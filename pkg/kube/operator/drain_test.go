@@ -135,10 +135,13 @@ func (b *realBed) testDrains(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := map[string]string{}
+	isOther := func(e eventsv1.Event) int { return strings.Count(e.Regarding.Name, "other") }
+	slices.SortFunc(events.Items, func(a, b eventsv1.Event) int { return isOther(a) - isOther(b) })
 	for _, event := range events.Items {
 		got[event.Reason] += event.Regarding.Name
 	}
-	if want := map[string]string{"DrainAllowed": "other", "DrainWaits": crushHost, "DrainAnyway": crushHost}; !maps.Equal(got, want) {
+	want := map[string]string{"DrainAllowed": "other", "DrainWaits": crushHost + "other", "DrainAnyway": crushHost}
+	if !maps.Equal(got, want) {
 		t.Errorf("events: %q, want %q", got, want)
 	}
 	d.Described.Monitors = append(d.Described.Monitors, daemon.Monitor{ID: "b", Node: "other", Joins: true})

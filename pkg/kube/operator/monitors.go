@@ -81,7 +81,7 @@ func (c *clusterReconciler) createMonitorList(
 	if missing {
 		return known, nil // the Services' addresses trigger the next reconcile
 	}
-	described := observe.NewMonitorList(objects, cluster.Spec.Network)
+	described := observe.NewMonitorList(objects, cluster.Spec.Network, true)
 	described.Monitors = placed
 	object, err := objects.Map(described)
 	if err != nil {

@@ -18,7 +18,8 @@ func checkSameNetwork(known daemon.Cluster, network v1alpha1.Network) error {
 	const fixed = "spec.network.connections.%s: the cluster was created with %v, which cannot be changed: restore the previous value"
 	switch {
 	case known.Encrypted != network.Connections.Encryption.IsEnabledOr(known.Encrypted):
-		return fault.New(fault.Precondition, fixed, "encryption.enabled", known.Encrypted)
+		return fault.New(fault.Precondition, "spec.network.connections.encryption.enabled: the cluster was created with %v, which cannot be "+
+			"changed: remove the field", known.Encrypted)
 	case known.Msgr2Only != network.Connections.RequireMsgr2 && !known.Encrypted:
 		return fault.New(fault.Precondition, fixed, "requireMsgr2", known.Msgr2Only)
 	case known.HostNetwork != (network.Provider == v1alpha1.HostNetwork):

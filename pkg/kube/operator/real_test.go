@@ -87,9 +87,9 @@ func TestWhatObjectsDescribeIsMadeInRealCeph(t *testing.T) {
 
 var (
 	// variableCommand matches commands that vary between runs: the steps of a pool's plan, which is recomputed if it takes long; an option
-	// that Ceph 16 does not store; and the caps of the CSI users, which this cluster's supervisor may update first.
+	// that Ceph 16 does not store; the caps of the CSI users, which this cluster's supervisor may update first; and the name of a follower.
 	variableCommand = regexp.MustCompile(`var=(size|min_size|pgp?_num|crush_rule)\b|key=holdfast_copies|^osd setcrushmap|clone_no_wait|` +
-		`^auth caps:.*entity=client.hf-csi`)
+		`^auth caps:.*entity=client.hf-csi|^mds fail`)
 	// plannedPGs depend on the statistics that the OSDs have reported so far.
 	plannedPGs = regexp.MustCompile(`(pgp?_num)=\d+`)
 )

@@ -151,6 +151,28 @@ func testPolicies(t *testing.T, s server) {
 	s.expect(t, "holdfast-passphrase", "", set("encryptionPassphrase")...)
 	s.expect(t, "", "", set("encryptionPassphraseOld")...)
 	s.expect(t, "", "", append(set("encryptionPassphrase"), asOperator)...)
+	testRetainedVolumes(t, s)
+}
+
+// The operator may undo only its own Retain, and only in its namespace.
+func testRetainedVolumes(t *testing.T, s server) {
+	const (
+		volume = "{apiVersion: v1, kind: PersistentVolume, metadata: {name: %s}, spec: {capacity: {storage: 1Gi}, " +
+			"accessModes: [ReadWriteOnce], csi: {driver: cloud, volumeHandle: a}, persistentVolumeReclaimPolicy: %s, " +
+			"claimRef: {namespace: %s, name: a}}}"
+		patch  = `--patch={"metadata": {"labels": {"holdfast.io/retained-for": %s}}, "spec": {"persistentVolumeReclaimPolicy": %q}}`
+		denied = "holdfast-backup-volumes"
+	)
+	retain, release := fmt.Sprintf(patch, `"uuid"`, "Retain"), fmt.Sprintf(patch, "null", "Delete")
+	for _, c := range []struct{ name, policy, namespace, refusal string }{
+		{"osd", "Delete", "storage", ""}, {"kept", "Retain", "storage", denied}, {"other", "Delete", "default", denied},
+	} {
+		s.kubectl(t, fmt.Sprintf(volume, c.name, c.policy, c.namespace), "create", "--filename=-")
+		s.expect(t, c.refusal, "", asOperator, "patch", "persistentvolume", c.name, "--type=merge", retain)
+		if c.namespace == "storage" {
+			s.expect(t, c.refusal, "", asOperator, "patch", "persistentvolume", c.name, "--type=merge", release)
+		}
+	}
 }
 
 // identities lists the UIDs of the objects that data depends on, and the generations of the custom resources.

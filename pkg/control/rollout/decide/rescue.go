@@ -13,6 +13,7 @@ type Store struct {
 	Version  uint64   // its last committed version, comparable between the monitors of a cluster
 	Members  []string // the monitors in its monitor map
 	Rebuilt  string   // identifies the rescue that rebuilt it from the OSDs
+	OffersV1 bool     // see daemon.Store
 	Wrong    string   // why the store is unusable
 }
 

@@ -2,12 +2,14 @@ package backups
 
 import (
 	"cmp"
+	"math"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 )
 
@@ -15,11 +17,21 @@ import (
 // time to notice a mistake.
 const historyHold = 7 * 24 * time.Hour
 
-// longerOf returns the rule that keeps each period as long as either one does.
-func longerOf(a, b v1alpha1.RetentionRule) v1alpha1.RetentionRule {
+// longerOf returns the rule that keeps each period as long as either one does. If that is more than limit items in total, the periods
+// grow by less than wanted, and a new period keeps at least one item.
+func longerOf(kept, wanted v1alpha1.RetentionRule, limit int) v1alpha1.RetentionRule {
+	if RuleOf(&wanted).Covers(RuleOf(&kept)) && wanted != (v1alpha1.RetentionRule{}) {
+		return wanted
+	}
+	spare := limit - RuleOf(&kept).Total()
+	grow := func(from, to int) int {
+		more := max(0, min(to-from, max(spare, 1-from)))
+		spare -= more
+		return from + more
+	}
 	return v1alpha1.RetentionRule{
-		Hourly: max(a.Hourly, b.Hourly), Daily: max(a.Daily, b.Daily), Weekly: max(a.Weekly, b.Weekly), Monthly: max(a.Monthly, b.Monthly),
-		Yearly: max(a.Yearly, b.Yearly),
+		Yearly: grow(kept.Yearly, wanted.Yearly), Monthly: grow(kept.Monthly, wanted.Monthly), Weekly: grow(kept.Weekly, wanted.Weekly),
+		Daily: grow(kept.Daily, wanted.Daily), Hourly: grow(kept.Hourly, wanted.Hourly),
 	}
 }
 
@@ -31,7 +43,8 @@ func (p *protection) holdHistory() {
 		Snapshots: cmp.Or(*cmp.Or(p.Spec.Snapshots, none), kept.Snapshots), Backups: cmp.Or(*cmp.Or(p.Spec.Backups, none), kept.Backups),
 	}
 	kept.RetentionRules = v1alpha1.RetentionRules{
-		Snapshots: longerOf(kept.Snapshots, wanted.Snapshots), Backups: longerOf(kept.Backups, wanted.Backups),
+		Snapshots: longerOf(kept.Snapshots, wanted.Snapshots, retention.MaxSnapshots),
+		Backups:   longerOf(kept.Backups, wanted.Backups, math.MaxInt),
 	}
 	isNewEdit := kept.Until == nil || kept.Next != wanted
 	if kept.RetentionRules == wanted || !isNewEdit && !p.now().Before(kept.Until.Time) {

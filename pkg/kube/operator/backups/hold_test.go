@@ -37,3 +37,10 @@ func TestShorterRuleIsHeldForAWeek(t *testing.T) {
 		}
 	}
 }
+
+func TestHeldSnapshotsStayBelowCephsLimit(t *testing.T) {
+	got := longerOf(v1alpha1.RetentionRule{Daily: 80}, v1alpha1.RetentionRule{Hourly: 80}, 90)
+	if want := (v1alpha1.RetentionRule{Daily: 80, Hourly: 10}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}

@@ -22,7 +22,7 @@ import (
 // purgeTimeout limits the wait for one OSD to stop and become safe to destroy.
 const purgeTimeout = 3 * time.Minute
 
-const reclaimNote = "the claims are deleted last; their volumes are then deleted too, unless you have chosen the reclaim policy Retain"
+const reclaimNote = "the claims are deleted last; so are their volumes with the label " + labelRetainedFor
 
 func (o *OSD) isChosen() bool { return o.annotation(annotationRemove) == "yes" }
 

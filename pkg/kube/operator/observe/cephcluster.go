@@ -46,11 +46,12 @@ func MonitorList(ctx context.Context, api client.Reader, cluster client.ObjectKe
 	return pods.ParseMap(&known)
 }
 
-// NewMonitorList returns an empty monitor list with the settings that are fixed when a cluster is created.
-func NewMonitorList(objects pods.Cluster, network v1alpha1.Network) daemon.Cluster {
+// NewMonitorList returns an empty monitor list with the settings that are fixed when a cluster is created. encrypt applies if
+// the spec does not decide on the encryption.
+func NewMonitorList(objects pods.Cluster, network v1alpha1.Network, encrypt bool) daemon.Cluster {
 	return daemon.Cluster{
 		FSID: objects.FSID, HostDir: objects.HostDir, HostNetwork: objects.HostNetwork,
-		Encrypted: network.Connections.Encryption.IsEnabledOr(true), Msgr2Only: network.Connections.RequireMsgr2,
+		Encrypted: network.Connections.Encryption.IsEnabledOr(encrypt), Msgr2Only: network.Connections.RequireMsgr2,
 	}
 }
 

@@ -276,7 +276,8 @@ func (r *rescuer) publishMonitor(ctx context.Context, from decide.Store, found f
 		_, err := (workloads.MonitorList{Client: r.Client}).UpdateList(ctx, r.objects, alone)
 		return err
 	}
-	described := observe.NewMonitorList(r.objects, r.cluster.Spec.Network)
+	wasPlain := from.OffersV1 && from.Rebuilt == "" // a rebuilt store has a new monitor map
+	described := observe.NewMonitorList(r.objects, r.cluster.Spec.Network, !wasPlain)
 	alone(&described)
 	object, err := r.objects.Map(described)
 	if err != nil {

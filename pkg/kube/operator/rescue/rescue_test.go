@@ -250,6 +250,24 @@ func TestAClusterThatKubernetesHasLostIsAdopted(t *testing.T) {
 	}
 }
 
+func TestAdoptionKeepsEncryptionOfNetwork(t *testing.T) {
+	for _, wasPlain := range []bool{true, false} {
+		node := stores(daemon.Store{ID: "a", Version: 70, Members: []string{"a"}, OffersV1: wasPlain})
+		node.report.Identity = true
+		node.keys = map[string][]byte{"fsid": []byte(adopted), "keyring": []byte("k"), "ca.crt": []byte("c"), "ca.key": []byte("s")}
+		r := rescueBed(t, map[string]remainsOf{"n1": node})
+		r.adopt(t)
+		fake, _ := r.Client.(client.WithWatch)
+		r.cutOff(fake, func() error { return nil })
+		if err := r.run(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if described, err := observe.MonitorList(t.Context(), r.Client, name); err != nil || described.Encrypted == wasPlain {
+			t.Errorf("a cluster that was plain (%t) is %+v, %v", wasPlain, described, err)
+		}
+	}
+}
+
 // TestAClusterWhoseKeysAreLostGetsNewOnes interrupts the operator before each of its writes in turn.
 func TestAClusterWhoseKeysAreLostGetsNewOnes(t *testing.T) {
 	for cut := 0; ; cut++ {

@@ -269,7 +269,7 @@ func (r *rescuer) queryNodes(ctx context.Context, nodes []string, as *pki.Store)
 				s.Wrong = "another monitor has replaced it"
 			}
 			found.stores = append(found.stores, decide.Store{
-				ID: s.ID, Node: node, Version: s.Version, Members: s.Members, Rebuilt: s.Rebuilt, Wrong: s.Wrong,
+				ID: s.ID, Node: node, Version: s.Version, Members: s.Members, Rebuilt: s.Rebuilt, OffersV1: s.OffersV1, Wrong: s.Wrong,
 			})
 		}
 		found.nodes[node], found.at[node], found.podNodes = from, at, workloads.WithEntry(found.podNodes, node, pod.Spec.NodeName)

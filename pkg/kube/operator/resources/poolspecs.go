@@ -302,6 +302,10 @@ func (s *Connection) planPool(ctx context.Context, w poolSpec) (p *plan.Plan, fr
 		if request.Policy, err = json.Marshal(own); err != nil {
 			return nil, false, fmt.Errorf("encode the policy of pool %s: %w", w.name, err)
 		}
+	} else if domain == "" {
+		if request.Policy, err = s.keepZones(ctx, w.name, own); err != nil {
+			return nil, false, err
+		}
 	}
 	request.Set = true
 	created, _, err = keeper.Plan(ctx, request, policies)

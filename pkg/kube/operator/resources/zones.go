@@ -3,6 +3,7 @@ package resources
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"slices"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -13,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/devicesets"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 
 // minZonesForDefault is the number of zones that three copies need.
@@ -49,21 +51,32 @@ func mayGetZonesAsDefault(cluster *v1alpha1.CephCluster, policy *v1alpha1.Policy
 		slices.ContainsFunc(cluster.Spec.Storage.DeviceSets, func(s v1alpha1.DeviceSet) bool { return s.Portable })
 }
 
-// withDefaultZones gives a pool that names no failure domain the domain "zone", if the pool has it already, or is new and fits the zones.
+// withDefaultZones gives a new pool that names no failure domain the domain "zone", if it fits the zones.
 func (s *Connection) withDefaultZones(ctx context.Context, w poolSpec) (poolSpec, error) {
 	if s.zones < minZonesForDefault || s.namedDomain(w) != "" {
 		return w, nil
 	}
-	now, err := s.statusOf(ctx, w.name)
-	isSpread := now != nil && now.FailureDomain == "zone"
-	if err == nil && now == nil {
-		isSpread, err = s.fitsZones(ctx, w)
+	if now, err := s.statusOf(ctx, w.name); err != nil || now != nil {
+		return w, err
 	}
-	if isSpread {
+	fits, err := s.fitsZones(ctx, w)
+	if fits {
 		w.spec = w.spec.DeepCopy()
 		w.spec.FailureDomain = "zone"
 	}
 	return w, err
+}
+
+// keepZones makes the policy of an existing pool that names no failure domain keep the domain "zone", instead of returning to hosts.
+func (s *Connection) keepZones(ctx context.Context, name string, own placement.Policy) ([]byte, error) {
+	now, err := s.statusOf(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if now != nil && now.FailureDomain == "zone" && s.zones >= minZonesForDefault {
+		own.Domain = "zone"
+	}
+	return json.Marshal(own)
 }
 
 // fitsZones reports whether all of a pool's OSDs have a zone, and there is one for each copy or shard. It goes by the nodes' labels, so a

@@ -33,7 +33,7 @@ func (s *step) daemonsOf(kind config.Kind) []state.Daemon {
 }
 
 func (s *step) monitorList() daemon.Cluster {
-	list := observe.NewMonitorList(s.objects, s.cluster.Spec.Network)
+	list := observe.NewMonitorList(s.objects, s.cluster.Spec.Network, false) // Rook's default
 	list.Formed, list.Last, list.CrushHosts, list.Images.Name = true, s.Plan.LastMonitor, s.Plan.CrushHosts, s.objects.Image
 	for _, d := range s.daemonsOf(config.Mon) {
 		list.Monitors = append(list.Monitors, monitorOf(d))
