@@ -57,7 +57,7 @@ func (j *copyJob) describe() string {
 	if done >= total {
 		return fmt.Sprintf("%s and %s done", files, done)
 	}
-	return fmt.Sprintf("%s and %s of about %s done (%.0f %%)", files, done, total, 100*float64(done)/float64(total))
+	return fmt.Sprintf("%s and %s of about %s done (%d %%)", files, done, total, int(100*float64(done)/float64(total)))
 }
 
 func (c *copyJobs) find(name string) *copyJob {

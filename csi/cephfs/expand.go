@@ -18,7 +18,7 @@ import (
 func (b *Backend) Expand(ctx context.Context, site clustermap.Site, r *record.Record, size storage.Bytes) (bool, error) {
 	if r.ReadOnly {
 		return false, fault.New(fault.Precondition,
-			"volume %q is backed by a snapshot and cannot be expanded; restore the snapshot without backingSnapshot", r.Name)
+			"volume %q is backed by a snapshot and cannot be expanded; restore the snapshot as a writable volume", r.Name)
 	}
 	group, name := subvolumes(site, r), r.BackendName()
 	if size > r.Size && r.Foreign == nil {

@@ -142,8 +142,8 @@ func publishContext(r *record.Record, p record.Publication, moved string) *csi.C
 // admit returns an error unless the volume may be published to node.
 func admit(r *record.Record, node storage.NodeID, mode capability.Mode, wanted record.Publication) error {
 	if r.ReadOnly && !wanted.ReadOnly && !capability.ReadOnly(mode) {
-		return fault.New(fault.Invalid,
-			"volume %q is backed by a snapshot and is read-only: mount it read-only, or restore the snapshot without %s", r.Name, backingSnapshot)
+		return fault.New(fault.Invalid, "volume %q is backed by a snapshot and is read-only: mount it read-only, or create a writable "+
+			"volume from the snapshot (in a StorageClass, without %s)", r.Name, backingSnapshot)
 	}
 	for _, other := range slices.Sorted(maps.Keys(r.Published)) {
 		have := r.Published[other]

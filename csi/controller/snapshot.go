@@ -123,10 +123,11 @@ func (s *Server) describeSnapshot(ctx context.Context, site clustermap.Site, fre
 	if err := checkHandle(volume, source); err != nil {
 		return err
 	}
-	if volume.State != record.Ready || volume.ReadOnly {
-		return fault.New(fault.NotFound, "cannot take a snapshot of volume %s: it must be ready and writable, "+
-			"but its state is %s (read-only: %v)",
-			source, volume.State, volume.ReadOnly)
+	if volume.ReadOnly {
+		return fault.New(fault.NotFound, "cannot take a snapshot of volume %q, which is a read-only view of another snapshot", volume.Name)
+	}
+	if volume.State != record.Ready {
+		return fault.New(fault.NotFound, "cannot take a snapshot of volume %q, whose state is %s", volume.Name, volume.State)
 	}
 	if err := checkSnapshotOfStandby(fresh, volume); err != nil {
 		return err

@@ -97,6 +97,9 @@ func (s *Store) Hold(ctx context.Context, key string) (work context.Context, hel
 		if err == nil {
 			break
 		}
+		if errors.Is(err, fault.NotFound) {
+			return nil, nil, fault.New(fault.NotFound, "the volume or snapshot does not exist, or has just been deleted (record %s)", key)
+		}
 		if !errors.Is(err, fault.Busy) {
 			return nil, nil, err
 		}

@@ -247,6 +247,9 @@ func volumeClone() *cobra.Command {
 				if errors.Is(err, fault.Exists) {
 					return fmt.Errorf("%w: choose another name", err)
 				}
+				if errors.Is(err, fault.NotFound) {
+					return err
+				}
 				if err != nil {
 					return fmt.Errorf("%w (`%s volume why-pending %s` shows the progress)", err, self(cmd), shell.Quote(args[1]))
 				}
