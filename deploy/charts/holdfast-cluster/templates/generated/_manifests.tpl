@@ -343,14 +343,14 @@ spec:
           read Ceph''s page on disaster recovery before you repair anything.{{ "{{" }} else
           if eq $labels.code "HF-CSI-DOWN" }}The supervisor restarts the service.
           If the service keeps exiting, the log names the reason.{{ "{{" }} else if eq $labels.code
-          "HF-MGR-DOWN" }}The supervisor restarts the manager within seconds. If the
-          manager keeps exiting, its log names the reason.{{ "{{" }} else if eq $labels.code
-          "HF-ADDRESS-LOST" }}Give the machine its old address again, or move the
-          cluster: `holdfast down`, then `holdfast up --ceph-addr NEWADDRESS`.{{ "{{" }} else
-          if eq $labels.code "HF-SHARE-DOWN" }}Fix the cause in the message; the servers
-          are restarted automatically. If their machine is down, start it, or let
-          another one take over with `holdfast share address`. On Kubernetes, they
-          always move.{{ "{{" }} end }}'
+          "HF-MGR-DOWN" }}The manager is restarted automatically. If the manager keeps
+          exiting, its log names the reason.{{ "{{" }} else if eq $labels.code "HF-ADDRESS-LOST"
+          }}Give the machine its old address again, or move the cluster: `holdfast
+          down`, then `holdfast up --ceph-addr NEWADDRESS`.{{ "{{" }} else if eq $labels.code
+          "HF-SHARE-DOWN" }}Fix the cause in the message; the servers are restarted
+          automatically. If their machine is down, start it, or let another one take
+          over with `holdfast share address`. On Kubernetes, they always move.{{ "{{" }} end
+          }}'
         impact: '{{ "{{" }} if eq $labels.code "HF-MDS-DOWN" }}CephFS volumes hang until a
           server is active again. RBD volumes work.{{ "{{" }} else if eq $labels.code "HF-CSI-DOWN"
           }}Volumes cannot be created, mounted or unmounted. Mounted volumes work.{{ "{{" }}
@@ -365,15 +365,15 @@ spec:
           else if eq $labels.code "HF-ADDRESS-LOST" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-address-lost{{ "{{" }}
           else if eq $labels.code "HF-SHARE-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-share-down{{ "{{" }}
           end }}'
-        summary: '{{ "{{" }} if eq $labels.code "HF-MDS-DOWN" }}The metadata server of CephFS
-          is not active, the file system is damaged or missing, or it has fewer servers
-          than its max_mds.{{ "{{" }} else if eq $labels.code "HF-CSI-DOWN" }}A CSI service
-          should be running, but its socket does not respond.{{ "{{" }} else if eq $labels.code
-          "HF-MGR-DOWN" }}No manager daemon is active.{{ "{{" }} else if eq $labels.code "HF-ADDRESS-LOST"
-          }}The machine no longer has the IP address on which the cluster of `holdfast
-          up` listens.{{ "{{" }} else if eq $labels.code "HF-SHARE-DOWN" }}The server of an
-          SMB or NFS share does not respond, is starting, or cannot be checked.{{ "{{" }}
-          end }}'
+        summary: '{{ "{{" }} if eq $labels.code "HF-MDS-DOWN" }}A metadata server of CephFS
+          is not active or does not respond, the file system is damaged, read-only
+          or missing, or it has fewer servers than its max_mds.{{ "{{" }} else if eq $labels.code
+          "HF-CSI-DOWN" }}A CSI service should be running, but its socket does not
+          respond.{{ "{{" }} else if eq $labels.code "HF-MGR-DOWN" }}No manager daemon is
+          active.{{ "{{" }} else if eq $labels.code "HF-ADDRESS-LOST" }}The machine no longer
+          has the IP address on which the cluster of `holdfast up` listens.{{ "{{" }} else
+          if eq $labels.code "HF-SHARE-DOWN" }}The server of an SMB or NFS share does
+          not respond, is starting, or cannot be checked.{{ "{{" }} end }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-MDS-DOWN|HF-CSI-DOWN|HF-MGR-DOWN|HF-ADDRESS-LOST|HF-SHARE-DOWN"})
         > 0
       for: 5m
@@ -460,12 +460,12 @@ spec:
         severity: warning
     - alert: HoldfastOSDDown
       annotations:
-        fix: '{{ "{{" }} if eq $labels.code "HF-OSD-DOWN" }}The supervisor restarts the OSD.
-          If the OSD keeps exiting, check the free space on the host''s file system
-          and the health of the disk. If the disk is dead, run `holdfast disks list`
-          and `holdfast osd prepare NEWDISK --yes`. When Ceph has copied the data,
-          run `holdfast osd remove ID --yes` for the dead OSD.{{ "{{" }} else if eq $labels.code
-          "HF-MON-DOWN" }}The supervisor restarts the monitor. If the monitor keeps
+        fix: '{{ "{{" }} if eq $labels.code "HF-OSD-DOWN" }}The OSD is restarted automatically.
+          If it keeps exiting, check the free space on the host''s file system and
+          the health of the disk. If the disk is dead, run `holdfast disks list` and
+          `holdfast osd prepare NEWDISK --yes`. When Ceph has copied the data, run
+          `holdfast osd remove ID --yes` for the dead OSD.{{ "{{" }} else if eq $labels.code
+          "HF-MON-DOWN" }}The monitor is restarted automatically. If the monitor keeps
           exiting, its log names the reason.{{ "{{" }} else if eq $labels.code "HF-DAEMON-CRASHLOOP"
           }}Fix the cause that the log names: no disk space, no memory (`dmesg | grep
           -i oom`), a port that is in use, or a wrong option.{{ "{{" }} else if eq $labels.code

@@ -12986,8 +12986,10 @@ spec:
         oldObject.spec.?claimRef.?name.orValue('').startsWith('holdfast-run-') &&
         object.spec.?claimRef.?namespace.orValue('') == oldObject.spec.claimRef.namespace ||
         request.userInfo.username == 'system:serviceaccount:' + oldObject.spec.?claimRef.?namespace.orValue('') + ':holdfast-operator' &&
-        object.spec.?claimRef == oldObject.spec.?claimRef && (object.spec.persistentVolumeReclaimPolicy == 'Retain' ||
-        'holdfast.io/retained-for' in oldObject.metadata.?labels.orValue({}))
+        object.spec.?claimRef == oldObject.spec.?claimRef &&
+        [oldObject, object].map(v, v.spec.persistentVolumeReclaimPolicy +
+        ('holdfast.io/retained-for' in v.metadata.?labels.orValue({}) ? '+label' : '')) in
+        [['Delete', 'Retain+label'], ['Delete+label', 'Retain+label'], ['Retain+label', 'Delete'], ['Delete+label', 'Delete']]
       message: Holdfast's operator may change only the volumes of its temporary claims, within their namespace, and retain those of its OSDs
 ---
 apiVersion: admissionregistration.k8s.io/v1
