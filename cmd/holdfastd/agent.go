@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/runner"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/disk/smart"
@@ -133,12 +134,17 @@ func (f *agentFlags) diskSelection(monitor *agent.Monitor) (*agent.Selection, er
 	if f.osdRequestDir != "" { // this directory is emptied at boot
 		memory = filepath.Join(f.osdRequestDir, "free-disks.json")
 	}
+	volumes := ""
+	if f.certs != "" {
+		volumes = filepath.Join(f.certs, agentapi.VolumesFile)
+	}
 	failing := func(id storage.DiskID) (failing, known bool) {
 		health, requested := monitor.Sight().HealthOf(id)
 		return health.Known() == smart.Failing, requested || f.healthEvery == 0
 	}
 	return &agent.Selection{
 		Wanted: wanted, Classes: classes, After: f.takeAfter, Memory: memory, Failing: failing, DB: f.takeDB, DBSize: dbSize,
+		Volumes: volumes, Root: f.disks.Root,
 	}, nil
 }
 

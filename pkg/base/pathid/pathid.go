@@ -33,24 +33,27 @@ func Abs(path string) (string, error) {
 	}
 	const up = separator + ".." + separator
 	end := strings.LastIndex(path+separator, up) + len(up) - 1
-	return filepath.Join(follow(path[:end]), path[end:]), nil
+	return filepath.Join(follow(separator, path[:end]), path[end:]), nil
 }
 
 // Resolve returns a path as the kernel's tables show it: absolute and without links. The path need not exist.
 func Resolve(path string) string {
 	if abs, err := Abs(path); err == nil {
-		return follow(abs)
+		return follow(separator, abs)
 	}
 	return path
 }
 
-// follow replaces the links in an absolute path.
-func follow(path string) string {
+// ResolveIn is Resolve for an absolute path of the machine whose root directory is mounted at root. The result starts with root.
+func ResolveIn(root, path string) string { return filepath.Join(root, follow(root, path)) }
+
+// follow replaces the links in an absolute path below root.
+func follow(root, path string) string {
 	resolved, rest := separator, strings.Split(path, separator)
 	for links := 0; len(rest) > 0; {
 		next := filepath.Join(resolved, rest[0])
 		rest = rest[1:]
-		target, err := os.Readlink(next)
+		target, err := os.Readlink(filepath.Join(root, next))
 		if err != nil || links == maxLinks {
 			resolved = next
 			continue

@@ -76,6 +76,8 @@ type Selection struct {
 	// Memory is the path of a file that is deleted at the next boot. It tells a restarted agent which disks were hot-plugged. If Memory is "",
 	// no disk counts as hot-plugged.
 	Memory string
+	// Volumes is the path of agentapi.VolumesFile, or "". Root is the directory of the node's files.
+	Volumes, Root string
 	// Failing reports whether a disk is failing. Its second result is false if the disk's health has not been queried yet.
 	Failing func(storage.DiskID) (failing, known bool)
 }
@@ -84,6 +86,20 @@ type Selection struct {
 func (s *Selection) isForDBs(d storage.Disk) bool {
 	_, err := disk.Named([]storage.Disk{d}, s.DB)
 	return err == nil
+}
+
+// whyReserved returns "" unless an OSD on a free disk would overwrite a PersistentVolume.
+func (s *Selection) whyReserved(d storage.Disk, all []storage.Disk, owners map[string]string) string {
+	db, _ := disk.Named(all, s.DB)
+	switch {
+	case !d.Free():
+		return ""
+	case owners[d.Name] != "":
+		return "the disk belongs to the PersistentVolume " + owners[d.Name]
+	case owners[db.Name] != "" && db.Free():
+		return "the device for the DBs belongs to the PersistentVolume " + owners[db.Name]
+	}
+	return ""
 }
 
 // whyNot returns the reason why a free disk does not become an OSD, or "" if it does. Its second result is true if the disk is healthy and
@@ -141,6 +157,10 @@ func (a *Agent) takeSelected(ctx context.Context, s *selectionState) error {
 		plans, err = a.Ledger.List()
 		return err
 	})
+	owners, err := volumeOwners(a.Selected.Volumes, a.Selected.Root, inventory.Disks)
+	if err != nil {
+		return err
+	}
 	left := []osd.Left{}
 	named, err := a.Selected.Named(inventory.Disks)
 	errs := []error{err, a.retryFailedPlans(&s.tries, inventory, named, now)}
@@ -149,7 +169,9 @@ func (a *Agent) takeSelected(ctx context.Context, s *selectionState) error {
 			continue
 		}
 		one := osd.Left{Disk: d.Name, Size: d.Size.Decimal(), Serial: d.Serial, Mounted: d.Because(storage.ReasonMounted)}
-		if one.Why, one.Unselected = s.whyNot(d, a.Selected, named[d.ID], now); one.Unselected {
+		if why := a.Selected.whyReserved(d, inventory.Disks, owners); why != "" {
+			one.Why = why
+		} else if one.Why, one.Unselected = s.whyNot(d, a.Selected, named[d.ID], now); one.Unselected {
 			one.ID, one.NeedsApproval = d.ID, a.Selected.NeedsApproval(d)
 		}
 		if one.Why == "" {

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout/decide"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
@@ -96,6 +97,10 @@ func (c *clusterReconciler) reconcileAgents(
 		return err
 	}
 	more := map[string][]byte{coordinatorapi.EndpointsFile: coordinatorapi.EncodeEndpoints(pods.CoordinatorAddresses(described.Monitors))}
+	volumes, err := newVolumeDisks(ctx, c.Client)
+	if err != nil {
+		return err
+	}
 	classes := slices.ContainsFunc(agents, func(n decide.Node) bool {
 		return diskSelectionOf(cluster.Spec.Storage, n.Name, nil).Classes != nil
 	})
@@ -104,7 +109,9 @@ func (c *clusterReconciler) reconcileAgents(
 	var valid []decide.Node
 	for _, n := range agents {
 		disks, invalid := agentSelection(cluster, n, classes)
-		err := c.certificates.Ensure(ctx, objects, id, pki.Identity{Role: pki.Agent, Name: n.Name}, more)
+		if more[agentapi.VolumesFile], err = volumes.encode(ctx, n.Name); err == nil {
+			err = c.certificates.Ensure(ctx, objects, id, pki.Identity{Role: pki.Agent, Name: n.Name}, more)
+		}
 		failed = cmp.Or(failed, invalid, err)
 		if invalid == nil && err == nil {
 			selections[n.Name], valid = disks, append(valid, n)

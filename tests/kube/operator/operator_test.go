@@ -142,12 +142,22 @@ func testAlone(t *testing.T, b bed) {
 	}
 }
 
-// testGrowth adds a disk to a node that already has a disk, and another to a node that has none. The leading coordinator dies while data
-// moves.
+const idleVolume = `
+apiVersion: v1
+kind: PersistentVolume
+metadata: {name: idle}
+spec:
+  {accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, volumeMode: Block, storageClassName: local, local: {path: %s},
+   nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [%s]}]}]}}}
+`
+
+// testGrowth adds a disk to a node that already has a disk, and another to a node that has none. A third belongs to a PersistentVolume.
+// The leading coordinator dies while data moves.
 func testGrowth(t *testing.T, b bed) {
 	b.write(t, 100*storage.MiB)
 	before := b.usable(t)
-	must(t, b.AddDisks(t.Context(), []string{cluster.NodeA, cluster.LongNode}))
+	must(t, b.AddDisks(t.Context(), []string{cluster.NodeA, cluster.LongNode, cluster.NodeB}))
+	b.apply(t, fmt.Sprintf(idleVolume, b.DevicesOf(cluster.NodeB)[1], cluster.NodeB))
 	must(t, b.TellDisks(t.Context()))
 	must(t, b.AwaitOSDs(t.Context(), 4))
 	eventually(t, "a plan for the new OSDs", func() (bool, string) {
@@ -164,6 +174,7 @@ func testGrowth(t *testing.T, b bed) {
 		task, now := b.status(t, "task"), b.usable(t)
 		return task == "" && now > before*17/10, fmt.Sprintf("%s, %s", now, task)
 	})
+	b.awaitStatusText(t, "disksLeft", "belongs to the PersistentVolume idle")
 }
 
 // leader names the coordinator that leads.

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -29,7 +30,13 @@ type Issuer struct {
 	Workloads *workloads.Controller
 
 	mu      sync.Mutex
-	checked map[string]time.Time // when each Secret was last verified
+	checked map[string]certCheck // by Secret
+}
+
+// certCheck is the last verification of a Secret.
+type certCheck struct {
+	at    time.Time
+	files map[string][]byte // the additional ones
 }
 
 // EnsureAll issues the certificates of the coordinators, the CSI services and their clients.
@@ -58,8 +65,8 @@ func (c *Issuer) Ensure(
 	ctx context.Context, objects pods.Cluster, id Identity, caller pki.Identity, more map[string][]byte,
 ) error {
 	secret := objects.Certificate(caller)
-	looked := string(objects.Owner.UID) + secret.Name + string(more[coordinatorapi.EndpointsFile])
-	if c.isCertFresh(looked) {
+	looked := string(objects.Owner.UID) + secret.Name
+	if c.isCertFresh(looked, more) {
 		return nil
 	}
 	var now corev1.Secret
@@ -67,7 +74,7 @@ func (c *Issuer) Ensure(
 		return fmt.Errorf("read the certificate of %s: %w", caller, err)
 	}
 	if now.Name != "" && now.Labels[pods.LabelCluster] == "" { // the user provided this Secret
-		c.recordCertCheck(looked)
+		c.recordCertCheck(looked, more)
 		return nil
 	}
 	if time.Until(pki.Lasts(now.Data, caller, id.CA.Cert)) > RenewBefore {
@@ -75,7 +82,7 @@ func (c *Issuer) Ensure(
 		maps.Copy(secret.Data, more)
 		// Compare the owners too: a Secret that is still owned by a deleted cluster of the same name is about to be garbage-collected.
 		if equality.Semantic.DeepEqual(secret.Data, now.Data) && equality.Semantic.DeepEqual(secret.OwnerReferences, now.OwnerReferences) {
-			c.recordCertCheck(looked)
+			c.recordCertCheck(looked, more)
 			return nil
 		}
 		return c.Workloads.ApplyObject(ctx, secret) // keep the existing certificate
@@ -92,19 +99,22 @@ func (c *Issuer) Ensure(
 // certCheckInterval is how often the certificates' Secrets are read. There is one per node.
 const certCheckInterval = 10 * time.Minute
 
-func (c *Issuer) isCertFresh(secret string) bool {
+func (c *Issuer) isCertFresh(secret string, files map[string][]byte) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return time.Since(c.checked[secret]) < certCheckInterval
+	if !maps.EqualFunc(c.checked[secret].files, files, bytes.Equal) { // they may change back before the new ones are verified
+		delete(c.checked, secret)
+	}
+	return time.Since(c.checked[secret].at) < certCheckInterval
 }
 
-func (c *Issuer) recordCertCheck(secret string) {
+func (c *Issuer) recordCertCheck(secret string, files map[string][]byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.checked == nil {
-		c.checked = map[string]time.Time{}
+		c.checked = map[string]certCheck{}
 	}
-	c.checked[secret] = time.Now()
+	c.checked[secret] = certCheck{time.Now(), maps.Clone(files)}
 }
 
 // Certificate issues a certificate that exists only in memory.

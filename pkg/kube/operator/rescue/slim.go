@@ -15,7 +15,7 @@ func needsPassphrase(v *corev1.CSIPersistentVolumeSource) bool {
 	return v != nil && observe.IsOwnDriver(v.Driver) && v.VolumeAttributes[attributeEncrypted] == "true"
 }
 
-// SlimVolume reduces a PersistentVolume to its handle, size, encryption and claim before it is cached.
+// SlimVolume reduces a PersistentVolume to its handle or path, size, encryption and claim before it is cached.
 func SlimVolume(object any) (any, error) {
 	if v, ok := object.(*corev1.PersistentVolume); ok {
 		slim := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: v.Name, UID: v.UID, ResourceVersion: v.ResourceVersion}}
@@ -25,6 +25,9 @@ func SlimVolume(object any) (any, error) {
 			if needsPassphrase(v.Spec.CSI) {
 				slim.Spec.CSI.VolumeAttributes = map[string]string{attributeEncrypted: "true"}
 			}
+		}
+		if v.Spec.Local != nil || v.Spec.HostPath != nil {
+			slim.Spec.Local, slim.Spec.HostPath, slim.Spec.NodeAffinity = v.Spec.Local, v.Spec.HostPath, v.Spec.NodeAffinity
 		}
 		if v.Spec.ClaimRef != nil {
 			slim.Spec.ClaimRef = &corev1.ObjectReference{Namespace: v.Spec.ClaimRef.Namespace, Name: v.Spec.ClaimRef.Name}
