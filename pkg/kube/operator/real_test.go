@@ -83,6 +83,7 @@ func TestWhatObjectsDescribeIsMadeInRealCeph(t *testing.T) {
 	run("object stores", b.testObjectStores)
 	run("a second host", b.testSecondHost)
 	run("drains", b.testDrains)
+	t.Run("too many PGs", b.testMergeOfPGs)
 }
 
 var (

@@ -248,7 +248,7 @@ func (s *Connection) runOrAwaitApproval(ctx context.Context, w poolSpec, p plan.
 	if err != nil {
 		return nil, err
 	}
-	risky := p.Steps[0].Kind == pools.KindMinSizeOne
+	risky := p.Steps[0].Kind == pools.KindMinSizeOne || onlyReducesPGs(p)
 	unrequested := w.wasRooks && w.generation == 1 // the take-over itself changes no pool
 	if (risky || unrequested || p.Sync > w.copyLimit()) && !slices.Contains(w.approved, token) {
 		return &v1alpha1.PlanStatus{What: p.Steps[0].What, Copies: p.Sync.String(), Token: token, Size: to.To.Size, Reasons: p.Notes}, nil
@@ -309,7 +309,8 @@ func (s *Connection) planPool(ctx context.Context, w poolSpec) (p *plan.Plan, fr
 	}
 	request.Set = true
 	created, _, err = keeper.Plan(ctx, request, policies)
-	if errors.Is(err, pools.ErrAsWanted) || err == nil && (onlyReducesPGs(created) || follows && !changesOnlyPGs(created)) {
+	if errors.Is(err, pools.ErrAsWanted) ||
+		err == nil && (onlyReducesPGs(created) && !s.needsMerge(created) || follows && !changesOnlyPGs(created)) {
 		return nil, false, nil
 	}
 	return &created, false, err
@@ -345,6 +346,16 @@ func onlyReducesPGs(p plan.Plan) bool {
 	fewer := s.To.PGs <= s.From.PGs
 	s.To.PGs = s.From.PGs
 	return fewer && s.To == s.From
+}
+
+// needsMerge reports whether a plan that only reduces pg_num is the remedy for Ceph's warning TOO_MANY_PGS. It is not while an OSD is
+// down, whose return would end the warning, or for a small pool, which gains little.
+func (s *Connection) needsMerge(p plan.Plan) bool {
+	const smallestPool = 32
+	var set pools.Set
+	_, tooMany := s.Observed.Status.Health.Checks["TOO_MANY_PGS"]
+	return tooMany && s.Observed.UpOSDs() == s.Observed.TotalOSDs() && json.Unmarshal(p.Steps[0].Args, &set) == nil &&
+		set.From.PGs >= smallestPool && set.To.PGs < set.From.PGs
 }
 
 // statusOf returns a pool's status, or nil if it does not exist.
