@@ -18,15 +18,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/rook/steps"
 )
 
-const takeoverNotice = "This feature is experimental: it has not run with real ceph-csi on several nodes. Have a backup."
+const takeoverNotice = "This feature is experimental: have a backup."
 
 func takeoverCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "takeover", Short: "Take over a running Rook cluster in place (experimental)",
-		Long: "Holdfast replaces Rook's daemons on the same disks and addresses, and copies no data. Run check, start, finish and volumes in " +
-			"that order. Each command continues where it was interrupted. " + takeoverNotice,
+		Long: "Holdfast replaces Rook's daemons on the same disks and addresses, and copies no data. Run check, start, finish, volumes and " +
+			"cleanup in that order. Each command continues where it was interrupted. " + takeoverNotice,
 	}
-	cmd.AddCommand(takeoverCheck(), takeoverStart(), takeoverBack(), takeoverFinish(), takeoverVolumes())
+	cmd.AddCommand(takeoverCheck(), takeoverStart(), takeoverBack(), takeoverFinish(), takeoverVolumes(), takeoverCleanup())
 	for _, sub := range cmd.Commands() {
 		sub.Long += " " + takeoverNotice
 		sub.Flags().StringP("namespace", "n", "", "namespace of Rook's CephCluster (default: the only one)")

@@ -202,10 +202,9 @@ func printRookRemains(w io.Writer, r steps.Remains) {
 		fmt.Fprintf(w, "These StorageClasses still need ceph-csi. Replace or remove them, and repeat the command: %s\n",
 			strings.Join(r.Classes, ", "))
 	default:
-		fmt.Fprintf(w, "Nothing needs Rook or its ceph-csi any more. You can uninstall Rook's operator chart, and run:\n  %s\n",
-			strings.Join(r.Delete, "\n  "))
+		fmt.Fprintln(w, "No volume needs ceph-csi any more. Rook's credentials are still valid. Keep its operator chart for the next step.\n"+
+			"next: kubectl holdfast takeover cleanup")
 	}
-	fmt.Fprintf(w, "These objects of Rook's manifests must stay, and a policy refuses their deletion:\n  %s\n", strings.Join(r.Keep, "\n  "))
 }
 
 func takeoverVolumes() *cobra.Command {

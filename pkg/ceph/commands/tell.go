@@ -10,6 +10,12 @@ type Teller interface {
 	TellMonitor(ctx context.Context, id string, cmd map[string]any) ([]byte, error)
 }
 
+// TellerConn also sends ordinary commands.
+type TellerConn interface {
+	Conn
+	Teller
+}
+
 // Session is the connection of a client or a daemon to a monitor.
 type Session struct {
 	User string `json:"entity_name"`

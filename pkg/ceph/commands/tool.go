@@ -52,6 +52,13 @@ func (t Tool) Mgr(ctx context.Context, cmd map[string]any, input []byte) ([]byte
 	return t.Mon(ctx, cmd, input)
 }
 
+// TellMonitor implements Teller.
+func (t Tool) TellMonitor(ctx context.Context, id string, cmd map[string]any) ([]byte, error) {
+	cmd = maps.Clone(cmd)
+	cmd["prefix"] = fmt.Sprint("tell mon.", id, " ", cmd["prefix"])
+	return t.Mon(ctx, cmd, nil)
+}
+
 // argumentsOf returns a command's arguments as flags. The program takes --name as its own flag, and a list only as the last arguments.
 func argumentsOf(cmd map[string]any) (args []string) {
 	if cmd["prefix"] == "config set" {

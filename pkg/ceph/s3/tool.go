@@ -60,19 +60,38 @@ func (t Tool) RenewAdministrator(ctx context.Context) error {
 	return t.removeKeys(ctx, Administrator, old)
 }
 
-func (t Tool) keysOf(ctx context.Context, user string) (keys []storedKey, exists bool, err error) {
-	var users []string // the exit status of `user info` does not distinguish a missing user from other errors
-	out, err := t.Run(ctx, "user", "list")
+// Users returns the names of all users.
+func (t Tool) Users(ctx context.Context) ([]string, error) { return t.list(ctx, "user") }
+
+// Buckets returns the names of a user's buckets.
+func (t Tool) Buckets(ctx context.Context, user string) ([]string, error) {
+	return t.list(ctx, "bucket", "--uid", user)
+}
+
+func (t Tool) list(ctx context.Context, kind string, flags ...string) (names []string, err error) {
+	out, err := t.Run(ctx, append([]string{kind, "list"}, flags...)...)
 	if err == nil {
-		err = json.Unmarshal(out, &users)
+		err = json.Unmarshal(out, &names)
 	}
 	if err != nil {
-		return nil, false, fmt.Errorf("list the users: %w", err)
+		return nil, fmt.Errorf("list the %ss: %w", kind, err)
 	}
-	if !slices.Contains(users, user) {
-		return nil, false, nil
+	return names, nil
+}
+
+// RemoveUser fails for a user that has buckets, or does not exist.
+func (t Tool) RemoveUser(ctx context.Context, user string) error {
+	_, err := t.Run(ctx, "user", "rm", "--uid", user)
+	return err
+}
+
+func (t Tool) keysOf(ctx context.Context, user string) (keys []storedKey, exists bool, err error) {
+	users, err := t.Users(ctx) // the exit status of `user info` does not distinguish a missing user from other errors
+	if err != nil || !slices.Contains(users, user) {
+		return nil, false, err
 	}
-	if out, err = t.Run(ctx, "user", "info", "--uid", user); err == nil {
+	out, err := t.Run(ctx, "user", "info", "--uid", user)
+	if err == nil {
 		keys, err = keysIn(out)
 	}
 	if err != nil {

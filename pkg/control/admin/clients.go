@@ -121,7 +121,7 @@ func Clients(ctx context.Context, c ceph.Cluster) ([]statusapi.ClientInfo, error
 	if err != nil {
 		return nil, fmt.Errorf("list the Ceph users: %w", err)
 	}
-	sessions, err := monitorSessions(ctx, c)
+	sessions, err := MonitorSessions(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +208,7 @@ func RevokeClient(ctx context.Context, c ceph.Cluster, name config.Client) (info
 			return info, fmt.Errorf("remove the Ceph user %s: %w", user, err)
 		}
 	}
-	sessions, err := monitorSessions(ctx, c)
+	sessions, err := MonitorSessions(ctx, c)
 	if err != nil {
 		return info, err
 	}
@@ -256,8 +256,8 @@ func awaitBlocklist(ctx context.Context, c ceph.Cluster) error {
 	return nil
 }
 
-// monitorSessions returns the sessions of the monitors in the quorum. A monitor outside of the quorum closes its sessions.
-func monitorSessions(ctx context.Context, c ceph.Cluster) (all []commands.Session, err error) {
+// MonitorSessions returns the sessions of the monitors in the quorum. A monitor outside of the quorum closes its sessions.
+func MonitorSessions(ctx context.Context, c commands.TellerConn) (all []commands.Session, err error) {
 	quorum, err := commands.QuorumStatus(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("list the monitors: %w", err)

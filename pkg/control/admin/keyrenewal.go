@@ -61,7 +61,7 @@ func ReplaceKeysOfStoppedDaemons(ctx context.Context, c ceph.Cluster, t config.K
 
 // ConnectedHosts returns the addresses of the hosts from which each entity is connected to a monitor.
 func ConnectedHosts(ctx context.Context, c ceph.Cluster) (map[string][]string, error) {
-	sessions, err := monitorSessions(ctx, c)
+	sessions, err := MonitorSessions(ctx, c)
 	hosts := map[string][]string{}
 	for _, s := range sessions {
 		host := s.Peer.Address

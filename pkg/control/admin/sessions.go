@@ -14,7 +14,7 @@ import (
 
 // ConnectionsFromOutside lists the open connections to the monitors that come from other hosts than the given ones, as "USER from IP".
 func ConnectionsFromOutside(ctx context.Context, c ceph.Cluster, own []string) ([]string, error) {
-	sessions, err := monitorSessions(ctx, c)
+	sessions, err := MonitorSessions(ctx, c)
 	var list []string
 	for _, s := range sessions {
 		address, unreadable := ceph.ParseClient(s.Address())

@@ -119,17 +119,25 @@ func (c Client) probe(ctx context.Context, pod, container string) error {
 }
 
 // In returns a runner for programs in a container. The target is a pod's name, or deployment/NAME. Each program has a minute.
-func (c Client) In(target, container string) command.Runner { return inContainer{c, target, container} }
+func (c Client) In(target, container string) command.Runner {
+	return inContainer{c, target, container, nil}
+}
+
+// AsAdministrator is In for Ceph's tools in a monitor's pod.
+func (c Client) AsAdministrator(pod string) command.Runner {
+	return inContainer{c, pod, MonContainer, CephTool()}
+}
 
 type inContainer struct {
 	client            Client
 	target, container string
+	prefix            []string
 }
 
 func (r inContainer) Run(ctx context.Context, cmd command.Cmd) (command.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	return r.client.Runner.Run(ctx, r.client.Exec(r.target, r.container, append([]string{cmd.Name}, cmd.Args...)))
+	return r.client.Runner.Run(ctx, r.client.Exec(r.target, r.container, slices.Concat(r.prefix, []string{cmd.Name}, cmd.Args)))
 }
 
 // BeingDeleted is among the results of SecretKeys for a Secret that waits for its finalizers. No key can have this name.

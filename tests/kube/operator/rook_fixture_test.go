@@ -87,7 +87,7 @@ func (f *rookFixture) Configuration() []string {
 func (f *rookFixture) Definitions() (list []map[string]string) {
 	for group, kinds := range map[string]string{
 		"ceph.rook.io":    "CephCluster CephBlockPool CephFilesystem CephFilesystemSubVolumeGroup CephObjectStore CephObjectStoreUser CephClient",
-		"objectbucket.io": "ObjectBucket ObjectBucketClaim", "csi.ceph.io": "CephConnection",
+		"objectbucket.io": "ObjectBucket ObjectBucketClaim", "csi.ceph.io": "CephConnection ClientProfile Driver",
 	} {
 		for kind := range strings.FieldsSeq(kinds) {
 			list = append(list, map[string]string{"Group": group, "Kind": kind, "Plural": strings.ToLower(kind) + "s"})

@@ -20,6 +20,7 @@ import (
 // rookStory has the state of Rook's cluster before the take-over.
 type rookStory struct {
 	hostNetwork          bool
+	fixture              *rookFixture
 	layout, ceph, inKube string
 }
 
@@ -31,7 +32,8 @@ func TestRookIsTakenOver(t *testing.T) {
 		{"Rook's cluster runs", s.begin}, {"check changes nothing", s.check},
 		{"start survives kills", s.start}, {"nothing of Rook can be deleted or started", s.hold}, {"back restores everything", s.back},
 		{"the take-over is repeated", s.start}, {"finish keeps pools, users and buckets", s.finish},
-		{"volumes move, and Rook's remains are deleted", s.volumes}, {"clients saw no errors", s.end},
+		{"volumes move", s.volumes}, {"cleanup removes what Rook has left", s.cleanup}, {"Rook's Secret follows a new S3 key", rotateS3Key},
+		{"clients saw no errors", s.end}, {"a CephFS rank survives the loss of its node", testRankLosesNode},
 	})
 }
 
@@ -136,7 +138,7 @@ func wantSame(t *testing.T, what, before, now string) {
 }
 
 func (s *rookStory) begin(t *testing.T, b bed) {
-	startRook(t, b, s.hostNetwork)
+	s.fixture = startRook(t, b, s.hostNetwork)
 	b.inClient(t, "until ceph osd pool ls | grep -qx .mgr; do sleep 2; done")
 }
 
@@ -193,6 +195,9 @@ func (s *rookStory) hold(t *testing.T, b bed) {
 }
 
 func (s *rookStory) back(t *testing.T, b bed) {
+	if _, err := b.takeover(t, "", "cleanup", "--yes"); err == nil {
+		t.Error("cleanup was accepted before finish")
+	}
 	b.killAt(t, "return of the store", "back", "--yes")
 	_, _ = b.takeover(t, "removing Holdfast's resources", "back")
 	b.mustTakeOver(t, "back")
@@ -214,14 +219,13 @@ func (s *rookStory) reverseEachSwap(t *testing.T, b bed) {
 type rookRemains struct {
 	HelmClasses []string `json:"helm_classes"`
 	Volumes     int
-	Delete      []string
 }
 
 func (s *rookStory) finish(t *testing.T, b bed) {
 	_, _ = b.takeover(t, "taking over the bucket claims", "finish", b.token(t, "finish", "--dry-run"))
 	var r rookRemains
 	must(t, json.Unmarshal([]byte(b.mustTakeOver(t, "finish", "--output=json")), &r))
-	if len(r.HelmClasses) != 1 || r.Volumes != 3 || r.Delete != nil {
+	if len(r.HelmClasses) != 1 || r.Volumes != 3 {
 		t.Errorf("with a class of Helm, two volumes and a snapshot: %+v", r)
 	}
 	b.kubectl(t, "delete", "storageclass/block") // as `helm uninstall` would
@@ -291,16 +295,12 @@ func (s *rookStory) volumes(t *testing.T, b bed) {
 	if out, err := b.takeover(t, "", "volumes", "--yes"); err == nil || !strings.Contains(out, "still serves volumes or snapshots (1)") {
 		t.Fatalf("with a volume in use: %v\n%s", err, out)
 	}
+	if _, err := b.takeover(t, "", "cleanup", "--yes"); err == nil {
+		t.Fatal("cleanup was accepted while ceph-csi has a volume")
+	}
 	b.kubectl(t, "delete", "pod/reader")
 	b.kubectl(t, "delete", "volumeattachments", "--all")
-	var result struct{ Remains rookRemains }
-	must(t, json.Unmarshal([]byte(b.mustTakeOver(t, "volumes", "--yes", "--output=json")), &result))
-	if len(result.Remains.Delete) != 3 {
-		t.Fatalf("the remains are %+v", result.Remains)
-	}
-	for _, line := range result.Remains.Delete {
-		t.Log(b.kubectl(t, strings.Fields(line)[1:]...))
-	}
+	b.mustTakeOver(t, "volumes", "--yes")
 	b.wantRefused(t, "holdfast.io/delete", "delete", "namespace", b.namespace)
 	b.wantRefused(t, "holdfast.io/delete", "delete", "crd/objectbucketclaims.objectbucket.io")
 	b.startReader(t, rookReader, "block", "shared", "restored")

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -85,10 +86,28 @@ func (c *Controller) EnsureObjectStoreUser(ctx context.Context, s *Connection, u
 	if len(want.Keys) > 0 {
 		key = want.Keys[0]
 	}
+	if isTakenOver(user) {
+		if err := c.updateRookSecret(ctx, user, created.Keys, key); err != nil {
+			return err
+		}
+	}
 	user.Status.SecretName = "ceph-object-user-" + store.Name + "-" + user.Name
 	return c.Workloads.ApplyObject(ctx, s.secretFor(user, "CephObjectStoreUser", user.Status.SecretName, map[string][]byte{
 		"AccessKey": []byte(key.ID), "SecretKey": []byte(key.Secret.Reveal()), "Endpoint": []byte(store.Status.Endpoint),
 	}))
+}
+
+// updateRookSecret replaces a revoked key in the Secret that Rook wrote for a user, because applications still read that Secret.
+func (c *Controller) updateRookSecret(ctx context.Context, user *v1alpha1.CephObjectStoreUser, valid []s3.Key, key s3.Key) error {
+	name := client.ObjectKey{Namespace: user.Namespace, Name: "rook-ceph-object-user-" + user.Spec.Store + "-" + user.Name}
+	var secret corev1.Secret
+	if err := c.Get(ctx, name, &secret); err != nil {
+		return client.IgnoreNotFound(fmt.Errorf("read the Secret %s: %w", name.Name, err))
+	}
+	if slices.Contains(valid, s3.Key{ID: string(secret.Data["AccessKey"]), Secret: storage.NewSecret(string(secret.Data["SecretKey"]))}) {
+		return nil
+	}
+	return workloads.AddToSecret(ctx, c.Client, name, map[string]string{"AccessKey": key.ID, "SecretKey": key.Secret.Reveal()})
 }
 
 // keepingUnspecified returns Settle for a user of Rook, whose limits and capabilities may have been set by hand.

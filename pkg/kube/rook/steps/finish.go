@@ -1,7 +1,6 @@
 package steps
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/kube/rook/cephcsi"
 	"github.com/holdfast-storage/holdfast/pkg/kube/rook/check"
 	"github.com/holdfast-storage/holdfast/pkg/kube/rook/state"
@@ -25,8 +23,6 @@ type Remains struct {
 	Classes []string `json:"classes,omitempty"`
 	// Volumes counts the volumes and snapshots that ceph-csi still serves.
 	Volumes int `json:"volumes"`
-	// Delete has the commands that remove the rest. It is empty while anything depends on it.
-	Delete []string `json:"delete,omitempty"`
 	// Keep lists the objects that Rook's manifests contain, and that must never be deleted.
 	Keep []string `json:"keep"`
 }
@@ -35,7 +31,8 @@ const (
 	rookGroup       = ".ceph.rook.io"
 	bucketFinalizer = "objectbucket.io/finalizer"
 	// keyLeftovers has the Secrets and ConfigMaps that only Rook's daemons needed. Their owners show that only until they are deleted.
-	keyLeftovers = "leftovers"
+	keyLeftovers        = "leftovers"
+	keyResourcesCreated = "resources-created"
 )
 
 // CheckFinish returns an error unless Finish can proceed.
@@ -139,7 +136,7 @@ func (t *Takeover) once(ctx context.Context, key string, run func() error) error
 }
 
 func (t *Takeover) createResources(ctx context.Context) error {
-	return t.once(ctx, "resources-created", func() error {
+	return t.once(ctx, keyResourcesCreated, func() error {
 		if err := t.createAll(ctx, "CephBlockPool", "CephFilesystemSubVolumeGroup", "CephObjectStoreUser", "CephClient"); err != nil {
 			return err
 		}
@@ -284,34 +281,22 @@ func (t *Takeover) classesOfCephCSI(ctx context.Context) (names []string, err er
 }
 
 // remains also ends the protection of ceph-csi once nothing uses it.
-func (t *Takeover) remains(ctx context.Context) (r Remains, err error) {
+func (t *Takeover) remains(ctx context.Context) (Remains, error) {
+	r, err := t.findRemains(ctx)
+	if err != nil || r.needsCephCSI() {
+		return r, err
+	}
+	return r, t.removePolicies(ctx, policyCephCSI)
+}
+
+func (r Remains) needsCephCSI() bool { return r.Volumes+len(r.Classes) > 0 }
+
+func (t *Takeover) findRemains(ctx context.Context) (r Remains, err error) {
 	r.Keep = []string{"namespace/" + t.Namespace(), "customresourcedefinition/objectbucketclaims.objectbucket.io"}
 	if r.Classes, err = t.classesOfCephCSI(ctx); err != nil {
 		return r, err
 	}
 	movable, err := t.findMovable(ctx)
-	if r.Volumes = len(movable); err != nil || r.Volumes+len(r.Classes) > 0 {
-		return r, err
-	}
-	if err := t.removePolicies(ctx, policyCephCSI); err != nil {
-		return r, err
-	}
-	definitions, err := t.definitions(ctx, rookGroup)
-	command := func(namespace string, words ...string) {
-		line := "kubectl -n " + shell.Quote(namespace) + " delete --ignore-not-found"
-		for _, word := range words {
-			line += " " + shell.Quote(word)
-		}
-		r.Delete = append(r.Delete, line)
-	}
-	command(t.Plan.Operator.Namespace, "deployment/"+t.Plan.Operator.Name)
-	if leftovers := strings.Fields(t.entries[keyLeftovers]); len(leftovers) > 0 {
-		command(t.Namespace(), leftovers...)
-		// The API server enforces a deleted policy for another second.
-		err = cmp.Or(err, await(ctx, func() error { return t.client.Delete(ctx, append(leftovers, "--dry-run=server")...) }))
-	}
-	if len(definitions) > 0 {
-		command(t.Namespace(), append([]string{"customresourcedefinitions"}, definitions...)...)
-	}
+	r.Volumes = len(movable)
 	return r, err
 }

@@ -3,7 +3,6 @@ package swap
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -100,12 +99,11 @@ func (s *step) removeS3Administrator(ctx context.Context, store string, as comma
 		return err
 	}
 	tool := workloads.StoreTool(s.Runner, s.monitorList().Endpoints(), store, config.Entity{Name: as.Name, Key: as.Key})
-	listed, err := tool.Run(ctx, "user", "list")
-	var names []string
-	if err = cmp.Or(err, json.Unmarshal(listed, &names)); err == nil && slices.Contains(names, s3.Administrator) {
-		_, err = tool.Run(ctx, "user", "rm", "--uid", s3.Administrator)
+	names, err := tool.Users(ctx)
+	if err != nil || !slices.Contains(names, s3.Administrator) {
+		return err
 	}
-	return err
+	return tool.RemoveUser(ctx, s3.Administrator)
 }
 
 // removeRecords removes the reports of the agents.

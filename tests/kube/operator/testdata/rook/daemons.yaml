@@ -16,6 +16,9 @@ metadata: {name: rook-csi-rbd-node, {{.Owner "CephCluster"}}}
 {{template "secret"}}
 metadata: {name: rook-ceph-client-writer, {{.Owner "CephClient"}}}
 stringData: {userID: writer, userKey: "{{.Key "client.writer"}}"}
+{{template "secret"}}
+metadata: {name: rook-ceph-object-user-s3-ann}
+stringData: {AccessKey: ANN, SecretKey: ann-secret}
 ---
 apiVersion: v1
 kind: ConfigMap

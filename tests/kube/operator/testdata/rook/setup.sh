@@ -17,6 +17,11 @@ s3 zone create --master
 s3 period update --commit
 s3 user create --uid obc-photos --display-name photos --access-key PHOTOS --secret photos-secret
 s3 user create --uid ann --display-name ann --access-key ANN --secret ann-secret --max-buckets 7
+s3 user create --uid rgw-admin-ops-user --display-name ops --caps 'users=*'
+s3 user create --uid dashboard-admin --display-name dashboard --system
+for user in csi-{rbd,cephfs}-{node,provisioner}.1 crash ceph-exporter rbd-mirror-peer; do
+  echo "auth get-or-create client.$user mon 'allow r'"
+done | ceph > /dev/null
 s3 quota set --quota-scope user --uid ann --max-size 1G
 s3 quota enable --quota-scope user --uid ann
 ceph osd pool set-quota fast max_bytes 10G
