@@ -145,8 +145,14 @@ func (a *Agent) takeSelected(ctx context.Context, s *selectionState) error {
 	if s.free == nil {
 		s.free = loadFreeSince(a.Selected.Memory)
 	}
+	owners, err := volumeOwners(a.Selected.Volumes, a.Selected.Root, inventory.Disks)
+	if err != nil {
+		return err
+	}
 	before := s.free
-	s.free = s.free.updated(inventory.Disks, now)
+	// A volume leaves the list before it is detached, so its disk must settle again.
+	unowned := slices.DeleteFunc(slices.Clone(inventory.Disks), func(d storage.Disk) bool { return owners[d.Name] != "" })
+	s.free = s.free.updated(unowned, now)
 	if a.Selected.Memory != "" && !maps.Equal(before, s.free) {
 		if err := s.free.save(a.Selected.Memory); err != nil {
 			return err
@@ -157,10 +163,6 @@ func (a *Agent) takeSelected(ctx context.Context, s *selectionState) error {
 		plans, err = a.Ledger.List()
 		return err
 	})
-	owners, err := volumeOwners(a.Selected.Volumes, a.Selected.Root, inventory.Disks)
-	if err != nil {
-		return err
-	}
 	left := []osd.Left{}
 	named, err := a.Selected.Named(inventory.Disks)
 	errs := []error{err, a.retryFailedPlans(&s.tries, inventory, named, now)}

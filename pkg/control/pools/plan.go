@@ -57,6 +57,7 @@ func (k *Keeper) Plan(
 	if err != nil {
 		return plan.Plan{}, nil, err
 	}
+	w.halvesPGs = k.HalvesPGs
 	root := w.root(r.GetName(), policy.Class)
 	if root == nil || root.Weight == 0 {
 		return plan.Plan{}, nil, fault.New(fault.Precondition,
@@ -176,7 +177,7 @@ func (w world) step(r *coordinatorv1.PlanPoolRequest, now State, a *placement.Ad
 		want.Rule = other.Rule
 	}
 	safer := want.Size > now.Size || want.MinSize > now.MinSize // do not delay an increase in redundancy by merging PGs
-	if want.PGs < now.PGs && (safer || want.PGs > now.PGs/pgMergeFactor) {
+	if want.PGs < now.PGs && (safer || want.PGs > now.PGs/pgMergeFactor && !w.halvesPGs) {
 		want.PGs = now.PGs
 	}
 	switch {

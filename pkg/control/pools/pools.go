@@ -40,8 +40,9 @@ type world struct {
 	crush *crush.Map
 	pgs   map[osdmap.PG]placement.PGStat // only set if the plan depends on PG sizes
 	// fresh lists the new OSDs that the plan starts to use, and grown is the cluster in which they have their weights.
-	fresh []placement.NewOSD
-	grown placement.Cluster
+	fresh     []placement.NewOSD
+	grown     placement.Cluster
+	halvesPGs bool // see Keeper
 }
 
 // withNewOSDs returns the world in which the new OSDs count as available. It adds them only if a pool gains from them, because otherwise
@@ -261,6 +262,8 @@ type Keeper struct {
 	// RaisesPGs makes plans that add copies also increase pg_num. The operator does not set it, because each pool's Kubernetes resource
 	// determines the PG count.
 	RaisesPGs bool
+	// HalvesPGs lowers the threshold for merging PGs, for a cluster that has too many.
+	HalvesPGs bool
 }
 
 // read reads the cluster.

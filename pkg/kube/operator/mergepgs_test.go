@@ -12,9 +12,9 @@ import (
 
 // testMergeOfPGs proposes fewer PGs only while Ceph warns, and merges them only after an approval.
 func (b *realBed) testMergeOfPGs(t *testing.T) {
-	b.ceph.Commands(t, "config set global mon_max_pg_per_osd 2000", "osd pool create many 64 64 replicated")
+	b.ceph.Commands(t, "config set global mon_max_pg_per_osd 2000", "osd pool create many 32 32 replicated")
 	pool := &v1alpha1.CephBlockPool{ObjectMeta: metaOf("many")}
-	pool.Spec.Policy = &v1alpha1.PolicySpec{PGsPerOSD: 10}
+	pool.Spec.Policy = &v1alpha1.PolicySpec{PGsPerOSD: 16}
 	ensure := func() (err error) {
 		for err = resources.ErrChangeInProgress; errors.Is(err, resources.ErrChangeInProgress) && t.Context().Err() == nil; {
 			err = b.resources.EnsureBlockPool(t.Context(), b.site, pool)
@@ -22,7 +22,7 @@ func (b *realBed) testMergeOfPGs(t *testing.T) {
 		return err
 	}
 	isKept := func() bool {
-		return strings.Contains(b.ceph.Tool(t, "ceph", "osd", "pool", "get", "many", "pg_num"), "64")
+		return strings.Contains(b.ceph.Tool(t, "ceph", "osd", "pool", "get", "many", "pg_num"), "32")
 	}
 	if err := ensure(); err != nil || !isKept() {
 		t.Fatalf("without the warning: %v, %+v", err, pool.Status.Pool)

@@ -30,10 +30,9 @@ func newVolumeDisks(ctx context.Context, api client.Reader) (volumeDisks, error)
 		return v, fmt.Errorf("list the PersistentVolumes, whose disks must not become OSDs: %w", err)
 	}
 	for _, pv := range list.Items {
-		switch source := pv.Spec.CSI; {
-		case source == nil:
+		if source := pv.Spec.CSI; source == nil {
 			v.local = append(v.local, pv)
-		case !strings.HasSuffix(source.Driver, ".csi.holdfast.io"): // these are never disks, and change too often
+		} else {
 			v.names[corev1.UniqueVolumeName("kubernetes.io/csi/"+source.Driver+"^"+source.VolumeHandle)] = pv.Name
 		}
 	}
@@ -59,8 +58,9 @@ func (v volumeDisks) encode(ctx context.Context, name string) ([]byte, error) {
 		}
 	}
 	for _, attached := range node.Status.VolumesAttached {
-		if _, handle, _ := strings.Cut(string(attached.Name), "^"); v.names[attached.Name] != "" {
-			found = append(found, agentapi.Volume{Name: v.names[attached.Name], Handle: handle})
+		// Holdfast's own volumes are never disks, and change too often. One of a former in-tree plug-in has no spec.csi.
+		if driver, handle, _ := strings.Cut(string(attached.Name), "^"); handle != "" && !strings.HasSuffix(driver, ".csi.holdfast.io") {
+			found = append(found, agentapi.Volume{Name: cmp.Or(v.names[attached.Name], handle), Handle: handle})
 		}
 	}
 	slices.SortFunc(found, func(a, b agentapi.Volume) int { return cmp.Compare(a.Name, b.Name) })

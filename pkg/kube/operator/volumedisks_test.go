@@ -15,6 +15,7 @@ func TestAgentLearnsVolumesOfItsNode(t *testing.T) {
 		ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: map[string]string{corev1.LabelHostname: "a"}},
 		Status: corev1.NodeStatus{VolumesAttached: []corev1.AttachedVolume{
 			{Name: "kubernetes.io/csi/ebs.csi.aws.com^vol-1"}, {Name: "kubernetes.io/csi/rbd.csi.holdfast.io^own"},
+			{Name: "kubernetes.io/csi/ebs.csi.aws.com^vol-gp2"},
 		}},
 	})
 	add := func(name, node string, source corev1.PersistentVolumeSource) {
@@ -40,7 +41,8 @@ func TestAgentLearnsVolumesOfItsNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const want = `[{"name":"attached","handle":"vol-1"},{"name":"here","path":"/mnt/disks/1"},{"name":"host","path":"/dev/sdc"}]`
+	const want = `[{"name":"attached","handle":"vol-1"},{"name":"here","path":"/mnt/disks/1"},{"name":"host","path":"/dev/sdc"},` +
+		`{"name":"vol-gp2","handle":"vol-gp2"}]`
 	if got, err := volumes.encode(t.Context(), "a"); err != nil || string(got) != want {
 		t.Errorf("got %s, %v", got, err)
 	}

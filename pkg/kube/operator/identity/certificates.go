@@ -2,6 +2,7 @@ package identity
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -16,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/workloads"
@@ -74,6 +76,9 @@ func (c *Issuer) Ensure(
 		return fmt.Errorf("read the certificate of %s: %w", caller, err)
 	}
 	if now.Name != "" && now.Labels[pods.LabelCluster] == "" { // the user provided this Secret
+		if volumes := string(more[agentapi.VolumesFile]); volumes != "" && volumes != cmp.Or(string(now.Data[agentapi.VolumesFile]), "[]") {
+			return workloads.AddToSecret(ctx, c.Workloads, client.ObjectKeyFromObject(secret), map[string]string{agentapi.VolumesFile: volumes})
+		}
 		c.recordCertCheck(looked, more)
 		return nil
 	}

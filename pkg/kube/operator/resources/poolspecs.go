@@ -275,7 +275,7 @@ func (s *Connection) planPool(ctx context.Context, w poolSpec) (p *plan.Plan, fr
 	if err != nil {
 		return nil, false, fmt.Errorf("encode the policy of pool %s: %w", w.name, err)
 	}
-	keeper := pools.Keeper{Connected: func() (ceph.Cluster, error) { return s, nil }}
+	keeper := pools.Keeper{Connected: func() (ceph.Cluster, error) { return s, nil }, HalvesPGs: s.hasTooManyPGs()}
 	request := &coordinatorv1.PlanPoolRequest{Name: w.name, Policy: wanted}
 	policies := func(name string) []byte { return above[name] }
 	created, _, err := keeper.Plan(ctx, request, policies)
@@ -348,14 +348,17 @@ func onlyReducesPGs(p plan.Plan) bool {
 	return fewer && s.To == s.From
 }
 
-// needsMerge reports whether a plan that only reduces pg_num is the remedy for Ceph's warning TOO_MANY_PGS. It is not while an OSD is
-// down, whose return would end the warning, or for a small pool, which gains little.
+// hasTooManyPGs ignores Ceph's warning while an OSD is down, whose return may end it.
+func (s *Connection) hasTooManyPGs() bool {
+	_, warns := s.Observed.Status.Health.Checks["TOO_MANY_PGS"]
+	return warns && s.Observed.UpOSDs() == s.Observed.TotalOSDs()
+}
+
+// needsMerge reports whether a plan that only reduces pg_num is the remedy for that warning. A small pool would gain little.
 func (s *Connection) needsMerge(p plan.Plan) bool {
 	const smallestPool = 32
 	var set pools.Set
-	_, tooMany := s.Observed.Status.Health.Checks["TOO_MANY_PGS"]
-	return tooMany && s.Observed.UpOSDs() == s.Observed.TotalOSDs() && json.Unmarshal(p.Steps[0].Args, &set) == nil &&
-		set.From.PGs >= smallestPool && set.To.PGs < set.From.PGs
+	return s.hasTooManyPGs() && json.Unmarshal(p.Steps[0].Args, &set) == nil && set.From.PGs >= smallestPool && set.To.PGs < set.From.PGs
 }
 
 // statusOf returns a pool's status, or nil if it does not exist.

@@ -2,6 +2,7 @@ package steps
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -129,13 +130,18 @@ func (t *Takeover) Cleanup(ctx context.Context, listed []Remnant, keep []string)
 }
 
 func (t *Takeover) removeStages(ctx context.Context, remnants []Remnant, stages ...stage) error {
-	var steps []step
+	var ofNodes error // a node that cannot run a pod must not keep the keys on the others
 	for _, r := range remnants {
-		if r.Stays == "" && slices.Contains(stages, r.stage) {
-			steps = append(steps, step{"removing " + r.Name, r.remove})
+		if r.Stays != "" || !slices.Contains(stages, r.stage) {
+			continue
 		}
+		err := t.run(ctx, step{"removing " + r.Name, r.remove})
+		if err != nil && (r.Kind != NodeFiles || ctx.Err() != nil) {
+			return errors.Join(ofNodes, err)
+		}
+		ofNodes = errors.Join(ofNodes, err)
 	}
-	return t.run(ctx, steps...)
+	return ofNodes
 }
 
 func (c *cleanup) find(ctx context.Context) (all []Remnant, err error) {

@@ -88,9 +88,15 @@ func (c *cleanup) findCephUsers(ctx context.Context, ceph commands.Tool, stores 
 		// An address does not tell ceph-csi's idle connections from others, because of NAT and the host network.
 		mayBeIdle := cephCSIUser.MatchString(u.Name) && !c.hasStoppedCephCSI && slices.ContainsFunc(c.pods, c.csi.stops)
 		for _, s := range sessions {
-			if s.User == u.Name && !mayBeIdle {
+			if s.User == u.Name {
 				r.UsedBy = append(r.UsedBy, "a connection from "+s.Peer.Address)
 			}
+		}
+		if mayBeIdle && len(r.UsedBy) > 0 {
+			r.Detail, r.UsedBy = "if the end of ceph-csi closes "+strings.Join(r.UsedBy, ", "), nil
+		}
+		if cephCSIUser.MatchString(u.Name) {
+			r.Stays = c.csi.keysNeededBy
 		}
 		found = append(found, r)
 	}

@@ -1,14 +1,17 @@
 package steps
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 )
 
 const (
-	cephCSIGroup = ".csi.ceph.io"
+	cephCSIGroup   = ".csi.ceph.io"
+	cephCSISecrets = "rook-csi-" //nolint:gosec // the prefix of their names
 	// cephCSIFinalizer waits for ceph-csi's operator, which may have been uninstalled.
 	cephCSIFinalizer = "csi.ceph.com/cleanup"
 )
@@ -20,8 +23,8 @@ type cephCSI struct {
 	// drivers has the names of the CSI drivers. The names of their pods start with them.
 	drivers    []string
 	registered []item // their CSIDriver objects
-	// neededBy is the reason to keep it, which can only be another Ceph cluster or an inline volume.
-	neededBy string
+	// neededBy is the reason to keep it, such as another Ceph cluster. keysNeededBy is the reason to keep its users and Secrets too.
+	neededBy, keysNeededBy string
 }
 
 func (i cephCSI) owns(p pod) bool {
@@ -57,41 +60,46 @@ func (c *cleanup) readCephCSI(ctx context.Context) (i cephCSI, err error) {
 			i.drivers, i.registered = append(i.drivers, name), append(i.registered, o)
 		}
 	}
-	user, err := c.findUserOfDrivers(ctx, i.drivers)
-	if user != "" {
-		i.neededBy = "ceph-csi serves the " + user
+	for _, name := range c.keep { // its resources need its operator and its definitions
+		if strings.Contains(name, cephCSIGroup) || strings.HasPrefix(name, "csidriver/") {
+			i.neededBy = "--keep " + name
+		}
 	}
-	return i, err
+	return i, c.findUsersOfDrivers(ctx, &i)
 }
 
-// findUserOfDrivers returns "" if nothing needs the CSI drivers.
-func (c *cleanup) findUserOfDrivers(ctx context.Context, drivers []string) (string, error) {
-	type user struct {
-		item
-		Provisioner string
-		Spec        struct {
-			Driver string
-			CSI    struct{ Driver string }
-		}
-	}
-	users, err := list[user](ctx, c.client, "persistentvolumes,storageclasses")
-	if err != nil {
-		return "", err
-	}
-	snapshots, err := listCustom[user](ctx, c.Takeover, "/"+contentResource)
-	for _, u := range slices.Concat(users, snapshots) {
-		if slices.Contains(drivers, cmp.Or(u.Provisioner, u.Spec.Driver, u.Spec.CSI.Driver)) {
-			return u.Kind + " " + u.Metadata.Name, nil
-		}
-	}
-	for _, p := range c.pods {
-		for _, v := range p.Spec.Volumes {
-			if slices.Contains(drivers, v.CSI.Driver) {
-				return "pod " + p.Metadata.Namespace + "/" + p.Metadata.Name, nil
+func (c *cleanup) findUsersOfDrivers(ctx context.Context, i *cephCSI) error {
+	note := func(driver, user string, object []byte) {
+		if slices.Contains(i.drivers, driver) {
+			i.neededBy = "ceph-csi serves the " + user
+			if bytes.Contains(object, []byte(`"`+cephCSISecrets)) { // each kind names its Secrets in other fields
+				i.keysNeededBy = i.neededBy
 			}
 		}
 	}
-	return "", err
+	users, err := list[json.RawMessage](ctx, c.client, "persistentvolumes,storageclasses")
+	if err != nil {
+		return err
+	}
+	snapshots, err := listCustom[json.RawMessage](ctx, c.Takeover, "/"+contentResource)
+	for _, text := range slices.Concat(users, snapshots) {
+		var u struct {
+			item
+			Provisioner string
+			Spec        struct {
+				Driver string
+				CSI    struct{ Driver string }
+			}
+		}
+		err = cmp.Or(err, json.Unmarshal(text, &u))
+		note(cmp.Or(u.Provisioner, u.Spec.Driver, u.Spec.CSI.Driver), u.Kind+" "+u.Metadata.Name, text)
+	}
+	for _, p := range c.pods {
+		for _, v := range p.Spec.Volumes {
+			note(v.CSI.Driver, "pod "+p.Metadata.Namespace+"/"+p.Metadata.Name, nil)
+		}
+	}
+	return err
 }
 
 // findCephCSI returns the profiles before their connections, and the drivers last.

@@ -18,7 +18,7 @@ import (
 )
 
 // eraseTimeout includes the download of the image.
-const eraseTimeout = 10 * time.Minute
+const eraseTimeout = 5 * time.Minute
 
 // rookFiles returns Rook's dataDirHostPath, and the entries in it that belong to this cluster. They have the keys of the administrator,
 // the monitors and the OSDs. Other entries stay, because Holdfast may use the same directory.
@@ -121,7 +121,7 @@ func eraser(name, node, dir string, entries []string, like pod) fields {
 			"volumeMounts": []fields{{"name": "rook", "mountPath": "/rook"}}, "terminationMessagePolicy": "FallbackToLogsOnError",
 			"resources": fields{"limits": size, "requests": fields{"cpu": "0", "memory": "0"}},
 			"securityContext": fields{
-				"runAsUser": 0, "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true,
+				"runAsUser": 0, "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "seLinuxOptions": fields{"type": "spc_t"},
 				"capabilities": fields{"drop": []string{"ALL"}, "add": []string{"DAC_OVERRIDE", "FOWNER"}},
 			},
 		}},

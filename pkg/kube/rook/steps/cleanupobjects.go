@@ -30,12 +30,21 @@ func ownerOf(m metadata) *Owner {
 		{"Flux Kustomization", m.Labels["kustomize.toolkit.fluxcd.io/namespace"], m.Labels["kustomize.toolkit.fluxcd.io/name"]},
 		{"Argo CD application", "", cmp.Or(application, m.Labels["argocd.argoproj.io/instance"])},
 		{Helm, m.Annotations["meta.helm.sh/release-namespace"], m.Annotations["meta.helm.sh/release-name"]},
+		{"Argo CD application", "", instanceOf(m)},
 	} {
 		if o.Name != "" {
 			return &o
 		}
 	}
 	return nil
+}
+
+// instanceOf returns the label by which Argo CD 2 tracks objects. Rook's manifests set it too, to a fixed value.
+func instanceOf(m metadata) string {
+	if name := m.Labels["app.kubernetes.io/instance"]; name != "rook-ceph" || m.Labels["app.kubernetes.io/managed-by"] == "Helm" {
+		return name
+	}
+	return ""
 }
 
 // object returns the remnant of an object whose deletion may wait for finalizers, but is not blocked by them.
@@ -55,6 +64,8 @@ func (c *cleanup) findOperators(ctx context.Context) (found []Remnant, err error
 			r.Stays = c.csi.neededBy
 		case d.Metadata.Name != c.Plan.Operator.Name:
 			continue
+		case r.Owner != nil: // its chart also has ceph-csi's operator and definitions
+			r.Stays = c.csi.neededBy
 		}
 		found = append(found, r)
 	}
@@ -68,12 +79,15 @@ func (c *cleanup) findLeftovers(ctx context.Context) (found []Remnant, err error
 		return nil, err
 	}
 	copies, err := c.client.Run(ctx, nil, "get", "configmaps", "--selector="+state.Label+"=daemon", "--output=name")
-	for _, target := range strings.Fields(c.entries[keyLeftovers] + " " + string(copies)) {
+	for _, target := range strings.Fields(c.entries[keyLeftovers] + " configmap/rook-ceph-pdbstatemap " + string(copies)) {
 		if !slices.Contains(strings.Fields(string(existing)), target) {
 			continue
 		}
 		resource, name, _ := strings.Cut(target, "/")
 		r := c.object(resource, metadata{Name: name}, ofOthers)
+		if strings.HasPrefix(name, cephCSISecrets) {
+			r.Stays = c.csi.keysNeededBy
+		}
 		r.UsedBy = c.podsThat(func(p pod) bool {
 			return p.Metadata.Namespace == c.Namespace() && slices.Contains(p.references(), target)
 		})
