@@ -41,6 +41,7 @@ metadata: {name: node-files}
 spec:
   terminationGracePeriodSeconds: 1
   nodeSelector: {kubernetes.io/hostname: node-a}
+  tolerations: [{operator: Exists}]
   volumes: [{name: rook, hostPath: {path: /var/lib/rook}}]
   containers:
     - name: main
