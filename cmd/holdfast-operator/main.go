@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"syscall"
 	"time"
 
@@ -25,6 +26,9 @@ import (
 
 // version is set by the linker.
 var version = "dev"
+
+// gcPercent trades a little CPU time for memory. Most of the heap never changes: the tables of Kubernetes' types.
+const gcPercent = 20
 
 func main() { os.Exit(program()) }
 
@@ -43,6 +47,7 @@ func run(ctx context.Context) (err error) {
 	if len(os.Args) == 3 && os.Args[1] == operator.BackupJobCommand {
 		return operator.RunBackupJob(ctx, os.Args[2], slog.New(slog.NewTextHandler(os.Stderr, nil)))
 	}
+	debug.SetGCPercent(gcPercent)
 	o := operator.Config{Runner: command.System{}}
 	var format, level string
 	flag.StringVar(&o.Namespace, "namespace", "", "namespace of the clusters")
