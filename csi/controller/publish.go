@@ -50,7 +50,7 @@ func (s *Server) ControllerPublishVolume(
 			mode := request.GetVolumeCapability().GetAccessMode().GetMode()
 			wanted := record.Publication{Mode: capability.Name(mode), ReadOnly: request.GetReadonly(), Since: s.Now().UTC()}
 			r := held.Record
-			if err := refuseStandby(r); err != nil {
+			if err := cmp.Or(refuseStandby(r), volumeid.RefuseReplaced(r.Name, r.Context)); err != nil {
 				return nil, err
 			}
 			block := request.GetVolumeCapability().GetBlock() != nil
@@ -74,6 +74,9 @@ func (s *Server) ControllerPublishVolume(
 				}
 			}
 			s.cancelRollback(ctx, site, held)
+			if capability.SingleNode(mode) {
+				s.enableLock(ctx, site, r)
+			}
 			nodes := maps.Clone(r.Published)
 			if nodes == nil {
 				nodes = map[storage.NodeID]record.Publication{}

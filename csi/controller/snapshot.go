@@ -157,7 +157,9 @@ func sameSnapshot(have, want *record.Record) error {
 func (s *Server) finishSnapshot(ctx context.Context, site clustermap.Site, held *record.Held) error {
 	var crowded bool
 	err := s.withVolumeLease(ctx, site, held.Record, func(ctx context.Context) (err error) {
-		crowded, err = s.Backend.Snapshot(ctx, site, held.Record)
+		if crowded, err = s.Backend.Snapshot(ctx, site, held.Record); err == nil {
+			enableLockIfIdle(ctx, s, site, held.Record)
+		}
 		return err
 	})
 	if err == nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 )
@@ -16,10 +17,13 @@ import (
 const window = uint64(64 * storage.GiB)
 
 // Changed compares two snapshots with librbd's diff-iterate, which uses the object map if the image has one. It skips the header of an
-// encrypted volume.
+// encrypted volume. If that may miss writes, it reports the whole volume.
 func (b *Backend) Changed(
 	ctx context.Context, site clustermap.Site, base, target *record.Record, from uint64, fn func(ceph.Extent) error,
 ) error {
+	if base != nil && !volumeid.HasExactDiff(base.Context, target.Context) && from < uint64(target.Size) {
+		return fn(ceph.Extent{Offset: from, Length: uint64(target.Size) - from})
+	}
 	source, err := sourceOf(ctx, site, target)
 	if err != nil {
 		return err

@@ -31,6 +31,9 @@ func (b *Backend) Snapshot(ctx context.Context, site clustermap.Site, r *record.
 			return false, err
 		}
 	}
+	if err := from.markIfUnlocked(ctx, r); err != nil {
+		return false, err
+	}
 	return from.take(ctx, r.BackendName())
 }
 

@@ -13,6 +13,18 @@ const (
 	NewestCopy = "csi.storage.k8s.io/holdfast/newest-copy"
 )
 
+// Replaced marks a volume whose copy was promoted with force. Its value is the name of the peer.
+const Replaced = "csi.storage.k8s.io/holdfast/replaced"
+
+// RefuseReplaced refuses to attach an outdated volume, whose writes would not reach the one that is in use.
+func RefuseReplaced(volume string, volumeContext map[string]string) error {
+	if volumeContext[Replaced] == "" {
+		return nil
+	}
+	return fault.New(fault.Precondition, "volume %q was replaced by its copy at %s: `holdfast mirror demote` makes it the copy, and "+
+		"`holdfast mirror promote --force` keeps it", volume, volumeContext[Replaced])
+}
+
 // RefuseStandby refuses a standby copy, whose content may be half updated, and must not change between transfers.
 func RefuseStandby(volume string, volumeContext map[string]string) error {
 	if volumeContext[StandbyCopy] == "" {

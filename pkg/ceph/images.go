@@ -91,6 +91,9 @@ type Images interface {
 	// Size returns the same size as Info at a tenth of the cost, because it reads the header without opening the image. It may also succeed
 	// for the leftovers of an interrupted creation.
 	Size(ctx context.Context, name string) (storage.Bytes, error)
+	// HasLock reports whether an image has the feature exclusive-lock, at the cost of Size. EnableLock adds the feature.
+	HasLock(ctx context.Context, name string) (bool, error)
+	EnableLock(ctx context.Context, name string) error
 	Resize(ctx context.Context, name string, size storage.Bytes) error
 	// Grow is like Resize, but never shrinks the image.
 	Grow(ctx context.Context, name string, size storage.Bytes) error

@@ -60,6 +60,10 @@ func (c Cluster) Compare(ctx context.Context, r Request) (changes.Set, error) {
 	if err != nil {
 		return changes.Set{}, err
 	}
+	if !volumeid.HasExactDiff(since.Context, snapshot.Context) {
+		return changes.Set{}, fault.New(fault.Precondition, "a snapshot was taken without the feature exclusive-lock, which the volume gets "+
+			"when it is next mounted")
+	}
 	set := changes.Set{Since: r.Since}
 	if r.Driver == storage.CephFS {
 		set.Root, set.Ranges, err = c.compareFiles(ctx, since, snapshot, r.Progress)

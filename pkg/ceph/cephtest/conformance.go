@@ -241,6 +241,18 @@ func conformLeaseOn(t *testing.T, objects ceph.Objects, name string, held bool) 
 	want(t, "read a lease on an absent object", err, fault.NotFound)
 }
 
+func conformLock(t *testing.T, images ceph.Images, name string) {
+	ctx := t.Context()
+	want(t, "create without a lock", images.Create(ctx, name, ceph.ImageSpec{Size: storage.MiB, Features: []string{"layering"}}), nil)
+	before, err := images.HasLock(ctx, name)
+	want(t, "read the features", err, nil)
+	want(t, "enable the lock", images.EnableLock(ctx, name), nil)
+	if after, err := images.HasLock(ctx, name); before || !after {
+		t.Errorf("the image had the lock: %t, and has it: %t, %v", before, after, err)
+	}
+	want(t, "removal", images.Remove(ctx, name), nil)
+}
+
 func conformImages(t *testing.T, clients Clients) {
 	ctx := t.Context()
 	images := clients.A.Images("rbd", "")
@@ -268,6 +280,7 @@ func conformImages(t *testing.T, clients Clients) {
 	if size != info.Size {
 		t.Fatalf("size %d, by its info %d", size, info.Size)
 	}
+	conformLock(t, images, name+"-plain")
 	many := conformMetadata(t, images, name)
 	want(t, "set metadata", images.SetMetadata(ctx, name, map[string]string{"other": "v"}), nil)
 	pairs, err := images.Metadata(ctx, name)

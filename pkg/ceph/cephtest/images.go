@@ -186,6 +186,21 @@ func (i *fakeImages) Info(ctx context.Context, name string) (info ceph.ImageInfo
 	return info, err
 }
 
+func (i *fakeImages) HasLock(ctx context.Context, name string) (has bool, err error) {
+	err = i.with(ctx, "HasLock", name, func(m *image) error {
+		has = slices.Contains(m.info.Features, "exclusive-lock")
+		return nil
+	})
+	return has, err
+}
+
+func (i *fakeImages) EnableLock(ctx context.Context, name string) error {
+	return i.with(ctx, "EnableLock", name, func(m *image) error {
+		m.info.Features = append(slices.Clone(m.info.Features), "exclusive-lock")
+		return nil
+	})
+}
+
 func (i *fakeImages) Resize(ctx context.Context, name string, size storage.Bytes) error {
 	return i.with(ctx, "Resize", name, func(m *image) error {
 		m.info.Size = size

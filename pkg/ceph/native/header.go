@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ceph/go-ceph/rados"
+	"github.com/ceph/go-ceph/rbd"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -60,6 +61,18 @@ func (i *images) SnapshotCount(ctx context.Context, name string) (int, error) {
 		return 0, err
 	}
 	return int(binary.LittleEndian.Uint32(response[8:])), nil
+}
+
+// HasLock calls get_features (u64 snapshot, bool read-only -> u64 features, u64 incompatible ones).
+func (i *images) HasLock(ctx context.Context, name string) (bool, error) {
+	response, err := i.queryHeader(ctx, "features", name, "get_features", append(binary.LittleEndian.AppendUint64(nil, head), 1), 8)
+	return err == nil && binary.LittleEndian.Uint64(response)&rbd.FeatureExclusiveLock != 0, err
+}
+
+func (i *images) EnableLock(ctx context.Context, name string) error {
+	return i.open(ctx, "enable the exclusive lock of", name, false, func(image *rbd.Image) error {
+		return image.UpdateFeatures(rbd.FeatureExclusiveLock, true)
+	})
 }
 
 // queryHeader calls a method on an image's header, and checks the minimum length of the response.
