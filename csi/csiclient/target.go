@@ -1,6 +1,7 @@
 package csiclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // find returns the recorded target that is the same mount point as a path, or "".
@@ -37,6 +39,28 @@ func mountPoint(target string) string {
 		return pathid.Resolve(target)
 	}
 	return target
+}
+
+// CheckTarget returns the error with which Mount would refuse a mount point.
+func (c *Client) CheckTarget(v Volume, target string, block bool) error {
+	if c.mounts(v.ID).find(target) != "" {
+		return nil
+	}
+	return cmp.Or(requireVacant(target, block), c.requireUnclaimed(v.ID, target))
+}
+
+// MountsOf returns the mounts of a volume of the cluster in dir that this machine restores after a reboot.
+func MountsOf(dir string, driver storage.Driver, name string) (list []MountOptions) {
+	for _, m := range (&Client{dir: dir}).recordedMounts() {
+		for _, target := range m.Targets {
+			if m.Name == name && m.Driver == driver {
+				list = append(list, MountOptions{
+					Target: target, Block: m.Block, ReadOnly: m.ReadOnly, Confined: m.Confined, AllowSetuid: m.AllowSetuid != nil && *m.AllowSetuid,
+				})
+			}
+		}
+	}
+	return list
 }
 
 // requireVacant returns an error if the target is not empty or is already a mount point. Mounting would hide the files there. Unmounting

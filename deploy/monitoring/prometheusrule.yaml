@@ -577,27 +577,33 @@ spec:
           has the link, or repair the network. If transfers take too long, raise the
           bandwidth limit. If the other cluster is lost, `holdfast mirror promote
           NAME --force` makes the copy usable.{{ else if eq $labels.code "HF-MIRROR-DIVERGED"
-          }}Unmount the volume in the cluster that had it before the promotion, where
-          it then becomes the copy. To keep that one instead, leave it mounted, and
-          run `holdfast mirror demote NAME` in the other cluster. The volume that
-          becomes the copy keeps its content in a snapshot. On Kubernetes, stop its
-          pods, or keep it with a VolumeRestore that has spec.fromMirror.force.{{
-          else if eq $labels.code "HF-MIRROR-LOCKED" }}Run `holdfast keys export FILE`
-          in the other cluster, and `holdfast mirror unlock NAME --keys FILE` in this
-          one. This cluster''s administrators can then read the volume. On Kubernetes,
-          set spec.passphraseSecretName of the MirrorPeer.{{ end }}'
+          }}In the cluster whose volume was replaced, run `holdfast mirror demote
+          NAME`. That volume becomes the copy, and keeps its content in a snapshot.
+          To keep it instead, run `holdfast mirror promote NAME --force` there, and
+          unmount the other one. On Kubernetes, stop its pods, or keep it with a VolumeRestore
+          that has spec.fromMirror.force.{{ else if eq $labels.code "HF-MIRROR-LOCKED"
+          }}Run `holdfast mirror set PEER --send-keys` in the other cluster, or `holdfast
+          mirror unlock --all` in this one. This cluster''s administrators can then
+          read the volume. On Kubernetes, set spec.passphraseSecretName of the MirrorPeer.{{
+          else if eq $labels.code "HF-MIRROR-RELEASED" }}Run `holdfast mirror promote
+          NAME` in the cluster that should use the volume. With --no-settings, it
+          discards them.{{ end }}'
         impact: '{{ if eq $labels.code "HF-MIRROR-FAILED" }}The newest complete copy
           is unchanged. If the primary''s cluster is lost, the changes since the newest
           complete copy are lost with it.{{ else if eq $labels.code "HF-MIRROR-LATE"
           }}If the primary''s cluster is lost, the changes since the newest complete
           copy are lost with it.{{ else if eq $labels.code "HF-MIRROR-DIVERGED" }}Nothing
-          is mirrored, and each cluster lacks the other''s writes.{{ else if eq $labels.code
-          "HF-MIRROR-LOCKED" }}If that cluster is lost together with its passphrase,
-          the copy is useless.{{ end }}'
+          is mirrored, and each cluster lacks the other''s writes. On machines, the
+          replaced volume is unmounted and unshared.{{ else if eq $labels.code "HF-MIRROR-LOCKED"
+          }}If that cluster is lost together with its passphrase, the copy is useless.{{
+          else if eq $labels.code "HF-MIRROR-RELEASED" }}Its mounts and its share
+          may be stopped. After a promotion, it may also lack its snapshots and backups.{{
+          end }}'
         runbook_url: '{{ if eq $labels.code "HF-MIRROR-FAILED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mirror-failed{{
           else if eq $labels.code "HF-MIRROR-LATE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mirror-late{{
           else if eq $labels.code "HF-MIRROR-DIVERGED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mirror-diverged{{
           else if eq $labels.code "HF-MIRROR-LOCKED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mirror-locked{{
+          else if eq $labels.code "HF-MIRROR-RELEASED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mirror-released{{
           end }}'
         summary: '{{ if eq $labels.code "HF-MIRROR-FAILED" }}The last transfer of
           a mirrored volume failed. Common causes are a link that is down, and the
@@ -607,8 +613,10 @@ spec:
           if eq $labels.code "HF-MIRROR-DIVERGED" }}A mirrored volume is a primary
           in both clusters, because its copy was promoted with --force.{{ else if
           eq $labels.code "HF-MIRROR-LOCKED" }}The standby copy of an encrypted volume
-          opens only with the passphrase of the other cluster.{{ end }}'
-      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-MIRROR-FAILED|HF-MIRROR-LATE|HF-MIRROR-DIVERGED|HF-MIRROR-LOCKED"})
+          opens only with the passphrase of the other cluster.{{ else if eq $labels.code
+          "HF-MIRROR-RELEASED" }}A mirrored volume was released for a promotion at
+          its peer, or was promoted here without all of its settings.{{ end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-MIRROR-FAILED|HF-MIRROR-LATE|HF-MIRROR-DIVERGED|HF-MIRROR-LOCKED|HF-MIRROR-RELEASED"})
         > 0
       for: 30m
       labels:

@@ -62,6 +62,8 @@ type Volume struct {
 	Target RuleTarget `json:"rule_target,omitzero"`
 	// Commands is set if commands ran around the snapshot. The commands themselves are never stored.
 	Commands bool `json:"commands,omitempty"`
+	// Mirror is the peer to which the volume was mirrored.
+	Mirror string `json:"mirror,omitempty"`
 	// Claim is zero for a machine's volume.
 	Claim Claim `json:"claim,omitzero"`
 	// Share is nil unless a machine has shared the volume over SMB or NFS.

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/share"
 	"github.com/holdfast-storage/holdfast/pkg/share/shareapi"
@@ -30,12 +31,28 @@ func restoreShares(cmd *cobra.Command, results []backupapi.Restored, isRequested
 			fmt.Fprintf(cmd.ErrOrStderr(), "note: the backup also describes %s: `%s backup restore %s --shares` restores it with its users\n",
 				what, self(cmd), shell.Quote(r.Volume))
 		case isDryRun(cmd):
+			if failed := checkShareRestore(cmd, r, *d); failed != nil {
+				err = errors.Join(err, fmt.Errorf("restore %s: %w", what, failed))
+				continue
+			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "+ %s (dry run: nothing was changed)\n", what)
 		default:
 			if failed := restoreShare(cmd, shareapi.RestoreRequest{Volume: r.Volume, Share: *d}); failed != nil {
 				err = errors.Join(err, fmt.Errorf("restore %s: %w", what, failed))
 			}
 		}
+	}
+	return err
+}
+
+// checkShareRestore ignores a port that is in use, because the command offers to stop that server.
+func checkShareRestore(cmd *cobra.Command, r backupapi.Restored, d share.Description) error {
+	if !r.Skipped { // the volume does not exist yet
+		return nil
+	}
+	_, err := callSupervisor(cmd, shareapi.CheckRestore, shareapi.RestoreRequest{Volume: r.Volume, Share: d})
+	if errors.Is(err, fault.Busy) {
+		return nil
 	}
 	return err
 }

@@ -63,7 +63,7 @@ func emitProtected(cmd *cobra.Command, list []statusapi.Protected) error {
 			notes = append(notes, "backups of "+p.Volume+": "+describeOptions(*p.Options))
 		}
 		if p.Paused {
-			notes = append(notes, "the schedules of "+p.Volume+" pause while it is a standby copy")
+			notes = append(notes, "the scheduled snapshots of "+p.Volume+" pause while it is a standby copy")
 		}
 		if p.ReadAll != "" {
 			notes = append(notes, readAllNote(p.Volume, p.Target, p.ReadAll))

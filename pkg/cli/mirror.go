@@ -4,20 +4,18 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/csi/kms/keyexport"
-	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
-	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
@@ -28,8 +26,8 @@ func mirrorCommand() *cobra.Command {
 		Long: "Run `holdfast mirror invite` in the cluster that can be reached, and `holdfast mirror connect` in the other. " +
 			"`holdfast volume protect NAME --mirror PEER` then sends a volume's changes on the schedule of its snapshots.",
 	}
-	cmd.AddCommand(mirrorInvite(), mirrorConnect(), mirrorStatus(), mirrorRun(), mirrorUnlock(), mirrorPromote(), mirrorDemote(), mirrorSet(),
-		mirrorRemove())
+	cmd.AddCommand(mirrorInvite(), mirrorConnect(), mirrorStatus(), mirrorRun(), mirrorUnlock(), mirrorPromote(), mirrorRelease(),
+		mirrorDemote(), mirrorSet(), mirrorRemove())
 	return cmd
 }
 
@@ -63,12 +61,16 @@ func mirrorState(m statusapi.Mirror) string {
 	switch {
 	case m.Diverged:
 		return "diverged"
+	case m.Stalled && m.Error == "":
+		return "transfer without progress"
 	case m.Error != "":
 		return "failed"
 	case m.Note != "":
 		return "stopped"
 	case m.Percent != nil:
 		return "transfer at " + strconv.Itoa(*m.Percent) + "%"
+	case m.Released:
+		return "released"
 	case m.Late:
 		return "late"
 	case m.Locked:
@@ -95,7 +97,9 @@ func printMirrorNotes(cmd *cobra.Command, list []statusapi.Mirror) {
 			}
 		}
 		note(cmp.Or(m.Error, m.Note) != "", cmp.Or(m.Error, m.Note))
-		note(m.Diverged, "it is a primary in both clusters: see `holdfast explain HF-MIRROR-DIVERGED`")
+		note(m.Diverged, "it "+m.Divergence()+"; see `holdfast explain HF-MIRROR-DIVERGED`")
+		note(m.Released, "its mounts, share and schedules wait for `holdfast mirror promote`, here or at "+m.Peer)
+		note(m.HandingOver, "it is being handed over to "+m.Peer+", and cannot be used: `holdfast mirror promote` here cancels that")
 		note(m.Locked, fmt.Sprintf("it needs the other cluster's passphrase: see `%s mirror unlock --help`", self(cmd)))
 		note(m.Omitted > 0, fmt.Sprintf("the copy lacks its device files (%d), which Ceph's library cannot create", m.Omitted))
 		note(m.Unsent != "", "the snapshot "+m.Unsent+" has its content from before it became the copy; delete that when you no longer need it")
@@ -131,23 +135,26 @@ func protectWithMirror(cmd *cobra.Command, request mirrorapi.VolumeRequest) erro
 		fmt.Fprintf(cmd.ErrOrStderr(), "mirror: %s, with peer %s; see `%s mirror status`\n", m.Role, m.Peer, self(cmd))
 	}
 	if request.Peer == mirrorapi.NoPeer {
-		fmt.Fprintln(cmd.ErrOrStderr(), "mirror: none; a copy in the other cluster stays until it is deleted there")
+		fmt.Fprintln(cmd.ErrOrStderr(), "mirror: none; a copy in the other cluster stays until it is deleted there. For four weeks, a "+
+			"snapshot stays here too, so that the mirror can continue with only the changes")
 	}
 	return nil
 }
 
 func mirrorRun() *cobra.Command {
+	var compare bool
 	cmd := &cobra.Command{
 		Use: "run VOLUME", Short: "Send a volume's changes now", Args: cobra.ExactArgs(1), ValidArgsFunction: completeFirst(completeVolumes),
 		Example: "  holdfast mirror run data",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			m, err := streamSupervisor(cmd, mirrorapi.Run, mirrorapi.VolumeRequest{Volume: args[0]})
+			m, err := streamSupervisor(cmd, mirrorapi.Run, mirrorapi.VolumeRequest{Volume: args[0], Compare: compare})
 			if err != nil {
 				return err
 			}
 			return emitMirror(cmd, m)
 		},
 	}
+	cmd.Flags().BoolVar(&compare, "compare", false, "also compare all of an RBD volume with its copy, and repair what differs")
 	addOutputFlag(cmd)
 	return cmd
 }
@@ -155,22 +162,31 @@ func mirrorRun() *cobra.Command {
 func mirrorUnlock() *cobra.Command {
 	var keys, passphraseFile string
 	cmd := &cobra.Command{
-		Use: "unlock VOLUME", Short: "Make the copy of an encrypted volume usable in this cluster", Args: cobra.ExactArgs(1),
+		Use: "unlock VOLUME|--all", Short: "Make the copies of encrypted volumes usable in this cluster",
 		Long: "An encrypted volume is mirrored as ciphertext. This command tests the other cluster's passphrase, and stores the volume's key " +
-			"under this cluster's. It is needed once for each volume. Without a flag, it asks for the passphrase.",
-		Example: "  holdfast mirror unlock data --keys /root/office.keys", ValidArgsFunction: completeFirst(completeVolumes),
+			"under this cluster's. Without a flag, it asks for the passphrase. It is not needed if the other cluster has --send-keys.",
+		Example: "  holdfast mirror unlock --all\n  holdfast mirror unlock data --keys /root/office.keys",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			names, err := selectMirrors(cmd, args, func(m statusapi.Mirror) bool { return m.Locked })
+			if err != nil {
+				return err
+			}
 			passphrases, err := readPeerPassphrases(cmd, keys, passphraseFile)
 			if err != nil {
 				return err
 			}
-			m, err := callSupervisor(cmd, mirrorapi.Unlock, mirrorapi.UnlockRequest{Volume: args[0], Passphrases: passphrases})
-			if err != nil {
-				return err
+			var unlocked []mirrorapi.Outcome
+			for _, name := range names {
+				m, failed := callSupervisor(cmd, mirrorapi.Unlock, mirrorapi.UnlockRequest{Volume: name, Passphrases: passphrases})
+				err = errors.Join(err, failed)
+				if failed == nil {
+					unlocked = append(unlocked, mirrorapi.Outcome{Mirror: m})
+				}
 			}
-			return emitMirror(cmd, m)
+			return errors.Join(err, emitOutcomes(cmd, unlocked, len(args) > 0))
 		},
 	}
+	addMirrorSelection(cmd)
 	cmd.Flags().StringVar(&keys, "keys", "", "`FILE` that 'holdfast keys export' has written in the other cluster")
 	cmd.Flags().StringVar(&passphraseFile, "passphrase-file", "-", "`FILE` with the other cluster's passphrase; - is standard input")
 	cmd.MarkFlagsMutuallyExclusive("keys", "passphrase-file")
@@ -193,52 +209,6 @@ func readPeerPassphrases(cmd *cobra.Command, keys, passphraseFile string) ([][]b
 	return [][]byte{export.Passphrase, export.OldPassphrase}, err
 }
 
-func mirrorPromote() *cobra.Command {
-	var force bool
-	cmd := &cobra.Command{
-		Use: "promote VOLUME", Short: "Use a standby copy in this cluster, and mirror it back", Args: cobra.ExactArgs(1),
-		Long: "The volume must be unmounted in the other cluster, which sends its last changes and then has the copy. Nothing is lost.\n\n" +
-			"With --force, the other cluster is not contacted, and the volume has the content of its newest complete copy. When that cluster " +
-			"returns, it keeps its later writes in a snapshot.",
-		Example: "  holdfast mirror promote data\n  holdfast mirror promote data --force", ValidArgsFunction: completeFirst(completeVolumes),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			request := mirrorapi.VolumeRequest{Volume: args[0], Force: force}
-			return changeRole(cmd, mirrorapi.Promote, request, func(m statusapi.Mirror) string {
-				if m.Role == statusapi.MirrorPrimary && m.Diverged {
-					return fmt.Sprintf("keep %s in this cluster, and make the volume at %s its copy once that is unmounted", m.Volume, m.Peer)
-				}
-				if force && m.Complete.IsZero() {
-					return fmt.Sprintf("use %s with its own last content, because it has no complete copy from %s", m.Volume, m.Peer)
-				}
-				if force {
-					printMirrorNotes(cmd, []statusapi.Mirror{{Volume: m.Volume, Note: m.Note}})
-					return fmt.Sprintf("use the copy of %s from %s (%s ago), without anything that %s has written since", m.Volume,
-						localTime(m.Complete), time.Since(m.Complete).Round(time.Second), m.Peer)
-				}
-				return fmt.Sprintf("get the last changes of %s from %s, where it can then no longer be mounted", m.Volume, m.Peer)
-			})
-		},
-	}
-	cmd.Flags().BoolVar(&force, "force", false, "do not contact the other cluster, because it is lost")
-	addConfirmationFlags(cmd)
-	return cmd
-}
-
-func mirrorDemote() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "demote VOLUME", Short: "Give up this cluster's volume if both clusters have a primary", Args: cobra.ExactArgs(1),
-		Long:    "The volume becomes the standby copy of the other cluster's, and keeps its present content in a snapshot.",
-		Example: "  holdfast mirror demote data", ValidArgsFunction: completeFirst(completeVolumes),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return changeRole(cmd, mirrorapi.Demote, mirrorapi.VolumeRequest{Volume: args[0]}, func(m statusapi.Mirror) string {
-				return fmt.Sprintf("take a snapshot of %s, and replace its content by that of the volume at %s", m.Volume, m.Peer)
-			})
-		},
-	}
-	addConfirmationFlags(cmd)
-	return cmd
-}
-
 func addConfirmationFlags(cmd *cobra.Command) {
 	cmd.Flags().Bool("yes", false, "do not ask for a confirmation")
 	cmd.Flags().Bool("dry-run", false, "only show what would be done")
@@ -256,33 +226,4 @@ func confirmPreview(cmd *cobra.Command) (bool, error) {
 	}
 	fmt.Fprintln(cmd.ErrOrStderr(), "nothing was done; next:", repeatWithYes(cmd))
 	return false, unconfirmed(cmd)
-}
-
-func changeRole(
-	cmd *cobra.Command, call jsonrpc.Stream[mirrorapi.VolumeRequest, statusapi.Mirror], request mirrorapi.VolumeRequest,
-	describe func(statusapi.Mirror) string,
-) error {
-	preview := request
-	preview.DryRun = true
-	m, err := streamSupervisor(cmd, call, preview)
-	if err != nil {
-		return err
-	}
-	fmt.Fprintln(cmd.ErrOrStderr(), "~", describe(m))
-	agreed, err := confirmPreview(cmd)
-	if agreed {
-		m, err = streamSupervisor(cmd, call, request)
-	}
-	if err != nil {
-		return err
-	}
-	err = emitMirror(cmd, m)
-	if agreed && m.Role == statusapi.MirrorPrimary {
-		fmt.Fprintf(cmd.ErrOrStderr(), "next: %s volume mount %s PATH\n      %[1]s volume protect %[2]s # this cluster's own schedules\n",
-			self(cmd), shell.Quote(m.Volume))
-		if m.Type == backup.TypeCephFS {
-			fmt.Fprintf(cmd.ErrOrStderr(), "      %s share add %s --smb --write USER\n", self(cmd), shell.Quote(m.Volume))
-		}
-	}
-	return err
 }

@@ -23,6 +23,8 @@ func addPeerFlags(cmd *cobra.Command, space, address string) {
 	flags.String("keep", "", "`RULE` for the snapshots of the copies in this cluster (at first hourly=24,daily=7,weekly=4)")
 	flags.String("bandwidth-limit", "", "send at most this `RATE` to the peer, such as 5MiB/s, or none")
 	flags.String("address", "", address)
+	flags.Bool("send-keys", false, "let the peer unlock its copies of this cluster's encrypted volumes, and read them")
+	flags.Bool("send-passwords", false, "send the password hashes of the SMB users of mirrored shares, with which the peer could log in here")
 	addOutputFlag(cmd)
 }
 
@@ -44,6 +46,11 @@ func readPeerRequest(cmd *cobra.Command, name string) (r mirrorapi.PeerRequest, 
 			return r, fmt.Errorf("--keep: %w", err)
 		}
 	}
+	for name, into := range map[string]**bool{"send-keys": &r.SendsKeys, "send-passwords": &r.SendsPasswords} {
+		if value, _ := flags.GetBool(name); flags.Changed(name) {
+			*into = &value
+		}
+	}
 	r.BandwidthLimit, err = readBandwidthLimit(cmd)
 	return r, err
 }
@@ -52,6 +59,12 @@ func describePeer(p mirrorapi.Peer) string {
 	text := fmt.Sprintf("peer %s: %s; its copies use %s of %s here, and keep %s", p.Name, p.Link, p.Used, p.Space, p.Keep)
 	if !p.AcceptsVolumes {
 		text += "; it may only send back volumes of this cluster"
+	}
+	if p.SendsKeys {
+		text += "; it gets the keys of encrypted volumes"
+	}
+	if p.SendsPasswords {
+		text += "; it gets the passwords of SMB users"
 	}
 	if p.BandwidthLimit > 0 {
 		text += fmt.Sprintf("; it is sent at most %s/s", p.BandwidthLimit)

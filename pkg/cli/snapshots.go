@@ -159,6 +159,7 @@ func snapshotDelete() *cobra.Command {
 				if err != nil {
 					return err
 				}
+				printWarningLines(cmd, volumeOperations(cmd, c).SnapshotDeletionWarnings(ctx, s))
 				it := destroyTarget{what: fmt.Sprintf("snapshot %q", s.Name), promptText: s.Name, token: s.ID}
 				if dryRun {
 					fmt.Fprintf(cmd.ErrOrStderr(), "- snapshot %q of volume %s (dry run: nothing was deleted)\n", s.Name, orDash(s.Volume))

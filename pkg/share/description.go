@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
 // Description has the settings of a share for the backups of its volume. It has no passwords.
@@ -67,6 +69,27 @@ func (c *Config) Restore(d Description, v Volume) error {
 		return s.checkRequest()
 	}
 	return c.store(s)
+}
+
+// Adopt is Restore for the description of another cluster, which is not trusted. It fails unless every user can keep the ID that owns the
+// files. After an error, c must be discarded.
+func (c *Config) Adopt(d Description, v Volume) error {
+	const spareIDs = 10000 // for the users that are added here later
+	for i, u := range d.Users {
+		for _, other := range slices.Concat(c.Users, d.Users[:i]) {
+			if (other.Name == u.Name) != (other.UID == u.UID) {
+				return fault.New(fault.Exists, "its user %.40q has the ID %d, and user %.40q has the ID %d here, so files would change their "+
+					"owner: remove that user, or share the volume with `holdfast share add`", u.Name, u.UID, other.Name, other.UID)
+			}
+		}
+		if c.User(u.Name) == nil && !IsUID(u.UID+spareIDs) {
+			return fault.New(fault.Invalid, "the ID %d of user %.40q is out of range", u.UID, u.Name)
+		}
+	}
+	if c.ShareOf(v.ID) != nil {
+		return nil
+	}
+	return c.Restore(d, v)
 }
 
 // ChangedGroups returns the existing groups that have a member whom the description does not list for them.

@@ -32,6 +32,7 @@ func controls() []control {
 		{"backup status", "backups", "", 0}, {"backup list", "backups", "backup.show", 0}, {"backup run", "storage", "verb.back-up", 0},
 		{"backup test", "backups", "verb.test-backups", 0}, {"backup delete", "backups", "verb.delete-backup", 0},
 		{"backup target add", "backups", "backup.add", 1}, {"backup target remove", "backups", "verb.remove-backup-target", 1},
+		{"mirror status", "backups", "", 0}, {"mirror run", "backups", "verb.run-mirror", 1},
 		{"share list", "shares", "", 0}, {"share remove", "shares", "verb.remove-share", 1}, {"share prepare", "shares", "share.prepare", 1},
 		{"share grant", "shares", "share.change", 1}, {"share user add", "shares", "verb.add-share-user", 0},
 		{"share user password", "shares", "verb.set-share-password", 0}, {"share user list", "shares", "share.users", 0},

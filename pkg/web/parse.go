@@ -81,6 +81,7 @@ func (v *view) parseManagement(a *model.Action, form url.Values) error {
 	text := func(name string) string { return strings.TrimSpace(form.Get(name)) }
 	a.From, a.Confirmation, a.Password = placeOf(v.Query), text("confirmation"), model.Secret(form.Get("password"))
 	a.From.Target, a.Force, a.Stop = cmp.Or(text("target"), a.From.Target), form.Has("force"), form.Has("stop")
+	a.Approval = text("approval")
 	a.Job, a.Owner, a.KeyID, a.Role, a.Keep = text("job"), text("owner"), text("key-id"), Role(text("role")), form.Has("keep")
 	if form.Get("password") != form.Get("repeated") && a.Verb != model.AddBackupTarget {
 		return errors.New(v.language.text("error.passwords"))

@@ -104,7 +104,7 @@ func (v *view) nextPage(a model.Action, result model.Result) (notice, target str
 	switch a.Verb {
 	case model.DeleteVolume, model.DeleteSnapshot, model.RollBack, model.RestoreVolume:
 		return notice, "storage"
-	case model.DeleteBackup, model.RemoveBackupTarget, model.RestoreFiles:
+	case model.DeleteBackup, model.RemoveBackupTarget, model.RestoreFiles, model.PromoteMirror, model.ForceMirror:
 		return notice, "backups"
 	case model.AddShare:
 		return notice, link("share", "name", a.Name)

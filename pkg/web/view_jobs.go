@@ -48,7 +48,7 @@ func (v *view) jobRow(j model.Job) jobRow {
 	row := jobRow{Job: j, Badge: v.badge(v.jobState(j)), Name: j.Title, Language: english}
 	if j.Destroys {
 		name := ""
-		if j.Verb == model.DeleteBucket {
+		if j.Verb == model.DeleteBucket || j.Verb == model.PromoteMirror || j.Verb == model.ForceMirror {
 			name = cmp.Or(j.Args...)
 		}
 		row.Repetition = link("confirm", "verb", j.Verb, "snapshot", j.From.Snapshot, "target", j.From.Target, "backup", j.From.Backup, "name",

@@ -18,7 +18,8 @@ type Commands struct {
 	Protect func(context.Context, mirrorapi.VolumeRequest) ([]statusapi.Mirror, error)
 	Unlock  func(context.Context, mirrorapi.UnlockRequest) (statusapi.Mirror, error)
 
-	Run, Promote, Demote func(context.Context, mirrorapi.VolumeRequest, func(string)) (statusapi.Mirror, error)
+	Run                      func(context.Context, mirrorapi.VolumeRequest, func(string)) (statusapi.Mirror, error)
+	Promote, Demote, Release func(context.Context, mirrorapi.VolumeRequest, func(string)) (mirrorapi.Outcome, error)
 }
 
 // Commands returns the service's commands.
@@ -28,6 +29,7 @@ func (s *Service) Commands() Commands {
 		Set: quiet(command(s, (*session).setPeer)), Remove: quiet(command(s, (*session).removePeer)),
 		Protect: quiet(command(s, (*session).protect)), Unlock: quiet(command(s, (*session).unlock)),
 		Run: command(s, (*session).runNow), Promote: command(s, (*session).promote), Demote: command(s, (*session).demote),
+		Release: command(s, (*session).release),
 	}
 }
 
@@ -44,6 +46,7 @@ func (s *Service) Register(mux *http.ServeMux) {
 	mirrorapi.Run.Handle(mux, c.Run)
 	mirrorapi.Promote.Handle(mux, c.Promote)
 	mirrorapi.Demote.Handle(mux, c.Demote)
+	mirrorapi.Release.Handle(mux, c.Release)
 }
 
 func command[Q, A any](s *Service, do func(*session, context.Context, Q) (A, error)) func(context.Context, Q, func(string)) (A, error) {

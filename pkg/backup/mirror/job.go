@@ -117,7 +117,7 @@ func (j *job) tend(ctx context.Context) error {
 		return err
 	}
 	switch {
-	case j.isUnready:
+	case j.isUnready, j.volume != nil && j.m.Role == primary && j.peer == nil && j.m.Pending != "": // the settings must not get lost
 		return nil
 	case j.volume == nil, j.m.Role == primary && (j.m.Stopped || j.peer == nil):
 		return j.drop(ctx)
@@ -142,6 +142,9 @@ func (j *job) finishTransition(ctx context.Context) error {
 		if j.volume.Mirror() != "" { // a command has cancelled a hand-over
 			return j.volume.Unmark(ctx)
 		}
+		if !j.m.isReplaced() {
+			return j.volume.SetReplaced(ctx, "")
+		}
 	case standby:
 	}
 	return nil
@@ -151,11 +154,21 @@ func (j *job) finishTransition(ctx context.Context) error {
 // history, and to a promoted volume that has no claim yet, so it stays as a stopped one.
 func (j *job) drop(ctx context.Context) error {
 	isUnreachable := j.IsKubernetes && j.volume == nil
-	if err := j.deletePoints(ctx, func(p point) bool { return !p.History || isUnreachable || j.isOutdated(p) }); err != nil {
+	var base point
+	if j.volume != nil && j.peer != nil && j.Now().Before(j.m.KeepsBaseUntil) && j.m.newest().Incarnation == j.volume.Incarnation {
+		base = j.m.newest()
+	}
+	err := j.deletePoints(ctx, func(p point) bool { return p.Name != base.Name && (!p.History || isUnreachable || j.isOutdated(p)) })
+	if err != nil || base.Name != "" {
 		return err
 	}
 	if j.IsKubernetes && len(j.m.Points) > 0 {
 		return j.save(ctx, func(m *mirror) { m.Stopped = true })
+	}
+	if j.m.Settings != nil {
+		if err := j.storePasswords(ctx, j.m, nil); err != nil {
+			return err
+		}
 	}
 	j.Log.Info("a volume is no longer mirrored", logging.KeyName, j.m.Volume)
 	key := j.m.key()

@@ -33,6 +33,8 @@ type Config struct {
 	Open func(context.Context) (Controller, error)
 	// Place decides about a new copy of a peer. The volume's name and its claim are the peer's words.
 	Place func(ctx context.Context, peer, id, volume string, claim *mirrorapi.Claim) (Placement, error)
+	// Site is nil on Kubernetes.
+	Site Site
 	// IsKubernetes changes the advice. Snapshots are then deleted with their mirror, because no object shows them to users.
 	IsKubernetes bool
 
@@ -104,6 +106,9 @@ func (s *Service) pass(ctx context.Context, jobs *sync.WaitGroup) {
 		return
 	}
 	for _, m := range v.mirrors {
+		if s.hasLocalWork(m) {
+			s.startLocalWork(ctx, jobs, m)
+		}
 		if p := v.peer(m.Peer); p != nil && p.Machine != s.Machine && (m.Role == primary || m.Role == standby) {
 			continue
 		}
@@ -126,6 +131,19 @@ func (s *Service) pass(ctx context.Context, jobs *sync.WaitGroup) {
 			}
 		})
 	}
+}
+
+func (s *Service) startLocalWork(ctx context.Context, jobs *sync.WaitGroup, m mirror) {
+	key := "mounts of " + m.key()
+	if _, isRunning := s.running.LoadOrStore(key, true); isRunning {
+		return
+	}
+	jobs.Go(func() {
+		defer s.running.Delete(key)
+		if err := s.withSession(ctx, func(x *session) error { return x.workLocally(ctx, m) }); err != nil && ctx.Err() == nil {
+			s.Log.Warn("could not update the mounts of a mirrored volume", logging.KeyName, m.Volume, logging.KeyError, err)
+		}
+	})
 }
 
 // updateLinks reads the state, and gives this machine the links that it describes.

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
@@ -31,7 +32,7 @@ func DefaultKeep() retention.Rule { return retention.Rule{Hourly: 24, Daily: 7, 
 
 // newPeer returns a peer with its settings. One that replaces another keeps its settings and its mirrors.
 func (x *session) newPeer(ctx context.Context, request mirrorapi.PeerRequest, id string) (p peerState, err error) {
-	if !namePattern.MatchString(request.Name) || request.Name == mirrorapi.NoPeer {
+	if !isName(request.Name) || request.Name == mirrorapi.NoPeer {
 		return p, fault.New(fault.Invalid, "%q is not a name for a peer: use letters, digits, '-', '_' and '.'", request.Name)
 	}
 	known, _, err := load[index](ctx, x.store, indexObject)
@@ -51,8 +52,29 @@ func (x *session) newPeer(ctx context.Context, request mirrorapi.PeerRequest, id
 	} else if p = *old; !request.Replace && !p.isInvited() && p.Link != id {
 		return p, fault.New(fault.Exists, "peer %s exists: choose another name, or add --replace to revoke its key and keep its mirrors", p.Name)
 	}
+	if p.Link != id { // the new link may lead to another cluster
+		p.SendsKeys, p.SendsPasswords = false, false
+	}
 	p.Machine, p.Owner, p.Link, p.Listen, p.InvitedUntil = x.Machine, request.Owner, id, "", time.Time{}
-	return p, p.apply(request)
+	err = cmp.Or(x.checkSpace(ctx, p, request), p.apply(request))
+	return p, err
+}
+
+// checkSpace refuses a new limit that the cluster could not hold if it were empty.
+func (x *session) checkSpace(ctx context.Context, p peerState, request mirrorapi.PeerRequest) error {
+	if request.Space == nil || *request.Space == p.Space {
+		return nil
+	}
+	pools, err := x.volumes.Ceph.Pools(ctx)
+	var stored, free storage.Bytes
+	for _, pool := range pools {
+		stored, free = stored+pool.Stored, max(free, pool.MaxAvail)
+	}
+	if free > 0 && *request.Space > stored+free { // a new cluster has no statistics yet
+		return fault.New(fault.Invalid, "%s is %s, but this cluster can store only %s: choose less, or add disks first",
+			x.advice("--space", "spec.space"), *request.Space, stored+free)
+	}
+	return err
 }
 
 func (p *peerState) apply(request mirrorapi.PeerRequest) error {
@@ -67,6 +89,7 @@ func (p *peerState) apply(request mirrorapi.PeerRequest) error {
 	}
 	p.Space, p.Keep = *cmp.Or(request.Space, &p.Space), *cmp.Or(request.Keep, &p.Keep)
 	p.BandwidthLimit, p.AcceptsVolumes = *cmp.Or(request.BandwidthLimit, &p.BandwidthLimit), p.AcceptsVolumes || request.Space != nil
+	p.SendsKeys, p.SendsPasswords = *cmp.Or(request.SendsKeys, &p.SendsKeys), *cmp.Or(request.SendsPasswords, &p.SendsPasswords)
 	return nil
 }
 
@@ -252,7 +275,7 @@ func (x *session) setPeer(ctx context.Context, request mirrorapi.PeerRequest) (r
 			return fault.New(fault.Invalid, "peer %s connects to this cluster: set the address there", p.Name)
 		}
 		next = *p
-		err := next.apply(request)
+		err := cmp.Or(x.checkSpace(ctx, next, request), next.apply(request))
 		result.KeepsLess = !next.Keep.Covers(p.Keep)
 		if !request.DryRun {
 			*p = next

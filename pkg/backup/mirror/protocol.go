@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/csi/luks"
@@ -33,7 +34,10 @@ const (
 	callBegin jsonrpc.Method[offer, position] = "/v1/begin"
 	callData  jsonrpc.Upload[upload]          = "/v1/data"
 	// callHandOver makes the primary send its last writes and become a copy.
-	callHandOver jsonrpc.Method[string, side] = "/v1/hand-over"
+	callHandOver jsonrpc.Method[string, side]          = "/v1/hand-over"
+	callSums     jsonrpc.Method[sumsRequest, [][]byte] = "/v1/sums"
+	// callUnlock names the volume by the ID of its mirror. The receiver stores no passphrase.
+	callUnlock jsonrpc.Method[mirrorapi.UnlockRequest, jsonrpc.None] = "/v1/unlock"
 )
 
 // side is one cluster's state of a mirror. Role is empty if that cluster has no such mirror.
@@ -45,10 +49,13 @@ type side struct {
 	IsDemoted bool `json:"demoted,omitempty"`
 	IsInUse   bool `json:"in_use,omitempty"`
 	IsStopped bool `json:"stopped,omitempty"`
+	IsLocked  bool `json:"locked,omitempty"`
 }
 
 func (j *job) side() side {
-	return side{j.m.Role, j.m.Term, j.m.newest().Key, last(j.m.Points).Unsent, j.volume != nil && len(j.volume.Published) > 0, j.m.Stopped}
+	return side{
+		j.m.Role, j.m.Term, j.m.newest().Key, last(j.m.Points).Unsent, j.volume != nil && len(j.volume.Published) > 0, j.m.Stopped, j.m.Locked,
+	}
 }
 
 // offer describes a point that the primary wants to send.
@@ -71,6 +78,10 @@ type offer struct {
 	Age time.Duration `json:"age"`
 	// Bases are the keys of the primary's other points.
 	Bases []string `json:"bases,omitempty"`
+
+	// Settings are nil if the copy keeps those that it has. Passwords has the hashes of their users, by name.
+	Settings  *mirrorapi.Settings `json:"settings,omitempty"`
+	Passwords map[string]string   `json:"passwords,omitempty"`
 }
 
 // position is the receiver's response to an offer. An empty Base asks for the whole volume.
@@ -78,6 +89,8 @@ type position struct {
 	Base   string `json:"base,omitempty"`
 	Offset uint64 `json:"offset,omitempty"`
 	Done   bool   `json:"done,omitempty"`
+	// IsInexact is set if the receiver has taken the base without the lock, when it was the primary.
+	IsInexact bool `json:"inexact,omitempty"`
 }
 
 type upload struct {
@@ -97,9 +110,14 @@ var (
 	idPattern = regexp.MustCompile(`^[0-9A-Za-z]{16,64}$`)
 	// volumePattern matches the names that a peer may give a volume.
 	volumePattern = regexp.MustCompile(`^[\pL\pN][\pL\pN\pM ._+:@-]*$`)
-	// namePattern matches the names of peers.
-	namePattern = regexp.MustCompile(`^[\pL\pN][\pL\pN._-]{0,62}$`)
+	// namePattern has no limit on the length, which would take megabytes with these classes.
+	namePattern = regexp.MustCompile(`^[\pL\pN][\pL\pN._-]*$`)
 )
+
+// isName reports whether a text can name a peer.
+func isName(text string) bool {
+	return utf8.RuneCountInString(text) < 64 && namePattern.MatchString(text)
+}
 
 // check validates an offer.
 func (o offer) check() error {
@@ -111,7 +129,7 @@ func (o offer) check() error {
 		!idPattern.MatchString(o.Key) || o.Term < 0 || o.Term > maxTerm || o.Size < least || o.Age < 0 ||
 		o.FsType != "" && o.FsType != "ext4" && o.FsType != "xfs" || o.IsFiles && (o.Block || o.FsType != "" || o.Secret != nil) ||
 		o.Claim != nil && !o.Claim.IsValid() ||
-		o.Secret != nil && (!namePattern.MatchString(o.Secret.KMS) || len(o.Secret.Key) > 4096) {
+		o.Secret != nil && (!isName(o.Secret.KMS) || len(o.Secret.Key) > 4096) {
 		return fault.New(fault.Invalid, "the description of the volume is invalid")
 	}
 	return nil
@@ -156,6 +174,15 @@ func (j *job) askPeer(ctx context.Context) (side, error) {
 	return other, err
 }
 
+// askPeerInPass gives the lease up when a command changes the role, which would otherwise wait for the timeout of a dead peer.
+func (j *job) askPeerInPass(ctx context.Context) (other side, err error) {
+	err = j.interruptible(ctx, func(ctx context.Context) (err error) {
+		other, err = j.askPeer(ctx)
+		return err
+	})
+	return other, err
+}
+
 func isSameLink(now *peerState, was peerState) bool {
 	return now != nil && now.Link == was.Link && bytes.Equal(now.Key, was.Key)
 }
@@ -183,6 +210,8 @@ func (s *Service) handlerFor(caller peerState) http.Handler {
 	}))
 	callBegin.Handle(mux, serve(s, caller, (*session).begin))
 	callHandOver.Handle(mux, serve(s, caller, (*session).handOver))
+	callSums.Handle(mux, serve(s, caller, (*session).sums))
+	callUnlock.Handle(mux, serve(s, caller, (*session).unlockForPeer))
 	callData.Handle(mux, func(ctx context.Context, u upload, body io.ReadCloser) error {
 		_, err := serve(s, caller, func(x *session, ctx context.Context, p peerState, u upload) (jsonrpc.None, error) {
 			return jsonrpc.None{}, x.withPeersMirror(ctx, p, u.ID, func(j *job, ctx context.Context) error { return j.receive(ctx, u, body) })

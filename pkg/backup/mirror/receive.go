@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/csi/kms"
+	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/content"
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
@@ -41,7 +42,9 @@ func (x *session) begin(ctx context.Context, p peerState, o offer) (at position,
 			return fault.New(fault.Invalid, "the volume and its copy differ in their type")
 		}
 		err := j.interruptible(ctx, func(ctx context.Context) (err error) {
-			at, err = j.prepareCopy(ctx, o)
+			if at, err = j.prepareCopy(ctx, o); err == nil {
+				err = j.storeSettings(ctx, o)
+			}
 			return err
 		})
 		if err != nil && j.m.ID != "" {
@@ -117,8 +120,13 @@ func (j *job) prepareCopy(ctx context.Context, o offer) (at position, err error)
 	if err != nil {
 		return at, err
 	}
-	return position{Base: base.Key, Offset: next.Offset}, j.save(ctx, func(m *mirror) {
+	at = position{Base: base.Key, Offset: next.Offset}
+	if r, err := j.volumes.Record(ctx, j.m.driver(), record.KindSnapshot, base.Name); err == nil {
+		at.IsInexact = r.Context[volumeid.Unlocked] != ""
+	}
+	return at, j.save(ctx, func(m *mirror) {
 		m.Transfer, m.Term, m.Period, m.Orphaned, m.Error = &next, max(m.Term, o.Term), o.Period.Shortest(), false, ""
+		m.Moved = j.Now().UTC()
 		if m.Claim != nil && o.Claim != nil && !m.IsOrigin { // a peer cannot move a copy to another namespace
 			m.Claim.Claim = o.Claim.Claim
 		}
@@ -193,8 +201,10 @@ func (j *job) receive(ctx context.Context, u upload, body io.ReadCloser) error {
 	var files content.Summary
 	err = j.interruptible(ctx, func(ctx context.Context) (err error) {
 		defer context.AfterFunc(ctx, func() { _ = body.Close() })()
+		ctx, moving, stop := j.watch(ctx)
+		defer stop()
 		files, err = j.volume.Content().Receive(ctx, content.Transfer{
-			In: body, From: t.Offset, Size: t.Size,
+			In: countedReader{body, moving}, From: t.Offset, Size: t.Size,
 			Charge: func(more storage.Bytes) error {
 				err := charge(more)
 				if err == nil {
@@ -304,6 +314,8 @@ func (j *job) measure(ctx context.Context) error {
 	return nil
 }
 
+const bothAreCopies = "a promotion was interrupted, so both clusters have a copy with the same content: promote one of them"
+
 // tendCopy also learns the primary's term, so that a forced promotion exceeds it.
 func (j *job) tendCopy(ctx context.Context) error {
 	if err := j.save(ctx, func(m *mirror) { m.Locked = j.volume.IsLocked() }); err != nil || j.peer == nil {
@@ -312,14 +324,17 @@ func (j *job) tendCopy(ctx context.Context) error {
 	if err := j.expire(ctx); err != nil {
 		return j.report(ctx, err)
 	}
-	other, err := j.askPeer(ctx)
+	other, err := j.askPeerInPass(ctx)
 	if err != nil {
 		return err
 	}
 	return j.save(ctx, func(m *mirror) {
 		m.Term, m.Orphaned = max(m.Term, other.Term), other.Role == "" || other.IsStopped
-		if m.Orphaned { // no transfer would clear it
+		if m.Orphaned || m.Error == bothAreCopies { // no transfer would clear it
 			m.Error = ""
+		}
+		if other.Role == standby && j.Now().Sub(m.Since) > quietAfter { // a planned promotion passes through this state
+			m.Error = bothAreCopies
 		}
 	})
 }

@@ -5,80 +5,102 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/content"
 	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
-	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
-func (x *session) promote(ctx context.Context, request mirrorapi.VolumeRequest) (row statusapi.Mirror, err error) {
+// promote makes a volume the primary, and applies its settings. It can be repeated for the second part.
+func (x *session) promote(ctx context.Context, request mirrorapi.VolumeRequest) (result mirrorapi.Outcome, err error) {
 	v, m, err := x.findMirror(ctx, request.Volume)
 	if err != nil {
-		return row, err
+		return result, err
 	}
 	m.Points = slices.DeleteFunc(m.Points, func(p point) bool { // the preview must not show the age of a deleted snapshot
 		_, err := x.volumes.Record(ctx, m.driver(), record.KindSnapshot, p.Name)
 		return errors.Is(err, fault.NotFound)
 	})
-	row = x.describe(v, m)
-	if m.Role == primary && m.Diverged && request.Force {
-		return x.prevail(ctx, v, m, request.DryRun)
-	}
-	if m.Role == primary && request.AcceptPrimary {
-		return row, x.checkOnlyPrimary(ctx, m, request.Force)
-	}
-	isResumed := m.Role == promoting || m.Role == handingOver && request.Force
-	if !isResumed {
+	result.Mirror, result.Approval = x.describe(v, m), m.approval()
+	switch {
+	case m.Role == primary && m.Diverged && request.Force:
+		m, err = x.prevail(ctx, v, m, request.DryRun)
+	case m.Role == primary && request.AcceptPrimary:
+		return result, x.checkOnlyPrimary(ctx, m, request.Force)
+	case m.isReplaced():
+		err = volumeid.RefuseReplaced(m.Volume, map[string]string{volumeid.Replaced: m.Peer})
+	case m.Role == primary && m.Pending != "":
+	case m.Role == promoting, m.Role == handingOver && (request.Force || !request.AcceptPrimary):
+	default:
 		err = x.checkPromotion(ctx, v, m, request.Force)
 	}
-	if err != nil || request.DryRun {
-		return row, err
-	}
-	if m.Role != promoting {
-		if err := x.beginPromotion(ctx, m, request.Force); err != nil {
-			return row, err
+	if err == nil && !request.DryRun {
+		if m, err = x.becomePrimary(ctx, v, m, request.Force); err == nil {
+			result.Mirror = x.describe(v, m)
 		}
 	}
-	x.progress("returning the volume to its newest complete snapshot")
-	err = x.withMirror(ctx, m.key(), true, func(j *job, ctx context.Context) error {
-		if err := j.finishTransition(ctx); err != nil {
-			return err
+	if err == nil {
+		result.Effects, err = x.applySettings(ctx, m, request)
+		result.Released = result.Released && (request.DryRun || err != nil || result.IsIncomplete)
+	}
+	return result, err
+}
+
+// becomePrimary needs the mirror's lease only until any job has finished the transition.
+func (x *session) becomePrimary(ctx context.Context, v view, m mirror, isForced bool) (_ mirror, err error) {
+	if m.Role == standby || m.Role == handingOver {
+		if err := x.beginPromotion(ctx, v, m, isForced); err != nil {
+			return m, err
 		}
-		row = x.describe(v, j.m)
-		if j.m.Role != primary {
-			return fault.New(fault.Aborted, "the copy was deleted during its promotion")
+		x.progress("preparing volume " + m.Volume)
+	}
+	err = wait.Until(ctx, 200*time.Millisecond, func() (bool, error) {
+		err := x.withMirror(ctx, m.key(), false, (*job).finishTransition)
+		if err != nil && !errors.Is(err, fault.Busy) && !errors.Is(err, errNoMirror) {
+			return false, err
 		}
-		return nil
+		now, failed := x.edit(ctx, m.key(), func(m *mirror) error {
+			m.ReleasedAt = time.Time{}
+			return nil
+		})
+		if errors.Is(failed, errNoMirror) && v.peer(m.Peer) == nil { // a pass has finished the promotion, and dropped the mirror
+			now, failed = mirror{ID: m.ID, Peer: m.Peer, Volume: m.Volume, IsFiles: m.IsFiles, Role: primary}, nil
+		}
+		volume, unread := x.volumes.Volume(ctx, m.driver(), m.Volume)
+		if failed = cmp.Or(failed, unread); failed != nil {
+			return false, failed
+		}
+		m = now
+		if m.Role == primary && volume.Mirror() == "" && volume.Context[volumeid.Replaced] == "" {
+			return true, nil
+		}
+		if !errors.Is(err, fault.Busy) {
+			return false, fault.New(fault.Aborted, "the copy has changed during its promotion: repeat the command")
+		}
+		return false, nil
 	})
-	if errors.Is(err, errNoMirror) && v.peer(m.Peer) == nil { // a pass has finished the promotion, and dropped the mirror
-		if volume, failed := x.volumes.Volume(ctx, m.driver(), m.Volume); failed == nil && volume.Mirror() == "" {
-			row.Role, err = statusapi.MirrorPrimary, nil
-		}
-	}
-	return row, err
+	return m, err
 }
 
 // prevail promotes one of two primaries again, so that the other one becomes the copy.
-func (x *session) prevail(ctx context.Context, v view, m mirror, isDryRun bool) (row statusapi.Mirror, err error) {
-	if err := x.requireLink(ctx, v, m); err != nil {
-		return row, err
+func (x *session) prevail(ctx context.Context, v view, m mirror, isDryRun bool) (_ mirror, err error) {
+	if isDryRun {
+		return m, nil
 	}
-	other, err := (&job{session: x, m: m}).askPeer(ctx)
-	if err == nil && !isDryRun {
-		m, err = x.edit(ctx, m.key(), func(m *mirror) error {
-			if m.Role != primary {
-				return fault.New(fault.Aborted, "volume %s has just become the copy", m.Volume)
-			}
-			m.Term = min(max(m.Term, other.Term), maxTerm-1) + 1
-			return nil
-		})
-	}
-	return x.describe(v, m), err
+	return x.edit(ctx, m.key(), func(m *mirror) error {
+		if m.Role != primary {
+			return fault.New(fault.Aborted, "volume %s has just become the copy", m.Volume)
+		}
+		m.Term, m.ReplacedAt, m.Distrusted = min(max(m.Term, m.PeerTerm), maxTerm-1)+1, time.Time{}, v.linkOf(m.Peer)
+		return nil
+	})
 }
 
 // checkOnlyPrimary fails if the peer may have been promoted meanwhile, because the volume would then be outdated.
@@ -121,7 +143,8 @@ func (x *session) checkPromotion(ctx context.Context, v view, m mirror, isForced
 		return x.errNoLongerMirrored(m, x.adviceOnSuccessor(v, m))
 	}
 	if other.IsInUse {
-		return fault.New(fault.Busy, "volume %s is in use at %s: unmount it there first, or stop its pods and shares", m.Volume, m.Peer)
+		return fault.New(fault.Busy,
+			"volume %s is in use at %s: run `holdfast mirror release` there, unmount it, or stop its pods", m.Volume, m.Peer)
 	}
 	if errors.Is(err, fault.Unavailable) || errors.Is(err, fault.NotFound) || errors.Is(err, fault.Denied) {
 		return fault.New(fault.Unavailable, "%v. If that cluster is lost, %s", err, x.adviceOnForce())
@@ -139,29 +162,35 @@ func (s *Service) adviceOnForce() string {
 }
 
 // beginPromotion does not hold the mirror's lease, because the peer's last transfer needs it. The new role interrupts any other transfer.
-func (x *session) beginPromotion(ctx context.Context, m mirror, isForced bool) (err error) {
+func (x *session) beginPromotion(ctx context.Context, v view, m mirror, isForced bool) (err error) {
 	var other side
-	if !isForced {
+	if !isForced && m.Role == standby {
 		x.progress("waiting for the last changes from " + m.Peer)
 		if other, err = call(ctx, x.Service, m.Peer, callHandOver, m.ID); errors.Is(err, fault.NotFound) {
 			return x.errNoLongerMirrored(m, "")
+		} else if errors.Is(err, fault.Unavailable) {
+			return fmt.Errorf("%w. Nothing is lost, and this volume is still the copy: repeat the command when the link works", err)
 		} else if err != nil {
 			return err
 		}
 	}
+	was := m.Role
 	_, err = x.edit(ctx, m.key(), func(m *mirror) error {
-		if m.Role == handingOver && isForced { // the peer is stalling it
+		if m.Role == handingOver { // the peer promotes its copy only after this side has become one
 			m.Role = primary
 			return nil
 		}
-		if m.Role != standby {
-			return fault.New(fault.Aborted, "another command is promoting the volume")
+		if m.Role != standby || was != standby {
+			return fault.New(fault.Aborted, "the volume's role has just changed: repeat the command")
 		}
 		if !isForced && (other.Role != standby || other.Newest != m.restorable().Key) {
 			return fault.New(fault.Precondition, "peer %s has another state of the volume, as a copy too: promote it there, or %s", m.Peer,
 				x.adviceOnForce())
 		}
 		m.Role, m.Term = promoting, min(max(m.Term, other.Term), maxTerm-1)+1
+		if isForced {
+			m.Distrusted = v.linkOf(m.Peer)
+		}
 		return nil
 	})
 	return err
@@ -193,6 +222,12 @@ func (m *mirror) become(r role, now time.Time) {
 	m.Role, m.Since, m.Transfer, m.Error, m.RetryAt = r, now.UTC(), nil, "", time.Time{}
 	m.Diverged, m.Orphaned, m.NeedsAll, m.Stopped, m.Locked = false, false, false, false, false
 	m.Protection = mirrorapi.Protection{} // a VolumeProtection that still exists adopts the mirror again
+	m.ReplacedAt, m.ReleasedAt, m.Mounts, m.Repairs, m.Comparison, m.Pending = time.Time{}, time.Time{}, nil, nil, comparison{}, ""
+	if r == standby {
+		m.Distrusted = ""
+	} else if m.Settings != nil {
+		m.Pending = settingsOfPeer
+	}
 }
 
 // handOver sends the last changes of a volume that nobody uses, and leaves it as a copy. It can be repeated.
@@ -300,7 +335,7 @@ func (j *job) finishDemotion(ctx context.Context) error {
 }
 
 // demote gives up this cluster's volume in favour of the peer's, whichever was promoted later.
-func (x *session) demote(ctx context.Context, request mirrorapi.VolumeRequest) (row statusapi.Mirror, err error) {
+func (x *session) demote(ctx context.Context, request mirrorapi.VolumeRequest) (row mirrorapi.Outcome, err error) {
 	v, m, err := x.findMirror(ctx, request.Volume)
 	if err == nil {
 		err = x.requireLink(ctx, v, m)
@@ -310,7 +345,7 @@ func (x *session) demote(ctx context.Context, request mirrorapi.VolumeRequest) (
 	}
 	err = x.withMirror(ctx, m.key(), true, func(j *job, ctx context.Context) error {
 		other, err := j.askPeer(ctx)
-		row = x.describe(v, j.m)
+		row.Mirror = x.describe(v, j.m)
 		switch {
 		case j.m.Role == standby:
 			return fault.New(fault.Precondition, "volume %s is already the copy", m.Volume)
@@ -326,7 +361,7 @@ func (x *session) demote(ctx context.Context, request mirrorapi.VolumeRequest) (
 		if err = j.save(ctx, func(m *mirror) { m.Role = demoting }); err == nil {
 			err = j.finishDemotion(ctx)
 		}
-		row = x.describe(v, j.m)
+		row.Mirror = x.describe(v, j.m)
 		return err
 	})
 	return row, err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/content"
+	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
@@ -35,13 +36,18 @@ func (j *job) tendPrimary(ctx context.Context, isByHand bool) error {
 	if err := j.save(ctx, func(m *mirror) { m.Period, m.Locked = j.period(), false }); err != nil {
 		return err
 	}
+	if j.m.isReplaced() {
+		if err := j.report(ctx, j.stopReplaced(ctx)); err != nil {
+			return err
+		}
+	}
 	if err := j.deleteSuperseded(ctx); err != nil {
 		return err
 	}
 	newest := j.m.newest()
-	isDue := isByHand || newest.Time.Before(j.m.Requested) && j.m.Requested.Before(j.Now()) ||
+	isDue := isByHand || len(j.m.Repairs) > 0 || newest.Time.Before(j.m.Requested) && j.m.Requested.Before(j.Now()) ||
 		!j.m.Protection.IsSuspended && (!last(j.usable()).Common || j.m.Period.Due(newest.Time, j.Now()))
-	other, err := j.askPeer(ctx)
+	other, err := j.askPeerInPass(ctx)
 	if err != nil && isDue {
 		return j.report(ctx, err)
 	}
@@ -51,26 +57,61 @@ func (j *job) tendPrimary(ctx context.Context, isByHand bool) error {
 	if other.Role != "" && other.Role != standby {
 		return j.meetPrimary(ctx, other)
 	}
-	if err := j.save(ctx, func(m *mirror) { m.Term, m.Diverged = max(m.Term, other.Term), false }); err != nil {
+	if err := j.save(ctx, func(m *mirror) { m.Term, m.Diverged, m.ReplacedAt = max(m.Term, other.Term), false, time.Time{} }); err != nil {
 		return err
+	}
+	if other.IsLocked {
+		j.sendPassphrases(ctx)
 	}
 	isCurrent := other.Newest == newest.Key && !other.IsDemoted && j.m.Error == ""
 	isWaiting := j.Now().Before(j.m.RetryAt) && j.m.RetryAt.Sub(j.Now()) <= retryAfter
-	if !isByHand && (isWaiting || !isDue && (isCurrent || j.m.Protection.IsSuspended)) {
+	switch {
+	case !isByHand && (isWaiting || !isDue && j.m.Protection.IsSuspended):
 		return nil
+	case !isDue && isCurrent:
+		return j.compareIfDue(ctx)
 	}
-	return j.report(ctx, j.sendPresent(ctx))
+	err = j.report(ctx, j.sendPresent(ctx))
+	if err == nil && other.Newest == "" { // the copy is new
+		j.sendPassphrases(ctx)
+	}
+	return err
 }
 
-// meetPrimary gives way to a later promotion, once the volume is no longer in use.
+// sendPassphrases only logs a failure, because the peer reports its locked copy.
+func (j *job) sendPassphrases(ctx context.Context) {
+	if j.Site == nil || !j.peer.SendsKeys || j.volume.Encryption == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	passphrases, err := j.Site.Passphrases()
+	if err == nil {
+		_, err = call(ctx, j.Service, j.m.Peer, callUnlock, mirrorapi.UnlockRequest{Volume: j.m.ID, Passphrases: passphrases})
+	}
+	if err != nil {
+		j.Log.Warn("could not unlock the copy of a volume", logging.KeyName, j.m.Volume, logging.KeyError, err)
+	}
+}
+
+// meetPrimary gives way to a later promotion. A volume that is in use is stopped, but receives nothing until its administrator agrees,
+// because the peer may have been stolen.
 func (j *job) meetPrimary(ctx context.Context, other side) error {
 	if other.Role != primary { // a transition is under way
 		return fault.New(fault.Busy, "peer %s is changing the role of its copy: repeat the command later", j.m.Peer)
 	}
-	if err := j.save(ctx, func(m *mirror) { m.Diverged, m.Error, m.Transfer = true, "", nil }); err != nil {
+	if err := j.save(ctx, func(m *mirror) { m.Diverged, m.PeerTerm, m.Error, m.Transfer = true, other.Term, "", nil }); err != nil {
 		return err
 	}
-	if other.Term <= j.m.Term || len(j.volume.Published) > 0 || j.m.newest().Key == "" {
+	if other.Term > j.m.Term && len(j.volume.Published) > 0 && !j.m.isReplaced() && j.mayBeStopped() {
+		if err := j.remember(ctx, func(m *mirror) { m.ReplacedAt = j.Now().UTC() }); err != nil {
+			return j.report(ctx, err)
+		}
+		if err := j.report(ctx, j.stopReplaced(ctx)); err != nil {
+			return err
+		}
+	}
+	if other.Term <= j.m.Term || len(j.volume.Published) > 0 || j.m.isReplaced() || j.m.newest().Key == "" {
 		return fault.New(fault.Precondition, "volume %s is a primary in both clusters: `%s` has the next step", j.m.Volume,
 			j.Command("explain", "HF-MIRROR-DIVERGED"))
 	}
@@ -118,7 +159,7 @@ func (j *job) send(ctx context.Context, p point) error {
 				m.Points[i].Common, m.Points[i].Whole = true, files.Space
 			}
 		}
-		m.Transfer, m.LastSent, m.Omitted = nil, sent, files.Omitted
+		m.Transfer, m.LastSent, m.Omitted, m.Repairs = nil, sent, files.Omitted, nil
 	})
 	if err != nil {
 		return err
@@ -144,26 +185,37 @@ func (j *job) offerOf(ctx context.Context, p point) (o offer, err error) {
 			o.Bases = append(o.Bases, base.Key)
 		}
 	}
+	j.addSettings(ctx, &o)
 	o.Size, o.Length, err = j.volume.Content().Describe(ctx, p.Snapshot)
 	return o, err
 }
 
 // upload returns the size of the stream.
 func (j *job) upload(ctx context.Context, p point, o offer, at position) (_ storage.Bytes, files content.Summary, _ error) {
-	span, points := content.Span{Until: p.Snapshot}, j.usable()
+	var base point
+	points := j.usable()
 	if i := slices.IndexFunc(points, func(base point) bool { return base.Key == at.Base }); i >= 0 {
-		span.Since = points[i].Snapshot
+		base = points[i]
 	} else if at.Base != "" {
 		return 0, files, peerError{fault.New(fault.Invalid, "it requested the changes since an unknown snapshot"), j.m.Peer}
+	}
+	if err := j.compareInexactBase(ctx, base, p, at); err != nil {
+		return 0, files, err
+	}
+	span := content.Span{Since: base.Snapshot, Until: p.Snapshot}
+	if base.Key != "" { // after a rollback, the volume may be smaller
+		span.Repairs = j.m.Repairs
 	}
 	client, err := j.links.client(j.m.Peer)
 	if err != nil {
 		return 0, files, peerError{err, j.m.Peer}
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	watched, moving, stop := j.watch(ctx)
+	defer stop()
+	ctx, cancel := context.WithCancel(watched)
 	defer cancel()
 	body, pipe := io.Pipe()
-	out := &throttledWriter{ctx: ctx, to: pipe, limiter: j.links.limiter(j.m.Peer)}
+	out := &throttledWriter{ctx: ctx, to: pipe, limiter: j.links.limiter(j.m.Peer), activity: moving}
 	var reading sync.WaitGroup
 	var failed error
 	var shown time.Time
@@ -175,7 +227,7 @@ func (j *job) upload(ctx context.Context, p point, o offer, at position) (_ stor
 				shown = time.Now()
 				t := &transfer{Key: p.Key, Size: uint64(o.Size), Length: o.Length, Offset: offset}
 				j.progress(fmt.Sprintf("at %d%% of the volume, %s sent", t.percent(), out.sent))
-				_ = j.save(ctx, func(m *mirror) { m.Transfer, m.Error = t, "" }) // only for the status
+				_ = j.save(ctx, func(m *mirror) { m.Transfer, m.Error, m.Moved = t, "", j.Now().UTC() }) // only for the status
 			}
 		})
 		_ = pipe.CloseWithError(failed)
@@ -188,28 +240,32 @@ func (j *job) upload(ctx context.Context, p point, o offer, at position) (_ stor
 		return 0, files, fmt.Errorf("read volume %s: %w", j.m.Volume, failed)
 	}
 	if err != nil {
-		return 0, files, peerError{err, name}
+		return 0, files, peerError{cmp.Or(context.Cause(watched), err), name}
 	}
 	return out.sent, files, nil
 }
 
 type throttledWriter struct {
-	ctx     context.Context //nolint:containedctx // io.Writer has no context
-	to      io.Writer
-	limiter *rate.Limiter
-	sent    storage.Bytes
+	ctx      context.Context //nolint:containedctx // io.Writer has no context
+	to       io.Writer
+	limiter  *rate.Limiter
+	activity *activity
+	sent     storage.Bytes
 }
 
 func (w *throttledWriter) Write(data []byte) (written int, err error) {
 	for written < len(data) && err == nil {
-		n := len(data) - written
+		n := min(len(data)-written, 1<<20) // so that the activity of a slow line shows
 		if w.limiter.Limit() != rate.Inf {
 			n = min(n, burst)
 			if err := w.limiter.WaitN(w.ctx, n); err != nil {
 				return written, err
 			}
 		}
+		w.activity.isWriting.Store(true)
 		n, err = w.to.Write(data[written : written+n])
+		w.activity.isWriting.Store(false)
+		w.activity.bytes.Add(int64(n))
 		written, w.sent = written+n, w.sent+storage.Bytes(n)
 	}
 	return written, err

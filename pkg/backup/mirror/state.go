@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/content"
 	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -52,6 +53,8 @@ type peerState struct {
 	Keep           retention.Rule `json:"keep"`
 	AcceptsVolumes bool           `json:"accepts_volumes,omitempty"`
 	BandwidthLimit storage.Bytes  `json:"bandwidth_limit,omitempty"`
+	SendsKeys      bool           `json:"sends_keys,omitempty"`
+	SendsPasswords bool           `json:"sends_passwords,omitempty"`
 }
 
 func (p peerState) isInvited() bool { return !p.InvitedUntil.IsZero() }
@@ -76,6 +79,14 @@ const (
 	promoting   role = "promoting"
 )
 
+// pending tells whose settings a primary has yet to apply.
+type pending string
+
+const (
+	ownSettings    pending = "own"
+	settingsOfPeer pending = "peer"
+)
+
 // mirror is the stored state of one volume.
 type mirror struct {
 	// ID is the same in both clusters.
@@ -97,6 +108,25 @@ type mirror struct {
 	Since   time.Time      `json:"since"` // of the role
 	Period  retention.Rule `json:"period"`
 	Stopped bool           `json:"stopped,omitempty"`
+	// KeepsBaseUntil is set on a stopped primary, so that it can continue with only the changes.
+	KeepsBaseUntil time.Time `json:"keeps_base_until,omitzero"`
+
+	// Settings are those that a copy has received, or those that are Pending. Mounts are the present ones of a primary.
+	Settings   *mirrorapi.Settings `json:"settings,omitempty"`
+	Pending    pending             `json:"pending,omitempty"`
+	Mounts     []mirrorapi.Mount   `json:"mounts,omitempty"`
+	ReleasedAt time.Time           `json:"released_at,omitzero"`
+	// ReplacedAt is when a primary that was in use has learned of a later promotion. It stays a primary until its administrator decides.
+	ReplacedAt time.Time `json:"replaced_at,omitzero"`
+	// Distrusted is the peer's link at the time of a forced promotion here.
+	Distrusted string `json:"distrusted,omitempty"`
+	// PeerTerm is the other primary's term while the two have diverged.
+	PeerTerm int `json:"peer_term,omitempty"`
+
+	Comparison comparison      `json:"comparison,omitzero"`
+	Repairs    []content.Range `json:"repairs,omitempty"`
+	// Moved is when a transfer has last moved data.
+	Moved time.Time `json:"moved,omitzero"`
 
 	Points   []point   `json:"points,omitempty"` // oldest first
 	Transfer *transfer `json:"transfer,omitempty"`
@@ -382,3 +412,6 @@ func (st store) view(ctx context.Context) (v view, err error) {
 func (v view) mirrorsOf(peer string) []mirror {
 	return slices.DeleteFunc(slices.Clone(v.mirrors), func(m mirror) bool { return m.Peer != peer })
 }
+
+// linkOf returns "" for a peer that was removed.
+func (v view) linkOf(peer string) string { return cmp.Or(v.peer(peer), &peerState{}).Link }

@@ -58,6 +58,17 @@ func (s *Service) Overview(ctx context.Context) (mirrorapi.Overview, error) {
 	return s.overview(v), err
 }
 
+// Peers returns the last known peers.
+func (s *Service) Peers() (list []statusapi.MirrorPeer) {
+	s.known.mu.Lock()
+	v := s.known.view
+	s.known.mu.Unlock()
+	for _, p := range v.Peers {
+		list = append(list, statusapi.MirrorPeer{Name: p.Name, Link: s.describePeer(v, p).Link})
+	}
+	return list
+}
+
 // Details returns the last known mirrors, including the stopped ones that still have snapshots.
 func (s *Service) Details() (list []mirrorapi.Details) {
 	s.known.mu.Lock()
@@ -86,6 +97,8 @@ func (s *Service) overview(v view) mirrorapi.Overview {
 	for _, m := range v.mirrors {
 		if !m.Stopped {
 			o.Mirrors = append(o.Mirrors, s.describe(v, m))
+		} else if !m.KeepsBaseUntil.IsZero() {
+			o.Stopped = append(o.Stopped, s.describe(v, m))
 		}
 	}
 	slices.SortFunc(o.Mirrors, func(a, b statusapi.Mirror) int { return cmp.Compare(a.Volume, b.Volume) })
@@ -96,6 +109,7 @@ func (s *Service) describePeer(v view, p peerState) mirrorapi.Peer {
 	shown := mirrorapi.Peer{
 		Name: p.Name, Machine: p.Machine, LinkID: p.Link, Owner: p.Owner, Listen: p.Listen, Addresses: p.Addresses, InvitedUntil: p.InvitedUntil,
 		Link: mirrorapi.Connected, Space: p.Space, Keep: p.Keep.String(), AcceptsVolumes: p.AcceptsVolumes, BandwidthLimit: p.BandwidthLimit,
+		SendsKeys: p.SendsKeys, SendsPasswords: p.SendsPasswords,
 	}
 	for _, m := range v.mirrorsOf(p.Name) {
 		shown.Used += m.used()
@@ -118,7 +132,8 @@ func (s *Service) describe(v view, m mirror) statusapi.Mirror {
 	row := statusapi.Mirror{
 		Volume: m.Volume, Peer: m.Peer, Role: statusapi.MirrorCopy, Period: m.Period.PeriodName(), Complete: newest.Time, Snapshot: newest.Name,
 		Used: m.used(), Diverged: m.Diverged, Locked: m.Locked, Unsent: m.unsent().Name, Error: cmp.Or(m.Error, m.ExpiryError),
-		Type: backup.TypeOf(m.driver()), Omitted: m.Omitted,
+		Type: backup.TypeOf(m.driver()), Omitted: m.Omitted, Compared: m.Comparison.Finished, HandingOver: m.Role == handingOver,
+		Released: m.Pending != "" && !m.isReplaced(),
 	}
 	if m.Claim != nil {
 		row.Claim = m.Claim.Namespace + "/" + m.Claim.Name
@@ -126,8 +141,13 @@ func (s *Service) describe(v view, m mirror) statusapi.Mirror {
 	if m.Role != standby && m.Role != promoting {
 		row.Role, row.LastSent = statusapi.MirrorPrimary, m.LastSent
 	}
-	if t := m.Transfer; t != nil && t.Size > 0 {
-		row.Percent = new(t.percent())
+	if t := m.Transfer; t != nil && t.Size > 0 && !m.Orphaned {
+		if row.Stalled = s.Now().Sub(m.Moved) > quietAfter; !row.Stalled {
+			row.Percent = new(t.percent())
+		}
+	}
+	if m.Diverged && m.PeerTerm != m.Term {
+		row.Replaced = map[bool]string{true: statusapi.ReplacedHere, false: statusapi.ReplacedAtPeer}[m.PeerTerm > m.Term]
 	}
 	switch {
 	case v.peer(m.Peer) == nil:
@@ -183,7 +203,8 @@ func (s *Service) Status() (rows []statusapi.Mirror, checks []health.Check) {
 		if !r.Complete.IsZero() {
 			age = "its newest complete copy is from " + plural.Ago(r.Complete, s.Now())
 		}
-		note(r.Diverged, codes.MirrorDiverged, "volume %s is a primary here and at %s, and neither gets the other's writes", r.Volume, r.Peer)
+		note(r.Diverged, codes.MirrorDiverged, "volume %s %s", r.Volume, r.Divergence())
+		note(r.Released, codes.MirrorReleased, "volume %s waits for `mirror promote` to start its mounts, share and schedules", r.Volume)
 		note(r.Error != "", codes.MirrorFailed, "the mirror of volume %s has failed, and %s: %s", r.Volume, age, r.Error)
 		note(r.Late && !r.Diverged, codes.MirrorLate, "the mirror of volume %s is overdue: %s", r.Volume, age)
 		note(r.Locked, codes.MirrorLocked, "the standby copy %s cannot be used without the passphrase of %s", r.Volume, r.Peer)

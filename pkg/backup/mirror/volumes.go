@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
@@ -80,6 +81,9 @@ func (x *session) protect(ctx context.Context, request mirrorapi.VolumeRequest) 
 	case request.Peer != mirrorapi.NoPeer:
 		return nil, fault.New(fault.Precondition, "volume %s already has a copy at %s: %s first", m.Volume, m.Peer,
 			x.advice("use `--mirror none`", "remove spec.mirror from the other VolumeProtection"))
+	case m.Pending != "":
+		return nil, fault.New(fault.Precondition, "the mirror has the mounts and the share of volume %s: run `%s` first", m.Volume,
+			x.Command("mirror", "promote", m.Volume))
 	case request.DryRun:
 		return nil, nil
 	}
@@ -88,6 +92,9 @@ func (x *session) protect(ctx context.Context, request mirrorapi.VolumeRequest) 
 			return fault.New(fault.Busy, "volume %s is being handed over to %s", m.Volume, m.Peer)
 		}
 		m.Stopped = true
+		if !x.IsKubernetes { // there, a VolumeProtection can be suspended
+			m.KeepsBaseUntil = x.Now().Add(handedOverLife).UTC()
+		}
 		return nil
 	}); err != nil {
 		return nil, err
@@ -115,8 +122,8 @@ func (x *session) startMirror(ctx context.Context, m mirror) error {
 	if err := x.create(ctx, m); err != nil {
 		return err
 	}
-	_, err := x.edit(ctx, m.key(), func(stored *mirror) error { // a stopped mirror stays while it has unsent writes
-		stored.Stopped, stored.Error, stored.RetryAt = false, "", time.Time{}
+	_, err := x.edit(ctx, m.key(), func(stored *mirror) error { // a stopped mirror stays while it has its base, or unsent writes
+		stored.Stopped, stored.Error, stored.RetryAt, stored.KeepsBaseUntil = false, "", time.Time{}, time.Time{}
 		return nil
 	})
 	return err
@@ -180,7 +187,9 @@ func (x *session) runNow(ctx context.Context, request mirrorapi.VolumeRequest) (
 	err = x.withMirror(ctx, m.key(), true, func(j *job, ctx context.Context) error {
 		err := j.finishTransition(ctx)
 		if err == nil && j.m.Role == primary && j.volume != nil {
-			err = j.tendPrimary(ctx, true)
+			if err = j.tendPrimary(ctx, true); err == nil && request.Compare && j.m.Role == primary {
+				err = j.compareAll(ctx)
+			}
 		}
 		row = x.describe(v, j.m)
 		if err == nil && (j.m.Role != primary || j.volume == nil) {
@@ -216,6 +225,20 @@ func (x *session) unlock(ctx context.Context, request mirrorapi.UnlockRequest) (
 		}
 	}
 	return x.describe(v, m), cmp.Or(err, unread)
+}
+
+func (x *session) unlockForPeer(ctx context.Context, p peerState, request mirrorapi.UnlockRequest) (none jsonrpc.None, err error) {
+	const maxPassphrases = 2 // each attempt is slow on purpose
+	if !idPattern.MatchString(request.Volume) || len(request.Passphrases) > maxPassphrases {
+		return none, errNoMirror
+	}
+	m, _, err := load[mirror](ctx, x.store, mirrorKey(p.Name, request.Volume))
+	if err != nil || m.Role != standby || !m.Locked {
+		return none, err
+	}
+	request.Volume = m.Volume
+	_, err = x.unlock(ctx, request)
+	return none, err
 }
 
 func (x *session) unlockRecord(ctx context.Context, peer, kind, name string, passphrases [][]byte) error {

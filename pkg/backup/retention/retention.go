@@ -25,6 +25,14 @@ type Rule struct {
 	Yearly  int `json:"yearly,omitempty"`
 }
 
+// Union returns the shortest rule that keeps everything that either rule keeps.
+func (r Rule) Union(o Rule) Rule {
+	return Rule{
+		max(r.QuarterHourly, o.QuarterHourly), max(r.Hourly, o.Hourly), max(r.Daily, o.Daily), max(r.Weekly, o.Weekly),
+		max(r.Monthly, o.Monthly), max(r.Yearly, o.Yearly),
+	}
+}
+
 // MaxCount limits each number of a Rule.
 const MaxCount = 10000
 

@@ -88,7 +88,9 @@ func All() []Alert {
 		{"HoldfastBackup", Warning, "30m", []codes.Code{
 			codes.BackupFailed, codes.BackupLate, codes.BackupTestFailed, codes.BackupEmpty, codes.SnapshotFailed, codes.BackupCommandsLost,
 		}, ""},
-		{"HoldfastMirror", Warning, "30m", []codes.Code{codes.MirrorFailed, codes.MirrorLate, codes.MirrorDiverged, codes.MirrorLocked}, ""},
+		{"HoldfastMirror", Warning, "30m", []codes.Code{
+			codes.MirrorFailed, codes.MirrorLate, codes.MirrorDiverged, codes.MirrorLocked, codes.MirrorReleased,
+		}, ""},
 		{"HoldfastCSICaps", Warning, "5m", []codes.Code{codes.CSICaps}, capsQuery},
 		{"HoldfastFullSoon", Warning, "3h", []codes.Code{codes.PoolNearFull}, fullSoonQuery},
 	}

@@ -95,6 +95,7 @@ const (
 	MirrorFailed   Code = "HF-MIRROR-FAILED"
 	MirrorDiverged Code = "HF-MIRROR-DIVERGED"
 	MirrorLocked   Code = "HF-MIRROR-LOCKED"
+	MirrorReleased Code = "HF-MIRROR-RELEASED"
 
 	ShareDown Code = "HF-SHARE-DOWN"
 )

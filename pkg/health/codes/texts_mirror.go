@@ -23,18 +23,25 @@ func mirrorTexts() map[Code]Text {
 		},
 		MirrorDiverged: {
 			Meaning:  "A mirrored volume is a primary in both clusters, because its copy was promoted with --force.",
-			Impact:   "Nothing is mirrored, and each cluster lacks the other's writes.",
+			Impact:   "Nothing is mirrored, and each cluster lacks the other's writes. On machines, the replaced volume is unmounted and unshared.",
 			Diagnose: "`holdfast mirror status` names the volume. Decide in which cluster it should stay." + objects,
-			Fix: "Unmount the volume in the cluster that had it before the promotion, where it then becomes the copy. To keep that one " +
-				"instead, leave it mounted, and run `holdfast mirror demote NAME` in the other cluster. The volume that becomes the copy keeps " +
-				"its content in a snapshot. On Kubernetes, stop its pods, or keep it with a VolumeRestore that has spec.fromMirror.force.",
+			Fix: "In the cluster whose volume was replaced, run `holdfast mirror demote NAME`. That volume becomes the copy, and keeps its " +
+				"content in a snapshot. To keep it instead, run `holdfast mirror promote NAME --force` there, and unmount the other one. On " +
+				"Kubernetes, stop its pods, or keep it with a VolumeRestore that has spec.fromMirror.force.",
 			Verify: "`holdfast mirror status` shows one primary and one copy.",
+		},
+		MirrorReleased: {
+			Meaning:  "A mirrored volume was released for a promotion at its peer, or was promoted here without all of its settings.",
+			Impact:   "Its mounts and its share may be stopped. After a promotion, it may also lack its snapshots and backups.",
+			Diagnose: "`holdfast mirror promote NAME --dry-run` shows the settings, and what keeps any of them from being applied.",
+			Fix:      "Run `holdfast mirror promote NAME` in the cluster that should use the volume. With --no-settings, it discards them.",
+			Verify:   "`holdfast status` shows no HF-MIRROR-RELEASED.",
 		},
 		MirrorLocked: {
 			Meaning:  "The standby copy of an encrypted volume opens only with the passphrase of the other cluster.",
 			Impact:   "If that cluster is lost together with its passphrase, the copy is useless.",
 			Diagnose: "`holdfast mirror status` names the copy." + objects,
-			Fix: "Run `holdfast keys export FILE` in the other cluster, and `holdfast mirror unlock NAME --keys FILE` in this one. This " +
+			Fix: "Run `holdfast mirror set PEER --send-keys` in the other cluster, or `holdfast mirror unlock --all` in this one. This " +
 				"cluster's administrators can then read the volume. On Kubernetes, set spec.passphraseSecretName of the MirrorPeer.",
 			Verify: "`holdfast status` shows no HF-MIRROR-LOCKED.",
 		},

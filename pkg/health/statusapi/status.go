@@ -37,7 +37,8 @@ type Status struct {
 	Volumes    Volumes        `json:"volumes"`
 	S3         *S3            `json:"s3,omitempty"` // nil without a gateway
 	// Mirrors lists the volumes that are mirrored to or from another cluster.
-	Mirrors []Mirror `json:"mirrors,omitempty"`
+	Mirrors     []Mirror     `json:"mirrors,omitempty"`
+	MirrorPeers []MirrorPeer `json:"mirror_peers,omitempty"`
 	// Protected lists the volumes that have a schedule or a backup.
 	Protected  []Protected `json:"protected,omitempty"`
 	Daemons    []Daemon    `json:"daemons"`

@@ -40,7 +40,7 @@ func (x *session) runVolume(ctx context.Context, request backupapi.RunRequest, v
 	}
 	var hasMoved bool
 	err = x.awaitTarget(ctx, t, func(ctx context.Context) (err error) {
-		if v, err = x.reload(ctx, v); err != nil || request.Volume == "" && !v.hasActiveRule() {
+		if v, err = x.reload(ctx, v); err != nil || request.Volume == "" && v.Backups.IsZero() {
 			return err
 		}
 		if hasMoved = cmp.Or(request.Target, v.Target, t.Name) != t.Name; !hasMoved {
@@ -64,12 +64,10 @@ func (x *session) backUpByHand(ctx context.Context, t target, v volumeState) (ba
 	return saved, x.editTarget(ctx, t.Name, func(s *targetState) { s.Pruned = time.Time{} }) // the user may have fixed the cause
 }
 
-func (v volumeState) hasActiveRule() bool { return !v.Backups.IsZero() && !v.Standby }
-
 func (x *session) volumesToRun(ctx context.Context, request backupapi.RunRequest) (list []volumeState, err error) {
 	if request.Volume == "" {
 		all, err := x.view(ctx)
-		list = slices.DeleteFunc(all.volumes, func(v volumeState) bool { return !v.hasActiveRule() })
+		list = slices.DeleteFunc(all.volumes, func(v volumeState) bool { return v.Backups.IsZero() })
 		if err == nil && len(list) == 0 {
 			err = fault.New(fault.NotFound, "no volume has a rule for backups: name a volume, or see `%s`", x.Command("volume", "protect", "--help"))
 		}

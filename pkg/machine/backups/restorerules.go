@@ -32,6 +32,9 @@ func (x *session) planRules(ctx context.Context, name string, others []backupapi
 		}
 		return v, nil
 	}
+	if old.Mirror != "" {
+		warn("the volume was mirrored, and the restored one is not: `%s` starts a new mirror", protect("--mirror", old.Mirror))
+	}
 	v.CommandsLost = old.Commands
 	all, err := x.view(ctx)
 	if err != nil {

@@ -120,14 +120,13 @@ func (x *session) protect(ctx context.Context, request backupapi.ProtectRequest)
 
 func (x *session) applyRequest(ctx context.Context, v *volumeState, request backupapi.ProtectRequest) error {
 	snapshots, backups := *cmp.Or(request.Snapshots, &v.Snapshots), *cmp.Or(request.Backups, &v.Backups)
+	if request.Backups == nil && request.Target != "" {
+		backups = backups.Union(v.Targetless)
+	}
 	var t target
-	var err error
+	err := checkRules(snapshots, backups)
 	switch {
-	case snapshots.Total() > retention.MaxSnapshots:
-		err = fault.New(fault.Invalid, "the rule keeps %d snapshots, but the limit is %d: keep older states as backups",
-			snapshots.Total(), retention.MaxSnapshots)
-	case backups.QuarterHourly > 0:
-		err = fault.New(fault.Invalid, "the shortest period for backups is hourly")
+	case err != nil:
 	case !backups.IsZero():
 		t, err = x.findTarget(ctx, cmp.Or(request.Target, v.Target))
 	case request.Target != "":
@@ -138,6 +137,9 @@ func (x *session) applyRequest(ctx context.Context, v *volumeState, request back
 	}
 	if err == nil {
 		v.setRules(snapshots, backups, t.Name, x.Now())
+	}
+	if err == nil && (request.Backups != nil || request.Target != "") {
+		v.Targetless = retention.Rule{}
 	}
 	return err
 }

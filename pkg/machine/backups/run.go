@@ -34,7 +34,7 @@ func (v volumeState) backupDue(target string, now time.Time) bool {
 	if h.Damaged { // each attempt reads the whole volume, and then the backup
 		pause = failedTestInterval
 	}
-	return v.Restoring == nil && !v.Standby && (v.Backups.Due(h.Last, v.Options.At.Shift(v.local(now))) || h.Error != "") &&
+	return v.Restoring == nil && (v.Backups.Due(h.Last, v.Options.At.Shift(v.local(now))) || h.Error != "") &&
 		elapsed(h.Failed, now, pause)
 }
 

@@ -99,14 +99,7 @@ func (x *session) save(
 		Policy: func() backup.Policy { return x.currentPolicy(ctx, t, v) },
 	}
 	request.Backup.Volume.Share = x.shareOf(ctx, r)
-	var snapshot csiclient.Snapshot
-	var name string
-	err = x.betweenCommands(ctx, v, func() (err error) {
-		x.say("%s: taking a snapshot", v.Name)
-		request.Backup.Time = v.local(x.Now()).Truncate(time.Second)
-		snapshot, name, err = x.takeSnapshot(ctx, t, r)
-		return err
-	})
+	snapshot, name, err := x.snapshotToSave(ctx, t, v, r, &request.Backup.Time)
 	if err != nil {
 		return result, taken, err
 	}
@@ -127,6 +120,9 @@ func (x *session) save(
 		}
 		if !r.Block && !taken.blank {
 			taken.kept, taken.previous = keptSnapshot{Released: x.whyNoIndex(ctx)}, v.History[t.Name].Kept
+			if isStandby(r) { // its snapshots belong to the mirror
+				taken.kept.Released = "the volume is a standby copy"
+			}
 			if taken.kept.Released == "" {
 				taken.kept, request.Snapshot = keptSnapshot{Name: name, ID: snapshot.ID, Volume: r.ID}, snapshot.ID
 				request.Changes = x.changesSince(taken.previous, r, name, request.Progress)
@@ -139,6 +135,24 @@ func (x *session) save(
 		return err
 	})
 	return result, taken, err
+}
+
+// snapshotToSave sets the time of the backup. A standby copy runs no commands, because no program uses it.
+func (x *session) snapshotToSave(
+	ctx context.Context, t target, v volumeState, r *volumeapi.Record, at *time.Time,
+) (snapshot csiclient.Snapshot, name string, err error) {
+	if isStandby(r) {
+		*at = v.local(x.Now()).Truncate(time.Second)
+		snapshot, err = x.newestCopy(ctx, r)
+		return snapshot, "", err
+	}
+	err = x.betweenCommands(ctx, v, func() (err error) {
+		x.say("%s: taking a snapshot", v.Name)
+		*at = v.local(x.Now()).Truncate(time.Second)
+		snapshot, name, err = x.takeSnapshot(ctx, t, r)
+		return err
+	})
+	return snapshot, name, err
 }
 
 func (x *session) recordRunningVolume(ctx context.Context, t target, v volumeState) error {
@@ -154,6 +168,9 @@ func (s *Service) describeVolume(r *volumeapi.Record, v volumeState, targets []t
 		Cluster: s.FSID, Lineage: v.ID, Name: r.Name, Type: v.Type, Bytes: r.Bytes, Raw: r.Block, Parameters: r.Parameters,
 		Snapshots: v.Snapshots, Backups: v.Backups, Options: v.Options, Target: backup.RuleTarget{Name: v.Target},
 		Commands: v.Commands.Machine != "" || v.CommandsLost,
+	}
+	if s.PeerOf != nil {
+		volume.Mirror = s.PeerOf(r.Driver, r.Name)
 	}
 	if i := slices.IndexFunc(targets, func(t target) bool { return t.Name == v.Target }); i >= 0 {
 		volume.Target.Repository = targets[i].Repository

@@ -38,8 +38,9 @@ func (x *session) tendVolume(ctx context.Context, all view, v volumeState) error
 	case r == nil || v.ID != lineageOf(r):
 		return x.forgetVolume(ctx, v)
 	}
-	if isStandby := r.Context[volumeid.StandbyCopy] != ""; isStandby != v.Standby {
-		return x.editVolume(ctx, v, func(v *volumeState) { v.Standby, v.SnapshotsSince, v.BackupsSince = isStandby, x.Now(), x.Now() })
+	if isStandby(r) != v.Standby {
+		defer x.wake.Wake() // a promoted volume may be due
+		return x.editVolume(ctx, v, func(v *volumeState) { v.Standby, v.SnapshotsSince = isStandby(r), x.Now() })
 	}
 	return errors.Join(x.releaseKept(ctx, all, v, r), x.takeSnapshots(ctx, v, r))
 }

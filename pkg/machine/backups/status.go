@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
@@ -35,7 +36,7 @@ func (s *Service) refresh(ctx context.Context) (v view, err error) {
 func (v view) rows(now time.Time) []statusapi.Protected {
 	list := []statusapi.Protected{}
 	for _, s := range v.volumes {
-		if !s.Snapshots.IsZero() || !s.Backups.IsZero() || len(s.History) > 0 || s.hasOptions() || s.CommandsLost {
+		if !s.Snapshots.IsZero() || !s.Backups.Union(s.Targetless).IsZero() || len(s.History) > 0 || s.hasOptions() || s.CommandsLost {
 			list = append(list, v.rowsOf(s, now)...)
 		}
 	}
@@ -46,7 +47,7 @@ func (v view) rows(now time.Time) []statusapi.Protected {
 // rowsOf returns a row for the volume's rules, and one for each other target that has its backups.
 func (v view) rowsOf(s volumeState, now time.Time) (list []statusapi.Protected) {
 	targets := slices.Sorted(maps.Keys(s.History))
-	if s.Target != "" || len(targets) == 0 {
+	if s.Target != "" || len(targets) == 0 || !s.Targetless.IsZero() {
 		targets = append([]string{s.Target}, slices.DeleteFunc(targets, func(t string) bool { return t == s.Target })...)
 	}
 	for i, name := range targets {
@@ -80,8 +81,12 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []statusapi.Protected) 
 				row.Error = "the target is missing: add it again"
 			}
 		}
+		if name == "" && !s.Targetless.IsZero() {
+			row.Backups, row.Error = s.Targetless.String(), "its rule has no target in this cluster: choose one with `holdfast volume protect "+
+				shell.Quote(s.Name)+" --to TARGET`"
+		}
 		if s.Standby {
-			row.Late, row.Error, row.SnapshotError, row.Paused = false, "", "", true
+			row.SnapshotError, row.Paused = "", !s.Snapshots.IsZero()
 		}
 		list = append(list, row)
 	}
@@ -141,7 +146,9 @@ func (s *Service) Status() (rows []statusapi.Protected, checks []health.Check) {
 		if r.Backups == (retention.Rule{}).String() {
 			continue
 		}
-		if r.Error != "" {
+		if r.Error != "" && r.Target == "" {
+			note(codes.BackupFailed, volume, "volume %s gets no backups, because %s", r.Volume, r.Error)
+		} else if r.Error != "" {
 			note(codes.BackupFailed, volume+" to "+place, "the backup of volume %s to %s has failed: %s", r.Volume, r.Target, r.Error)
 		}
 		if r.Wiped {

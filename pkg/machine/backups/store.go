@@ -50,7 +50,9 @@ type volumeState struct {
 	Commands  commandsRef    `json:"commands,omitzero"`
 	// CommandsLost stays set until the user sets or removes the commands.
 	CommandsLost bool `json:"commands_lost,omitempty"`
-	// Standby pauses the schedules while the volume is the standby copy of a mirror.
+	// Targetless is a rule for backups that has arrived with a promotion, and waits for a target.
+	Targetless retention.Rule `json:"targetless,omitzero"`
+	// Standby pauses the snapshots while the volume is the standby copy of a mirror.
 	Standby bool `json:"standby,omitempty"`
 	// Offset is the time zone of the schedule, in seconds east of UTC. All machines must agree on when a day starts.
 	Offset         int       `json:"offset,omitempty"`

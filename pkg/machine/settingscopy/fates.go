@@ -43,7 +43,7 @@ func All() []Setting {
 			"join --disk", "join --osds", "join --osd-size", "rados", "rbd",
 		}},
 		{OnOSDs, "mirrors, and the limits of their peers", "", []string{
-			"mirror promote", "mirror demote", "mirror unlock", "mirror set", "mirror remove",
+			"mirror promote", "mirror demote", "mirror release", "mirror unlock", "mirror set", "mirror remove",
 		}},
 		{OnOSDs, "the encryption of the network", "", []string{"network encrypt", "up --encrypt-network"}},
 

@@ -35,7 +35,13 @@ func (s *Service) Register(mux *http.ServeMux) {
 	handle(mux, shareapi.ChangeGroup, s.changeGroup)
 	handle(mux, shareapi.ChangeRights, s.changeRights)
 	handle(mux, shareapi.Prepare, s.prepare)
-	handle(mux, shareapi.Restore, s.restore)
+	for method, dryRun := range map[jsonrpc.Method[shareapi.RestoreRequest, shareapi.Overview]]bool{
+		shareapi.Restore: false, shareapi.CheckRestore: true,
+	} {
+		handle(mux, method, func(ctx context.Context, r shareapi.RestoreRequest) (shareapi.Overview, error) {
+			return s.restore(ctx, r, dryRun)
+		})
+	}
 	handle(mux, shareapi.Pause, s.pauseShare)
 	handle(mux, shareapi.Resume, s.resumeShare)
 }

@@ -25,7 +25,7 @@ func (s *Service) Describe(ctx context.Context, volumeID string) (*share.Descrip
 }
 
 // restore leaves the share of a volume unchanged if it has one.
-func (s *Service) restore(ctx context.Context, r shareapi.RestoreRequest) (o shareapi.Overview, err error) {
+func (s *Service) restore(ctx context.Context, r shareapi.RestoreRequest, dryRun bool) (o shareapi.Overview, err error) {
 	client, err := csiclient.Open(s.Dir)
 	if err != nil {
 		return o, err
@@ -50,7 +50,7 @@ func (s *Service) restore(ctx context.Context, r shareapi.RestoreRequest) (o sha
 	if err != nil {
 		return o, err
 	}
-	if err := s.CheckComplete(ctx, v); err != nil {
+	if err := s.CheckComplete(ctx, v); err != nil || dryRun {
 		return o, err
 	}
 	if err := s.publish(ctx, client, v, change); err != nil {

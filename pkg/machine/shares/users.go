@@ -62,12 +62,8 @@ func (s *Service) setPassword(ctx context.Context, r shareapi.PasswordRequest) (
 	if r.DryRun {
 		return o, nil
 	}
-	c, err := s.Connect(ctx)
-	if err != nil {
+	if err := s.storeHash(ctx, *now.User(r.Name), r.Hash); err != nil {
 		return o, err
-	}
-	if err := commands.ConfigKeySet(ctx, c, passwordKey(*now.User(r.Name)), r.Hash); err != nil {
-		return o, fmt.Errorf("store the password: %w", err)
 	}
 	if _, err := s.store().Configure(ctx, func(*state) error { return nil }); err != nil {
 		return o, err

@@ -178,6 +178,7 @@ func alertCases() []alertCase {
 		{"a mirror is late", "HoldfastMirror", codes.MirrorLate, mirrorsHave(codes.MirrorLate)},
 		{"a mirror has two primaries", "HoldfastMirror", codes.MirrorDiverged, mirrorsHave(codes.MirrorDiverged)},
 		{"a copy lacks its passphrase", "HoldfastMirror", codes.MirrorLocked, mirrorsHave(codes.MirrorLocked)},
+		{"a volume is released", "HoldfastMirror", codes.MirrorReleased, mirrorsHave(codes.MirrorReleased)},
 		{"the provisioner lacks caps", "HoldfastCSICaps", "", func(c *scene) { c.csi.CapsMissing("home", true) }},
 		{"the provisioner has its caps", "", "", func(c *scene) { c.csi.CapsMissing("home", false) }},
 		{"a pool fills up", "HoldfastFullSoon", "", func(c *scene) { c.fill(75); c.later = func() { c.fill(80) } }},
@@ -210,6 +211,8 @@ type troubledMirrors struct {
 
 	code codes.Code
 }
+
+func (troubledMirrors) Peers() []statusapi.MirrorPeer { return nil }
 
 func (m troubledMirrors) Status() ([]statusapi.Mirror, []health.Check) {
 	return []statusapi.Mirror{{Volume: "data", Peer: "office", Role: statusapi.MirrorPrimary, Complete: time.Now()}},

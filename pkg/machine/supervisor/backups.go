@@ -8,13 +8,13 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/machine/backups"
+	"github.com/holdfast-storage/holdfast/pkg/machine/failover"
 	"github.com/holdfast-storage/holdfast/pkg/machine/members"
 	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
@@ -30,7 +30,7 @@ type protection interface {
 	Interrupt(ctx context.Context, pause time.Duration)
 	RemoveStaleMounts(ctx context.Context) error
 	Refresh(ctx context.Context) error
-	Targets() ([]backupapi.Target, error)
+	failover.Schedules
 	tasks.Backups
 }
 
@@ -39,6 +39,7 @@ func (s *Supervisor) newProtection() *backups.Service {
 		DataDir: s.dir, FSID: s.state.FSID, Machine: s.state.NodeName, Connect: s.access.connect, IsOwnS3: s.isOwnS3,
 		RequireFormat: s.requireFormat(func(r members.Report) int { return r.BackupFormat }),
 		DescribeShare: func(ctx context.Context, id string) (*share.Description, error) { return s.shares.Describe(ctx, id) },
+		PeerOf:        s.peerOf,
 		HasMachine:    s.hasMachine,
 		Ready:         func() bool { return s.state.CSI && s.life.isUp() },
 		Command:       facts{dir: s.dir}.command, Runner: command.Child{}, Now: time.Now, Log: s.tools.Log,

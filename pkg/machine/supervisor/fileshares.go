@@ -11,10 +11,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/machine/failover"
 	"github.com/holdfast-storage/holdfast/pkg/machine/members"
 	"github.com/holdfast-storage/holdfast/pkg/machine/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/machine/shares"
-	"github.com/holdfast-storage/holdfast/pkg/share"
 	"github.com/holdfast-storage/holdfast/pkg/share/shareserver"
 )
 
@@ -42,7 +42,7 @@ type fileShares interface {
 	Pause(ctx context.Context) error
 	Resume()
 	Await(ctx context.Context) (problems []string)
-	Describe(ctx context.Context, volumeID string) (*share.Description, error)
+	failover.Shares
 }
 
 func (in *installation) sharesCommand() command.Cmd {

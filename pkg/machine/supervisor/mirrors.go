@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/machine/backups"
+	"github.com/holdfast-storage/holdfast/pkg/machine/failover"
 	"github.com/holdfast-storage/holdfast/pkg/machine/members"
 )
 
@@ -21,6 +22,7 @@ type mirroring interface {
 	Run(ctx context.Context)
 	Register(mux *http.ServeMux)
 	Status() ([]statusapi.Mirror, []health.Check)
+	Peers() []statusapi.MirrorPeer
 }
 
 func (s *Supervisor) newMirroring() *mirror.Service {
@@ -38,8 +40,21 @@ func (s *Supervisor) newMirroring() *mirror.Service {
 			}
 			return rule
 		},
+		Site: failover.Site{
+			Dir: s.dir, Machine: s.state.NodeName, Schedules: s.protection, Shares: s.shares, Command: facts{dir: s.dir}.command,
+		},
 		Command: facts{dir: s.dir}.command, Now: time.Now, Log: s.tools.Log,
 	}))
+}
+
+func (s *Supervisor) peerOf(driver storage.Driver, volume string) string {
+	rows, _ := s.mirrors.Status()
+	for _, m := range rows {
+		if m.Volume == volume && m.Type == backup.TypeOf(driver) && m.Role == statusapi.MirrorPrimary {
+			return m.Peer
+		}
+	}
+	return ""
 }
 
 func setMirrorMetrics(v metrics.Values, st *statusapi.Status) {

@@ -76,6 +76,7 @@ func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration)
 	}
 	st.Protected, f.backups = s.protection.Status()
 	st.Mirrors, f.mirrors = s.mirrors.Status()
+	st.MirrorPeers = s.mirrors.Peers()
 	f.shares, f.network = s.shareChecks(f), append(f.network, s.plainNetworkChecks()...)
 	s.fill(st, seen)
 	st.S3 = s.s3.Status()

@@ -50,8 +50,11 @@ func (o Volumes) MountWarnings(ctx context.Context, v csiclient.Volume) (warning
 	return warnings
 }
 
-// RollbackWarnings describes what a rollback means for the clients of the volume's share.
+// RollbackWarnings describes what a rollback means for the volume's mirror, and for the clients of its share.
 func (o Volumes) RollbackWarnings(ctx context.Context, v csiclient.Volume) (warnings []string) {
+	if m := o.mirrorOf(ctx, v.Driver, v.Name); m.Peer != "" {
+		warnings = append(warnings, sendsAllAgain(m))
+	}
 	for _, e := range o.sharesOf(ctx, v) {
 		clients := "; no client is connected"
 		if e.Clients == nil {

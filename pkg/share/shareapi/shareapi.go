@@ -27,6 +27,8 @@ const (
 	ChangeRights jsonrpc.Method[RightsRequest, Overview]   = "/v1/shares/rights"
 	Prepare      jsonrpc.Method[PrepareRequest, Overview]  = "/v1/shares/prepare"
 	Restore      jsonrpc.Method[RestoreRequest, Overview]  = "/v1/shares/restore"
+	// CheckRestore returns the refusal that Restore would, for a volume that exists.
+	CheckRestore jsonrpc.Method[RestoreRequest, Overview] = "/v1/shares/check-restore"
 	// Pause disconnects a share's clients and releases its volume. The share returns with Resume, or if no Pause has come for PauseLimit.
 	Pause  jsonrpc.Method[PauseRequest, Overview] = "/v1/shares/pause"
 	Resume jsonrpc.Method[PauseRequest, Overview] = "/v1/shares/resume"

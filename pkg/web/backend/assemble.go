@@ -80,7 +80,7 @@ func addNodes(o *model.Overview, nodes []agentapi.Node, status statusapi.Status)
 	}
 	slices.SortFunc(o.Nodes, func(a, b agentapi.Node) int { return cmp.Compare(a.Name, b.Name) })
 	o.Health, o.Verdict, o.Checks, o.Machines = status.Health, status.Verdict, status.Checks, status.Machines
-	o.Protected, o.Mirrors = status.Protected, status.Mirrors
+	o.Protected, o.Mirrors, o.MirrorPeers = status.Protected, status.Mirrors, status.MirrorPeers
 }
 
 // restrictApprovals prevents the web page from approving an OSD's deletion if the plan has no disk whose serial number the user would

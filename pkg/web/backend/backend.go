@@ -26,7 +26,7 @@ import (
 
 // Cluster holds the part of an Overview that also appears in the cluster's status.
 type Cluster struct {
-	Status        statusapi.Status // only Health, Verdict, Checks, Machines, Protected and Mirrors are used
+	Status        statusapi.Status // only Health, Verdict, Checks, Machines, Protected and the mirrors are used
 	Snapshot      admin.Snapshot
 	Daemons       []model.Daemon
 	Targets       []model.Target

@@ -69,6 +69,7 @@ type Action struct {
 	Browser   Browser                `json:"browser,omitzero"`
 
 	Confirmation string      `json:"confirmation,omitempty"` // see Loss
+	Approval     string      `json:"approval,omitempty"`     // see Loss
 	From         Place       `json:"from,omitzero"`
 	Schedule     Schedule    `json:"schedule,omitzero"`
 	Server       Server      `json:"server,omitzero"`

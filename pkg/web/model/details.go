@@ -157,6 +157,8 @@ type File struct {
 // Loss describes what an action destroys.
 type Loss struct {
 	Confirmation string `json:"confirmation"` // the text to type
+	// Approval identifies the settings of a mirror that the warnings describe.
+	Approval string `json:"approval,omitempty"`
 
 	Volume   string        `json:"volume,omitempty"`
 	Snapshot string        `json:"snapshot,omitempty"`

@@ -28,6 +28,11 @@ const (
 	TestBackups        Verb = "test-backups"         // From.Target
 	DeleteBackup       Verb = "delete-backup"        // From, Confirmation
 
+	RunMirror     Verb = "run-mirror"     // Name
+	CompareMirror Verb = "compare-mirror" // Name
+	PromoteMirror Verb = "promote-mirror" // Name, Confirmation, Approval
+	ForceMirror   Verb = "force-mirror"   // Name, Confirmation, Approval
+
 	AddShare         Verb = "add-share"          // Name, Share, and Volume or Size
 	ChangeShare      Verb = "change-share"       // Name, Share, Seen
 	RemoveShare      Verb = "remove-share"       // Name, Share.Protocol, Force
@@ -195,6 +200,6 @@ type Maintenance struct {
 func (v Verb) Destroys() bool {
 	return slices.Contains([]Verb{
 		DeleteVolume, DeleteSnapshot, RollBack, RemoveBackupTarget, DeleteBackup, DeleteBucket, RemoveBucketUser, RevokeBucketKey,
-		RemoveAccount,
+		RemoveAccount, PromoteMirror, ForceMirror,
 	}, v)
 }

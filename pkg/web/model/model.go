@@ -43,8 +43,9 @@ type Overview struct {
 	Quorum     []string `json:"quorum"`
 	Daemons    []Daemon `json:"daemons"`
 	// Machines is only set on a member of a cluster of several machines.
-	Machines *statusapi.Machines `json:"machines,omitempty"`
-	Mirrors  []statusapi.Mirror  `json:"mirrors,omitempty"`
+	Machines    *statusapi.Machines    `json:"machines,omitempty"`
+	Mirrors     []statusapi.Mirror     `json:"mirrors,omitempty"`
+	MirrorPeers []statusapi.MirrorPeer `json:"mirror_peers,omitempty"`
 	// Protected lists the volumes that have a schedule or a backup. On Kubernetes, their names are those of their claims.
 	Protected     []statusapi.Protected `json:"protected,omitempty"`
 	BackupTargets []BackupTarget        `json:"backup_targets,omitempty"`

@@ -1,6 +1,10 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
+)
 
 // TestSharesWithAPromotedVolume gives the second cluster another user, who must be able to change the first one's files.
 func TestSharesWithAPromotedVolume(t *testing.T) {
@@ -17,10 +21,12 @@ func TestSharesWithAPromotedVolume(t *testing.T) {
 	home.holdfast("volume", "protect", "photos", "--mirror", "office")
 	home.holdfast("mirror", "run", "photos")
 	office.refused("standby copy", "share", "add", "photos", "--smb", "--write", "joe")
-	office.refused("shares", "mirror", "promote", "photos", "--yes")
+	office.refused("in use", "mirror", "promote", "photos", "--yes")
 	home.moveRemovedShare(office)
 	home.off()
 	office.holdfast("mirror", "promote", "photos", "--force", "--yes")
+	office.awaitCheck(codes.MirrorReleased, true) // joe has ann's ID, so the share is left out
+	office.holdfast("mirror", "promote", "photos", "--no-settings", "--yes")
 	office.holdfast("share", "add", "photos", "--smb", "--write", "joe")
 	joe := office.smb(office.address, "photos", "joe")
 	joe.awaitFile("album", "from home")

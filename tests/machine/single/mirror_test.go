@@ -266,16 +266,22 @@ func promoteByForce(a, b mirrorSite) {
 	b.must("mirror", "promote", "data", "--force", "--yes")
 	forced := time.Now()
 	b.wantFiles("data", "forced", "b forced one two unsent")
+	if err := os.WriteFile(filepath.Join(dir, "late"), []byte("late"), 0o600); err != nil {
+		a.t.Fatal(err)
+	}
 	var office struct{ Peers []struct{ Listen string } }
 	b.decode(&office, "mirror", "status")
 	a.must("mirror", "set", "office", "--address", office.Peers[0].Listen)
 	for _, s := range []mirrorSite{a, b} {
 		s.await("the status shows two primaries", func(st *statusapi.Status) bool { return check(st, "HF-MIRROR-DIVERGED") })
 	}
-	if err := os.WriteFile(filepath.Join(dir, "late"), []byte("late"), 0o600); err != nil {
-		a.t.Fatal(err)
-	}
-	a.must("volume", "umount", "data")
+	a.awaitWithin("the volume is unmounted", time.Minute, func(*statusapi.Status) bool {
+		var v struct{ Nodes []string }
+		a.decode(&v, "volume", "show", "data")
+		return len(v.Nodes) == 0
+	})
+	a.refused([]string{"was replaced"}, "volume", "mount", "data", dir)
+	a.must("mirror", "demote", "data", "--yes")
 	old := a.awaitMirror("data", "the old primary is the copy", func(m statusapi.Mirror) bool { return m.Role == statusapi.MirrorCopy })
 	if old.Snapshot == old.Unsent {
 		a.t.Errorf("the discarded content counts as a copy: %+v", old)
@@ -307,6 +313,12 @@ func rebuildTheFirstSite(a, b mirrorSite) {
 	a.must("mirror", "unlock", "data", "--keys", keys)
 	a.must("mirror", "promote", "data", "--yes")
 	a.wantFiles("data", "", "alone b forced one two unsent")
+}
+
+func TestMirrorIsRepairedAndInterrupted(t *testing.T) {
+	tellOfTwoSites(t, mirrorChapter{"writes that no difference lists are found", repairLateWrites},
+		mirrorChapter{"a stopped mirror continues with the changes", pauseTheMirror},
+		mirrorChapter{"a hand-over is cancelled, and a link breaks", cancelAHandOver})
 }
 
 // TestMirrorsEqualTheirSources compares whole volumes after each transfer.

@@ -28,7 +28,26 @@ type Volume interface {
 }
 
 // Span names two snapshots. An empty Since means an empty volume, and an empty Until the present content.
-type Span struct{ Since, Until string }
+type Span struct {
+	Since, Until string
+	// Repairs are sent although Ceph does not list them as changed. Only a Comparer has any.
+	Repairs []Range
+}
+
+// Range is a part of a block volume, in bytes.
+type Range struct {
+	Offset uint64 `json:"offset"`
+	Length uint64 `json:"length"`
+}
+
+// Chunk is the length of the data that one checksum of a Comparer covers.
+const Chunk = 4 << 20
+
+// Comparer is a Volume whose copy can be compared with it by checksums.
+type Comparer interface {
+	// Sums returns the checksums of consecutive chunks of a snapshot, which counts as zeros beyond its end.
+	Sums(ctx context.Context, snapshot string, offset uint64, count int) ([][]byte, error)
+}
 
 // Summary describes all files of a snapshot. It is zero for a block volume.
 type Summary struct {

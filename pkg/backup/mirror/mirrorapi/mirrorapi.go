@@ -24,8 +24,9 @@ const (
 	Protect jsonrpc.Method[VolumeRequest, []statusapi.Mirror] = "/v1/mirror/protect"
 	Unlock  jsonrpc.Method[UnlockRequest, statusapi.Mirror]   = "/v1/mirror/unlock"
 	Run     jsonrpc.Stream[VolumeRequest, statusapi.Mirror]   = "/v1/mirror/run"
-	Promote jsonrpc.Stream[VolumeRequest, statusapi.Mirror]   = "/v1/mirror/promote"
-	Demote  jsonrpc.Stream[VolumeRequest, statusapi.Mirror]   = "/v1/mirror/demote"
+	Promote jsonrpc.Stream[VolumeRequest, Outcome]            = "/v1/mirror/promote"
+	Demote  jsonrpc.Stream[VolumeRequest, Outcome]            = "/v1/mirror/demote"
+	Release jsonrpc.Stream[VolumeRequest, Outcome]            = "/v1/mirror/release"
 )
 
 // NoPeer stops a volume's mirror.
@@ -48,6 +49,8 @@ type PeerRequest struct {
 	Space          *storage.Bytes  `json:"space,omitempty"`
 	Keep           *retention.Rule `json:"keep,omitempty"`
 	BandwidthLimit *storage.Bytes  `json:"bandwidth_limit,omitempty"`
+	SendsKeys      *bool           `json:"sends_keys,omitempty"`
+	SendsPasswords *bool           `json:"sends_passwords,omitempty"`
 }
 
 // Peer is another cluster.
@@ -71,6 +74,9 @@ type Peer struct {
 	// AcceptsVolumes is false if the peer may only send back the volumes that it got from this cluster.
 	AcceptsVolumes bool          `json:"accepts_volumes"`
 	BandwidthLimit storage.Bytes `json:"bandwidth_limit,omitempty"`
+	// SendsKeys lets the peer unlock its copies of encrypted volumes. SendsPasswords gives it the password hashes of their shares' users.
+	SendsKeys      bool `json:"sends_keys,omitempty"`
+	SendsPasswords bool `json:"sends_passwords,omitempty"`
 }
 
 // Connected is the value of Peer.Link for a link that works.
@@ -94,14 +100,19 @@ type Invitation struct {
 type Overview struct {
 	Peers   []Peer             `json:"peers"`
 	Mirrors []statusapi.Mirror `json:"mirrors"`
+	// Stopped lists the stopped mirrors that still have the snapshot from which they would continue.
+	Stopped []statusapi.Mirror `json:"stopped,omitempty"`
 }
 
 // VolumeRequest names a volume.
 type VolumeRequest struct {
-	Volume string `json:"volume"`
-	Peer   string `json:"peer,omitempty"` // for Protect
-	Force  bool   `json:"force,omitempty"`
-	DryRun bool   `json:"dry_run,omitempty"`
+	Consent // for Promote
+
+	Volume  string `json:"volume"`
+	Peer    string `json:"peer,omitempty"` // for Protect
+	Force   bool   `json:"force,omitempty"`
+	DryRun  bool   `json:"dry_run,omitempty"`
+	Compare bool   `json:"compare,omitempty"` // for Run
 	// Driver is needed only if both drivers have a volume of that name.
 	Driver storage.Driver `json:"driver,omitempty"`
 

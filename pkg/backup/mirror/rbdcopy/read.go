@@ -47,15 +47,18 @@ func (v *Volume) eachExtent(ctx context.Context, s content.Span, from uint64, fn
 	}
 	for start := from; start < uint64(size); start += window {
 		var listed, sorted []ceph.Extent
-		err := v.Images.Diff(ctx, v.Image, s.Since, s.Until, start, start+window, func(e ceph.Extent) error {
+		add := func(e ceph.Extent) error {
 			first, end := max(e.Offset/granule*granule, start), min((e.Offset+e.Length+granule-1)/granule*granule, start+window, uint64(size))
 			if first < end {
 				listed = merge(listed, ceph.Extent{Offset: first, Length: end - first, Zero: e.Zero})
 			}
 			return nil
-		})
-		if err != nil {
+		}
+		if err := v.Images.Diff(ctx, v.Image, s.Since, s.Until, start, start+window, add); err != nil {
 			return err
+		}
+		for _, r := range s.Repairs {
+			_ = add(ceph.Extent{Offset: r.Offset, Length: r.Length})
 		}
 		slices.SortFunc(listed, func(a, b ceph.Extent) int { return cmp.Compare(a.Offset, b.Offset) })
 		for _, e := range listed {
@@ -216,6 +219,24 @@ func checksum(ctx context.Context, image ceph.OpenImage, offset uint64, length u
 	}
 	sum := sha256.Sum256(data)
 	return sum[:], nil
+}
+
+// Sums implements content.Comparer.
+func (v *Volume) Sums(ctx context.Context, snapshot string, offset uint64, count int) (_ [][]byte, err error) {
+	image, err := v.Images.Open(ctx, v.Image, snapshot)
+	if err != nil {
+		return nil, err
+	}
+	sums := make([][]byte, count)
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(inFlight / 2)
+	for i := range sums {
+		group.Go(func() (err error) {
+			sums[i], err = checksum(ctx, image, offset+uint64(i)*content.Chunk, content.Chunk)
+			return err
+		})
+	}
+	return sums, errors.Join(group.Wait(), image.Close())
 }
 
 // Describe returns the size of a snapshot's image. Its record may have an earlier size, if the volume grew at that moment.

@@ -142,6 +142,7 @@ func (v *Volume) Mark(ctx context.Context, mirror string) error {
 			return err
 		}
 		r.Context[volumeid.StandbyCopy] = mirror
+		delete(r.Context, volumeid.Replaced)
 		return nil
 	})
 }
@@ -181,6 +182,20 @@ func (v *Volume) Unmark(ctx context.Context) error {
 	return v.edit(ctx, func(_ context.Context, r *record.Record) error {
 		delete(r.Context, volumeid.StandbyCopy)
 		delete(r.Context, volumeid.NewestCopy)
+		return nil
+	})
+}
+
+// SetReplaced makes the CSI controller refuse to publish the volume, unless peer is "".
+func (v *Volume) SetReplaced(ctx context.Context, peer string) error {
+	if v.Context[volumeid.Replaced] == peer {
+		return nil
+	}
+	return v.edit(ctx, func(_ context.Context, r *record.Record) error {
+		r.Context[volumeid.Replaced] = peer
+		if peer == "" {
+			delete(r.Context, volumeid.Replaced)
+		}
 		return nil
 	})
 }

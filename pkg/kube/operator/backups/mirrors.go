@@ -88,7 +88,7 @@ func (p *protection) reconcileMirrors(ctx context.Context) {
 
 // MirrorCodes returns the health codes that MirrorChecks can report.
 func MirrorCodes() []codes.Code {
-	return []codes.Code{codes.MirrorFailed, codes.MirrorLate, codes.MirrorDiverged, codes.MirrorLocked}
+	return []codes.Code{codes.MirrorFailed, codes.MirrorLate, codes.MirrorDiverged, codes.MirrorLocked, codes.MirrorReleased}
 }
 
 // MirrorChecks returns the health checks of the mirrors, including those that cannot start. It returns the last ones while the mirrors

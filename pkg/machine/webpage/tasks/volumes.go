@@ -73,11 +73,15 @@ func (m Machine) findSnapshot(ctx context.Context, id string) (volumeops.Snapsho
 
 func (m Machine) deleteSnapshot(ctx context.Context, a action) (task, error) {
 	s, err := m.findSnapshot(ctx, a.From.Snapshot)
+	var warnings []string
 	if err == nil {
-		_, err = withVolumes(m, func(o volumeops.Volumes) (any, error) { return nil, s.CheckDeletion(ctx, o.Client) })
+		warnings, err = withVolumes(m, func(o volumeops.Volumes) ([]string, error) {
+			return o.SnapshotDeletionWarnings(ctx, s), s.CheckDeletion(ctx, o.Client)
+		})
 	}
 	return task{
-		Title: "deleted snapshot " + s.Name, Loss: &model.Loss{Confirmation: s.Name, Snapshot: s.Name, Volume: s.Volume, Time: s.Created},
+		Title: "deleted snapshot " + s.Name,
+		Loss:  &model.Loss{Confirmation: s.Name, Snapshot: s.Name, Volume: s.Volume, Time: s.Created, Warnings: warnings},
 		Run: m.onVolumes(func(ctx context.Context, o volumeops.Volumes, _ func(string)) (result, error) {
 			_ = m.Backups.CloseSnapshots(ctx) // the deletion reports a volume that is in its way
 			return result{}, o.Client.DeleteSnapshot(ctx, csiclient.Snapshot{ID: s.ID, Driver: s.Driver})

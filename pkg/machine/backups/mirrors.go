@@ -1,0 +1,135 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/backup"
+	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/mirrorapi"
+	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+)
+
+// This file protects mirrored volumes: their rules travel with their copies, and a standby copy can be backed up.
+
+// Schedules returns the rules of a volume.
+func (s *Service) Schedules(ctx context.Context, volume csiclient.Volume) (rules mirrorapi.Schedules, err error) {
+	err = s.withSession(ctx, func(ctx context.Context, x *session) error {
+		_, v, err := x.stateOf(ctx, volume)
+		rules = mirrorapi.Schedules{
+			Snapshots: v.Snapshots, Backups: cmp.Or(v.Backups, v.Targetless), Options: v.Options,
+			HasCommands: v.Commands.Machine != "" || v.CommandsLost,
+		}
+		return err
+	})
+	return rules, err
+}
+
+func (x *session) stateOf(ctx context.Context, volume csiclient.Volume) (r *volumeapi.Record, v volumeState, err error) {
+	if r, err = x.findVolume(ctx, volume.Name, backup.TypeOf(volume.Driver)); err != nil {
+		return nil, v, err
+	}
+	v, err = x.reload(ctx, volumeState{Name: r.Name, Type: backup.TypeOf(r.Driver), ID: lineageOf(r)})
+	return r, v, err
+}
+
+// AdoptSchedules adds a peer's rules to those of a promoted volume. Only the target that the administrator names gets a new rule's backups.
+func (s *Service) AdoptSchedules(
+	ctx context.Context, volume csiclient.Volume, rules mirrorapi.Schedules, targetName string, dryRun bool,
+) (e mirrorapi.Effects, err error) {
+	err = s.withSession(ctx, func(ctx context.Context, x *session) error {
+		r, v, err := x.stateOf(ctx, volume)
+		if err == nil && targetName != "" {
+			_, err = x.findTarget(ctx, targetName)
+		}
+		if err != nil {
+			return err
+		}
+		if e = x.adopt(ctx, &v, rules, targetName); dryRun || len(e.Changes) == 0 {
+			return nil
+		}
+		defer x.wake.Wake()
+		return x.updateVolume(ctx, v.Type, v.Name, func(v *volumeState) error {
+			err := v.claim(r)
+			x.adopt(ctx, v, rules, targetName)
+			return err
+		})
+	})
+	return e, err
+}
+
+// adopt shortens no rule, and keeps the target and the options of a volume that has backups here.
+func (x *session) adopt(ctx context.Context, v *volumeState, rules mirrorapi.Schedules, targetName string) (e mirrorapi.Effects) {
+	snapshots, backups, options := v.Snapshots.Union(rules.Snapshots), v.Backups.Union(v.Targetless).Union(rules.Backups), v.Options
+	if v.Backups.IsZero() && !v.hasOptions() {
+		options = rules.Options
+	}
+	if snapshots.IsZero() && backups.IsZero() {
+		return e
+	}
+	next := *v
+	next.Options = options
+	if err := cmp.Or(checkRules(snapshots, backups), options.Check(backups), x.requireFormatOf(ctx, next)); err != nil {
+		e.Conflicts = []string{fmt.Sprintf("its schedules are left out: %v; `%s` sets them", err, x.Command("volume", "protect", v.Name))}
+		return e
+	}
+	targetName, v.Options, v.Targetless = cmp.Or(v.Target, targetName), options, retention.Rule{}
+	if !snapshots.IsZero() {
+		e.Changes = append(e.Changes, "take snapshots: "+snapshots.String())
+	}
+	if !backups.IsZero() {
+		text := "back up: " + backups.String() + " to " + cmp.Or(targetName, "no target yet")
+		if len(options.Exclude) > 0 {
+			text += ", without " + shell.Join(options.Exclude...)
+		}
+		e.Changes = append(e.Changes, text)
+	}
+	if !backups.IsZero() && targetName == "" {
+		v.Targetless, backups = backups, retention.Rule{}
+		e.Conflicts = append(e.Conflicts, "its backups have no target here: add --to TARGET, or later run `"+
+			x.Command("volume", "protect", v.Name, "--to", "TARGET")+"`")
+	}
+	if rules.HasCommands && v.Commands.Machine == "" {
+		v.CommandsLost = true
+		e.Conflicts = append(e.Conflicts, "the commands of its backups (--before, --after) do not travel: set them again")
+	}
+	v.setRules(snapshots, backups, targetName, x.Now())
+	return e
+}
+
+func checkRules(snapshots, backups retention.Rule) error {
+	for _, rule := range []retention.Rule{snapshots, backups} {
+		if _, err := retention.Parse(rule.String()); err != nil {
+			return err
+		}
+	}
+	switch {
+	case snapshots.Total() > retention.MaxSnapshots:
+		return fault.New(fault.Invalid, "the rule keeps %d snapshots, but the limit is %d: keep older states as backups",
+			snapshots.Total(), retention.MaxSnapshots)
+	case backups.QuarterHourly > 0:
+		return fault.New(fault.Invalid, "the shortest period for backups is hourly")
+	}
+	return nil
+}
+
+func isStandby(r *volumeapi.Record) bool { return r.Context[volumeid.StandbyCopy] != "" }
+
+// newestCopy returns the snapshot that the backup of a standby copy reads, because the volume itself may be half updated.
+func (x *session) newestCopy(ctx context.Context, r *volumeapi.Record) (csiclient.Snapshot, error) {
+	none := fault.New(fault.Precondition, "the standby copy is not complete yet: see `%s`", x.Command("mirror", "status"))
+	if r.Context[volumeid.NewestCopy] == "" {
+		return csiclient.Snapshot{}, none
+	}
+	found, err := x.lookUp(ctx, record.KindSnapshot, r.Driver, r.Context[volumeid.NewestCopy])
+	if found == nil {
+		return csiclient.Snapshot{}, cmp.Or(err, none)
+	}
+	return csiclient.Snapshot{ID: found.ID, Driver: found.Driver}, nil
+}
