@@ -12,33 +12,36 @@ import (
 
 // lockEnabler is a Backend whose snapshots are exact only under a lock; see volumeid.HasExactDiff.
 type lockEnabler interface {
-	EnableLock(ctx context.Context, site clustermap.Site, volume *record.Record) (isEnabled bool, err error)
+	// EnableLock calls before if it is about to change the image.
+	EnableLock(ctx context.Context, site clustermap.Site, volume *record.Record, before func() error) error
 }
 
-// enableLock needs the lease of a volume that has at most one writer. A failure only makes backups and mirrors read more. Holdfast's
-// drivers start when a take-over from Rook is final, so this never changes an image that Rook could get back.
-func (s *Server) enableLock(ctx context.Context, site clustermap.Site, volume *record.Record) {
+// enableLock needs a volume that has at most one writer. It stores the mark first, because the volume's snapshots may be older than their
+// own marks. A failure only makes backups and mirrors read more. Holdfast's drivers start when a take-over from Rook is final, so this
+// never changes an image that Rook could get back.
+func (s *Server) enableLock(ctx context.Context, site clustermap.Site, held *record.Held) {
 	backend, ok := s.Backend.(lockEnabler)
-	if !ok || len(volume.Published) > 0 {
+	if !ok || len(held.Record.Published) > 0 {
 		return
 	}
-	isEnabled, err := backend.EnableLock(ctx, site, volume)
+	err := backend.EnableLock(ctx, site, held.Record, func() error {
+		s.log(held.Record).Info("enabling the feature exclusive-lock, so that the differences between snapshots are exact")
+		held.Record.Context[volumeid.LockedSince] = s.Now().UTC().Format(time.RFC3339Nano)
+		return held.Save(ctx)
+	})
 	if err != nil {
-		s.log(volume).Warn("cannot enable the feature exclusive-lock", logging.KeyError, err)
-	} else if isEnabled {
-		s.log(volume).Info("enabled the feature exclusive-lock, so that the differences between snapshots are exact")
-		volume.Context[volumeid.LockedSince] = s.Now().UTC().Format(time.RFC3339Nano)
+		s.log(held.Record).Warn("cannot enable the feature exclusive-lock", logging.KeyError, err)
 	}
 }
 
-// enableLockIfIdle serves a volume that is not published again. A raw one may have several writers next time. The caller need not store
-// the volume's record, because the snapshot's mark already separates the earlier snapshots from the later ones.
+// enableLockIfIdle serves a volume that is not published again. A raw one may have several writers next time.
 func enableLockIfIdle(ctx context.Context, s *Server, site clustermap.Site, snapshot *record.Record) {
 	h, err := s.handle(snapshot.Origin.Handle)
 	if err != nil || snapshot.Context[volumeid.Unlocked] == "" || snapshot.Block {
 		return
 	}
-	if volume, err := s.readRecord(ctx, site, record.KindVolume, h); err == nil {
-		s.enableLock(ctx, site, volume)
+	if leased, volume, err := s.leaseRecord(ctx, site, record.KindVolume, h, false); err == nil {
+		defer volume.Release(ctx)
+		s.enableLock(leased, site, volume)
 	}
 }

@@ -75,7 +75,7 @@ func (s *Server) ControllerPublishVolume(
 			}
 			s.cancelRollback(ctx, site, held)
 			if capability.SingleNode(mode) {
-				s.enableLock(ctx, site, r)
+				s.enableLock(ctx, site, held)
 			}
 			nodes := maps.Clone(r.Published)
 			if nodes == nil {

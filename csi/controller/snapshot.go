@@ -157,12 +157,11 @@ func sameSnapshot(have, want *record.Record) error {
 func (s *Server) finishSnapshot(ctx context.Context, site clustermap.Site, held *record.Held) error {
 	var crowded bool
 	err := s.withVolumeLease(ctx, site, held.Record, func(ctx context.Context) (err error) {
-		if crowded, err = s.Backend.Snapshot(ctx, site, held.Record); err == nil {
-			enableLockIfIdle(ctx, s, site, held.Record)
-		}
+		crowded, err = s.Backend.Snapshot(ctx, site, held.Record)
 		return err
 	})
 	if err == nil {
+		enableLockIfIdle(ctx, s, site, held.Record)
 		held.Record.State = record.Ready
 		if err := held.Finish(ctx); err != nil {
 			return err

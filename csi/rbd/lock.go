@@ -19,21 +19,23 @@ func (s source) markIfUnlocked(ctx context.Context, snapshot *record.Record) err
 
 // EnableLock gives an image the feature exclusive-lock if it has snapshots, which may be the bases of backups and mirrors. It leaves an
 // image that is open, because the kernel reads the features only when it maps it.
-func (b *Backend) EnableLock(ctx context.Context, site clustermap.Site, volume *record.Record) (isEnabled bool, err error) {
+func (b *Backend) EnableLock(ctx context.Context, site clustermap.Site, volume *record.Record, before func() error) error {
 	in, err := images(ctx, site, volume)
 	if err != nil {
-		return false, err
+		return err
 	}
 	name := volume.BackendName()
 	if hasLock, err := in.HasLock(ctx, name); err != nil || hasLock {
-		return false, err
+		return err
 	}
 	if n, err := in.SnapshotCount(ctx, name); err != nil || n == 0 {
-		return false, err
+		return err
 	}
 	if watchers, err := in.Watchers(ctx, name); err != nil || len(watchers) > 0 {
-		return false, err
+		return err
 	}
-	err = in.EnableLock(ctx, name)
-	return err == nil, err
+	if err := before(); err != nil {
+		return err
+	}
+	return in.EnableLock(ctx, name)
 }

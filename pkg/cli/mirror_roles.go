@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -29,8 +30,8 @@ type roleChange struct {
 func mirrorPromote() *cobra.Command {
 	c := roleChange{call: mirrorapi.Promote}
 	c.selects = func(m statusapi.Mirror) bool {
-		return m.Role == statusapi.MirrorCopy && m.Note == "" || m.Role == statusapi.MirrorCopy && c.request.Force || m.Released ||
-			m.HandingOver || m.Replaced == statusapi.ReplacedHere
+		return m.Role == statusapi.MirrorCopy && (m.Note == "" || c.request.Force && m.Successor == "") || m.Released || m.HandingOver ||
+			m.Replaced == statusapi.ReplacedHere
 	}
 	c.describe = func(m statusapi.Mirror) string { return describePromotion(m, c.request.Force) }
 	cmd := &cobra.Command{
@@ -168,6 +169,7 @@ func (c *roleChange) run(cmd *cobra.Command, args []string) error {
 	if len(previews) == 0 {
 		return errors.Join(failures...)
 	}
+	printEffects(cmd, nil, orderByMountPoint(previews))
 	agreed, err := confirmPreview(cmd)
 	if err != nil {
 		return err
@@ -186,6 +188,23 @@ func (c *roleChange) run(cmd *cobra.Command, args []string) error {
 		}
 	}
 	return errors.Join(append(failures, emitOutcomes(cmd, results, len(args) > 0))...)
+}
+
+// orderByMountPoint puts a volume before those that are mounted inside of it, and the copies that are no longer updated last. It returns the
+// mount points that several volumes want.
+func orderByMountPoint(previews []mirrorapi.Outcome) (conflicts []string) {
+	slices.SortStableFunc(previews, func(a, b mirrorapi.Outcome) int {
+		return cmp.Or(cmp.Compare(a.Note, b.Note), slices.Compare(a.Paths, b.Paths))
+	})
+	owners := map[string]string{}
+	for _, o := range previews {
+		for _, path := range o.Paths {
+			if owners[path] = cmp.Or(owners[path], o.Volume); owners[path] != o.Volume {
+				conflicts = append(conflicts, fmt.Sprintf("%s is not mounted at %s, because %s is", o.Volume, path, owners[path]))
+			}
+		}
+	}
+	return conflicts
 }
 
 func printEffects(cmd *cobra.Command, changes, conflicts []string) {

@@ -86,6 +86,12 @@ func (c *Config) Adopt(d Description, v Volume) error {
 			return fault.New(fault.Invalid, "the ID %d of user %.40q is out of range", u.UID, u.Name)
 		}
 	}
+	nfs := cmp.Or(d.NFS, &NFSAccess{})
+	for _, network := range slices.Concat(nfs.Allow, nfs.Except) {
+		if _, err := ParseNetwork(network.String()); err != nil {
+			return err
+		}
+	}
 	if c.ShareOf(v.ID) != nil {
 		return nil
 	}

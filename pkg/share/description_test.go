@@ -1,6 +1,7 @@
 package share
 
 import (
+	"net/netip"
 	"slices"
 	"testing"
 )
@@ -33,6 +34,15 @@ func TestAdoptChangesNothingThatExists(t *testing.T) {
 		}
 		if err == nil && (!slices.Equal(config.Users, c.users) || !slices.Equal(config.Group("staff").Members, []string{"ann"})) {
 			t.Errorf("%s: %+v", name, config)
+		}
+	}
+}
+
+func TestAdoptRefusesNetworksAsTheCommandDoes(t *testing.T) {
+	for network, isAdopted := range map[string]bool{"192.0.2.0/24": true, "0.0.0.0/0": false, "2001:db8::/120": false} {
+		d := Description{Name: "team", NFS: &NFSAccess{Allow: []netip.Prefix{netip.MustParsePrefix(network)}}}
+		if err := new(Config).Adopt(d, Volume{ID: "id", Name: "team", Filesystem: "cephfs", Path: "/volumes/team"}); (err == nil) != isAdopted {
+			t.Errorf("%s: %v", network, err)
 		}
 	}
 }

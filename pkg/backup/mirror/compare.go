@@ -59,7 +59,7 @@ func (x *session) sums(ctx context.Context, p peerState, r sumsRequest) ([][]byt
 		return nil, cmp.Or(err, errNotStandby)
 	}
 	points := j.usable()
-	i := slices.IndexFunc(points, func(p point) bool { return p.Key == r.Key && p.Common })
+	i := slices.IndexFunc(points, func(p point) bool { return p.Key == r.Key && !p.Unsent })
 	volume, canCompare := j.volume.Content().(content.Comparer)
 	if i < 0 || !canCompare {
 		return nil, fault.New(fault.Aborted, "its copy lacks the snapshot to compare")

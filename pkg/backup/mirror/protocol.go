@@ -53,9 +53,7 @@ type side struct {
 }
 
 func (j *job) side() side {
-	return side{
-		j.m.Role, j.m.Term, j.m.newest().Key, last(j.m.Points).Unsent, j.volume != nil && len(j.volume.Published) > 0, j.m.Stopped, j.m.Locked,
-	}
+	return side{j.m.Role, j.m.Term, j.m.newest().Key, last(j.m.Points).Unsent, j.isInUse(), j.m.Stopped, j.m.Locked}
 }
 
 // offer describes a point that the primary wants to send.
@@ -144,14 +142,17 @@ type peerError struct {
 
 func (e peerError) Unwrap() error { return e.error }
 
-func (e peerError) Error() string {
+func (e peerError) Error() string { return "peer " + e.name + ": " + printable(e.error.Error()) }
+
+// printable keeps a peer's text from controlling or flooding a terminal.
+func printable(untrusted string) string {
 	text := []rune(strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
 			return ' '
 		}
 		return r
-	}, e.error.Error()))
-	return "peer " + e.name + ": " + string(text[:min(len(text), maxText)])
+	}, untrusted))
+	return string(text[:min(len(text), maxText)])
 }
 
 // call calls a peer.

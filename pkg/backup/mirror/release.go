@@ -23,6 +23,10 @@ const unmountGrace = 2*passInterval + 10*time.Second
 
 func (m mirror) isReplaced() bool { return !m.ReplacedAt.IsZero() }
 
+func (j *job) isInUse() bool {
+	return j.m.NeedsConsent || j.volume != nil && len(j.volume.Published) > 0
+}
+
 func (m mirror) mustUnmount(now time.Time) bool {
 	return m.isReplaced() || m.Pending == ownSettings && now.Sub(m.ReleasedAt).Abs() < unmountGrace
 }
@@ -82,7 +86,7 @@ func (j *job) stopUse(ctx context.Context) error {
 	if j.m.Role != primary || j.volume == nil {
 		return fault.New(fault.Aborted, "volume %s is no longer the primary", j.m.Volume)
 	}
-	if err := j.remember(ctx, func(m *mirror) { m.ReleasedAt = j.Now().UTC() }); err != nil {
+	if err := j.remember(ctx, func(m *mirror) { m.ReleasedAt, m.NeedsConsent = j.Now().UTC(), false }); err != nil {
 		return err
 	}
 	j.progress("unmounting " + j.m.Volume + ", and stopping its share")

@@ -67,7 +67,7 @@ func (x *session) becomePrimary(ctx context.Context, v view, m mirror, isForced 
 			return false, err
 		}
 		now, failed := x.edit(ctx, m.key(), func(m *mirror) error {
-			m.ReleasedAt = time.Time{}
+			m.ReleasedAt, m.NeedsConsent = time.Time{}, false
 			return nil
 		})
 		if errors.Is(failed, errNoMirror) && v.peer(m.Peer) == nil { // a pass has finished the promotion, and dropped the mirror
@@ -220,7 +220,10 @@ func (j *job) finishPromotion(ctx context.Context) error {
 
 func (m *mirror) become(r role, now time.Time) {
 	m.Role, m.Since, m.Transfer, m.Error, m.RetryAt = r, now.UTC(), nil, "", time.Time{}
-	m.Diverged, m.Orphaned, m.NeedsAll, m.Stopped, m.Locked = false, false, false, false, false
+	m.Diverged, m.Orphaned, m.NeedsAll, m.Stopped, m.Locked, m.NeedsConsent = false, false, false, false, false, false
+	if m.Pending == ownSettings {
+		m.Former = m.Settings
+	}
 	m.Protection = mirrorapi.Protection{} // a VolumeProtection that still exists adopts the mirror again
 	m.ReplacedAt, m.ReleasedAt, m.Mounts, m.Repairs, m.Comparison, m.Pending = time.Time{}, time.Time{}, nil, nil, comparison{}, ""
 	if r == standby {
@@ -235,6 +238,9 @@ func (x *session) handOver(ctx context.Context, p peerState, id string) (result 
 	err = x.withPeersMirror(ctx, p, id, func(j *job, ctx context.Context) error {
 		if j.volume == nil || j.m.Stopped {
 			return errNoMirror
+		}
+		if j.m.NeedsConsent {
+			return fault.New(fault.Busy, "a forced promotion has stopped the volume: its administrator must demote or release it")
 		}
 		err := j.finishTransition(ctx)
 		if err == nil && j.m.Role == primary {

@@ -103,15 +103,15 @@ func (j *job) meetPrimary(ctx context.Context, other side) error {
 	if err := j.save(ctx, func(m *mirror) { m.Diverged, m.PeerTerm, m.Error, m.Transfer = true, other.Term, "", nil }); err != nil {
 		return err
 	}
-	if other.Term > j.m.Term && len(j.volume.Published) > 0 && !j.m.isReplaced() && j.mayBeStopped() {
-		if err := j.remember(ctx, func(m *mirror) { m.ReplacedAt = j.Now().UTC() }); err != nil {
+	if other.Term > j.m.Term && j.isInUse() && !j.m.isReplaced() && j.mayBeStopped() {
+		if err := j.remember(ctx, func(m *mirror) { m.ReplacedAt, m.NeedsConsent = j.Now().UTC(), true }); err != nil {
 			return j.report(ctx, err)
 		}
 		if err := j.report(ctx, j.stopReplaced(ctx)); err != nil {
 			return err
 		}
 	}
-	if other.Term <= j.m.Term || len(j.volume.Published) > 0 || j.m.isReplaced() || j.m.newest().Key == "" {
+	if other.Term <= j.m.Term || j.isInUse() || j.m.newest().Key == "" {
 		return fault.New(fault.Precondition, "volume %s is a primary in both clusters: `%s` has the next step", j.m.Volume,
 			j.Command("explain", "HF-MIRROR-DIVERGED"))
 	}

@@ -46,6 +46,8 @@ type Application struct {
 	mirrorapi.Settings
 	mirrorapi.Consent
 
+	// Former are the cluster's own settings from before the volume became a copy.
+	Former         mirrorapi.Settings
 	Volume         csiclient.Volume
 	Passwords      map[string]string
 	AreOwn, DryRun bool
@@ -184,14 +186,21 @@ func (x *session) applySettings(ctx context.Context, m mirror, request mirrorapi
 		if a.Passwords, err = x.passwords(ctx, m); err != nil {
 			return effects, err
 		}
-		a.DryRun = request.DryRun
+		if a.DryRun = request.DryRun; m.Former != nil && !a.AreOwn {
+			a.Former = *m.Former
+		}
 		effects, err = x.Site.Apply(ctx, a)
+		for _, lines := range [][]string{effects.Changes, effects.Conflicts} {
+			for i := range lines {
+				lines[i] = printable(lines[i])
+			}
+		}
 	}
 	if err != nil || request.DryRun || effects.IsIncomplete {
 		return effects, err
 	}
 	_, err = x.edit(ctx, m.key(), func(m *mirror) error {
-		m.Pending, m.Settings = "", nil
+		m.Pending, m.Settings, m.Former = "", nil, nil
 		return nil
 	})
 	if errors.Is(err, errNoMirror) { // its peer was removed

@@ -118,6 +118,10 @@ type mirror struct {
 	ReleasedAt time.Time           `json:"released_at,omitzero"`
 	// ReplacedAt is when a primary that was in use has learned of a later promotion. It stays a primary until its administrator decides.
 	ReplacedAt time.Time `json:"replaced_at,omitzero"`
+	// NeedsConsent outlasts ReplacedAt, which the peer can clear: that peer has ended the volume's use, and so must not find it idle.
+	NeedsConsent bool `json:"needs_consent,omitempty"`
+	// Former are the settings that a copy had as this cluster's primary. The peer may not have applied them all.
+	Former *mirrorapi.Settings `json:"former,omitempty"`
 	// Distrusted is the peer's link at the time of a forced promotion here.
 	Distrusted string `json:"distrusted,omitempty"`
 	// PeerTerm is the other primary's term while the two have diverged.

@@ -153,7 +153,7 @@ func (s *Service) describe(v view, m mirror) statusapi.Mirror {
 	case v.peer(m.Peer) == nil:
 		row.Note, row.Error = "its peer was removed", ""
 	case m.Orphaned:
-		row.Note = "its peer no longer mirrors it" + s.adviceOnSuccessor(v, m)
+		row.Note, row.Successor = "its peer no longer mirrors it"+s.adviceOnSuccessor(v, m), v.successorOf(m)
 		fallthrough
 	default:
 		row.Late = m.Period.Late(cmp.Or(newest.Time, m.Since), s.Now()) || m.Role == standby && m.restorable().Key == "" && m.HadCopy
@@ -161,12 +161,19 @@ func (s *Service) describe(v view, m mirror) statusapi.Mirror {
 	return row
 }
 
-// adviceOnSuccessor names the copy of a volume that the peer has created again, which could not get the name of the old copy.
-func (s *Service) adviceOnSuccessor(v view, old mirror) string {
+// successorOf names the copy of a volume that the peer has created again, which could not get the name of the old copy.
+func (v view) successorOf(old mirror) string {
 	for _, m := range v.mirrorsOf(old.Peer) {
 		if m.Volume == old.Peer+"-"+old.Volume && !m.Orphaned {
-			return s.advice("; the copy of its newer volume of that name is "+m.Volume, "")
+			return m.Volume
 		}
+	}
+	return ""
+}
+
+func (s *Service) adviceOnSuccessor(v view, old mirror) string {
+	if name := v.successorOf(old); name != "" {
+		return s.advice("; the copy of its newer volume of that name is "+name, "")
 	}
 	return ""
 }

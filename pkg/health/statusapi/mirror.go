@@ -64,6 +64,8 @@ type Mirror struct {
 	// Omitted counts the device files that the last transfer from this cluster could not copy.
 	Omitted int    `json:"omitted_devices,omitempty"`
 	Error   string `json:"error,omitempty"`
+	// Successor names the copy of the newer volume that has taken this one's name at the peer.
+	Successor string `json:"successor,omitempty"`
 	// Note explains why a copy gets no more updates.
 	Note string `json:"note,omitempty"`
 }

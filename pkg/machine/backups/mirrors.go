@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/csi/record"
@@ -77,6 +78,7 @@ func (x *session) adopt(ctx context.Context, v *volumeState, rules mirrorapi.Sch
 	next.Options = options
 	if err := cmp.Or(checkRules(snapshots, backups), options.Check(backups), x.requireFormatOf(ctx, next)); err != nil {
 		e.Conflicts = []string{fmt.Sprintf("its schedules are left out: %v; `%s` sets them", err, x.Command("volume", "protect", v.Name))}
+		e.IsIncomplete = true
 		return e
 	}
 	targetName, v.Options, v.Targetless = cmp.Or(v.Target, targetName), options, retention.Rule{}
@@ -122,14 +124,14 @@ func checkRules(snapshots, backups retention.Rule) error {
 func isStandby(r *volumeapi.Record) bool { return r.Context[volumeid.StandbyCopy] != "" }
 
 // newestCopy returns the snapshot that the backup of a standby copy reads, because the volume itself may be half updated.
-func (x *session) newestCopy(ctx context.Context, r *volumeapi.Record) (csiclient.Snapshot, error) {
+func (x *session) newestCopy(ctx context.Context, r *volumeapi.Record) (_ csiclient.Snapshot, taken time.Time, _ error) {
 	none := fault.New(fault.Precondition, "the standby copy is not complete yet: see `%s`", x.Command("mirror", "status"))
 	if r.Context[volumeid.NewestCopy] == "" {
-		return csiclient.Snapshot{}, none
+		return csiclient.Snapshot{}, taken, none
 	}
 	found, err := x.lookUp(ctx, record.KindSnapshot, r.Driver, r.Context[volumeid.NewestCopy])
 	if found == nil {
-		return csiclient.Snapshot{}, cmp.Or(err, none)
+		return csiclient.Snapshot{}, taken, cmp.Or(err, none)
 	}
-	return csiclient.Snapshot{ID: found.ID, Driver: found.Driver}, nil
+	return csiclient.Snapshot{ID: found.ID, Driver: found.Driver}, found.Created, nil
 }

@@ -40,6 +40,9 @@ func (x *session) backUp(ctx context.Context, t target, v volumeState, scheduled
 		v.record(t.Name, func(h *history) {
 			if result.ID != "" {
 				h.Last, h.Formatted = result.Time, !taken.blank
+				if taken.isCopy {
+					h.Last, h.Copied = x.Now().UTC(), result.Time
+				}
 				h.Kept, h.ReadAll = taken.kept, result.ReadAll
 				h.Kept.Scheduled = h.Kept.ID != "" && v.isScheduledTo(t)
 				h.Emptied, h.Wiped, h.Warning = result.Emptied, result.Wiped, strings.Join(result.Warnings, "; ")
@@ -77,6 +80,7 @@ func (s *targetState) recordBackup(result backup.Result, err error, now time.Tim
 // snapshotUse describes the snapshot that a backup has read.
 type snapshotUse struct {
 	blank          bool // it has no file system
+	isCopy         bool
 	kept, previous keptSnapshot
 }
 
@@ -99,7 +103,8 @@ func (x *session) save(
 		Policy: func() backup.Policy { return x.currentPolicy(ctx, t, v) },
 	}
 	request.Backup.Volume.Share = x.shareOf(ctx, r)
-	snapshot, name, err := x.snapshotToSave(ctx, t, v, r, &request.Backup.Time)
+	snapshot, name, err := x.snapshotToSave(ctx, t, v, r, &request.Backup)
+	taken.isCopy = isStandby(r)
 	if err != nil {
 		return result, taken, err
 	}
@@ -137,18 +142,22 @@ func (x *session) save(
 	return result, taken, err
 }
 
-// snapshotToSave sets the time of the backup. A standby copy runs no commands, because no program uses it.
+// snapshotToSave sets the time of the backup. A standby copy runs no commands, because no program uses it. Its backup has the time of its
+// data, and the schedule saves that data once, so that repetitions do not expire the older backups.
 func (x *session) snapshotToSave(
-	ctx context.Context, t target, v volumeState, r *volumeapi.Record, at *time.Time,
+	ctx context.Context, t target, v volumeState, r *volumeapi.Record, b *backup.Backup,
 ) (snapshot csiclient.Snapshot, name string, err error) {
 	if isStandby(r) {
-		*at = v.local(x.Now()).Truncate(time.Second)
-		snapshot, err = x.newestCopy(ctx, r)
+		snapshot, b.Time, err = x.newestCopy(ctx, r)
+		if b.Time = v.local(b.Time).Truncate(time.Second); err == nil && b.Scheduled && b.Time.Equal(v.History[t.Name].Copied) {
+			err = fault.New(fault.Precondition, "the standby copy has not been updated since its last backup: see `%s`",
+				x.Command("mirror", "status"))
+		}
 		return snapshot, "", err
 	}
 	err = x.betweenCommands(ctx, v, func() (err error) {
 		x.say("%s: taking a snapshot", v.Name)
-		*at = v.local(x.Now()).Truncate(time.Second)
+		b.Time = v.local(x.Now()).Truncate(time.Second)
 		snapshot, name, err = x.takeSnapshot(ctx, t, r)
 		return err
 	})

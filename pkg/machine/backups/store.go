@@ -77,6 +77,8 @@ type history struct {
 	Error  string    `json:"error,omitempty"`
 	Failed time.Time `json:"failed,omitzero"`
 	Tested time.Time `json:"tested,omitzero"`
+	// Copied is the time of the data in the last backup of a standby copy.
+	Copied time.Time `json:"copied,omitzero"`
 	// Damaged is set if the error is about damage on the target.
 	Damaged bool `json:"damaged,omitempty"`
 	// Formatted is set once a backup has found a file system.

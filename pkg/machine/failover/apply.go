@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/share"
 )
 
 // maxMounts limits the mount points that a peer can ask for.
@@ -25,14 +26,16 @@ func (s Site) Apply(ctx context.Context, a mirror.Application) (effects mirrorap
 	err = s.with(ctx, a.Volume, func(ctx context.Context, client *csiclient.Client, v csiclient.Volume) (err error) {
 		add := func(more mirrorapi.Effects, failed error) {
 			effects.Changes, effects.Conflicts = append(effects.Changes, more.Changes...), append(effects.Conflicts, more.Conflicts...)
+			effects.Paths = append(effects.Paths, more.Paths...)
 			effects.IsIncomplete, err = effects.IsIncomplete || more.IsIncomplete, errors.Join(err, failed)
 		}
 		if !a.AreOwn {
 			add(s.Schedules.AdoptSchedules(ctx, v, a.Schedules, a.Target, a.DryRun))
 		}
 		add(s.mount(ctx, client, v, a))
-		if a.Share != nil && v.Driver == storage.CephFS {
-			add(s.share(ctx, v, a))
+		d, conflicts := selectShare(a)
+		if add(mirrorapi.Effects{Conflicts: conflicts}, nil); d != nil && v.Driver == storage.CephFS {
+			add(s.Shares.Adopt(ctx, v, *d, a.Passwords, a.DryRun))
 		}
 		return err
 	})
@@ -42,35 +45,56 @@ func (s Site) Apply(ctx context.Context, a mirror.Application) (effects mirrorap
 func (s Site) mount(
 	ctx context.Context, client *csiclient.Client, v csiclient.Volume, a mirror.Application,
 ) (e mirrorapi.Effects, err error) {
-	mounts := slices.CompactFunc(slices.Clone(a.Mounts), func(a, b mirrorapi.Mount) bool { return a.Path == b.Path })
-	if a.AreOwn {
-		mounts = a.Mounts
-	} else if len(mounts) > maxMounts {
-		e.Conflicts, mounts = []string{fmt.Sprintf("only %d of its %d mount points are used", maxMounts, len(mounts))}, mounts[:maxMounts]
+	leaveOut := func(m mirrorapi.Mount, why error) {
+		e.Conflicts = append(e.Conflicts, fmt.Sprintf("not mounted at %.200q: %v; `%s` mounts it", m.Path, why,
+			s.Command("volume", "mount", v.Name, "PATH")))
 	}
-	for _, m := range mounts {
-		var refusal error
-		switch {
-		case !a.AreOwn:
-			refusal, m.AllowSetuid = s.checkMountPoint(m.Path), false
-		case m.Machine != s.Machine:
-			refusal = fault.New(fault.Precondition, "it was mounted on %s", m.Machine)
-		}
-		if refusal == nil {
-			refusal = client.CheckTarget(v, m.Path, m.Block)
-		}
-		if refusal != nil {
-			e.Conflicts = append(e.Conflicts, fmt.Sprintf("not mounted at %.200q: %v; `%s` mounts it", m.Path, refusal,
-				s.Command("volume", "mount", v.Name, "PATH")))
+	for _, m := range s.selectMounts(a, leaveOut) {
+		if refusal := client.CheckTarget(v, m.Path, m.Block); refusal != nil {
+			leaveOut(m, refusal)
+			e.IsIncomplete = true
 			continue
 		}
-		e.Changes = append(e.Changes, "mount at "+m.Path+map[bool]string{true: ", read-only"}[m.ReadOnly])
+		e.Paths = append(e.Paths, m.Path)
+		e.Changes = append(e.Changes, "mount at "+m.Path+map[bool]string{true: ", read-only"}[m.ReadOnly]+
+			map[bool]string{true: ", with setuid programs"}[m.AllowSetuid])
 		if !a.DryRun {
 			o := csiclient.MountOptions{Target: m.Path, Block: m.Block, ReadOnly: m.ReadOnly, Confined: m.Confined, AllowSetuid: m.AllowSetuid}
 			err = errors.Join(err, client.Mount(ctx, v, o))
 		}
 	}
 	return e, err
+}
+
+// selectMounts returns this machine's own mounts, and then the acceptable ones of the peer.
+func (s Site) selectMounts(a mirror.Application, leaveOut func(mirrorapi.Mount, error)) (list []mirrorapi.Mount) {
+	own, foreign := a.Former.Mounts, a.Mounts
+	if a.AreOwn {
+		own, foreign = a.Mounts, nil
+	}
+	for _, m := range own {
+		if m.Machine == s.Machine {
+			list = append(list, m)
+		} else {
+			leaveOut(m, fault.New(fault.Precondition, "it was mounted on %s", m.Machine))
+		}
+	}
+	for i, m := range slices.CompactFunc(slices.Clone(foreign), func(a, b mirrorapi.Mount) bool { return a.Path == b.Path }) {
+		if i == maxMounts {
+			leaveOut(m, fault.New(fault.Denied, "a peer can name only %d mount points", maxMounts))
+			break
+		}
+		if slices.ContainsFunc(list, func(other mirrorapi.Mount) bool { return other.Path == m.Path }) {
+			continue
+		}
+		if err := s.checkMountPoint(m.Path); err != nil {
+			leaveOut(m, err)
+		} else {
+			m.AllowSetuid = false
+			list = append(list, m)
+		}
+	}
+	return list
 }
 
 func (s Site) checkMountPoint(path string) error {
@@ -105,15 +129,20 @@ func checkMountPoint(path string, allowed, reserved []string) error {
 	return nil
 }
 
-func (s Site) share(ctx context.Context, v csiclient.Volume, a mirror.Application) (mirrorapi.Effects, error) {
-	d, conflicts := *a.Share, []string(nil)
-	if d.NFS != nil && !a.AreOwn && !a.NFS {
+// selectShare returns nil if nothing is to be shared. This cluster's former NFS export returns, because its networks are those of this site.
+func selectShare(a mirror.Application) (_ *share.Description, conflicts []string) {
+	if a.Share == nil {
+		return a.Former.Share, nil
+	}
+	d := *a.Share
+	switch former := a.Former.Share; {
+	case former != nil && former.NFS != nil:
+		d.NFS = former.NFS
+	case d.NFS != nil && !a.AreOwn && !a.NFS:
 		d.NFS, conflicts = nil, []string{"its NFS export is left out, because the networks here may differ: --nfs includes it"}
 	}
 	if d.SMB == nil && d.NFS == nil {
-		return mirrorapi.Effects{Conflicts: conflicts}, nil
+		return nil, conflicts
 	}
-	e, err := s.Shares.Adopt(ctx, v, d, a.Passwords, a.DryRun)
-	e.Conflicts = append(conflicts, e.Conflicts...)
-	return e, err
+	return &d, conflicts
 }

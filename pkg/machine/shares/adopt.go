@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/csi/csiclient"
@@ -44,14 +45,23 @@ func (s *Service) Adopt(
 	ctx context.Context, v csiclient.Volume, d share.Description, passwords map[string]string, dryRun bool,
 ) (e mirrorapi.Effects, err error) {
 	before, err := s.store().Read(ctx)
-	if err != nil || before.ShareOf(v.ID) != nil {
+	old := before.ShareOf(v.ID)
+	if err != nil || old != nil && !old.IsLeaving() {
 		return e, err
+	}
+	if old != nil && !dryRun { // a release was interrupted
+		if err := s.finishRemoval(ctx, *old); err != nil {
+			return e, err
+		}
 	}
 	change := func(now *state, located share.Volume) error {
 		s.claimIfUnused(now)
 		return now.Adopt(d, located)
 	}
-	trial, _, err := s.tryShare(ctx, func(now *state) error { return change(now, locate(v, "")) })
+	trial, _, err := s.tryShare(ctx, func(now *state) error {
+		now.Shares = slices.DeleteFunc(now.Shares, func(one share.Share) bool { return one.Volume.ID == v.ID && one.IsLeaving() })
+		return change(now, locate(v, ""))
+	})
 	if errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
 		return e, err
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -76,8 +77,11 @@ func (f firm) work() {
 }
 
 func (m *machine) awaitUsableCopies() {
-	m.await("two complete copies that need no passphrase", func(s statusapi.Status) bool {
-		return len(slices.DeleteFunc(s.Mirrors, func(c statusapi.Mirror) bool { return c.Complete.IsZero() || c.Locked })) == 2
+	m.lab.t.Helper()
+	m.lab.eventually(settleLimit, m.name+" has two complete copies that need no passphrase", func() (bool, string) {
+		all := m.status().Mirrors
+		isUnusable := func(c statusapi.Mirror) bool { return c.Complete.IsZero() || c.Locked }
+		return len(all) == 2 && !slices.ContainsFunc(all, isUnusable), fmt.Sprintf("%+v", all)
 	})
 }
 
@@ -126,4 +130,17 @@ func (f firm) replaceRunningOffice() {
 	office.holdfast("mirror", "demote", "--all", "--yes")
 	f.home.holdfast("mirror", "run", "books")
 	office.holdfast("backup", "run", "books") // of the copy
+
+	// A mount point that home does not accept survives a round trip.
+	f.home.holdfast("mirror", "release", "books", "--yes")
+	office.holdfast("mirror", "promote", "books", "--yes")
+	office.holdfast("volume", "unmount", "books")
+	office.holdfast("volume", "mount", "books", "/run/books")
+	for _, move := range [][2]*machine{{office, f.home}, {f.home, office}} {
+		move[0].holdfast("mirror", "release", "books", "--yes")
+		move[1].holdfast("mirror", "promote", "books", "--yes")
+	}
+	if got := office.must("cat", "/run/books/ledger"); got != "back" {
+		t.Errorf("after a round trip, the ledger has %q", got)
+	}
 }

@@ -48,6 +48,8 @@ type Effects struct {
 	Changes []string `json:"changes,omitempty"`
 	// Conflicts are the settings that are left out, each with its reason and remedy.
 	Conflicts []string `json:"conflicts,omitempty"`
+	// Paths are the mount points among the changes.
+	Paths []string `json:"paths,omitempty"`
 	// IsIncomplete is set if the promotion should be repeated once a conflict is resolved.
 	IsIncomplete bool `json:"incomplete,omitempty"`
 }
