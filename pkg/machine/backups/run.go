@@ -34,7 +34,7 @@ func (v volumeState) backupDue(target string, now time.Time) bool {
 	if h.Damaged { // each attempt reads the whole volume, and then the backup
 		pause = failedTestInterval
 	}
-	return v.Restoring == nil && (v.Backups.Due(h.Last, v.Options.At.Shift(v.local(now))) || h.Error != "") &&
+	return v.Restoring == nil && (v.Backups.Due(h.lastRun(), v.Options.At.Shift(v.local(now))) || h.Error != "") &&
 		elapsed(h.Failed, now, pause)
 }
 
@@ -107,7 +107,7 @@ func (x *session) shouldRun(ctx context.Context, t target, v volumeState, orphan
 		return v.Commands.Machine == x.Machine
 	}
 	h := v.History[t.Name]
-	isOverdue := elapsed(h.Last, x.Now(), headStart) && v.backupDue(t.Name, x.Now().Add(-headStart))
+	isOverdue := elapsed(h.lastRun(), x.Now(), headStart) && v.backupDue(t.Name, x.Now().Add(-headStart))
 	if t.Machine != "" || orphaned || h.Last.IsZero() || isOverdue {
 		return true
 	}

@@ -39,9 +39,9 @@ func (x *session) backUp(ctx context.Context, t target, v volumeState, scheduled
 	recorded := x.editVolume(ending, v, func(v *volumeState) {
 		v.record(t.Name, func(h *history) {
 			if result.ID != "" {
-				h.Last, h.Formatted = result.Time, !taken.blank
+				h.Last, h.Ran, h.Formatted = result.Time, time.Time{}, !taken.blank
 				if taken.isCopy {
-					h.Last, h.Copied = x.Now().UTC(), result.Time
+					h.Ran = x.Now().UTC()
 				}
 				h.Kept, h.ReadAll = taken.kept, result.ReadAll
 				h.Kept.Scheduled = h.Kept.ID != "" && v.isScheduledTo(t)
@@ -149,7 +149,7 @@ func (x *session) snapshotToSave(
 ) (snapshot csiclient.Snapshot, name string, err error) {
 	if isStandby(r) {
 		snapshot, b.Time, err = x.newestCopy(ctx, r)
-		if b.Time = v.local(b.Time).Truncate(time.Second); err == nil && b.Scheduled && b.Time.Equal(v.History[t.Name].Copied) {
+		if b.Time = v.local(b.Time).Truncate(time.Second); err == nil && b.Scheduled && b.Time.Equal(v.History[t.Name].Last) {
 			err = fault.New(fault.Precondition, "the standby copy has not been updated since its last backup: see `%s`",
 				x.Command("mirror", "status"))
 		}

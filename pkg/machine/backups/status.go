@@ -70,7 +70,7 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []statusapi.Protected) 
 			}
 		}
 		if s.isScheduledTo(t) && name != "" {
-			row.Backups, row.Late = s.Backups.String(), t.isLate(s.Backups, latest(h.Last, s.BackupsSince, now), now)
+			row.Backups, row.Late = s.Backups.String(), t.isLate(s.Backups, latest(h.lastRun(), s.BackupsSince, now), now)
 			if row.Error = cmp.Or(state.CleanupError, row.Error); row.Error == "" && state.PruneError != "" && !state.Damaged {
 				row.Error = "unused space could not be freed (retried daily, and after `holdfast backup run`): " + state.PruneError
 			}

@@ -77,8 +77,8 @@ type history struct {
 	Error  string    `json:"error,omitempty"`
 	Failed time.Time `json:"failed,omitzero"`
 	Tested time.Time `json:"tested,omitzero"`
-	// Copied is the time of the data in the last backup of a standby copy.
-	Copied time.Time `json:"copied,omitzero"`
+	// Ran is when a standby copy was last backed up. Last is then the time of its data, which may be much older.
+	Ran time.Time `json:"ran,omitzero"`
 	// Damaged is set if the error is about damage on the target.
 	Damaged bool `json:"damaged,omitempty"`
 	// Formatted is set once a backup has found a file system.
@@ -91,6 +91,9 @@ type history struct {
 
 	Kept keptSnapshot `json:"kept,omitzero"`
 }
+
+// lastRun is the time that the schedule goes by.
+func (h history) lastRun() time.Time { return cmp.Or(h.Ran, h.Last) }
 
 // restoring marks a volume that is incomplete.
 type restoring struct {
