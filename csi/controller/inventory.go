@@ -152,6 +152,9 @@ func (s *Server) describe(ctx context.Context, k storedRecord, names map[string]
 	}
 	if r.Origin != nil {
 		d.Origin = &volumeapi.Origin{Kind: r.Origin.Kind, ID: r.Origin.Handle, Name: names[r.Origin.Handle]}
+		if d.Origin.Name == "" {
+			d.Origin.FormerName = r.Origin.Name
+		}
 	}
 	if r.Rollback != nil {
 		d.RollbackTo = r.Rollback.Source()

@@ -133,7 +133,7 @@ func (s *Server) describeSnapshot(ctx context.Context, site clustermap.Site, fre
 		return err
 	}
 	fresh.Size, fresh.Block, fresh.FsType = volume.Size, volume.Block, volume.FsType
-	fresh.Encryption = volume.Encryption
+	fresh.Encryption, fresh.Origin.Name = volume.Encryption, volume.Name
 	if volume.Foreign != nil {
 		fresh.Origin.Backend = volume.BackendName()
 	}

@@ -155,6 +155,8 @@ type Volume struct {
 	Context   map[string]string `json:"context,omitempty"`
 	Claim     string            `json:"claim,omitempty"`  // NAMESPACE/NAME of the PersistentVolumeClaim
 	Origin    *Origin           `json:"origin,omitempty"` // the volume's source; nil if it was created empty
+	// Unmounting is set if an unmount could not detach the volume from this machine.
+	Unmounting bool `json:"unmounting,omitempty"`
 	// Space is set by CheckMounts if the volume's file system is mounted for writing on this machine.
 	Space *Space `json:"space,omitempty"`
 }
@@ -305,7 +307,9 @@ func (c *Client) volume(table mountTable, driver storage.Driver, v *csi.Volume, 
 		Nodes: nodes, Abnormal: condition.GetAbnormal(), Condition: condition.GetMessage(),
 		Context: v.GetVolumeContext(), Claim: claimOf(v.GetVolumeContext()), Origin: originOf(v.GetContentSource()),
 	}
-	found.Mounts, found.Missing = table.split(c.mounts(found.ID), c.staging(found.ID))
+	m := c.mounts(found.ID)
+	found.Mounts, found.Missing = table.split(m, c.staging(found.ID))
+	found.Unmounting = m.isUnmounting()
 	if len(found.Missing) > 0 && !found.Abnormal {
 		found.Abnormal, found.Condition = true, notMounted(found.Missing)
 	}

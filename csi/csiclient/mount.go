@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
+	"github.com/moby/sys/mountinfo"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -39,7 +40,12 @@ type mountRecord struct {
 	ID     string         `json:"id,omitempty"`
 	Name   string         `json:"name,omitempty"`
 	Driver storage.Driver `json:"driver,omitempty"`
+	// Device is the major and minor number of the file system at the last unmount. It finds the process that keeps the volume attached.
+	Device [2]int `json:"device,omitzero"`
 }
+
+// isUnmounting reports whether the last mount is gone, and the volume could not be detached.
+func (m mountRecord) isUnmounting() bool { return len(m.Targets) == 0 && m.Device != [2]int{} }
 
 const mountsFile = "mounts.json"
 
@@ -282,6 +288,9 @@ func (c *Client) Unmount(ctx context.Context, v Volume, target string) error {
 	if err := c.recordInterruption(ctx, v); err != nil {
 		return err
 	}
+	if table, err := readMountTable(); err == nil && table.at(c.staging(v.ID)) != nil {
+		m.Device = [2]int{table.at(c.staging(v.ID)).Major, table.at(c.staging(v.ID)).Minor}
+	}
 	for _, t := range slices.Clone(m.Targets) {
 		if target != "" && t != target {
 			continue
@@ -297,7 +306,13 @@ func (c *Client) Unmount(ctx context.Context, v Volume, target string) error {
 	if len(m.Targets) > 0 {
 		return nil
 	}
-	return c.release(ctx, v)
+	if err = c.release(ctx, v); err != nil && m.isUnmounting() {
+		if user := otherUser(&mountinfo.Info{Major: m.Device[0], Minor: m.Device[1]}, nil); user != "" {
+			return fault.New(fault.Busy, "volume %s is still in use, because %s: stop that process or its container, and unmount the "+
+				"volume again", v.Name, user)
+		}
+	}
+	return err
 }
 
 // unpublish unmounts the volume from one target. It preserves any files that were written to the target while the volume was not mounted.

@@ -95,7 +95,8 @@ func requireFlags(point string, flags []string) error {
 	}
 	for _, flag := range flags {
 		if strings.HasPrefix(flag, "no") && !slices.Contains(options, flag) {
-			return fault.New(fault.Precondition, "the volume was attached without the option %s: check its parameters, or add --allow-setuid", flag)
+			return fault.Advise(fault.New(fault.Precondition, "the volume was attached without the option %s", flag), fault.CommandLine,
+				": check its parameters, or add --allow-setuid")
 		}
 		if slices.Contains(options, "no"+flag) {
 			return fault.New(fault.Precondition, "the volume is attached with the option no%s: unmount it, and mount it again", flag)

@@ -27,7 +27,8 @@ func otherUser(filesystem *mountinfo.Info, own []string) string {
 		for _, m := range mounts {
 			isCopy := slices.ContainsFunc(own, func(path string) bool { return strings.HasSuffix(m.Mountpoint, path) })
 			if !isCopy || hasFileOpen(process, m.ID) {
-				return fmt.Sprintf("process %s has the volume mounted at %s", filepath.Base(process), m.Mountpoint)
+				name, _ := os.ReadFile(process + "/comm") // empty if it has just exited
+				return fmt.Sprintf("process %s (%s) has the volume mounted at %s", filepath.Base(process), bytes.TrimSpace(name), m.Mountpoint)
 			}
 		}
 	}

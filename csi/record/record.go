@@ -146,6 +146,8 @@ type Origin struct {
 	Kind   string `json:"kind"`   // KindVolume or KindSnapshot
 	Handle string `json:"handle"` // the source's handle
 	Volume string `json:"volume"` // handle of the volume that the data comes from; for a snapshot, its volume
+	// Name is the name of a snapshot's volume, for lists after that volume's deletion. Older snapshots lack it.
+	Name string `json:"name,omitempty"`
 	// Path locates the snapshot's files, relative to the file system's root. CephFS only.
 	Path string `json:"path,omitempty"`
 	// Backend is the name of the source volume's image or subvolume, if ceph-csi chose that name. Snapshot is the name of the source

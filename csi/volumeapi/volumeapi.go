@@ -117,6 +117,8 @@ type Origin struct {
 	Kind string `json:"kind"`
 	ID   string `json:"id"`
 	Name string `json:"name,omitempty"` // "" if the source no longer exists
+	// FormerName is the name of a snapshot's deleted volume, if it is known.
+	FormerName string `json:"former_name,omitempty"`
 }
 
 // String describes the source for users.

@@ -133,6 +133,15 @@ func cover(files []string, limit int) []string {
 	return paths
 }
 
+// RestoreSize returns the size of a volume in which the installed restic can restore the files.
+func (b Backup) RestoreSize(installed restic.Version) storage.Bytes {
+	if b.traits.holes == 0 || installed.RestoresHoles() || b.Volume.Raw || b.FileBytes == nil {
+		return b.Volume.Bytes
+	}
+	const metadata = 32 * storage.MiB // and a tenth of the files' size
+	return max(b.Volume.Bytes, (*b.FileBytes+*b.FileBytes/10+metadata)/storage.MiB*storage.MiB)
+}
+
 // Limits describes what a restore with this version of restic does not bring back as it was.
 func (b Backup) Limits(installed restic.Version) (list []string) {
 	if excluded := b.Volume.Options.Exclude; len(excluded) > 0 {

@@ -126,6 +126,7 @@ func protectedState(p statusapi.Protected) string {
 	add(p.TestError != "", "test failed")
 	add(p.SnapshotError != "", "snapshot failed")
 	add(p.RunningOn != "", "running on "+p.RunningOn)
+	add(len(states) == 0 && !p.EarlierBackup.IsZero(), "only earlier backups, the last "+agoOrNever(p.EarlierBackup))
 	add(len(states) == 0 && p.Target != "" && p.LastBackup.IsZero(), "no backup yet")
 	add(len(states) == 0 && p.Target == "", "no backups")
 	add(len(states) == 0, "ok")

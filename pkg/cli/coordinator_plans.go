@@ -78,6 +78,8 @@ func (v planView) progress() string {
 		return fmt.Sprintf("superseded by plan %s (%s): holdfast plan watch %[1]s", shell.Quote(v.SupersededBy), v.SupersededWhy)
 	case v.SupersededWhy != "":
 		return fmt.Sprintf("abandoned, with nothing left to do (%s)", v.SupersededWhy)
+	case v.Phase == "cancelled" && v.Status.Note != "":
+		return fmt.Sprintf("stopped at step %d of %d; %s", min(v.Status.Step+1, v.Status.Steps), v.Status.Steps, v.Status.Note)
 	case v.Phase == "abandoned" || v.Phase == "cancelled":
 		return fmt.Sprintf("stopped at step %d of %d", min(v.Status.Step+1, v.Status.Steps), v.Status.Steps)
 	default:

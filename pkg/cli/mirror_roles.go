@@ -190,8 +190,8 @@ func (c *roleChange) run(cmd *cobra.Command, args []string) error {
 	return errors.Join(append(failures, emitOutcomes(cmd, results, len(args) > 0))...)
 }
 
-// orderByMountPoint puts a volume before those that are mounted inside of it, and the copies that are no longer updated last. It returns the
-// mount points that several volumes want.
+// orderByMountPoint puts a volume before those that are mounted inside of it, and the copies that are no longer updated last. It returns
+// the mount points that several volumes want.
 func orderByMountPoint(previews []mirrorapi.Outcome) (conflicts []string) {
 	slices.SortStableFunc(previews, func(a, b mirrorapi.Outcome) int {
 		return cmp.Or(cmp.Compare(a.Note, b.Note), slices.Compare(a.Paths, b.Paths))

@@ -91,6 +91,8 @@ func runNotifyList(cmd *cobra.Command, _ []string) error {
 	}
 	if len(list)+len(others) == 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "there are no targets for notifications: see `%s notify add --help`\n", self(cmd))
+	} else if len(others) == 0 && !notify.ReachesSomeone(list) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "note: no one is notified of problems, because a heartbeat gets no messages")
 	}
 	return emitTargets(cmd, list)
 }
@@ -168,6 +170,9 @@ func testTargets(cmd *cobra.Command, all []notify.Status, names []string, test f
 	table, failed := &Table{Header: []string{"NAME", "RESULT"}}, 0
 	for _, name := range names {
 		result, text := notifyTestResult{Name: name, Accepted: true}, "the server accepted the message; check that it arrives"
+		if slices.ContainsFunc(all, func(s notify.Status) bool { return s.Name == name && s.Type == notify.Heartbeat }) {
+			text = "the monitor accepted the heartbeat; this target gets no messages"
+		}
 		if err := test(cmd.Context(), name); errors.Is(err, fault.Unavailable) {
 			result, text, failed = notifyTestResult{Name: name, Error: err.Error()}, "failed: "+err.Error(), failed+1
 		} else if err != nil {

@@ -42,6 +42,8 @@ type Snapshot struct {
 	State   string         `json:"state"`
 	Created time.Time      `json:"created"`
 	Claim   string         `json:"claim,omitempty"` // NAMESPACE/NAME of the VolumeSnapshot
+	// FormerVolume is the name that a deleted volume had, if it is known.
+	FormerVolume string `json:"former_volume,omitempty"`
 }
 
 // snapshotsOf lists snapshots, filtered by driver and volume. An empty value disables that filter.
@@ -66,6 +68,9 @@ func snapshotsOf(ctx context.Context, c *csiclient.Client, driver storage.Driver
 func snapshotTable(list []Snapshot) *Table {
 	t := &Table{Header: []string{"NAME", "VOLUME", "TYPE", "SIZE", "CREATED", "STATE", "CLAIM", "ID"}, Wide: 2}
 	for _, s := range list {
+		if s.FormerVolume != "" {
+			s.Volume = s.FormerVolume + " (deleted)"
+		}
 		t.Rows = append(t.Rows, []string{
 			s.Name, orDash(s.Volume), kindOf(s.Driver), s.Bytes.String(), s.Created.UTC().Format(time.RFC3339), s.State, orDash(s.Claim), s.ID,
 		})

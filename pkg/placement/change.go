@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // Prefer selects whether a plan for a change minimizes moved bytes or upmap pairs.
@@ -47,6 +48,9 @@ type Change struct {
 	Hints []Hint `json:"hints,omitempty"`
 	// UnknownPGs counts the PGs whose size was estimated: see Cluster.UnknownPGs.
 	UnknownPGs int `json:"unknown_pgs,omitempty"`
+
+	// CapacityBefore and CapacityAfter are the stored data plus the free space, without copies. They are 0 if they are unknown.
+	CapacityBefore, CapacityAfter storage.Bytes `json:"-"`
 
 	Upmaps []Upmap `json:"-"`
 	Known  bool    `json:"-"`
@@ -100,6 +104,7 @@ func PlanChange(before, after Cluster, prefer Prefer) (*Change, error) {
 	}
 	c.MovesLowerBound, c.BytesLowerBound = max(c.MovesLowerBound, forced.shards), max(c.BytesLowerBound, forced.load)
 	c.target = w.cur
+	c.CapacityBefore, c.CapacityAfter = capacities(was, w)
 	for i := range w.pgs {
 		c.ShardsTotal += int64(w.pgs[i].n)
 	}

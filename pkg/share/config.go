@@ -125,9 +125,9 @@ func (s Share) checkRequest() error {
 		return fault.New(fault.Invalid, "choose a protocol: --smb for Windows, macOS and Linux, or --nfs")
 	case s.SMB == nil:
 	case len(s.SMB.Users()) == 0:
-		return fault.New(fault.Invalid, "an SMB share has no guests: name its users with --write or --read")
+		return fault.Advise(fault.New(fault.Invalid, "an SMB share has no guests"), "share-users", ": name its users with --write or --read")
 	case s.SMB.TimeMachine && len(s.SMB.Write) == 0:
-		return fault.New(fault.Invalid, "--time-machine needs a user with --write")
+		return fault.Advise(fault.New(fault.Invalid, "Time Machine needs a user who can write"), "share-users", ": name one with --write")
 	case slices.ContainsFunc(s.SMB.Read, func(name string) bool { return slices.Contains(s.SMB.Write, name) }):
 		return fault.New(fault.Invalid, "a user is named by both --write and --read: choose one; --write includes reading")
 	}

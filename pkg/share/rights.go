@@ -143,3 +143,29 @@ func (c *Config) SharesOf(entry string) (write, read []string) {
 	}
 	return write, read
 }
+
+// Right is what a user can do on an SMB share.
+type Right struct {
+	User  string `json:"user"`
+	Write bool   `json:"write"`
+	// From lists the entries that give this right: the user's name, and groups with their mark.
+	From []string `json:"from"`
+}
+
+// RightsOf returns the effective right of each user who has access.
+func (c *Config) RightsOf(a SMBAccess) (list []Right) {
+	resolved := c.Resolve(a)
+	for _, user := range slices.Sorted(slices.Values(resolved.Users())) {
+		r, entries := Right{User: user, Write: slices.Contains(resolved.Write, user)}, a.Read
+		if r.Write {
+			entries = a.Write
+		}
+		for _, entry := range entries {
+			if slices.Contains(c.Resolve(SMBAccess{Write: []string{entry}}).Write, user) {
+				r.From = append(r.From, entry)
+			}
+		}
+		list = append(list, r)
+	}
+	return list
+}

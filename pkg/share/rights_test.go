@@ -3,6 +3,7 @@ package share
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"testing"
@@ -126,4 +127,12 @@ func FuzzRestore(f *testing.F) {
 			t.Errorf("an invalid share was accepted: %+v", c)
 		}
 	})
+}
+
+func TestRightsOfResolvesGroups(t *testing.T) {
+	c := Config{Groups: []UserGroup{{Name: "family", Members: []string{"ann", "bob"}}}}
+	got := fmt.Sprint(c.RightsOf(SMBAccess{Write: []string{"@family", "bob"}, Read: []string{"ann", "eve"}}))
+	if want := "[{ann true [@family]} {bob true [@family bob]} {eve false [eve]}]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
 }

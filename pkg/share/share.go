@@ -157,10 +157,11 @@ func (s Share) check() error {
 	case slices.ContainsFunc(s.Volume.Earlier, func(name string) bool { return !subvolume.MatchString(name) }):
 		return fault.New(fault.Invalid, "%q are not the names of subvolumes", s.Volume.Earlier)
 	case s.NFS != nil && (len(s.NFS.Allow) == 0 || slices.ContainsFunc(s.NFS.Allow, func(p netip.Prefix) bool { return !p.IsValid() })):
-		return fault.New(fault.Invalid, "an NFS share needs the networks that may use it, such as --allow 192.168.1.0/24")
+		return fault.Advise(fault.New(fault.Invalid, "an NFS share needs the networks that may use it"), "networks",
+			", such as --allow 192.168.1.0/24")
 	case s.SMB != nil && s.NFS != nil && len(s.SMB.Write) > 0 && !s.NFS.ReadOnly:
-		return fault.New(fault.Invalid, "only one protocol may write to share %s, because SMB and NFS do not see each other's locks: "+
-			"use --nfs with --read-only, or --smb with --read instead of --write", s.Name)
+		err := fault.New(fault.Invalid, "only one protocol may write to share %s, because SMB and NFS do not see each other's locks", s.Name)
+		return fault.Advise(err, "one-writer", ": use --nfs with --read-only, or --smb with --read instead of --write")
 	}
 	return CheckName(s.Name)
 }

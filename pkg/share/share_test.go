@@ -29,7 +29,7 @@ func TestWrongSharesAreRefused(t *testing.T) {
 		"no guests":          func(s *Share) { s.SMB.Write = nil },
 		"share user add bob": func(s *Share) { s.SMB.Read = []string{"bob"} },
 		"both":               func(s *Share) { s.SMB.Read = s.SMB.Write },
-		"--time-machine":     func(s *Share) { s.SMB = &SMBAccess{Read: s.SMB.Write, TimeMachine: true} },
+		"Time Machine":       func(s *Share) { s.SMB = &SMBAccess{Read: s.SMB.Write, TimeMachine: true} },
 		"--allow":            func(s *Share) { s.NFS = &NFSAccess{ReadOnly: true} },
 		"only one protocol":  func(s *Share) { s.SMB, s.NFS = nil, &NFSAccess{Allow: network} },
 		"already shared":     func(s *Share) { s.Name = "other" },

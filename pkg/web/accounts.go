@@ -3,9 +3,7 @@ package web
 import (
 	"context"
 	"crypto/rand"
-	"encoding/base64"
 	"errors"
-	"html/template"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -57,6 +55,8 @@ func (s *Server) logInByPassword(r *http.Request, v *view) (claims, *refusedLogi
 	switch {
 	case errors.Is(err, fault.Exhausted):
 		return claims{}, &refusedLogin{status: http.StatusTooManyRequests, reason: "login.locked"}
+	case errors.Is(err, fault.Exists):
+		return claims{}, &refusedLogin{status: http.StatusForbidden, reason: "login.used-code"}
 	case errors.Is(err, fault.Denied) || err == nil && (result.Account == nil || result.Account.Stamp == ""):
 		return claims{}, &refusedLogin{status: http.StatusForbidden, reason: "login.wrong"}
 	case err != nil:
@@ -67,6 +67,10 @@ func (s *Server) logInByPassword(r *http.Request, v *view) (claims, *refusedLogi
 		session = claims{User: User{result.Account.Name, result.Account.Role, SessionLife}, ID: rand.Text()[:16], Stamp: result.Account.Stamp}
 	}
 	session.FullUntil = s.Now().Add(SessionLife).UnixMilli()
+	if result.Enrolment != nil { // a recovery code leads to a new second factor
+		s.enrolments.keep(session, *result.Enrolment, s.Now())
+		v.Query.Set("back", "account")
+	}
 	return session, nil
 }
 
@@ -132,10 +136,4 @@ func (v *view) PasswordURL() string {
 		return ""
 	}
 	return link(loginPage, "back", v.Here())
-}
-
-// QRCode returns the picture for an authenticator app as a URL.
-func (v *view) QRCode() template.URL {
-	png, _ := base64.StdEncoding.DecodeString(v.Outcome.Enrolment.QRCode.Reveal())         // the secret is shown as text too
-	return template.URL("data:image/png;base64," + base64.StdEncoding.EncodeToString(png)) //nolint:gosec // it has only base64 after the type
 }

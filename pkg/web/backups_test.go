@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/share"
 	"github.com/holdfast-storage/holdfast/pkg/share/shareapi"
@@ -22,7 +23,12 @@ func protectedCluster(t testing.TB) model.Overview {
 		{Volume: "photos", Type: "cephfs", Target: "usb", Backups: "daily=30", LastBackup: last, LastTest: last.Add(time.Minute)},
 		{Volume: hostileName, Type: "rbd", Target: "usb", Late: true},
 	}
-	o.BackupTargets = []model.BackupTarget{{Name: "usb", Location: "/mnt/usb/holdfast"}}
+	o.BackupTargets = []model.BackupTarget{{Name: "usb", Location: "/mnt/usb/holdfast", Free: new(storage.TiB)}}
+	o.MirrorPeers = []statusapi.MirrorPeer{{Name: "attic", Link: "connected"}}
+	o.Mirrors = []statusapi.Mirror{
+		{Volume: "ledger", Type: "rbd", Peer: "attic", Role: statusapi.MirrorPrimary, Complete: last},
+		{Volume: "scans", Type: "cephfs", Peer: "attic", Role: statusapi.MirrorCopy, Complete: last, Snapshot: "s1", Late: true},
+	}
 	o.Jobs = []model.Job{
 		{
 			ID: "j1", Verb: model.BackUp, Args: []string{"photos",
@@ -40,6 +46,7 @@ func protectedCluster(t testing.TB) model.Overview {
 		{Name: "bob", Role: Viewer, Stamp: "b1", TOTP: true, RecoveryCodes: 9}}
 	o.Storage.Shares = []model.Share{{Host: "192.168.1.50", Endpoint: shareapi.Endpoint{
 		Name: "photos", Volume: "photos", Protocol: share.SMB, SMB: &share.SMBAccess{Write: []string{"ann"}},
+		Rights: []share.Right{{User: "ann", Write: true, From: []string{"ann", "@family"}}},
 		Status: share.Status{State: share.Available, Clients: []string{"ann@192.168.1.7"}},
 	}}}
 	return o
@@ -74,7 +81,7 @@ func TestOnlyScheduledBackupsAreGreen(t *testing.T) {
 func TestThePagesShowBackups(t *testing.T) {
 	e := example{name: "protected", Overview: protectedCluster(t)}
 	s := newSite(t, e)
-	cookie := s.logIn(Viewer)
+	cookie := s.logIn(Admin)
 	wantResponse(t, s.request("backups", nil, "Cookie", cookie), http.StatusOK, "Backed up", "Overdue", "2027-01-05 03:01")
 	wantResponse(t, s.request(e.urls()["volume"], nil, "Cookie", cookie), http.StatusOK, "Failed", "its disk is mounted", "2027-01-05 03:00")
 }
@@ -111,7 +118,7 @@ func TestDoubtfulBackupsNeedAttention(t *testing.T) {
 		o := protectedCluster(t)
 		change(&o)
 		s := newSite(t, example{Overview: o})
-		cookie := s.logIn(Viewer)
+		cookie := s.logIn(Admin)
 		wantResponse(t, s.request("./", nil, "Cookie", cookie), http.StatusOK, "1 volume need attention", "!on schedule")
 		wantResponse(t, s.request("volume?id=v2", nil, "Cookie", cookie), http.StatusOK, reason, "!Backed up")
 	}

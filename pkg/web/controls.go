@@ -38,6 +38,7 @@ func controls() []control {
 		{"share user password", "shares", "verb.set-share-password", 0}, {"share user list", "shares", "share.users", 0},
 		{"bucket user create", "buckets", "verb.add-bucket-user", 0}, {"bucket user rotate", "buckets", "verb.rotate-bucket-key", 1},
 		{"bucket delete", "buckets", "verb.delete-bucket", 1}, {"bucket list", "buckets", "", 0},
+		{"nodes maintenance", "cluster", "maintenance.title", 1},
 		{"notify add", "settings", "notify.add", 0}, {"notify test", "settings", "verb.test-target", 0},
 	}
 }
@@ -54,8 +55,8 @@ func controlFor(command, message string) (control, bool) {
 		rest, isThis := strings.CutPrefix(match[1]+" ", c.command+" ")
 		words := strings.Fields(rest)
 		needsShell := slices.ContainsFunc(words, func(word string) bool {
-			return strings.HasPrefix(word, "-") && !slices.Contains([]string{"--yes", "--to", "--size", "--token", "--backups", "--write", "-w"},
-				word)
+			return strings.HasPrefix(word, "-") &&
+				!slices.Contains([]string{"--yes", "--to", "--size", "--token", "--backups", "--write", "-w", "--end"}, word)
 		})
 		// The page unmounts only its own mounts.
 		needsShell = needsShell || c.command == "volume umount" && !strings.Contains(message, model.MountRoot+"/")

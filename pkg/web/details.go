@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/web/model"
 )
@@ -58,6 +59,9 @@ func (v *view) query() model.Query {
 	if v.Page == "backups" && v.CanManage() {
 		q.Topic = model.TopicUSBDisks
 	}
+	if v.Page == "settings" && v.CanManage() && q.Name != "" {
+		q.Topic = model.TopicTarget
+	}
 	if q.Topic == model.TopicLoss {
 		q.Action = model.Action{
 			Verb: model.Verb(v.Query.Get("verb")), Volume: v.Query.Get("id"), Name: q.Name, KeyID: v.Query.Get("key-id"), From: q.From,
@@ -76,12 +80,21 @@ func (s *Server) readDetails(ctx context.Context, v *view) bool {
 	case q.Topic == model.TopicLoss && !q.Action.Verb.Destroys():
 		v.Unread = v.language.text("missing.text")
 	default:
-		var err error
-		if v.Details, err = s.Backend.Read(ctx, q); err != nil {
-			v.Details, v.Unread = model.Details{}, err.Error()
+		switch read := s.reads.await(ctx, s.Backend, v.Session.ID, q); {
+		case read == nil:
+			v.Pending, v.Unread = q.Topic, v.language.textOr("pending."+string(q.Topic), v.language.text("pending.other"))
+		case read.err != nil:
+			v.Unread, v.UnreadSteps = v.language.separateSteps(read.err.Error(), fault.StepsOf(read.err))
+		default:
+			v.Details = read.details
 		}
 	}
 	return true
+}
+
+// ReloadsItself reports whether the page waits for its details, and a reload loses neither input nor a secret.
+func (v *view) ReloadsItself() bool {
+	return v.Pending != "" && v.Pending != model.TopicUSBDisks && v.Pending != model.TopicTarget && !v.Outcome.HasSecret()
 }
 
 // download serves a topic's file. If that fails at once, it shows the reason on the view's page.

@@ -36,6 +36,8 @@ func exampleDetails(crowded bool) model.Details {
 		Log:        model.Log{Name: "holdfastd.log"},
 		Graphs:     []model.Graph{{Period: "hour", Step: time.Minute, Steps: 60}},
 	}
+	d.ShareGroups = []shareapi.Group{{UserGroup: share.UserGroup{Name: "family", Members: []string{"ann"}}}}
+	d.Target = &model.Server{Kind: "mail", Address: "smtp.example.org:587", From: "nas@example.org", To: []string{"me@example.org"}}
 	addExampleDevices(&d)
 	for i := range count {
 		d.Store.Buckets = append(d.Store.Buckets, model.Bucket{Name: fmt.Sprint("holidays-", i), Owner: "photos", Size: 12 << 30,
@@ -75,6 +77,7 @@ func addExampleDevices(d *model.Details) {
 
 func (s *site) Read(_ context.Context, q model.Query) (model.Details, error) {
 	s.change(func() { s.queries = append(s.queries, q) })
+	time.Sleep(s.readTime)
 	if s.example.lost || s.example.Absent {
 		return model.Details{}, errLost
 	}
@@ -155,7 +158,7 @@ func TestARefusedFormDoesNotRepeatItsSecrets(t *testing.T) {
 	s := fineSite(t)
 	s.refusal = errors.New("it was refused")
 	for page, form := range map[string]string{
-		"settings": "verb=add-target&kind=webhook&address=https://SECRET&key=SECRET",
+		"settings": "verb=add-target&kind=webhook&key=SECRET",
 		"backups":  "verb=add-backup-target&kind=s3&key=SECRET&password=SECRET",
 		"shares":   "verb=add-share-user&password=SECRET&repeated=SECRET",
 	} {

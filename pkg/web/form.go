@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/url"
 
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
@@ -27,6 +28,17 @@ func (v *view) NewForm(verb, kind string) form {
 	return f
 }
 
+// WasSent reports whether the form has the user's values.
+func (f form) WasSent() bool { return f.values != nil }
+
+// QuestionFields returns the values with which a form is sent again, once the user has accepted its warnings.
+func (v *view) QuestionFields() url.Values {
+	values := maps.Clone(v.Form)
+	values.Del("verb")
+	values.Set("confirmation", v.Question.Unconfirmed)
+	return values
+}
+
 // Seen returns the value of the field seenField. A refused form keeps it, unless the refusal has shown the present settings.
 func (f form) Seen(shown model.Settings) string {
 	if f.changed != nil {
@@ -34,9 +46,6 @@ func (f form) Seen(shown model.Settings) string {
 	}
 	return cmp.Or(f.values.Get(seenField), encodeSettings(shown))
 }
-
-// OffersForce reports whether the form was refused for something that the user can accept.
-func (f form) OffersForce() bool { return f.Error != "" && f.changed == nil }
 
 // field is an input with its label, which is a key of the catalogue.
 type field struct {
@@ -53,23 +62,26 @@ func (f form) Value(name string, initial any) string {
 	return fmt.Sprint(initial)
 }
 
-// Input returns a field. A secret is never sent back to the browser; that includes the URL of a webhook.
+// Input returns a field. A password or a code is never sent back to the browser.
 func (f form) Input(inputType, name, label string, initial any) field {
 	shown := field{Type: inputType, Name: name, Label: label}
-	if inputType != "password" && inputType != "url" && name != "code" {
+	if inputType != "password" && name != "code" {
 		shown.Value = f.Value(name, initial)
 	}
 	return shown
 }
 
 func (f form) Text(name, label, example string) field {
-	shown := f.Input("text", name, label, "")
-	shown.Example = example
-	return shown
+	return f.Input("text", name, label, "").Like(example)
 }
 
 func (f form) Checkbox(name, label string, initial bool) field {
 	return field{Name: name, Label: label, Checked: f.values.Has(name) || f.values == nil && initial}
+}
+
+func (f field) Like(example string) field {
+	f.Example = example
+	return f
 }
 
 func (f field) Optional() field {

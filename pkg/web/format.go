@@ -17,7 +17,7 @@ func (l *language) functions() template.FuncMap {
 		"t": l.text, "tOr": l.textOr, "duration": l.duration, "time": timeElement, "link": link, "join": strings.Join,
 		"prose": l.prose, "verbatim": verbatim, "plurals": correctPlurals,
 		"percent": percent, "add": func(a, b int) int { return a + b }, "tone": func(tone, word string) badge { return badge{tone, word} },
-		"list": func(items ...any) []any { return items }, "base": path.Base, "hasPrefix": strings.HasPrefix,
+		"list": func(items ...any) []any { return items }, "base": path.Base, "codesFile": codesFile, "hasPrefix": strings.HasPrefix,
 	}
 }
 

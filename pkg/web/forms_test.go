@@ -94,7 +94,7 @@ func TestAnOutdatedFormShowsTheDifferenceAndKeepsItsInput(t *testing.T) {
 		t.Errorf("the backend got %+v", a)
 	}
 	wantResponse(t, b.open(page, "verb=set-schedule&snapshots-hourly=12&snapshots-daily="), http.StatusUnprocessableEntity, "every field")
-	for target, form := range map[string]string{"share?name=photos": "NFS", "shares": "group-", "accounts?name=bob": "set-role",
+	for target, form := range map[string]string{"share?name=photos": "NFS", "shares": "group-family", "accounts?name=bob": "set-role",
 		page: "presets"} {
 		seenIn(t, b.open(target, ""), form)
 	}
@@ -184,9 +184,9 @@ func TestLinksSurviveARollbackAndZeroIsAFigure(t *testing.T) {
 	b := newSite(t, example{Overview: o}).newVisitor()
 	b.useLink()
 	wantResponse(t, b.open("storage", ""), http.StatusOK, `href="volume?id=docs.1"`, "<td>0 B</td>")
-	wantResponse(t, b.open("volume?id=docs.1", ""), http.StatusOK, "0 B of 1 GiB used", `name="volume" value="after"`)
+	wantResponse(t, b.open("volume?id=docs.1", ""), http.StatusOK, "0 B of 1 GiB used", `name="volume" value="docs.1"`)
 	b.open("files?snapshot=s", "verb=restore-files&volume=docs.1")
-	if len(b.actions) != 1 || b.actions[0].Volume != "after" {
+	if len(b.actions) != 1 || b.actions[0].Volume != "docs.1" {
 		t.Errorf("a restore into the volume became %+v", b.actions)
 	}
 }

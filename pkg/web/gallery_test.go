@@ -23,7 +23,7 @@ var (
 const sampled = `^failing-((start|disks|cluster|settings)-en-light-1280|(start|storage|disk)-ko-dark-360)$|^proposed-plan-en-dark-360$|` +
 	`^fine-((what-if|login)-en-dark-1280|(free-disk|volume|events|help)-en-light-360)$|` +
 	`^protected-(shares?|backups|backup-list|files|confirm|logs|graphs|volume)-en-light-360$|^dead-(start|disk)-en-light-360$|` +
-	`^protected-(accounts?|login|bucket-keys|versions|volume-(schedule|manage))-en-light-360$`
+	`^protected-(accounts?|login|bucket-keys|target|versions|volume-(schedule|manage))-en-light-360$`
 
 // eachPicture shows every selected combination of state, page, language, colour scheme and width.
 func eachPicture(t *testing.T, selected string, visit func(b *browser.Browser, name string)) {

@@ -61,7 +61,11 @@ func (c *regionCache) get(v *view) (template.HTML, error) {
 	if html, cached := c.regions[key]; cached {
 		return html, nil
 	}
-	html, err := v.execute("region")
+	shown := *v
+	if v.Session.Role != Admin {
+		shown.state = &state{Overview: v.ForViewers(), Asked: v.Asked, Received: v.Received, Lost: v.Lost}
+	}
+	html, err := shown.execute("region")
 	if err == nil {
 		c.regions[key] = html
 	}

@@ -70,8 +70,15 @@ func TestBothLanguagesHaveTheSameTextsAndATitleForEachHealthCode(t *testing.T) {
 		}
 		return arguments
 	}
-	texts := read(english)
-	if diff := cmp.Diff(texts, read(korean)); diff != "" {
+	texts, translated := read(english), read(korean)
+	for _, code := range codes.All() { // in English, most checks have their own advice
+		key := "advice." + string(code)
+		if _, exists := translated[key]; !exists {
+			t.Errorf("add the text %s to ko.json", key)
+		}
+		texts[key] = translated[key]
+	}
+	if diff := cmp.Diff(texts, translated); diff != "" {
 		t.Errorf("keys or arguments differ (-en +ko):\n%s", diff)
 	}
 	for _, code := range codes.All() {

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"maps"
+	"net/mail"
 	"net/url"
 	"slices"
 	"strconv"
@@ -75,6 +76,21 @@ func splitList(text string) []string {
 	return slices.Collect(strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")))
 }
 
+// splitRecipients leaves a malformed list in one piece, so that the backend names it in its refusal.
+func splitRecipients(text string) (list []string) {
+	addresses, err := mail.ParseAddressList(text)
+	if err != nil {
+		return []string{text}
+	}
+	for _, a := range addresses {
+		if a.Name != "" {
+			a.Address = strconv.Quote(a.Name) + " <" + a.Address + ">"
+		}
+		list = append(list, a.Address)
+	}
+	return list
+}
+
 // parseManagement reads the fields about backups, shares and machines. The place is in the page's URL, because a hidden field would change
 // the line breaks in a path, and the bytes that are not UTF-8.
 func (v *view) parseManagement(a *model.Action, form url.Values) error {
@@ -104,17 +120,14 @@ func (v *view) parseManagement(a *model.Action, form url.Values) error {
 		if a.Paths, err = v.selectedPaths(form); err == nil && a.Volume == "" {
 			err = errors.New(v.language.text("error.volume"))
 		}
-		if into := v.findVolume(a.Volume); into != nil { // a restore only adds a folder, so it may follow the volume through a rollback
-			a.Volume = into.ID
-		}
 		return err
-	case model.AddBackupTarget, model.AddTarget:
+	case model.AddBackupTarget, model.AddTarget, model.ChangeTarget:
 		a.Server = model.Server{
 			Kind: cmp.Or(text("type"), text("kind")), Address: model.Secret(text("address")), Login: text("login"),
-			Key: model.Secret(form.Get("key")), Region: text("region"), From: text("from"), To: splitList(text("to")),
+			Key: model.Secret(form.Get("key")), Region: text("region"), From: text("from"), To: splitRecipients(text("to")),
 			Unencrypted: form.Has("unencrypted"),
 		}
-	case model.AddShare, model.ChangeShare, model.RemoveShare, model.SetShareGroup:
+	case model.AddShare, model.ChangeShare, model.RemoveShare, model.AddShareGroup, model.SetShareGroup:
 		a.Share = accessOf(form)
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/web/model"
 )
 
@@ -14,6 +15,7 @@ import (
 type refusal struct {
 	Text, Headline string
 	Changes        []change
+	Steps          []nextStep
 }
 
 // change is a setting that differs from what the form had shown.
@@ -24,7 +26,7 @@ func (v *view) Refusal() refusal {
 	if v.Error == "" {
 		return refusal{}
 	}
-	r, seen := refusal{Text: v.Error, Headline: v.feedback.Headline}, decodeSettings(v.Form.Get(seenField))
+	r, seen := refusal{Text: v.Error, Headline: v.feedback.Headline, Steps: v.feedback.Steps}, decodeSettings(v.Form.Get(seenField))
 	for _, name := range slices.Sorted(maps.Keys(v.Changed)) {
 		if seen[name] != v.Changed[name] {
 			r.Changes = append(r.Changes,
@@ -70,21 +72,29 @@ func decodeSettings(text string) (settings model.Settings) {
 
 // explain sets the reason why the backend has refused an action.
 func (v *view) explain(verb model.Verb, err error) {
-	v.Error = err.Error()
-	for flag, label := range flagsOf(verb) {
-		v.Error = strings.NewReplacer("`"+flag+"`", "“"+v.language.text(label)+"”", flag, "“"+v.language.text(label)+"”").Replace(v.Error)
-	}
+	v.Error, v.feedback.Steps = v.language.separateSteps(err.Error(), fault.StepsOf(err))
 	v.feedback.Headline = v.language.headline(verb, model.ClassOf(err))
 }
 
-// flagsOf returns the labels of a form's fields, by the flags that the messages of its command name.
-func flagsOf(verb model.Verb) map[string]string {
-	return map[model.Verb]map[string]string{
-		model.RemoveShare:     {"--force": "share.force"},
-		model.AddShare:        {"--size": "share.size"},
-		model.AddBackupTarget: {"--password-file": "backup.password"},
-		model.AddTarget:       {"--allow-http": "notify.webhook.unencrypted"},
-	}[verb]
+// nextStep is a fault.Step in the user's language, with a link if its control is on another page.
+type nextStep struct{ Text, URL, Label string }
+
+// separateSteps takes the command line's advice out of a message, and returns the page's own.
+func (l *language) separateSteps(message string, steps []fault.Step) (_ string, shown []nextStep) {
+	pageOf := map[string]string{"end-schedule": "storage", "other-backup": "backups", "restore-files": "backups", "force-promotion": "backups"}
+	for _, step := range steps {
+		next := nextStep{Text: l.textOr("remedy."+step.Remedy, "")}
+		if page := pageOf[step.Remedy]; page != "" {
+			next.URL, next.Label = link(page), l.text("page."+page)
+		}
+		if next.Text != "" && step.Remedy != fault.CommandLine {
+			message = strings.ReplaceAll(message, step.Text, "")
+		}
+		if next.Text != "" && !slices.Contains(shown, next) {
+			shown = append(shown, next)
+		}
+	}
+	return message, shown
 }
 
 // headline describes a class of errors. It is "" in English, which is the language of the errors themselves.

@@ -23,6 +23,7 @@ type feedback struct {
 	Error, Notice string
 	// Headline is the reason in the user's language, if the Error is from the backend and that language is not English.
 	Headline string
+	Steps    []nextStep
 	// Changed has the present settings, if the form was refused because it had shown other ones.
 	Changed model.Settings
 	// Unconfirmed is the size to which a volume was not grown, because the user must confirm it first.

@@ -21,15 +21,16 @@ type site struct {
 	t          testing.TB
 	disconnect func() // set by listen
 
-	mu      sync.Mutex
-	example example
-	calls   int
-	actions []model.Action
-	queries []model.Query
-	refusal error
-	result  model.Result
-	secret  string
-	ahead   time.Duration
+	mu       sync.Mutex
+	example  example
+	calls    int
+	actions  []model.Action
+	queries  []model.Query
+	refusal  error
+	result   model.Result
+	secret   string
+	ahead    time.Duration
+	readTime time.Duration
 }
 
 func newSite(t testing.TB, e example, configure ...func(*Config)) *site {

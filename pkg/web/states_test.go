@@ -260,6 +260,7 @@ func (e example) urls() map[string]string {
 		all["volume-"+tab] = link("volume", "id", "v2", "tab", tab)
 	}
 	all["accounts"], all["bucket-keys"] = link("accounts", "name", "bob"), link("buckets", "user", "photos")
+	all["target"] = link("settings", "name", "admins")
 	all["share-user"] = link("shares", "user", "ann", "edit", "set-share-password")
 	all["share"], all["confirm"] = link("share", "name", "photos"), link("confirm", "verb", "delete-volume", "id", "v1")
 	all["files"], all["backup-list"] = link("files", "snapshot", "s1"), link("backup-list", "target", "usb")

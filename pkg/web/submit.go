@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -40,8 +41,11 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, v *view) {
 		result = s.act(ctx, v, action)
 	}
 	v.state = s.feed.within(r.Context(), 0)
+	s.reads.forget(v.Session.ID)
 	if v.Error != "" {
 		s.Log.Warn("action failed", "verb", action.Verb, logging.KeyName, action.User, logging.KeyError, v.Error)
+	}
+	if v.Error != "" || v.Question.Unconfirmed != "" {
 		v.Form = r.PostForm
 		s.reply(w, r, status, v, v.Here())
 		return
@@ -53,7 +57,7 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, v *view) {
 	s.confirm(w, r, v, action, result)
 }
 
-// act sets the view's Error unless the backend has performed the action.
+// act sets the view's Error or Question unless the backend has performed the action.
 func (s *Server) act(ctx context.Context, v *view, action model.Action) model.Result {
 	result, err := s.Backend.Act(ctx, action)
 	switch {
@@ -62,7 +66,9 @@ func (s *Server) act(ctx context.Context, v *view, action model.Action) model.Re
 	case result.Changed != nil:
 		v.Changed, v.Error = result.Changed, v.language.text("error.changed")
 	case result.Unconfirmed != "":
-		v.Question, v.Error = result, v.language.text("error.unconfirmed")
+		v.Question = result
+	case result.Enrolment != nil:
+		s.enrolments.keep(v.Session, *result.Enrolment, s.Now())
 	}
 	return result
 }
@@ -98,6 +104,9 @@ func (v *view) nextPage(a model.Action, result model.Result) (notice, target str
 		notice += "-" + result.Located
 	case result.Started:
 		notice = "started"
+	case a.Verb == model.TestTarget &&
+		slices.ContainsFunc(v.Targets, func(t model.Target) bool { return t.Name == a.Name && t.IsHeartbeat() }):
+		notice = "test-heartbeat"
 	case a.Verb == model.CancelJob && !a.Stop:
 		notice = "dismiss-job"
 	}
@@ -106,6 +115,8 @@ func (v *view) nextPage(a model.Action, result model.Result) (notice, target str
 		return notice, "storage"
 	case model.DeleteBackup, model.RemoveBackupTarget, model.RestoreFiles, model.PromoteMirror, model.ForceMirror:
 		return notice, "backups"
+	case model.ChangeTarget:
+		return notice, "settings"
 	case model.AddShare:
 		return notice, link("share", "name", a.Name)
 	case model.RemoveShare, model.SetSharePassword, model.RemoveShareUser:

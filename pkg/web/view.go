@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"html/template"
@@ -55,8 +56,11 @@ type view struct {
 	// Expired is set if the URL names feedback that is no longer stored.
 	Expired bool
 	// Details has the data of details.go, or Unread explains why it is missing.
-	Details model.Details
-	Unread  string
+	Details     model.Details
+	Unread      string
+	UnreadSteps []nextStep
+	// Pending is the topic of details that are still being read.
+	Pending model.Topic
 }
 
 func (s *Server) newView(r *http.Request, page string, session claims) *view {
@@ -137,6 +141,9 @@ func (s *Server) showPage(w http.ResponseWriter, r *http.Request, v *view) {
 	if !s.readDetails(r.Context(), v) {
 		status = http.StatusForbidden
 	}
+	if v.ReloadsItself() {
+		w.Header().Set("Refresh", "1")
+	}
 	s.render(w, status, v)
 }
 
@@ -157,6 +164,21 @@ func (s *Server) render(w http.ResponseWriter, status int, v *view) {
 	w.WriteHeader(status)
 	_, _ = io.WriteString(w, string(html)) //nolint:gosec // html/template has escaped it; fails only if the browser has disconnected
 }
+
+// showMissing has absolute links, because the path may have any depth.
+func (s *Server) showMissing(w http.ResponseWriter, r *http.Request) {
+	html, err := s.newView(r, startPage, claims{}).execute("missing-page")
+	if err != nil {
+		s.fail(w, err)
+		return
+	}
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.WriteHeader(http.StatusNotFound)
+	_, _ = io.WriteString(w, string(html)) //nolint:gosec // as in render
+}
+
+// Root returns the absolute path of the start page.
+func (v *view) Root() string { return cmp.Or(v.server.public, &url.URL{Path: "/"}).Path }
 
 func (s *Server) fail(w http.ResponseWriter, err error) {
 	s.Log.Error("cannot render a page", logging.KeyError, err)

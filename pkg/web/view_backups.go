@@ -75,6 +75,8 @@ func (v *view) backupState(p statusapi.Protected) badge {
 		return badge{careful, "job.warnings"}
 	case p.RunningOn != "":
 		return badge{busy, "backup.running"}
+	case !p.EarlierBackup.IsZero():
+		return badge{careful, "backup.earlier"}
 	case p.LastBackup.IsZero():
 		return badge{careful, "backup.missing"}
 	case cmp.Or(p.Backups, noRule) == noRule:

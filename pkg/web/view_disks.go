@@ -18,7 +18,7 @@ type diskView struct {
 	Node  string
 	Title string // the user's name for the disk, or else the text on its label
 	Use   string
-	Kind  string // osd, stack, free or other
+	Kind  string // osd, stack, retired, free or other
 }
 
 // Settings returns the settings that the disk's form shows.
@@ -42,6 +42,8 @@ func (v *view) diskTone(n agentapi.Node, d agentapi.Disk) (tone, key string) {
 	switch {
 	case !n.SilentSince.IsZero():
 		return unknown, "disk.unknown"
+	case d.Retired:
+		return neutral, "disk.retired"
 	case d.Missing:
 		return bad, "disk.missing"
 	case d.Dead:
@@ -71,6 +73,8 @@ func (v *view) diskView(n agentapi.Node, d agentapi.Disk) diskView {
 			names = append(names, fmt.Sprintf("osd.%d", id))
 		}
 		shown.Kind, shown.Use = "osd", strings.Join(names, ", ")
+	case d.Retired:
+		shown.Kind, shown.Use = "retired", v.language.text("use.retired")
 	case d.Free():
 		shown.Kind, shown.Use = "free", v.language.text("use.free")
 	default:

@@ -114,7 +114,7 @@ func (v *view) VolumeChoices(first string, shareable bool) []model.Volume {
 	for _, x := range v.Storage.Volumes {
 		switch {
 		case shareable && (!x.Shared || shared[x.Name]):
-		case x.Name == first || x.ID == first:
+		case x.Name == first || x.HasID(first):
 			chosen = append(chosen, x)
 		default:
 			others = append(others, x)

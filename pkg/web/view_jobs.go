@@ -13,6 +13,7 @@ type jobRow struct {
 	// Name and Result are in the user's language, if the catalogue has them. Reason is like refusal.Headline.
 	Name, Result, Reason string
 	Language             string // of Name
+	Next                 []nextStep
 	Repetition           string // the URL that confirms a job again, if it destroys something
 }
 
@@ -46,6 +47,7 @@ func (v *view) JobRows() (rows jobRows) {
 
 func (v *view) jobRow(j model.Job) jobRow {
 	row := jobRow{Job: j, Badge: v.badge(v.jobState(j)), Name: j.Title, Language: english}
+	row.Error, row.Next = v.language.separateSteps(j.Error, j.Steps)
 	if j.Destroys {
 		name := ""
 		if j.Verb == model.DeleteBucket || j.Verb == model.PromoteMirror || j.Verb == model.ForceMirror {
@@ -102,5 +104,5 @@ func (v *view) jobState(j model.Job) (tone, key string) {
 func concerns(j model.Job, volume model.Volume) bool {
 	hasName := j.Verb == model.RestoreVolume && len(j.Args) > 1 && j.Args[1] == volume.Name ||
 		j.Verb == model.RollBack && cmp.Or(j.Args...) == volume.Name
-	return j.Volume == volume.ID || hasName && (j.Finished.IsZero() || !volume.Created.After(j.Finished))
+	return volume.HasID(j.Volume) || hasName && (j.Finished.IsZero() || !volume.Created.After(j.Finished))
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/layout"
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
@@ -119,6 +120,8 @@ func (p planView) Steps() listOf[stepView] {
 		switch {
 		case i < p.Status.Step:
 			shown.badge = p.view.badge(fine, "step.done")
+		case p.Over || p.Phase == executor.Ended:
+			shown.badge = p.view.badge(neutral, "step.not-run")
 		case i == p.Status.Step && p.Started():
 			shown.badge = p.badge
 		}
@@ -183,17 +186,21 @@ func (v *view) compare(before, after layout.Layout, node agentapi.Node, added []
 	return c
 }
 
-// CapacityBars returns bars for the capacity before and after a plan. They are used for plans that have no more specific diagram.
+// CapacityBars returns bars for the capacity before and after a plan that has no more specific diagram. For a plan that changes the whole
+// cluster's capacity, they show the free space, as the start page does.
 func (p planView) CapacityBars() []bar {
-	most := max(p.Body.Before, p.Body.After)
-	if most == 0 {
+	most, stored, key := max(p.Body.Before, p.Body.After), storage.Bytes(0), "plan.capacity."
+	if p.Over || p.Body.Before == 0 {
 		return nil
 	}
-	one := func(key string, size storage.Bytes) bar {
-		title := p.view.language.text(key) + ": " + size.Decimal()
-		return newBar(title, barPart{Class: "stored", Size: size}, barPart{Class: "none", Size: most - size})
+	if p.Node == "" || osd.IncludesBalancing(*p.Body) {
+		stored, key = min(p.view.Space().Stored, p.Body.Before, p.Body.After), "plan.free."
 	}
-	return []bar{one("plan.before", p.Body.Before), one("plan.after", p.Body.After)}
+	one := func(when string, size storage.Bytes) bar {
+		return newBar(p.view.language.text(key+when, size-stored), barPart{Class: "stored", Size: stored},
+			barPart{Class: "available", Size: size - stored}, barPart{Class: "none", Size: most - size})
+	}
+	return []bar{one("before", p.Body.Before), one("after", p.Body.After)}
 }
 
 func (v *view) plansWhere(is func(agentapi.PlanReport) bool, limit int) (list listOf[planView]) {

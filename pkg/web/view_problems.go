@@ -17,7 +17,7 @@ import (
 type problem struct {
 	health.Check
 	badge
-	Advice string     // a general next step in the user's language, or ""
+	Advice string     // a general next step in the user's language; in English, only where it says more than the check
 	Since  time.Time  // zero if no event records it
 	Disks  []diskView // the disks that the problem concerns, or the free disks that would help
 }

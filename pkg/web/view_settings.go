@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/web/model"
 )
 
 // certificateView describes the page's certificate.
@@ -32,3 +33,6 @@ func (v *view) Certificate() *certificateView {
 
 // SessionEnds returns when the user must log in again.
 func (v *view) SessionEnds() time.Time { return v.Session.issued().Add(v.Session.Life) }
+
+// NoServer returns the settings of a new target.
+func (*view) NoServer() model.Server { return model.Server{} }

@@ -83,17 +83,12 @@ func (v *view) ShareGrantees() (names []string) {
 	return names
 }
 
-// groupForm has the values of the form for one group, or for a new one.
-type groupForm struct{ share.UserGroup }
-
-func (g groupForm) Has(user string) bool { return slices.Contains(g.Members, user) }
-
-// ShareGroupForms lists the groups, and then a new one without a name.
-func (v *view) ShareGroupForms() (list []groupForm) {
-	for _, g := range v.Details.ShareGroups {
-		list = append(list, groupForm{g.UserGroup})
+// MemberFields returns a checkbox for each user, whose name is its label.
+func (v *view) MemberFields(f form, members []string) (list []field) {
+	for _, u := range v.Details.ShareUsers {
+		list = append(list, f.Checkbox(userPrefix+u.Name, u.Name, slices.Contains(members, u.Name)))
 	}
-	return append(list, groupForm{})
+	return list
 }
 
 func (s shareSettings) RightOf(user string) string {

@@ -149,7 +149,7 @@ func volumeRowBytes(x model.Volume) int {
 func (v *view) Volume() *model.Volume { return v.findVolume(v.Query.Get("id")) }
 
 func (v *view) findVolume(id string) *model.Volume {
-	if i := slices.IndexFunc(v.Storage.Volumes, func(x model.Volume) bool { return x.ID == id || x.LinkID() == id }); i >= 0 {
+	if i := slices.IndexFunc(v.Storage.Volumes, func(x model.Volume) bool { return x.HasID(id) }); i >= 0 {
 		return &v.Storage.Volumes[i]
 	}
 	return nil
@@ -168,7 +168,7 @@ func (*view) UnitOf(size storage.Bytes) string {
 
 // Snapshots lists the newest snapshots first, and those of backups last. On a volume's page, it lists only that volume's.
 func (v *view) Snapshots() listOf[model.Snapshot] {
-	list := slices.Clone(matching(v, v.Storage.Snapshots, func(s model.Snapshot) string { return s.Name + " " + s.Volume }))
+	list := slices.Clone(matching(v, v.Storage.Snapshots, func(s model.Snapshot) string { return s.Name + " " + s.Volume + s.FormerVolume }))
 	if of := v.Volume(); of != nil {
 		list = slices.DeleteFunc(list, func(s model.Snapshot) bool {
 			return s.Volume != of.Name && s.Volume != volumeTitle(*of) || s.ID != "" && s.Shared != of.Shared
@@ -179,7 +179,7 @@ func (v *view) Snapshots() listOf[model.Snapshot] {
 		return cmp.Or(rank[a.ForBackups]-rank[b.ForBackups], b.Created.Compare(a.Created))
 	})
 	return pageOf(v, "snapshots", list, listBytes/2, func(s model.Snapshot) int {
-		return max(listBytes/2/maxSnapshotRows, 350+100*rank[s.ForBackups]+3*len(url.QueryEscape(s.ID))+escapedLength(s.Name+s.Volume))
+		return max(listBytes/2/maxSnapshotRows, 350+100*rank[s.ForBackups]+3*len(url.QueryEscape(s.ID))+escapedLength(s.Name+s.Volume+s.FormerVolume))
 	})
 }
 

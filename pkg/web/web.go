@@ -53,16 +53,18 @@ type Config struct {
 // Server is the web page. It implements http.Handler.
 type Server struct {
 	Config
-	public    *url.URL
-	proxies   []netip.Prefix
-	languages map[string]*language
-	assets    map[string]asset
-	feed      *feed
-	logins    loginGuard
-	feedback  feedbackStore
-	streams   streamCounter
-	regions   regionCache
-	handler   http.Handler
+	public     *url.URL
+	proxies    []netip.Prefix
+	languages  map[string]*language
+	assets     map[string]asset
+	feed       *feed
+	logins     loginGuard
+	feedback   feedbackStore
+	enrolments enrolments
+	reads      pendingReads
+	streams    streamCounter
+	regions    regionCache
+	handler    http.Handler
 }
 
 // New creates a Server. It returns fault.Invalid if the URL or a proxy's address is malformed.
@@ -96,6 +98,7 @@ func New(c Config) (*Server, error) {
 	mux.HandleFunc("POST /logout", s.logout)
 	mux.HandleFunc("POST /preferences", s.setPreferences)
 	mux.HandleFunc("GET /static/{name}", s.serveAsset)
+	mux.HandleFunc("GET /", s.showMissing)
 	s.handler, err = s.guard(mux)
 	return s, err
 }

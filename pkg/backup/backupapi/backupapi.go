@@ -107,6 +107,8 @@ type Target struct {
 	Removable bool `json:"removable,omitempty"`
 	// AppendOnly is set in a list if the target refused deletions during its last backup.
 	AppendOnly bool `json:"append_only,omitempty"`
+	// Free is set in a list. It is the free space of a directory's disk when it was last used.
+	Free *storage.Bytes `json:"free_bytes,omitempty"`
 }
 
 // Access has what restic needs to open a target.

@@ -110,7 +110,7 @@ func (x *session) checkOnlyPrimary(ctx context.Context, m mirror, isForced bool)
 	}
 	other, err := (&job{session: x, m: m}).askPeer(ctx)
 	if err != nil {
-		return fault.New(fault.Unavailable, "%v. If that cluster is lost, %s", err, x.adviceOnForce())
+		return x.adviseForce(fault.New(fault.Unavailable, "%v", err), "If that cluster is lost")
 	}
 	if other.Role != "" && other.Role != standby {
 		return fault.New(fault.Busy, "%s has a primary too: this volume first becomes the copy, once no pod uses it", m.Peer)
@@ -147,18 +147,18 @@ func (x *session) checkPromotion(ctx context.Context, v view, m mirror, isForced
 			"volume %s is in use at %s: run `holdfast mirror release` there, unmount it, or stop its pods", m.Volume, m.Peer)
 	}
 	if errors.Is(err, fault.Unavailable) || errors.Is(err, fault.NotFound) || errors.Is(err, fault.Denied) {
-		return fault.New(fault.Unavailable, "%v. If that cluster is lost, %s", err, x.adviceOnForce())
+		return x.adviseForce(fault.New(fault.Unavailable, "%v", err), "If that cluster is lost")
 	}
 	return err
 }
 
 func (s *Service) errNoLongerMirrored(m mirror, advice string) error {
-	return fault.New(fault.Precondition, "peer %s no longer mirrors the volume%s. To use this copy as it is, %s", m.Peer, advice,
-		s.adviceOnForce())
+	err := fault.New(fault.Precondition, "peer %s no longer mirrors the volume%s", m.Peer, advice)
+	return s.adviseForce(err, "To use this copy as it is")
 }
 
-func (s *Service) adviceOnForce() string {
-	return s.advice("add --force", "create a VolumeRestore with spec.fromMirror.force")
+func (s *Service) adviseForce(err error, when string) error {
+	return fault.Advise(err, "force-promotion", ". %s, %s", when, s.advice("add --force", "create a VolumeRestore with spec.fromMirror.force"))
 }
 
 // beginPromotion does not hold the mirror's lease, because the peer's last transfer needs it. The new role interrupts any other transfer.
@@ -184,8 +184,8 @@ func (x *session) beginPromotion(ctx context.Context, v view, m mirror, isForced
 			return fault.New(fault.Aborted, "the volume's role has just changed: repeat the command")
 		}
 		if !isForced && (other.Role != standby || other.Newest != m.restorable().Key) {
-			return fault.New(fault.Precondition, "peer %s has another state of the volume, as a copy too: promote it there, or %s", m.Peer,
-				x.adviceOnForce())
+			return x.adviseForce(fault.New(fault.Precondition, "peer %s has another state of the volume, as a copy too: promote it there", m.Peer),
+				"To use this copy instead")
 		}
 		m.Role, m.Term = promoting, min(max(m.Term, other.Term), maxTerm-1)+1
 		if isForced {

@@ -186,7 +186,8 @@ func (x *session) applySettings(ctx context.Context, m mirror, request mirrorapi
 		if a.Passwords, err = x.passwords(ctx, m); err != nil {
 			return effects, err
 		}
-		if a.DryRun = request.DryRun; m.Former != nil && !a.AreOwn {
+		a.DryRun = request.DryRun
+		if m.Former != nil && !a.AreOwn {
 			a.Former = *m.Former
 		}
 		effects, err = x.Site.Apply(ctx, a)

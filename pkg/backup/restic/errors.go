@@ -22,6 +22,9 @@ var ErrWrongPassword = fault.New(fault.Denied, "the password does not open the r
 // of reach.
 var ErrDamaged = errors.New("damaged data")
 
+// ErrNoSpace is part of the error of a write to a full disk or beyond a quota.
+var ErrNoSpace = errors.New("out of space")
+
 // ErrAppendOnly is part of the error of a deletion that the server has refused.
 var ErrAppendOnly = errors.New("the server refuses deletions")
 
@@ -91,7 +94,7 @@ func classify(verb string, code int, stderr string) error {
 	case code == exitLocked || has("repository is already locked"):
 		return fault.New(fault.Busy, "restic %s: %s", verb, reason)
 	case has("no space left on device", "disk quota exceeded", "QuotaExceeded", "Insufficient Storage"):
-		return fault.New(fault.Exhausted, "restic %s: out of space: %s", verb, reason)
+		return fault.New(fault.Exhausted, "restic %s: %w: %s", verb, ErrNoSpace, reason)
 	case has("Access Denied", "AccessDenied", "SignatureDoesNotMatch", "InvalidAccessKeyId", "401 Unauthorized", "response (401)",
 		"request signature we calculated does not match", "you provided does not exist in our records"):
 		return fault.New(fault.Denied, "restic %s: the storage refuses access: %s", verb, reason)

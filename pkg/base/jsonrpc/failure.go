@@ -8,8 +8,9 @@ import (
 
 // Failure is the body of a response whose status is not 200.
 type Failure struct {
-	Class   string `json:"class"` // the name of an error class in package fault
-	Message string `json:"message"`
+	Class   string       `json:"class"` // the name of an error class in package fault
+	Message string       `json:"message"`
+	Steps   []fault.Step `json:"steps,omitempty"`
 }
 
 // classes are the error classes that a Failure can carry.
@@ -22,18 +23,18 @@ var classes = []error{
 func FailureOf(err error) Failure {
 	for _, class := range classes {
 		if errors.Is(err, class) {
-			return Failure{Class: class.Error(), Message: err.Error()}
+			return Failure{Class: class.Error(), Message: err.Error(), Steps: fault.StepsOf(err)}
 		}
 	}
-	return Failure{Message: err.Error()}
+	return Failure{Message: err.Error(), Steps: fault.StepsOf(err)}
 }
 
 // Err converts the Failure back to an error.
 func (f Failure) Err() error {
 	for _, class := range classes {
 		if class.Error() == f.Class {
-			return fault.New(class, "%s", f.Message)
+			return fault.WithSteps(fault.New(class, "%s", f.Message), f.Steps)
 		}
 	}
-	return errors.New(f.Message)
+	return fault.WithSteps(errors.New(f.Message), f.Steps)
 }

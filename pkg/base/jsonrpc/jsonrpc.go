@@ -25,17 +25,24 @@ const maxMessage = 4 << 20
 
 // failure is the body of a response with an error.
 type failure struct {
-	Code    codes.Code `json:"code"`
-	Message string     `json:"message"`
+	Code    codes.Code   `json:"code"`
+	Message string       `json:"message"`
+	Steps   []fault.Step `json:"steps,omitempty"`
 }
 
-func (f failure) err() error { return fault.FromStatus(status.Error(f.Code, f.Message)) }
+func newFailure(err error) *failure {
+	return &failure{fault.Code(err), err.Error(), fault.StepsOf(err)}
+}
+
+func (f failure) err() error {
+	return fault.WithSteps(fault.FromStatus(status.Error(f.Code, f.Message)), f.Steps)
+}
 
 // Fail sends an error.
 func Fail(w http.ResponseWriter, err error) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusConflict)
-	_ = json.NewEncoder(w).Encode(failure{fault.Code(err), err.Error()}) //nolint:errchkjson // fails only if the caller has disconnected
+	_ = json.NewEncoder(w).Encode(newFailure(err)) //nolint:errchkjson // fails only if the caller has disconnected
 }
 
 // None is the request or response of a call that has none.

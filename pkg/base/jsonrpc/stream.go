@@ -39,7 +39,7 @@ func (m Stream[Request, Response]) Handle(mux *http.ServeMux, serve func(context
 		response, err := serve(r.Context(), request, func(text string) { send(frame[Response]{Progress: text}) })
 		last := frame[Response]{Result: &response}
 		if err != nil {
-			last.Failure = &failure{fault.Code(err), err.Error()}
+			last.Failure = newFailure(err)
 		}
 		send(last)
 	})

@@ -133,9 +133,10 @@ func TestFilesystemsOfEachRelease(t *testing.T) {
 	}
 }
 
-func TestTheLoadHasTheClientsThroughput(t *testing.T) {
+func TestLoadHasStatesAndUsage(t *testing.T) {
 	recorded.Each(t, "waiting", func(t *testing.T, c recorded.Cluster) {
-		if l, err := commands.GetLoad(t.Context(), c); err != nil || l.WriteRate == 0 || l.Used == 0 || l.Total <= l.Used {
+		l, err := commands.GetLoad(t.Context(), c)
+		if err != nil || len(l.States) == 0 || l.States[0].Name == "" || l.Used == 0 || l.Total <= l.Used {
 			t.Errorf("%+v, %v", l, err)
 		}
 	})

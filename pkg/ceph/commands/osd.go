@@ -17,6 +17,43 @@ type OSDUsage struct {
 	KB          int64   `json:"kb"`
 	UsedKB      int64   `json:"kb_used"`
 	Utilization float64 `json:"utilization"` // in percent
+	Status      string  `json:"status"`      // "up", "down" or "destroyed"
+}
+
+// PoolShare is the data of one pool on one OSD, as that OSD has last reported it.
+type PoolShare struct {
+	Pool   int64 `json:"poolid"`
+	OSD    int   `json:"osd"`
+	Stored int64 `json:"data_stored"`
+}
+
+// PoolShares returns the figures from which Ceph computes the data of each pool.
+func PoolShares(ctx context.Context, c Conn) ([]PoolShare, error) {
+	dump, err := mgrJSON[struct {
+		Shares []PoolShare `json:"pool_statfs"`
+	}](ctx, c, "pg dump", args{"dumpcontents": []string{"osds"}})
+	return dump.Shares, err
+}
+
+// Traffic counts the KiB that clients have ever read and written in a pool.
+type Traffic struct {
+	Read    int64 `json:"num_read_kb"`
+	Written int64 `json:"num_write_kb"`
+}
+
+// PoolTraffic returns the counters by pool. They lack the PGs that have not reported to the manager.
+func PoolTraffic(ctx context.Context, c Conn) (map[int64]Traffic, error) {
+	dump, err := mgrJSON[struct {
+		Pools []struct {
+			ID  int64   `json:"poolid"`
+			Sum Traffic `json:"stat_sum"`
+		} `json:"pool_stats"`
+	}](ctx, c, "pg dump", args{"dumpcontents": []string{"pools"}})
+	all := map[int64]Traffic{}
+	for _, p := range dump.Pools {
+		all[p.ID] = p.Sum
+	}
+	return all, err
 }
 
 // OSDDF returns how full each OSD is, according to the manager.

@@ -143,10 +143,11 @@ func RepeerPG(ctx context.Context, c Conn, id string) error {
 	return mon(ctx, c, "pg repeer", args{"pgid": id})
 }
 
-// Load is the manager's summary of the last few seconds. Rates are per second, and Total is 0 until an OSD has reported.
+// Load is the manager's summary of the last few seconds. The rate is per second, and Total is 0 until an OSD has reported.
 type Load struct {
-	ReadRate     int64 `json:"read_bytes_sec"`
-	WriteRate    int64 `json:"write_bytes_sec"`
+	States []struct {
+		Name pgstate.State `json:"name"`
+	} `json:"num_pg_by_state"`
 	RecoveryRate int64 `json:"recovering_objects_per_sec"`
 	Used         int64 `json:"total_used_raw_bytes"`
 	Total        int64 `json:"total_bytes"`

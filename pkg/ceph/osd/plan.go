@@ -89,6 +89,8 @@ func (n *Node) NewPlan(ctx context.Context, r Request) (plan.Plan, error) {
 		if err := p.planWeight(ctx, &r, 0, d.Size); err != nil {
 			return plan.Plan{}, err
 		}
+	} else {
+		p.includeBalancing(ctx, r, d.Size)
 	}
 	p.add(Args{Prepare: &r}, d.ID)
 	return p.seal(ctx)
@@ -293,7 +295,7 @@ func (d *draft) forecast(ctx context.Context, id int) error {
 // recordOldDisk records what happens to the disk of the removed OSD.
 func (d *draft) recordOldDisk(ctx context.Context, r *Removal, token, want string) error {
 	if r.Disk == "" {
-		note := "no disk of this machine that answers carries it: nothing is wiped"
+		note := "the old disk is missing or does not respond, so the plan does not touch it"
 		if d.node.isInFile(r.ID) {
 			note = "the file that it was in is removed in the end"
 		}

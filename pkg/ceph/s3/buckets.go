@@ -79,13 +79,19 @@ func (s *Store) Bucket(ctx context.Context, name string) (Bucket, error) {
 }
 
 // bucketName matches the names that all S3 implementations accept.
-var bucketName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
+var (
+	bucketName  = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
+	numbersOnly = regexp.MustCompile(`^\d+\.\d+\.\d+\.\d+$`)
+)
 
 // CheckBucketName validates a bucket's name.
 func CheckBucketName(name string) error {
 	if !bucketName.MatchString(name) || strings.Contains(name, "..") {
 		return fault.New(fault.Invalid,
 			"%q is not a valid bucket name: want 3 to 63 lowercase letters, digits, dots and hyphens, with a letter or digit at both ends", name)
+	}
+	if numbersOnly.MatchString(name) || strings.Contains(name, ".-") || strings.Contains(name, "-.") {
+		return fault.New(fault.Invalid, "%q is not a valid bucket name: it must not look like an IP address, or have a hyphen beside a dot", name)
 	}
 	return nil
 }
@@ -192,7 +198,7 @@ func (s *Store) put(ctx context.Context, key Key, path string, header http.Heade
 	}
 	var said s3ErrorBody
 	_ = xml.Unmarshal(reply, &said) // without a body, the status is the message
-	text := strings.TrimSuffix(strings.Join([]string{response.Status, said.Code, said.Message}, " "), " ")
+	text := "the gateway has refused the request: " + cmp.Or(strings.TrimSpace(said.Code+" "+said.Message), response.Status)
 	switch response.StatusCode {
 	case http.StatusConflict:
 		return fault.New(fault.Exists, "%s", text)

@@ -109,6 +109,23 @@ type Store struct {
 	api    *admin.API
 }
 
+const readTimeout = 30 * time.Second
+
+// byMethod limits the wait for a stopped gateway. Only reads have the limit, because a deletion may take hours.
+type byMethod struct{ reads, others *http.Transport }
+
+func (t byMethod) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method == http.MethodGet {
+		return t.reads.RoundTrip(r)
+	}
+	return t.others.RoundTrip(r)
+}
+
+func (t byMethod) CloseIdleConnections() {
+	t.reads.CloseIdleConnections()
+	t.others.CloseIdleConnections()
+}
+
 // Open creates a client of a gateway.
 func Open(a Access) (*Store, error) {
 	dialer := &net.Dialer{Timeout: 5 * time.Second}
@@ -123,7 +140,9 @@ func Open(a Access) (*Store, error) {
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 	}
-	client := &http.Client{Transport: transport}
+	reads := transport.Clone()
+	reads.ResponseHeaderTimeout = readTimeout
+	client := &http.Client{Transport: byMethod{reads, transport}}
 	api, err := admin.New(a.Endpoint, a.Key.ID, a.Key.Secret.Reveal(), client)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "the S3 gateway's endpoint or credentials are incomplete: %w", err)

@@ -3,7 +3,7 @@ package survey
 import (
 	"context"
 
-	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
@@ -12,7 +12,7 @@ import (
 // This file reads the inputs of package placement from a running cluster.
 
 // ReadOSDs reads the OSD map.
-func ReadOSDs(ctx context.Context, c ceph.Cluster) (*osdmap.Map, error) {
+func ReadOSDs(ctx context.Context, c commands.Conn) (*osdmap.Map, error) {
 	dump, err := c.Mon(ctx, map[string]any{"prefix": "osd dump"}, nil)
 	if err != nil {
 		return nil, err
@@ -21,7 +21,7 @@ func ReadOSDs(ctx context.Context, c ceph.Cluster) (*osdmap.Map, error) {
 }
 
 // ReadMaps reads the OSD map and the CRUSH map; the rest of the cluster is left out.
-func ReadMaps(ctx context.Context, c ceph.Cluster) (p placement.Cluster, err error) {
+func ReadMaps(ctx context.Context, c commands.Conn) (p placement.Cluster, err error) {
 	if p.OSDs, err = ReadOSDs(ctx, c); err != nil {
 		return p, err
 	}
@@ -34,7 +34,7 @@ func ReadMaps(ctx context.Context, c ceph.Cluster) (p placement.Cluster, err err
 }
 
 // ReadPGs adds the sizes of the PGs and the usage of the OSDs' disks to a cluster.
-func ReadPGs(ctx context.Context, c ceph.Cluster, p *placement.Cluster) error {
+func ReadPGs(ctx context.Context, c commands.Conn, p *placement.Cluster) error {
 	dump, err := c.Mgr(ctx, map[string]any{"prefix": "pg dump"}, nil)
 	if err != nil {
 		return err

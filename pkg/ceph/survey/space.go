@@ -37,16 +37,33 @@ func (s *Space) Footprint(ctx context.Context, c ceph.Cluster, epoch int) (*plac
 	return f, nil
 }
 
-// SetAvailable replaces each pool's MAX AVAIL with the amount of data that the pool's OSDs can still accept. If the usage of one of those
-// OSDs is unknown, the amount is only an estimate, so SetAvailable keeps Ceph's figure if that is lower. It does nothing if the footprint
-// is nil.
-func SetAvailable(pools []ceph.PoolInfo, f *placement.Footprint, usage map[int]Usage) {
+// withoutDownOSDs corrects a pool's STORED. Ceph adds up the last reports of all OSDs, but divides by the copies that are up
+// (PGMapDigest::dump_object_stat_sum), so the figure doubles when one of two OSDs stops. PGs without any copy keep their last state.
+func withoutDownOSDs(p ceph.PoolInfo, usage map[int]Usage) storage.Bytes {
+	var up, all float64
+	for _, u := range usage {
+		all += float64(u.Stored[p.ID])
+		if !u.IsDown {
+			up += float64(u.Stored[p.ID])
+		}
+	}
+	if up == 0 {
+		return p.Stored
+	}
+	return storage.Bytes(float64(p.Stored) * max(up/all, 1/float64(max(p.Size, 1))))
+}
+
+// Correct corrects the figures of pools as Ceph has reported them. It replaces MAX AVAIL with the amount of data that the pool's OSDs can
+// still accept, unless the footprint is nil. If the usage of one of those OSDs is unknown, that amount is only an estimate, so Correct
+// keeps Ceph's figure if that is lower.
+func Correct(pools []ceph.PoolInfo, f *placement.Footprint, usage map[int]Usage) {
 	disks, stored := map[crush.ItemID]placement.Disk{}, map[int64]storage.Bytes{}
 	for id, u := range usage {
 		disks[crush.ItemID(id)] = u.Disk()
 	}
-	for _, p := range pools {
-		stored[p.ID] = p.Stored
+	for i, p := range pools {
+		pools[i].Stored = withoutDownOSDs(p, usage)
+		stored[p.ID] = pools[i].Stored
 	}
 	for i := range pools {
 		p := &pools[i]

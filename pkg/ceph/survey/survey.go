@@ -113,6 +113,9 @@ type Usage struct {
 	ID   int   `json:"id"`
 	KB   int64 `json:"kb"`
 	Used int64 `json:"kb_used"`
+	// Stored has the bytes of each pool. It is only read while some OSD IsDown.
+	Stored map[int64]int64 `json:"-"`
+	IsDown bool            `json:"-"`
 }
 
 // Of queries a running cluster and returns one observation of it.
@@ -176,9 +179,22 @@ func UsageOf(ctx context.Context, c ceph.Cluster) map[int]Usage {
 	if err != nil {
 		return nil
 	}
-	usage := map[int]Usage{}
+	usage, hasDown := map[int]Usage{}, false
 	for _, o := range osds {
-		usage[o.ID] = Usage{ID: o.ID, KB: o.KB, Used: o.UsedKB}
+		usage[o.ID] = Usage{ID: o.ID, KB: o.KB, Used: o.UsedKB, IsDown: o.Status == "down" || o.Status == "destroyed"}
+		hasDown = hasDown || usage[o.ID].IsDown
+	}
+	if !hasDown {
+		return usage
+	}
+	shares, _ := commands.PoolShares(ctx, c) // without them, Ceph's figures of the pools apply
+	for _, share := range shares {
+		if u, exists := usage[share.OSD]; exists {
+			if u.Stored == nil {
+				u.Stored = map[int64]int64{}
+			}
+			u.Stored[share.Pool], usage[share.OSD] = share.Stored, u
+		}
 	}
 	return usage
 }

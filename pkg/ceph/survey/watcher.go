@@ -63,7 +63,7 @@ func (w *Watcher) poll(ctx context.Context) error {
 		now.Usage = w.last.Usage
 	}
 	if footprint, err := w.space.Footprint(ctx, cluster, now.OSDs.Epoch); err == nil { // on error, still report the other figures
-		SetAvailable(now.Pools, footprint, now.Usage)
+		Correct(now.Pools, footprint, now.Usage)
 	}
 	w.last, w.at = now, time.Now()
 	return nil

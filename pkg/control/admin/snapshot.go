@@ -68,7 +68,7 @@ func (o *Observer) Observe(ctx context.Context, c ceph.Cluster) (s Snapshot, err
 	}
 	s.Disks = GroupByDisks(s.OSDDisks)
 	s.Copies = o.copies(ctx, c, s)
-	survey.SetAvailable(s.Pools, s.Copies.Footprint, s.Usage)
+	survey.Correct(s.Pools, s.Copies.Footprint, s.Usage)
 	s.At = time.Now()
 	o.last = s
 	return s, nil

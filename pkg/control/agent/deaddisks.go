@@ -33,6 +33,10 @@ func addDeadDisks(node *agentapi.Node, known []osdDisk, inventory []storage.Disk
 		i := slices.IndexFunc(node.Disks, func(d agentapi.Disk) bool { return d.ID == k.Disk })
 		found := slices.IndexFunc(inventory, func(d storage.Disk) bool { return d.ID == k.Disk })
 		switch {
+		case k.Retired && i >= 0:
+			d := &node.Disks[i]
+			d.Retired, d.Size, d.OSDs, d.Wipeable = true, k.Size, nil, false
+		case k.Retired:
 		case found < 0:
 			node.Disks = append(node.Disks, agentapi.Disk{
 				ID: k.Disk, Serial: k.Serial, Bay: k.Bay, Size: k.Size, Missing: true, Health: smart.Unknown, OSDs: []int{*k.ID},
@@ -49,7 +53,7 @@ func (a *Agent) deadOSDDisks() (ids []storage.DiskID) {
 	known, _ := a.knownOSDDisks() // the report has the error
 	disks := a.Inventory().Disks
 	for _, k := range known {
-		if !slices.ContainsFunc(disks, func(d storage.Disk) bool { return d.ID == k.Disk && !k.isDead(d) }) {
+		if !k.Retired && !slices.ContainsFunc(disks, func(d storage.Disk) bool { return d.ID == k.Disk && !k.isDead(d) }) {
 			ids = append(ids, k.Disk)
 		}
 	}
@@ -62,7 +66,7 @@ func (a *Agent) planNewDisk(ctx context.Context, id int, next storage.DiskID) (p
 		return plan.Plan{}, agentapi.ErrNoCluster
 	}
 	known, err := a.knownOSDDisks()
-	i := slices.IndexFunc(known, func(d osdDisk) bool { return *d.ID == id })
+	i := slices.IndexFunc(known, func(d osdDisk) bool { return *d.ID == id && !d.Retired })
 	if err != nil || i < 0 {
 		return plan.Plan{}, cmp.Or(err, fault.New(fault.NotFound, "osd.%d is not known on a disk of %s: try again in a minute", id, a.Node))
 	}

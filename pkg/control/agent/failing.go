@@ -59,6 +59,8 @@ type osdDisk struct {
 	ID    *int   `json:"id,omitempty"`
 	Moved bool   `json:"moved,omitempty"`
 	Bay   string `json:"bay,omitempty"`
+	// Retired is set if the cluster has removed the OSD, while its dead or failing disk is still connected.
+	Retired bool `json:"retired,omitempty"`
 	// Asked holds the plan that was proposed for each problem. A plan is not proposed again, because the administrator may have declined
 	// it.
 	Asked map[trouble]plan.ID `json:"asked,omitempty"`
@@ -188,10 +190,10 @@ func (a *Agent) proposeRemovals(ctx context.Context) (unplanned []osd.Left, err 
 	if err != nil {
 		return nil, err
 	}
-	errs := []error{a.forgetRemoved(known, standings)}
+	errs := []error{a.forgetRemoved(known, standings, disks)}
 	for _, s := range standings {
 		p := known[s.UUID]
-		p.ID, p.Moved = &s.ID, !s.Up && !s.Here
+		p.ID, p.Moved, p.Retired = &s.ID, !s.Up && !s.Here, false
 		if present[s.UUID] {
 			p.Bay = a.bays().Slot(nameOf(p.Disk, disks))
 		}
@@ -218,8 +220,8 @@ func (a *Agent) proposeRemovals(ctx context.Context) (unplanned []osd.Left, err 
 	return unplanned, errors.Join(errs...)
 }
 
-// forgetRemoved forgets the OSDs that the cluster has removed, and withdraws the proposals for them.
-func (a *Agent) forgetRemoved(known map[string]osdDisk, standings []osd.Standing) (err error) {
+// forgetRemoved forgets the OSDs that the cluster has removed, once their bad disks are gone too. It withdraws the proposals for them.
+func (a *Agent) forgetRemoved(known map[string]osdDisk, standings []osd.Standing, disks []storage.Disk) (err error) {
 	for uuid, d := range known {
 		if slices.ContainsFunc(standings, func(s osd.Standing) bool { return s.UUID == uuid }) {
 			continue
@@ -227,7 +229,14 @@ func (a *Agent) forgetRemoved(known map[string]osdDisk, standings []osd.Standing
 		for _, id := range d.Asked {
 			err = errors.Join(err, a.withdrawObsolete(id))
 		}
-		delete(known, uuid)
+		isBad := func(now storage.Disk) bool {
+			return now.ID == d.Disk && (d.isDead(now) || !now.Free() && a.Failing(now.ID) != "")
+		}
+		if d.Retired, d.Asked = d.ID != nil && slices.ContainsFunc(disks, isBad), nil; d.Retired {
+			known[uuid] = d
+		} else {
+			delete(known, uuid)
+		}
 	}
 	return err
 }

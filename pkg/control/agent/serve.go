@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
 )
@@ -94,6 +95,8 @@ func (a *Agent) view(e ledger.Entry) agentapi.Plan {
 	}
 	if e.Err != nil {
 		p.Error = e.Err.Error()
+	} else if p.Status.Phase == executor.Ended {
+		p.Status.Note = osd.DescribeCancelled(e.Plan, p.Status.Step)
 	}
 	if err := a.refused[e.Plan.ID]; err != nil && !p.Status.Phase.Final() && p.Status.Error == "" {
 		p.Status.Phase, p.Status.Error = executor.Failed, err.Error() // the plan failed to start

@@ -11,12 +11,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/control/pools"
+	"github.com/holdfast-storage/holdfast/pkg/control/rebalance"
 )
 
-// Adviser proposes plans that increase the space available to pools. It runs on the leader. It does not approve its own plans, but a policy
-// may approve them automatically, like any other plan.
+// Adviser proposes plans that increase the space available to pools. It runs on the leader. It approves only the balancing that was part of
+// an approved plan for a new OSD. A policy may approve the others, like any plan.
 //
 // Each of its functions returns a plan and the state that the plan was computed from. If there is nothing to propose, the plan has no
 // steps, but its Subject and Parent are set.
@@ -24,7 +26,7 @@ type Adviser struct {
 	Log Log
 	// Pools proposes more PGs for pools, and uses the callback to look up a policy's spec by name. Balance proposes PG moves.
 	Pools   func(ctx context.Context, policies func(name string) []byte) (plan.Plan, json.RawMessage, error)
-	Balance func(ctx context.Context, backfills int) (plan.Plan, json.RawMessage, error)
+	Balance func(ctx context.Context, backfills int, hasNewOSD bool) (plan.Plan, json.RawMessage, error)
 	Logger  *slog.Logger
 }
 
@@ -60,7 +62,9 @@ func (a *Adviser) advise(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, maxAdviseDuration)
 	defer cancel()
 	busy, specs, backfills := false, map[string][]byte{}, defaultBackfills
+	var hasNewOSD bool
 	a.Log.View(func(s *fsm.State) {
+		hasNewOSD = owesBalancing(s)
 		for _, e := range s.Plans {
 			busy = busy || e.Held() && e.Worker() == fsm.Coordinator
 		}
@@ -81,22 +85,40 @@ func (a *Adviser) advise(ctx context.Context) error {
 		p.Steps = nil
 	}
 	if first == nil {
-		first = a.propose(ctx, p, state)
+		first = a.propose(ctx, p, state, false)
 	}
-	p, state, err := a.Balance(ctx, backfills)
+	p, state, err := a.Balance(ctx, backfills, hasNewOSD)
 	if grows {
 		p.Steps = nil
 	}
 	if err == nil {
-		err = a.propose(ctx, p, state)
+		err = a.propose(ctx, p, state, hasNewOSD)
 	}
 	return errors.Join(first, err)
 }
 
+// consentLife limits how long after a new OSD data may start to move without a question.
+const consentLife = 24 * time.Hour
+
+// owesBalancing reports whether a plan that includes balancing has completed, and no plan for the placement has been approved since.
+func owesBalancing(s *fsm.State) bool {
+	var promised, kept time.Time
+	for _, e := range s.Plans {
+		if e.Phase == fsm.Completed && osd.IncludesBalancing(e.Plan) && e.Ended.After(promised) {
+			promised = e.Ended
+		}
+		if e.Subject() == rebalance.Subject && e.Approval != nil && e.Approval.At.After(kept) {
+			kept = e.Approval.At
+		}
+	}
+	return promised.After(kept) && time.Since(promised) < consentLife
+}
+
 // propose submits the plan, and withdraws the adviser's proposals that were computed from an older state of the subject. It submits nothing
 // if a plan for the current state is already waiting, or if a user has cancelled the adviser's plan for that state.
-func (a *Adviser) propose(ctx context.Context, p plan.Plan, state json.RawMessage) error {
+func (a *Adviser) propose(ctx context.Context, p plan.Plan, state json.RawMessage, isApproved bool) error {
 	var commands []fsm.Body
+	var approval *fsm.Approve
 	wanted, refused, replaces := len(p.Steps) > 0, false, false
 	a.Log.View(func(s *fsm.State) {
 		for id, e := range s.Plans {
@@ -108,6 +130,9 @@ func (a *Adviser) propose(ctx context.Context, p plan.Plan, state json.RawMessag
 				replaces = replaces || same
 			case same && !e.Over():
 				wanted = false
+				if own && e.Phase == fsm.Proposed {
+					approval = &fsm.Approve{Plan: id, Token: e.Plan.Token()}
+				}
 			case same && own && e.Phase != fsm.Completed:
 				refused = true
 			}
@@ -116,6 +141,10 @@ func (a *Adviser) propose(ctx context.Context, p plan.Plan, state json.RawMessag
 	})
 	if wanted {
 		commands = append(commands, &fsm.SetSubject{Subject: p.Subject, State: state}, &fsm.Propose{Plan: p})
+		approval = &fsm.Approve{Plan: p.ID, Token: p.Token()}
+	}
+	if isApproved && approval != nil {
+		commands = append(commands, approval)
 	}
 	for _, b := range commands {
 		response, err := a.Log.Apply(ctx, fsm.NewCompatibleCommand(fsm.Adviser, "", time.Now(), b))

@@ -29,7 +29,7 @@ func TestTheAdviserProposesNothingWhileNewOSDsAllowMoreCopies(t *testing.T) {
 	a.Pools = func(context.Context, func(string) []byte) (plan.Plan, json.RawMessage, error) {
 		return growPlan(t), state, nil
 	}
-	a.Balance = func(context.Context, int) (plan.Plan, json.RawMessage, error) {
+	a.Balance = func(context.Context, int, bool) (plan.Plan, json.RawMessage, error) {
 		return propose(t, "placement", string(state), 1), state, nil
 	}
 	if err := a.advise(t.Context()); err != nil || len(log.state.Plans) > 0 {

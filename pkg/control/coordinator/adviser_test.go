@@ -19,7 +19,7 @@ func TestTheAdviserProposesOnceForEachStateAndApprovesNothing(t *testing.T) {
 	a.Pools = func(context.Context, func(string) []byte) (plan.Plan, json.RawMessage, error) {
 		return plan.Plan{Subject: "pools"}, nil, nil
 	}
-	a.Balance = func(context.Context, int) (p plan.Plan, data json.RawMessage, err error) {
+	a.Balance = func(context.Context, int, bool) (p plan.Plan, data json.RawMessage, err error) {
 		checks++ // clients are writing, so each plan has a different size and ID
 		p = plan.Plan{Subject: "placement", What: "balance", State: json.RawMessage(`0`)}
 		if p.Parent, err = plan.Hash(state); err != nil || !needed {

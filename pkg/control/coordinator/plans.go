@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -14,7 +15,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 )
@@ -108,7 +111,7 @@ func (s *Server) change(ctx context.Context, key string, b fsm.Body) (*coordinat
 	err := fault.New(fault.NotFound, "plan %s no longer exists", done.Plan)
 	s.log.View(func(state *fsm.State) { // this member was the leader, so it has already applied the command
 		if e, ok := state.Plans[done.Plan]; ok {
-			m, err = planMessage(e, true)
+			m, err = planMessage(state, e, true)
 		}
 	})
 	return m, err
@@ -121,7 +124,7 @@ func (s *Server) GetPlan(ctx context.Context, r *coordinatorv1.GetPlanRequest) (
 		if !ok || !canSeePlan(caller(ctx), e) {
 			return fault.New(fault.NotFound, "there is no plan %s", r.GetId())
 		}
-		m, err = planMessage(e, true)
+		m, err = planMessage(state, e, true)
 		return err
 	})
 	return m, err
@@ -155,7 +158,7 @@ func (s *Server) ListPlans(ctx context.Context, r *coordinatorv1.ListPlansReques
 				response.NextPageToken = response.GetPlans()[len(response.GetPlans())-1].GetId()
 				return nil
 			}
-			m, err := planMessage(e, false)
+			m, err := planMessage(state, e, false)
 			if err != nil {
 				return err
 			}
@@ -222,7 +225,7 @@ func (s *Server) changedPlans(ctx context.Context, id plan.ID, sent map[plan.ID]
 			if id != "" && key != id || id == "" && e.Over() && sent[key] == "" || !canSeePlan(caller(ctx), e) {
 				continue
 			}
-			m, err := planMessage(e, false)
+			m, err := planMessage(state, e, false)
 			if err != nil {
 				return err
 			}
@@ -236,9 +239,30 @@ func (s *Server) changedPlans(ctx context.Context, id plan.ID, sent map[plan.ID]
 	return list, over, err
 }
 
-// planMessage converts a plan to its API message.
-func planMessage(e *fsm.Entry, whole bool) (*coordinatorv1.Plan, error) {
+// noteOn explains why an unfinished plan does not move, or returns "".
+func noteOn(state *fsm.State, e *fsm.Entry) string {
+	if e.Phase == fsm.Cancelled && !e.Over() {
+		return osd.DescribeCancelled(e.Plan, e.Status().Step)
+	}
+	if e.Phase != fsm.Approved && e.Phase != fsm.Running || e.Pause != nil || e.Lease != nil || e.Worker() == fsm.Coordinator {
+		return ""
+	}
+	if why := state.Nodes[e.Node].Maintenance; why != "" {
+		return fmt.Sprintf("it waits for the end of the maintenance of %s (%s): run `holdfast nodes maintenance %s --end`", e.Node, why,
+			shell.Quote(string(e.Node)))
+	}
+	for _, id := range slices.Sorted(maps.Keys(state.Plans)) {
+		if other := state.Plans[id]; other.Node == e.Node && other.Lease != nil && other.Lease.Holder == e.Worker() {
+			return fmt.Sprintf("it waits for plan %s, because a node runs one plan at a time: %s", id, other.Plan.What)
+		}
+	}
+	return ""
+}
+
+// planMessage converts a plan to its API message. A plan that was not proposed needs no state.
+func planMessage(state *fsm.State, e *fsm.Entry, whole bool) (*coordinatorv1.Plan, error) {
 	at := e.Status()
+	at.Note = noteOn(state, e)
 	if e.Over() {
 		at.Forecast, at.Progress.Rate = 0, 0
 	} else {

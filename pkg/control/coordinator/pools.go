@@ -51,7 +51,7 @@ func (s *Server) PlanPool(ctx context.Context, r *coordinatorv1.PlanPoolRequest)
 // proposePlan proposes a new plan. In a dry run it only returns the plan.
 func (s *Server) proposePlan(ctx context.Context, p plan.Plan, state json.RawMessage, dry bool) (*coordinatorv1.Plan, error) {
 	if dry {
-		return planMessage(&fsm.Entry{Plan: p, By: caller(ctx).String(), At: s.now()}, true)
+		return planMessage(nil, &fsm.Entry{Plan: p, By: caller(ctx).String(), At: s.now()}, true)
 	}
 	if err := s.commit(ctx, "", &fsm.SetSubject{Subject: p.Subject, State: state}, nil); err != nil {
 		return nil, err

@@ -73,13 +73,9 @@ func (d Directory) reloadSupervisor(ctx context.Context) { _ = d.post(ctx, pathR
 // Test makes the supervisor send a test message, which also verifies that sending works from the supervisor's environment. If no supervisor
 // can do that, Test sends the message itself, and returns a note for the user.
 func (d Directory) Test(ctx context.Context, name string) (note string, err error) {
-	targets, err := d.Targets(ctx)
+	t, err := d.Target(ctx, name)
 	if err != nil {
 		return "", err
-	}
-	t, found := find(targets, name)
-	if !found {
-		return "", errNoTarget(name, d.Site)
 	}
 	absent := d.post(ctx, pathTest+name)
 	if !errors.Is(absent, fault.Precondition) {

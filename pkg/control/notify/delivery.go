@@ -79,7 +79,10 @@ func (n *Notifier) sendTest(ctx context.Context, t Target) error {
 	}
 	err := n.send(ctx, t, m)
 	if ctx.Err() == nil && t.Err == nil { // t.Err is not recorded: the status shows it directly
-		n.update(t.Name, func(r *record) { r.recordTest(time.Now(), err) })
+		n.update(t.Name, func(r *record) {
+			r.recordTest(time.Now(), err)
+			r.Lost = r.Lost || err != nil
+		})
 	}
 	return err
 }

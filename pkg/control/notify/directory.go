@@ -66,11 +66,21 @@ func (d Directory) Targets(context.Context) (list []Target, err error) {
 	return list, nil
 }
 
+// Target returns fault.NotFound if there is no target of that name.
+func (d Directory) Target(ctx context.Context, name string) (Target, error) {
+	all, err := d.Targets(ctx)
+	t, found := find(all, name)
+	if err == nil && !found {
+		err = errNoTarget(name, d.Site)
+	}
+	return t, err
+}
+
 func (d Directory) decodeTarget(name string, data []byte) Target {
 	var f targetFile
 	var err error
 	if json.Unmarshal(data, &f) != nil { // the decoder's error may quote a secret
-		err = fault.New(fault.Invalid, "%s is damaged: add the notification target again with --replace", d.path(name+targetSuffix))
+		err = fault.New(fault.Invalid, "%s is damaged: remove the notification target, and add it again", d.path(name+targetSuffix))
 	}
 	return Target{
 		Name: name, Settings: f.Settings, Err: err,
@@ -141,8 +151,8 @@ func (d Directory) Add(ctx context.Context, t Target, replace, dryRun bool) (Sta
 	case err != nil:
 		return status, err
 	case exists && !replace:
-		return status, fault.New(fault.Exists, "the notification target %s already exists: choose another name, or change it with "+
-			"--replace", t.Name)
+		return status, fault.Advise(fault.New(fault.Exists, "the notification target %s already exists", t.Name), "edit-target",
+			": choose another name, or change it with --replace")
 	case !exists && len(all) >= maxTargets:
 		return status, fault.New(fault.Exhausted, "there are already %d notification targets: remove one first", maxTargets)
 	case dryRun:

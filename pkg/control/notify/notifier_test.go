@@ -263,6 +263,19 @@ func TestAFailedDeliveryIsRetriedWithBackoffAndShown(t *testing.T) {
 	})
 }
 
+func TestFailedTestIsAFailedDelivery(t *testing.T) {
+	simulate(t, func(w *world) {
+		for _, w.down = range []bool{true, false} {
+			_ = w.Test(w.t.Context(), "a")
+			w.restart()
+			w.run(time.Second, cluster())
+			if list, _ := w.Statuses(); (len(Checks(list, w.Site)) == 1) != w.down {
+				t.Errorf("after a test that failed (%t): %+v", w.down, list)
+			}
+		}
+	})
+}
+
 func TestBurstsAndQueuesAreBounded(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.down = true

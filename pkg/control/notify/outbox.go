@@ -26,7 +26,7 @@ type outbox struct {
 	Sequence  uint64    `json:"sequence,omitempty"`
 	Delivered time.Time `json:"delivered,omitzero"`
 	Error     string    `json:"error,omitempty"` // the error of the last attempt, including tests
-	// Lost is true if the error has affected something that is not retried: a mail to a refused recipient, or several heartbeats.
+	// Lost is true if the error has affected something that is not retried: a test, a mail to a refused recipient, or several heartbeats.
 	Lost bool `json:"lost,omitempty"`
 	// Refusal is the error of the last mail to all recipients, if one of them will never get it. A successful retry does not clear it.
 	Refusal string `json:"refusal,omitempty"`
@@ -141,6 +141,11 @@ func (o *outbox) status(t Target) Status {
 		s.Error, s.Failing = oneLine(t.Err.Error(), maxDetail), true
 	}
 	return s
+}
+
+// ReachesSomeone reports whether any target gets messages, which a heartbeat does not.
+func ReachesSomeone(list []Status) bool {
+	return slices.ContainsFunc(list, func(s Status) bool { return s.Type != Heartbeat })
 }
 
 // Checks returns a health check for each failing target.

@@ -152,12 +152,13 @@ func (t Target) validateWebhook() error {
 	case err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http":
 		return fault.New(fault.Invalid, "the webhook's URL is missing or invalid: expected one such as https://ntfy.example.org/TOPIC")
 	case u.Scheme == "http" && !t.AllowHTTP && !jsonrpc.IsLocal(net.JoinHostPort(u.Hostname(), "80")):
-		return fault.New(fault.Invalid, "the webhook's URL uses http, which exposes its secrets to the network: use https, or allow http "+
-			"with --allow-http (on Kubernetes: allowHTTP)")
+		return fault.Advise(fault.New(fault.Invalid, "the webhook's URL uses http, which exposes its secrets to the network"), "allow-http",
+			": use https, or allow http with --allow-http (on Kubernetes: allowHTTP)")
 	case t.Type == Ntfy && strings.Trim(u.Path, "/") == "":
 		return fault.New(fault.Invalid, "the URL for ntfy lacks the topic: expected one such as https://ntfy.example.org/TOPIC")
 	case t.Type == Gotify && t.Token.Reveal() == "" && u.Query().Get("token") == "":
-		return fault.New(fault.Invalid, "Gotify needs an application's token: pass it with --token-file (on Kubernetes: the Secret's key token)")
+		return fault.Advise(fault.New(fault.Invalid, "Gotify needs an application's token"), "token",
+			": pass it with --token-file (on Kubernetes: the Secret's key token)")
 	case !validToken.MatchString(t.Token.Reveal()):
 		return fault.New(fault.Invalid, `the webhook's token must be one word of ASCII characters, without the prefix "Bearer"`)
 	}

@@ -285,7 +285,7 @@ func (k *Keeper) List(ctx context.Context) ([]*coordinatorv1.Pool, error) {
 		return nil, err
 	}
 	if footprint, err := w.cluster().Footprint(); err == nil { // a pool without a rule must not hide the list
-		survey.SetAvailable(infos, footprint, survey.UsageOf(ctx, c))
+		survey.Correct(infos, footprint, survey.UsageOf(ctx, c))
 	}
 	return w.list(infos), nil
 }

@@ -131,7 +131,7 @@ func (m *planBuilder) plan(change *placement.Change) (plan.Plan, error) {
 	if m.options.why != "" {
 		p.Notes = append(p.Notes, m.options.why)
 	}
-	p.Before, p.After = scaled(change.RawBefore, change.UsableBefore), scaled(change.RawAfter, change.UsableAfter)
+	p.Before, p.After = change.CapacityBefore, change.CapacityAfter
 	p.Notes = append(p.Notes, fmt.Sprintf("usable %.2f %% of %s -> %.2f %% of %s, %.2f %% at best: %s",
 		100*change.UsableBefore, storage.Bytes(change.RawBefore),
 		100*change.UsableAfter, storage.Bytes(change.RawAfter), 100*change.Bound, change.LimitedBy))
@@ -154,8 +154,6 @@ func (m *planBuilder) plan(change *placement.Change) (plan.Plan, error) {
 	}
 	return p.Seal(1)
 }
-
-func scaled(raw int64, part float64) storage.Bytes { return storage.Bytes(float64(raw) * part) }
 
 // step appends the plan step for wave i, unless it is empty.
 func (m *planBuilder) step(i int) error {

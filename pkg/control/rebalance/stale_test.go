@@ -305,7 +305,7 @@ func TestAPlanIsSuggestedOnlyForPinnedPools(t *testing.T) {
 		f := newFake(t)
 		adviser := planner(f)
 		suggested := func() plan.Plan {
-			p, _, err := adviser.Suggest(t.Context(), 8)
+			p, _, err := adviser.Suggest(t.Context(), 8, false)
 			if err != nil || p.Parent == "" {
 				t.Fatalf("%+v, %v", p, err)
 			}

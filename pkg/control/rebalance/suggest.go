@@ -18,9 +18,9 @@ import (
 )
 
 // Suggest returns a plan that gives new OSDs their weights, or that balances the cluster if existing upmaps waste much of a pool's
-// capacity. Otherwise it returns a plan without steps. All have Subject and Parent set. The second result is the state that the plan is
-// based on.
-func (p *Planner) Suggest(ctx context.Context, backfills int) (plan.Plan, json.RawMessage, error) {
+// capacity, or if it has a new OSD. Otherwise it returns a plan without steps. All have Subject and Parent set. The second result is the
+// state that the plan is based on.
+func (p *Planner) Suggest(ctx context.Context, backfills int, hasNewOSD bool) (plan.Plan, json.RawMessage, error) {
 	cluster, err := p.Cluster()
 	if err != nil {
 		return plan.Plan{}, nil, err
@@ -41,7 +41,8 @@ func (p *Planner) Suggest(ctx context.Context, backfills int) (plan.Plan, json.R
 	if o.Edits, err = newOSDEdits(ctx, cluster, now); err != nil {
 		return nothing, nil, err
 	}
-	if len(o.Edits) == 0 && (len(state.Upmaps) == 0 || p.unpinned.Load().holdsFor(nothing.Parent)) {
+	question := fmt.Sprint(nothing.Parent, hasNewOSD)
+	if len(o.Edits) == 0 && (len(state.Upmaps) == 0 && !hasNewOSD || p.unpinned.Load().holdsFor(question)) {
 		return nothing, nil, nil
 	}
 	if err := survey.ReadPGs(ctx, cluster, &now); err != nil || now.UnknownPGs() > 0 {
@@ -49,15 +50,18 @@ func (p *Planner) Suggest(ctx context.Context, backfills int) (plan.Plan, json.R
 	}
 	if len(o.Edits) > 0 {
 		o.why = "new OSDs store no data until this plan gives them their weights"
+	} else if hasNewOSD {
+		o.why = "this makes the space of the new OSD usable"
 	} else if o.why, err = whyPinned(now); err != nil {
 		return nothing, nil, err
 	}
 	if o.why == "" {
-		p.unpinned.Store(&unpinned{nothing.Parent, time.Now()})
+		p.unpinned.Store(&unpinned{question, time.Now()})
 		return nothing, nil, nil
 	}
 	created, err := Plan(now, state, o)
 	if errors.Is(err, ErrNothing) {
+		p.unpinned.Store(&unpinned{question, time.Now()})
 		return nothing, nil, nil
 	}
 	if err != nil {
@@ -86,7 +90,7 @@ func newOSDEdits(ctx context.Context, c ceph.Cluster, now placement.Cluster) (ed
 	return edits, nil
 }
 
-// unpinned records that whyPinned, which runs the whole search, has found nothing in a state.
+// unpinned records that the whole search has found nothing in a state.
 type unpinned struct {
 	state string // its hash
 	at    time.Time

@@ -20,6 +20,10 @@ type Protected struct {
 	RunningOn  string    `json:"running_on,omitempty"` // the machine that is writing a backup
 	LastTest   time.Time `json:"last_test,omitzero"`   // of the last test that succeeded
 	TestError  string    `json:"test_error,omitempty"`
+	// EarlierBackup is set until the first backup, if the target has backups under this name from before a restore or its addition.
+	EarlierBackup time.Time `json:"earlier_backup,omitzero"`
+	// Lineage distinguishes the volumes that have had this name. It is empty on Kubernetes.
+	Lineage string `json:"lineage,omitempty"`
 	// Emptied is set if the last backup has no files, although an earlier one has. Wiped is set too, until a backup by hand confirms it.
 	Emptied bool `json:"emptied,omitempty"`
 	Wiped   bool `json:"wiped,omitempty"`

@@ -42,10 +42,11 @@ func checkRequest(r backupapi.AddRequest) error {
 		return fault.New(fault.Invalid, "the location must be a directory, s3:https://HOST/BUCKET, sftp:USER@HOST:DIRECTORY or "+
 			"rest:https://HOST/PATH")
 	case scheme == "rest" && strings.Contains(rest, "@"):
-		return fault.New(fault.Invalid, "the location must not contain the login: set %s and %s, or use --env-file",
-			backupapi.RESTUser, backupapi.RESTPassword)
+		return fault.Advise(fault.New(fault.Invalid, "the location must not contain the login"), "login-fields",
+			": set %s and %s, or use --env-file", backupapi.RESTUser, backupapi.RESTPassword)
 	case scheme == "s3" && strings.Contains(rest, "@"):
-		return fault.New(fault.Invalid, "the location must not contain keys: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use --env-file")
+		return fault.Advise(fault.New(fault.Invalid, "the location must not contain keys"), "login-fields",
+			": set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use --env-file")
 	}
 	return nil
 }
@@ -104,7 +105,8 @@ func (x *session) openNewTarget(ctx context.Context, r backupapi.AddRequest) (ad
 	}
 	switch {
 	case errors.Is(err, restic.ErrWrongPassword) && r.Access.Password == "":
-		return added, fault.New(fault.Denied, "%s already has a repository: give its password with --password-file", t.Location)
+		return added, fault.Advise(fault.New(fault.Denied, "%s already has a repository", t.Location), "repository-password",
+			": give its password with --password-file")
 	case err != nil:
 		return added, err
 	case old.Repository != "" && id != old.Repository:
@@ -134,11 +136,16 @@ func (x *session) openNewTarget(ctx context.Context, r backupapi.AddRequest) (ad
 	if r.Access.Password == "" && old.Repository == "" {
 		added.Password = t.Access.Password
 	}
-	if err := x.saveTarget(ctx, t); err != nil || old.Repository == "" {
+	if err := x.saveTarget(ctx, t); err != nil {
 		return added, err
 	}
-	x.noteOpening(ctx, t, nil)
-	_ = x.editTarget(ctx, t.Name, func(s *targetState) { s.OnSystemDisk = false }) // it may have moved; the next backup also corrects this
+	// It may have moved. The next backup also corrects these.
+	_ = x.editTarget(ctx, t.Name, func(s *targetState) { s.OnSystemDisk, s.Free = false, freeSpace(t.Location) })
+	if old.Repository != "" {
+		x.noteOpening(ctx, t, nil)
+	} else if err := x.recordExisting(ctx, t, backups); err != nil {
+		added.Warnings = append(added.Warnings, "the status may lack some of the target's backups: "+errorText(err))
+	}
 	return added, nil
 }
 
@@ -170,8 +177,8 @@ func (x *session) createRepository(ctx context.Context, t target, repo restic.Re
 		return "", fault.New(fault.Exists, "target %s exists, and its repository is not in %s: check that the disk is mounted. For a new "+
 			"repository, choose another name, or first run `%s`", t.Name, t.Location, x.Command("backup", "target", "remove", t.Name))
 	case r.Access.Password != "" && !r.Create:
-		return "", fault.New(fault.NotFound, "there is no repository in %s: check the location, and that its disk is mounted. To create "+
-			"a new one with this password, add --create", t.Location)
+		return "", fault.Advise(fault.New(fault.NotFound, "there is no repository in %s", t.Location), "new-repository",
+			": check the location, and that its disk is mounted. To create a new one with this password, add --create")
 	case filepath.IsAbs(t.Location) && slices.ContainsFunc(entries, isForeign):
 		return "", fault.New(fault.Exists, "%s contains other files: name a new or empty directory", t.Location)
 	}

@@ -253,7 +253,7 @@ func volumeOf(r *volumeapi.Record) csiclient.Volume {
 func (s *Service) Register(mux *http.ServeMux) {
 	backupapi.Status.Handle(mux, func(ctx context.Context, _ jsonrpc.None) ([]statusapi.Protected, error) {
 		v, err := s.refresh(ctx)
-		return v.rows(s.Now()), err
+		return s.withoutReplaced(ctx, v.rows(s.Now())), err
 	})
 	backupapi.Protect.Handle(mux, quiet(serve(s, (*session).protect)))
 	backupapi.AddTarget.Handle(mux, serve(s, (*session).addTarget))

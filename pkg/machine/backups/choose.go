@@ -18,7 +18,7 @@ func (x *session) candidates(ctx context.Context, query backupapi.Query) (listin
 	query.At, query.ID = time.Time{}, ""
 	found, err := x.listReadable(ctx, query)
 	if err != nil && len(found.backups) > 0 {
-		err = fmt.Errorf("%w. To use another target anyway, name it with --from", err)
+		err = fault.Advise(err, "other-backup", ". To use another target anyway, name it with --from")
 	}
 	if err != nil {
 		return found, errors.Join(err, found.damage)

@@ -94,12 +94,12 @@ func (x *session) adopt(ctx context.Context, v *volumeState, rules mirrorapi.Sch
 	}
 	if !backups.IsZero() && targetName == "" {
 		v.Targetless, backups = backups, retention.Rule{}
-		e.Conflicts = append(e.Conflicts, "its backups have no target here: add --to TARGET, or later run `"+
+		e.Conflicts = append(e.Conflicts, "its backups have no target here: after the promotion, run `"+
 			x.Command("volume", "protect", v.Name, "--to", "TARGET")+"`")
 	}
 	if rules.HasCommands && v.Commands.Machine == "" {
 		v.CommandsLost = true
-		e.Conflicts = append(e.Conflicts, "the commands of its backups (--before, --after) do not travel: set them again")
+		e.Conflicts = append(e.Conflicts, "the commands before and after its backups do not travel: set them again")
 	}
 	v.setRules(snapshots, backups, targetName, x.Now())
 	return e

@@ -71,12 +71,13 @@ func (x *session) restoreOne(
 		result.Warnings = b.Limits(version)
 		if request.Path != "" {
 			result.Path, err = restorePath(ctx, repo, b.Backup, request)
-		} else if err = x.restoreWhole(ctx, repo, request, others, &result); errors.Is(err, fault.Exhausted) && !b.Volume.Raw {
-			err = fmt.Errorf("%w; if the volume is full, choose a larger one with --size%s", err, sparseAdvice(version))
+		} else if err = x.restoreWhole(ctx, repo, version, request, others, &result); errors.Is(err, fault.Exhausted) && !b.Volume.Raw {
+			err = fault.Advise(err, "restore-files", "; if the volume is full, choose a larger one with --size")
 		}
 		if errors.Is(err, restic.ErrDamaged) {
-			return fmt.Errorf("%w; nothing was restored from backup %s. Choose another one from `%s` with --id or --from, or restore only "+
-				"intact files with --path and --into", err, b.ShortID(), x.Command("backup", "list", b.Volume.Name))
+			return fault.Advise(fmt.Errorf("%w; nothing was restored from backup %s", err, b.ShortID()), "other-backup",
+				". Choose another one from `%s` with --id or --from, or restore only intact files with --path and --into",
+				x.Command("backup", "list", b.Volume.Name))
 		}
 		return err
 	})
@@ -84,13 +85,6 @@ func (x *session) restoreOne(
 		err = x.adviseOnPath(ctx, err, b, request.Path, others)
 	}
 	return result, err
-}
-
-func sparseAdvice(version restic.Version) string {
-	if version.RestoresHoles() {
-		return ""
-	}
-	return ". With restic " + version.String() + ", sparse files need their full size"
 }
 
 func restorePath(ctx context.Context, repo restic.Repository, b backup.Backup, request backupapi.RestoreRequest) (path string, err error) {
@@ -104,10 +98,16 @@ func restorePath(ctx context.Context, repo restic.Repository, b backup.Backup, r
 
 // restoreWhole restores the backup result.From as a new volume.
 func (x *session) restoreWhole(
-	ctx context.Context, repo restic.Repository, request backupapi.RestoreRequest, others []backupapi.Backup, result *backupapi.Restored,
+	ctx context.Context, repo restic.Repository, version restic.Version, request backupapi.RestoreRequest, others []backupapi.Backup,
+	result *backupapi.Restored,
 ) error {
 	b := result.From
 	volume, err := volumeRequest(b.Volume, request)
+	if needed := b.RestoreSize(version); err == nil && request.Bytes == 0 && needed > volume.Bytes {
+		result.Warnings = append(result.Warnings,
+			fmt.Sprintf("the volume gets %s instead of %s, so that its sparse files fit", needed, volume.Bytes))
+		volume.Bytes, err = needed, x.requireSpace(ctx, volume, needed, version)
+	}
 	if err != nil {
 		return err
 	}
@@ -120,12 +120,14 @@ func (x *session) restoreWhole(
 	if err != nil {
 		return err
 	}
+	rules.recordEarlier(others)
 	result.Volume, result.Warnings = volume.Name, append(result.Warnings, volumeops.SpaceWarnings(ctx, x.csi, volume)...)
 	exists := func(ctx context.Context) (bool, error) {
 		r, err := x.lookUp(ctx, record.KindVolume, volume.Driver, volume.Name)
 		result.Skipped = r != nil
 		if r != nil && request.Name != "" && !request.SkipExisting {
-			err = fault.New(fault.Exists, "volume %s exists, and a restore overwrites nothing: choose another name with --as", volume.Name)
+			err = fault.Advise(fault.New(fault.Exists, "volume %s exists, and a restore overwrites nothing", volume.Name), "other-name",
+				": choose another name with --as")
 		}
 		if result.Skipped {
 			result.Schedule, result.Warnings = nil, nil
@@ -154,6 +156,16 @@ func (x *session) restoreWhole(
 	})
 }
 
+// requireSpace keeps the zeros of sparse files from filling the cluster.
+func (x *session) requireSpace(ctx context.Context, r csiclient.Request, needed storage.Bytes, version restic.Version) error {
+	free, err := x.csi.Available(ctx, csiclient.Volume{Driver: r.Driver, Context: r.Parameters})
+	if err == nil && free < needed {
+		return fault.New(fault.Precondition, "restic %s writes sparse files in full, which needs %s, but the cluster has %s free: install "+
+			"restic 0.15 or later, or restore single files", version, needed, free)
+	}
+	return err
+}
+
 // volumeRequest describes the new volume. It is encrypted with this cluster's passphrase, whatever protected the old one's key.
 func volumeRequest(v backup.Volume, request backupapi.RestoreRequest) (csiclient.Request, error) {
 	r := csiclient.Request{
@@ -161,7 +173,8 @@ func volumeRequest(v backup.Volume, request backupapi.RestoreRequest) (csiclient
 		Parameters: map[string]string{},
 	}
 	if r.Driver == "" || v.Bytes <= 0 {
-		return r, fault.New(fault.Precondition, "the backup does not describe its volume: restore its files with --path / --into DIRECTORY")
+		return r, fault.Advise(fault.New(fault.Precondition, "the backup does not describe its volume"), "restore-files",
+			": restore its files with --path / --into DIRECTORY")
 	}
 	if r.Driver == storage.RBD && !v.Raw {
 		r.Filesystem = v.Filesystem
@@ -209,7 +222,7 @@ func (x *session) restoreVolume(
 	volume, err := x.csi.Create(ctx, request)
 	switch {
 	case errors.Is(err, fault.Invalid):
-		return fmt.Errorf("%w; --parameter NAME=VALUE replaces a parameter of the backup, and NAME= removes it", err)
+		return fault.Advise(err, fault.CommandLine, "; --parameter NAME=VALUE replaces a parameter of the backup, and NAME= removes it")
 	case err != nil:
 		return err
 	case volume.Context[backupapi.RestoreMark] != mark.Token:

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,8 +24,15 @@ import (
 // backUp backs up a volume, and records the outcome. An interruption is not a failure, because the backup is still due.
 func (x *session) backUp(ctx context.Context, t target, v volumeState, scheduled bool) (result backup.Result, err error) {
 	var taken snapshotUse
+	var free *storage.Bytes
 	err = x.useHeld(ctx, t, func(repo restic.Repository) (err error) {
 		result, taken, err = x.save(ctx, t, repo, v, scheduled)
+		free = freeSpace(t.Location)
+		if errors.Is(err, restic.ErrNoSpace) {
+			x.Log.Warn("a backup target is full", "target", t.Name, logging.KeyError, err)
+			return fault.New(fault.Exhausted, "target %s is out of space: enlarge it, or delete backups with `%s`", t.Name,
+				x.Command("backup", "delete"))
+		}
 		return err
 	})
 	if result.ID == "" && ctx.Err() != nil {
@@ -55,6 +63,7 @@ func (x *session) backUp(ctx context.Context, t target, v volumeState, scheduled
 	})
 	recorded = errors.Join(recorded, x.editTarget(ending, t.Name, func(s *targetState) {
 		s.recordBackup(result, err, x.Now().UTC())
+		s.Free = cmp.Or(free, s.Free)
 		if result.ID != "" { // after a failure, the disk may not be mounted
 			s.OnSystemDisk = x.isOnSystemDisk(t.Location)
 		}

@@ -55,7 +55,10 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []statusapi.Protected) 
 		row := statusapi.Protected{
 			Volume: s.Name, Type: s.Type, Snapshots: none, Backups: none, Target: name, LastBackup: h.Last, Error: h.Error, LastTest: h.Tested,
 			TestError: cmp.Or(state.TestError, state.OpenError), Emptied: h.Emptied, Wiped: h.Wiped, Warning: h.Warning,
-			AppendOnly: state.AppendOnly, ReadAll: h.ReadAll, KeptSnapshot: h.Kept.Name,
+			AppendOnly: state.AppendOnly, ReadAll: h.ReadAll, KeptSnapshot: h.Kept.Name, Lineage: s.ID,
+		}
+		if h.Last.IsZero() {
+			row.EarlierBackup = h.Earlier
 		}
 		t := v.target(name)
 		row.Removable = t.Removable
@@ -135,7 +138,7 @@ func (s *Service) Status() (rows []statusapi.Protected, checks []health.Check) {
 	for _, r := range rows {
 		volume, place := "volume "+r.Volume, "target "+r.Target
 		if r.CommandsLost {
-			note(codes.BackupCommandsLost, volume, "the backups of volume %s have lost their commands (--before, --after)", r.Volume)
+			note(codes.BackupCommandsLost, volume, "the backups of volume %s have lost the commands that ran before and after them", r.Volume)
 		}
 		if r.SnapshotError != "" {
 			note(codes.SnapshotFailed, volume, "scheduled snapshots of volume %s: %s", r.Volume, r.SnapshotError)

@@ -79,6 +79,8 @@ type history struct {
 	Tested time.Time `json:"tested,omitzero"`
 	// Ran is when a standby copy was last backed up. Last is then the time of its data, which may be much older.
 	Ran time.Time `json:"ran,omitzero"`
+	// Earlier is the time of the newest backup under the volume's name that the target had when it was added, or the volume restored.
+	Earlier time.Time `json:"earlier,omitzero"`
 	// Damaged is set if the error is about damage on the target.
 	Damaged bool `json:"damaged,omitempty"`
 	// Formatted is set once a backup has found a file system.
@@ -142,6 +144,8 @@ type targetState struct {
 	SnapshotError string `json:"snapshot_error,omitempty"`
 	// OnSystemDisk is measured at each backup, because older versions did not record it with the target.
 	OnSystemDisk bool `json:"on_system_disk,omitempty"`
+	// Free is measured at each backup to a directory.
+	Free *storage.Bytes `json:"free_bytes,omitempty"`
 }
 
 // run describes the holder of a target's lease.

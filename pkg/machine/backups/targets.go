@@ -258,7 +258,7 @@ func (x *session) listTargets(ctx context.Context, _ jsonrpc.None) ([]backupapi.
 func (v view) publicTargets() []backupapi.Target {
 	list := []backupapi.Target{}
 	for _, t := range v.targets {
-		t.AppendOnly = v.states[t.Name].AppendOnly
+		t.AppendOnly, t.Free = v.states[t.Name].AppendOnly, v.states[t.Name].Free
 		t.OnSystemDisk = t.OnSystemDisk || v.states[t.Name].OnSystemDisk
 		list = append(list, t.Target)
 	}
@@ -281,8 +281,9 @@ func (x *session) removeTarget(ctx context.Context, name string) (backupapi.Targ
 		return t.Target, err
 	}
 	if users := slices.DeleteFunc(all.scheduledTo(t.Name), func(v volumeState) bool { return v.Target != t.Name }); len(users) > 0 {
-		return t.Target, fault.New(fault.Busy, "volume %s is backed up to %s: first run `%s`, or choose another target with --to",
-			users[0].Name, t.Name, x.Command("volume", "protect", users[0].Name, "--type", users[0].Type, "--backups", "none"))
+		return t.Target, fault.Advise(fault.New(fault.Busy, "volume %s is backed up to %s", users[0].Name, t.Name), "end-schedule",
+			": first run `%s`, or choose another target with --to",
+			x.Command("volume", "protect", users[0].Name, "--type", users[0].Type, "--backups", "none"))
 	}
 	return t.Target, x.hold(ctx, targetKey(t.Name), func() {}, func(ctx context.Context) error {
 		all, err := x.view(ctx) // a backup may have run meanwhile

@@ -34,7 +34,8 @@ func (s Site) Apply(ctx context.Context, a mirror.Application) (effects mirrorap
 		}
 		add(s.mount(ctx, client, v, a))
 		d, conflicts := selectShare(a)
-		if add(mirrorapi.Effects{Conflicts: conflicts}, nil); d != nil && v.Driver == storage.CephFS {
+		add(mirrorapi.Effects{Conflicts: conflicts}, nil)
+		if d != nil && v.Driver == storage.CephFS {
 			add(s.Shares.Adopt(ctx, v, *d, a.Passwords, a.DryRun))
 		}
 		return err
@@ -129,7 +130,7 @@ func checkMountPoint(path string, allowed, reserved []string) error {
 	return nil
 }
 
-// selectShare returns nil if nothing is to be shared. This cluster's former NFS export returns, because its networks are those of this site.
+// selectShare returns nil if nothing is to be shared. This cluster's former NFS export returns, because its networks are this site's.
 func selectShare(a mirror.Application) (_ *share.Description, conflicts []string) {
 	if a.Share == nil {
 		return a.Former.Share, nil
@@ -139,7 +140,7 @@ func selectShare(a mirror.Application) (_ *share.Description, conflicts []string
 	case former != nil && former.NFS != nil:
 		d.NFS = former.NFS
 	case d.NFS != nil && !a.AreOwn && !a.NFS:
-		d.NFS, conflicts = nil, []string{"its NFS export is left out, because the networks here may differ: --nfs includes it"}
+		d.NFS, conflicts = nil, []string{"its NFS export is left out, as networks differ between sites: `holdfast mirror promote --nfs` adds it"}
 	}
 	if d.SMB == nil && d.NFS == nil {
 		return nil, conflicts

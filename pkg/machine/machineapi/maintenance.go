@@ -34,7 +34,8 @@ func (m Maintenance) Run() error {
 	}
 	switch {
 	case m.End == (m.Why != ""):
-		return fault.New(fault.Invalid, "use either --why with a reason, such as --why \"new fan\", or --stop, or --end")
+		return fault.Advise(fault.New(fault.Invalid, "a maintenance needs a reason"), "reason",
+			": use either --why with a reason, such as --why \"new fan\", or --stop, or --end")
 	case !m.Stop && (m.Force || m.SingleCopy):
 		return fault.New(fault.Invalid, "--force and --allow-single-copy need --stop")
 	case m.Stop && !m.IsMember:

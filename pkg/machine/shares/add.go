@@ -148,12 +148,13 @@ func findVolume(ctx context.Context, client *csiclient.Client, name string, size
 	if errors.Is(err, fault.NotFound) {
 		switch _, err := client.Find(ctx, name, storage.RBD); {
 		case err == nil:
-			return v, fault.New(fault.Invalid, "volume %q is an rbd volume, and only cephfs volumes can be shared: repeat the command with "+
-				"--volume NEW-NAME --size SIZE, mount both volumes, and copy the files", name)
+			return v, fault.Advise(fault.New(fault.Invalid, "volume %q is an rbd volume, and only cephfs volumes can be shared", name),
+				"other-name", ": repeat the command with --volume NEW-NAME --size SIZE, mount both volumes, and copy the files")
 		case !errors.Is(err, fault.NotFound):
 			return v, err
 		case size == 0:
-			return v, fault.New(fault.NotFound, "volume %q does not exist: add a size to create it, such as --size 100GiB", name)
+			return v, fault.Advise(fault.New(fault.NotFound, "volume %q does not exist", name), "share-size",
+				": add a size to create it, such as --size 100GiB")
 		}
 		return csiclient.Volume{Name: name}, nil
 	}
@@ -162,7 +163,8 @@ func findVolume(ctx context.Context, client *csiclient.Client, name string, size
 	case v.Context["readOnly"] == "true":
 		err = fault.New(fault.Invalid, "volume %q only shows a snapshot, and cannot be shared: `holdfast volume clone` creates a copy", v.Name)
 	case size > v.Bytes || size != 0 && v.Bytes-size >= 4*storage.MiB: // CephFS volumes are rounded up to that unit
-		err = fault.New(fault.Exists, "volume %q exists with %s: leave --size out; `holdfast volume expand` enlarges it", v.Name, v.Bytes)
+		err = fault.Advise(fault.New(fault.Exists, "volume %q exists with %s", v.Name, v.Bytes), "other-name",
+			": leave --size out; `holdfast volume expand` enlarges it")
 	}
 	return v, err
 }

@@ -25,10 +25,11 @@ func requireUnused(list []shareapi.Endpoint) error {
 	for _, e := range list {
 		switch {
 		case len(e.Clients) > 0:
-			return fault.New(fault.Busy, "share %s may be in use by %s over %s: disconnect the clients, or add --force, which loses their "+
-				"unsaved changes", e.Name, plural.List(e.Clients, 3), e.Protocol)
+			return fault.Advise(fault.New(fault.Busy, "share %s may be in use by %s over %s", e.Name, plural.List(e.Clients, 3), e.Protocol),
+				"force-share", ": disconnect the clients, or add --force, which loses their unsaved changes")
 		case e.Clients == nil:
-			return fault.New(fault.Busy, "the clients of share %s are unknown: see `holdfast share list`, or add --force", e.Name)
+			return fault.Advise(fault.New(fault.Busy, "the clients of share %s are unknown", e.Name), "force-share",
+				": see `holdfast share list`, or add --force")
 		}
 	}
 	return nil

@@ -66,7 +66,9 @@ func (s *Service) changeGroup(ctx context.Context, r shareapi.GroupRequest) (sha
 		if r.Remove {
 			return c.RemoveMembers(r.Name, r.Users...)
 		}
-		if g := c.Group(r.Name); g != nil && r.Replace {
+		if g := c.Group(r.Name); g != nil && r.IsNew {
+			return fault.New(fault.Exists, "group %s already exists: choose another name", r.Name)
+		} else if g != nil && r.Replace {
 			g.Members = []string{}
 		}
 		return c.AddMembers(r.Name, r.Users...)

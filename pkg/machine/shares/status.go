@@ -68,6 +68,7 @@ func (v view) overview() shareapi.Overview {
 			e := shareapi.Endpoint{Name: s.Name, Volume: s.Volume.Name, Protocol: p, NFS: s.NFS, Status: statusOf(s, p)}
 			if p == share.SMB {
 				e.SMB, e.NFS, e.Login = s.SMB, nil, cmp.Or(v.Resolve(*s.SMB).Users()...)
+				e.Rights = v.RightsOf(*s.SMB)
 			}
 			o.Shares = append(o.Shares, e)
 		}

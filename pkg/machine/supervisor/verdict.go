@@ -177,8 +177,8 @@ func (f facts) action(code codes.Code) string {
 	case codes.DataUnavailable:
 		return f.unavailableAction()
 	case codes.DataDegraded:
-		return "Ceph restores the missing copies when the OSD is back up, or after it has been down for ten minutes; follow the progress with " +
-			"`holdfast status -w`"
+		return "Ceph restores the missing copies by itself, and first waits ten minutes for any OSD that is down; " +
+			"`holdfast status -w` shows the progress"
 	case codes.PoolFull:
 		return "delete volumes, or delete files and run `holdfast volume reclaim NAME --full`; for details, see `holdfast explain " +
 			shell.Quote(string(code)) + "`"

@@ -21,13 +21,15 @@ type Snapshot struct {
 	State    string
 	Created  time.Time
 	Claim    string
+	// FormerVolume is the name that a deleted volume had, if it is known.
+	FormerVolume string
 }
 
 // SnapshotOf converts a snapshot's record.
 func SnapshotOf(r volumeapi.Record) Snapshot {
 	s := Snapshot{Name: r.Name, ID: r.ID, Driver: r.Driver, Bytes: r.Bytes, State: r.State, Created: r.Created, Claim: r.Claim.String()}
 	if r.Origin != nil {
-		s.Volume = r.Origin.Name
+		s.Volume, s.FormerVolume = r.Origin.Name, r.Origin.FormerName
 	}
 	if c := r.Condition; c != nil && c.Lost {
 		s.State = "lost"

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/web/backend"
 	"github.com/holdfast-storage/holdfast/pkg/web/model"
 )
@@ -22,7 +21,12 @@ func (p *Page) ChangeAccount(ctx context.Context, a model.Action) ([]model.Accou
 		var t backend.Task
 		if t, err = p.accounts.Prepare(ctx, a); err == nil {
 			_, err = t.Run(context.WithoutCancel(ctx), nil)
-			p.Log.Info("a command changes an account of the web page", "action", t.Title, logging.KeyError, err)
+			if err != nil { // it may have had an effect nevertheless
+				t.Title = "not completed (" + t.Title + "): " + err.Error()
+			}
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.record(ctx, "root", t.Title)
 		}
 	}
 	return p.accounts.Known(), err

@@ -40,6 +40,7 @@ func (p *Page) startBackend(ctx context.Context) error {
 	}
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	backend := backend.New(ctx, p.backendConfig())
+	p.backend.Store(backend)
 	var server sync.WaitGroup
 	server.Go(func() {
 		if err := jsonrpc.Serve(ctx, listener, model.Handler(backend)); err != nil {
@@ -50,6 +51,7 @@ func (p *Page) startBackend(ctx context.Context) error {
 		stop()
 		server.Wait()
 		backend.Close()
+		p.backend.Store(nil)
 	}
 	return nil
 }
@@ -61,16 +63,28 @@ func (p *Page) stopBackend() {
 	}
 }
 
+// record adds an event, also while the page is off. The caller is the backend, or holds p.mu.
+func (p *Page) record(ctx context.Context, user, text string) {
+	b := p.backend.Load()
+	if b == nil {
+		config := p.backendConfig()
+		config.Measure = nil
+		b = backend.New(ctx, config)
+		defer b.Close()
+	}
+	b.Record(ctx, user, text)
+}
+
 func (p *Page) backendConfig() backend.Config {
 	history := p.file("history.json")
 	return backend.Config{
 		Identity: model.Overview{Name: p.NodeName, FSID: p.FSID, Command: strings.TrimSpace(datadir.Command(p.Dir))},
 		Cluster:  p.cluster.Describe, Nodes: p.nodes, Storage: p.listStorage, Coordinators: p.dialCoordinators, Act: p.act, Log: p.Log,
 		Events: p.Events, Prepare: p.tasks().Prepare, Reader: p.tasks(), Logs: support.Logs{Dir: p.Dir}, Accounts: p.accounts,
-		Measure: func(ctx context.Context) (model.Point, error) {
+		Measure: func(ctx context.Context) (backend.Reading, error) {
 			c, err := p.Connect(ctx)
 			if err != nil {
-				return model.Point{}, err
+				return backend.Reading{}, err
 			}
 			return backend.Measure(ctx, c)
 		},
@@ -131,7 +145,7 @@ func (p *Page) act(ctx context.Context, a model.Action) (model.Result, error) {
 		model.PlanFormat:
 		return p.agent().Act(ctx, a)
 	case model.CreateVolume, model.GrowVolume, model.SnapshotVolume:
-		return model.Result{}, p.changeVolume(ctx, a)
+		return p.changeVolume(ctx, a)
 	case model.TestTarget:
 		return model.Result{}, p.cluster.TestTarget(ctx, a.Name)
 	case model.EndSessions:

@@ -2,6 +2,7 @@ package webpage
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -56,16 +57,13 @@ func (p *Page) listVolumes(ctx context.Context) (all model.Storage, err error) {
 	}
 	lineages, created := map[string]string{}, map[string]time.Time{}
 	for _, r := range inventory.Records {
-		lineages[r.ID], created[r.ID] = backups.LineageOf(r), r.Created
+		lineages[r.ID], created[r.ID] = tasks.LinkID(r), r.Created
 	}
 	for _, v := range volumes {
 		isLeftOver := func(r volumeapi.Record) bool { return r.ID == v.ID && backups.IsLeftOver(r, time.Now()) }
 		if !backups.IsTemporary(v) || slices.ContainsFunc(inventory.Records, isLeftOver) {
 			shown := describeVolume(ctx, client, v)
-			shown.Created = created[v.ID]
-			if lineage := lineages[v.ID]; lineage != "" {
-				shown.Lineage = v.Name + "." + lineage
-			}
+			shown.Created, shown.Lineage = created[v.ID], lineages[v.ID]
 			all.Volumes = append(all.Volumes, shown)
 		}
 	}
@@ -91,6 +89,8 @@ func describeVolume(ctx context.Context, client *csiclient.Client, v csiclient.V
 	switch {
 	case len(v.Missing) > 0:
 		shown.Fault = "it should be mounted at " + strings.Join(v.Missing, ", ") + ", but is not"
+	case v.Unmounting:
+		shown.Fault = "its unmount is not finished, because a process or a container was still using it: unmount it again"
 	case v.Abnormal:
 		shown.Fault = v.Condition
 	}
@@ -98,10 +98,10 @@ func describeVolume(ctx context.Context, client *csiclient.Client, v csiclient.V
 }
 
 // changeVolume creates, expands or snapshots a volume.
-func (p *Page) changeVolume(ctx context.Context, a model.Action) error {
+func (p *Page) changeVolume(ctx context.Context, a model.Action) (none model.Result, _ error) {
 	client, err := csiclient.Open(p.Dir)
 	if err != nil {
-		return err
+		return none, err
 	}
 	defer client.Close()
 	if a.Verb == model.CreateVolume {
@@ -112,18 +112,16 @@ func (p *Page) changeVolume(ctx context.Context, a model.Action) error {
 		if err = client.CheckNameFree(ctx, "volume", "", a.Name); err == nil {
 			_, err = client.Create(ctx, request)
 		}
-		return err
+		return none, err
 	}
-	v, err := client.Find(ctx, a.Volume, "")
+	v, err := tasks.FindVolume(ctx, client, a.Volume)
 	if err == nil {
 		err = p.Backups.CheckRestored(ctx, backupapi.MarkOf(v.Name, v.Driver, v.Context))
 	}
 	switch {
 	case err != nil:
 	case a.Verb == model.SnapshotVolume:
-		if err = client.CheckNameFree(ctx, "snapshot", "", a.Name); err == nil {
-			_, err = client.Snapshot(ctx, v, a.Name)
-		}
+		return takeSnapshot(ctx, client, v, a.Name)
 	case a.Size == v.Bytes: // unlike the command, the page would report that as a growth
 		err = fault.New(fault.Invalid, "volume %s is already %s: enter a larger size", v.Name, v.Bytes)
 	default:
@@ -131,5 +129,19 @@ func (p *Page) changeVolume(ctx context.Context, a model.Action) error {
 			_, err = client.Expand(ctx, v, a.Size)
 		}
 	}
-	return err
+	return none, err
+}
+
+// takeSnapshot puts the volume's name in front if another volume has a snapshot of that name. In CSI, a name is unique in the cluster.
+func takeSnapshot(ctx context.Context, client *csiclient.Client, v csiclient.Volume, name string) (r model.Result, _ error) {
+	other, _ := client.Admin().Ready(ctx, "snapshot", "", name) // CheckNameFree reports the error
+	if other != nil && other.Origin != nil && other.Origin.Name != v.Name {
+		name = v.Name + "-" + name
+		r.Summary, r.Args = fmt.Sprintf("it is named %s, because another volume has a snapshot %s", name, other.Name), []string{name}
+	}
+	err := client.CheckNameFree(ctx, "snapshot", "", name)
+	if err == nil {
+		_, err = client.Snapshot(ctx, v, name)
+	}
+	return r, err
 }

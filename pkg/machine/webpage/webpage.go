@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/csiclient"
@@ -85,6 +86,7 @@ type Page struct {
 	storage  Storage
 	process  child.Optional
 	accounts *accounts.Store
+	backend  atomic.Pointer[backend.Backend] // nil unless it is running
 
 	mu      sync.Mutex // serialises the changes
 	serving func()     // stops the backend; nil if it is not running
@@ -93,9 +95,12 @@ type Page struct {
 // New returns a Page. It starts nothing.
 func New(config Config, cluster Cluster, storage Storage) *Page {
 	process := child.Optional{Table: config.Children, Name: child.UI, Title: "the web page"}
-	return &Page{Config: config, cluster: cluster, storage: storage, process: process, accounts: &accounts.Store{
+	p := &Page{Config: config, cluster: cluster, storage: storage, process: process}
+	p.accounts = &accounts.Store{
 		Entries: accounts.Monitors(config.Connect), File: config.file("accounts.json"), Machine: config.NodeName, Now: time.Now, Log: config.Log,
-	}}
+		Record: p.record,
+	}
+	return p
 }
 
 // HasFiles reports whether the page was ever started in the data directory.

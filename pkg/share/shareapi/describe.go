@@ -33,8 +33,14 @@ func (e Endpoint) Access() string {
 		}
 	}
 	if a := e.SMB; a != nil {
-		add(len(a.Write) > 0, "write: "+strings.Join(a.Write, ","))
-		add(len(a.Read) > 0, "read: "+strings.Join(a.Read, ","))
+		write, read := slices.Clone(a.Write), slices.Clone(a.Read)
+		for _, r := range e.Rights {
+			if i := slices.Index(read, r.User); i >= 0 && r.Write {
+				write, read = append(write, r.User+" (in "+r.From[0]+")"), slices.Delete(read, i, i+1)
+			}
+		}
+		add(len(write) > 0, "write: "+strings.Join(write, ","))
+		add(len(read) > 0, "read: "+strings.Join(read, ","))
 		add(a.TimeMachine, "Time Machine")
 	}
 	if a := e.NFS; a != nil {

@@ -49,6 +49,7 @@ type GroupRequest struct {
 	Users   []string `json:"users,omitempty"`
 	Remove  bool     `json:"remove,omitempty"`
 	Replace bool     `json:"replace,omitempty"` // the users become the only members
+	IsNew   bool     `json:"new,omitempty"`     // the group must not exist
 	DryRun  bool     `json:"dry_run,omitempty"`
 }
 
@@ -155,6 +156,8 @@ type Endpoint struct {
 	Protocol share.Protocol   `json:"protocol"`
 	SMB      *share.SMBAccess `json:"smb,omitempty"`
 	NFS      *share.NFSAccess `json:"nfs,omitempty"`
+	// Rights resolves the groups of SMB.
+	Rights []share.Right `json:"rights,omitempty"`
 	// Login is one of the SMB users, for the examples.
 	Login string `json:"login,omitempty"`
 	share.Status

@@ -22,6 +22,7 @@ import (
 
 // monitors is the key-value store of a cluster.
 type monitors struct {
+	events  string
 	entries map[string]string
 	down    bool
 	now     time.Time
@@ -62,7 +63,7 @@ type member struct {
 func (m *monitors) member(t *testing.T, file string) member {
 	return member{&Store{
 		Entries: m, File: cmp.Or(file, t.TempDir()+"/accounts.json"), Machine: "nas", Now: func() time.Time { return m.now },
-		Log: slog.New(slog.DiscardHandler),
+		Log: slog.New(slog.DiscardHandler), Record: func(_ context.Context, user, text string) { m.events += user + " " + text + "\n" },
 	}, t}
 }
 
@@ -90,11 +91,11 @@ func (m member) do(a model.Action, want error) (result model.Result) {
 
 func (m member) logIn(name string, password, code model.Secret, want error) model.Account {
 	m.t.Helper()
-	account, err := m.LogIn(m.t.Context(), name, model.Login{Password: password, Code: code})
+	result, err := m.LogIn(m.t.Context(), name, model.Login{Password: password, Code: code})
 	if !errors.Is(err, want) {
 		m.t.Fatalf("log in as %s: got %v, want %v", name, err, want)
 	}
-	return account
+	return *result.Account
 }
 
 func TestAllMembersHaveTheSameAccountsAndEachChangeEndsTheLogins(t *testing.T) {
@@ -144,6 +145,37 @@ func TestWrongLoginsDelayKnownAndUnknownNamesAlike(t *testing.T) {
 	}
 	first.logIn("ann", password, "", nil)
 	first.logIn("ann", "wrong", "", fault.Denied)
+	if !strings.HasPrefix(m.events, "ann is locked out") || strings.Count(m.events, "\n") != 1 {
+		t.Errorf("the events are %q", m.events)
+	}
+}
+
+func TestRecoveryCodeIsEnoughForANewPhone(t *testing.T) {
+	m, first := newCluster(t)
+	enable := func(e *model.Enrolment) []model.Secret {
+		code, _ := totp.GenerateCode(e.Secret.Reveal(), m.now)
+		return first.do(model.Action{Verb: model.EnableTOTP, Login: model.Login{Code: model.Secret(code)}}, nil).RecoveryCodes
+	}
+	old := enable(first.do(model.Action{Verb: model.StartTOTP, Login: model.Login{Password: password}}, nil).Enrolment)
+	result, err := first.LogIn(t.Context(), "ann", model.Login{Password: password, Code: old[0]})
+	if err != nil || result.Enrolment == nil || m.events != "ann used a recovery code, and has 9 left\n" {
+		t.Fatalf("%v, %v, with the events %q", result.Enrolment, err, m.events)
+	}
+	fresh := enable(result.Enrolment)
+	first.logIn("ann", password, old[1], fault.Denied)
+	first.logIn("ann", password, fresh[0], nil)
+}
+
+func TestGuessablePasswordsAreRefused(t *testing.T) {
+	for password, isGood := range map[model.Secret]bool{
+		"123456789012": false, "passwordpassword": false, "Password1234": false, "qwertyuiop12": false, "aaaaaaaaaaaaaa": false,
+		"abcabcabcabc": false, "margaretmargaret1": false, "iloveyou1234": false, "holdfast1234": false,
+		"correct horse battery": true, "x7Lq-92mfKe1": true, "바람이 부는 언덕 위의 집": true, "plum tractor sunday": true, "a long password 비밀": true,
+	} {
+		if err := CheckPassword("margaret", password); (err == nil) != isGood {
+			t.Errorf("%s: %v", password.Reveal(), err)
+		}
+	}
 }
 
 func TestEachCodeWorksOnceOnAllMembers(t *testing.T) {
@@ -159,20 +191,20 @@ func TestEachCodeWorksOnceOnAllMembers(t *testing.T) {
 	first.do(model.Action{Verb: model.EnableTOTP, Login: model.Login{Code: "12345"}}, fault.Denied)
 	recovery := first.do(model.Action{Verb: model.EnableTOTP, Login: model.Login{Code: code()}}, nil).RecoveryCodes
 	first.logIn("ann", password, "", fault.Denied)
-	first.logIn("ann", password, code(), fault.Denied)
+	first.logIn("ann", password, code(), fault.Exists)
 	m.now = m.now.Add(time.Minute)
 	first.logIn("ann", "wrong", code(), fault.Denied)
 	first.logIn("ann", password, code(), nil)
-	second.logIn("ann", password, code(), fault.Denied)
+	second.logIn("ann", password, code(), fault.Exists)
 	if left := second.logIn("ann", password, model.Secret(strings.ToLower(recovery[0].Reveal())), nil).RecoveryCodes; left != 9 {
 		t.Errorf("%d recovery codes are left", left)
 	}
-	first.logIn("ann", password, recovery[0], fault.Denied)
+	first.logIn("ann", password, recovery[0], fault.Exists)
 
 	m.down, m.now = true, m.now.Add(time.Minute)
 	first.logIn("ann", password, recovery[1], fault.Unavailable)
 	first.logIn("ann", password, code(), nil)
-	first.logIn("ann", password, code(), fault.Denied)
+	first.logIn("ann", password, code(), fault.Exists)
 	m.down = false
 	second.do(model.Action{Verb: model.ResetAccountTOTP}, nil)
 	if first.logIn("ann", password, "", nil).TOTP || len(m.entries) != 1 {

@@ -47,8 +47,9 @@ func (g *guard) turn() (done func(), _ error) {
 	}, nil
 }
 
-// attempt counts an attempt as a failure, until forget is called. It returns fault.Exhausted if the name has to wait.
-func (g *guard) attempt(name string, exists bool, now time.Time) error {
+// attempt counts an attempt as a failure, until forget is called. It returns fault.Exhausted if the name has to wait. The
+// attempt is the last one if its failure starts the first wait.
+func (g *guard) attempt(name string, exists bool, now time.Time) (isLast bool, _ error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	maps.DeleteFunc(g.failures, func(_ string, f failures) bool { return now.Sub(f.last).Abs() > forgetFailures })
@@ -56,7 +57,7 @@ func (g *guard) attempt(name string, exists bool, now time.Time) error {
 	if f.count >= freeFailures {
 		pause := min(maxPause, minPause<<min(f.count-freeFailures, 10))
 		if left := pause - now.Sub(f.last).Abs(); left > 0 {
-			return fault.New(fault.Exhausted, "there were too many wrong logins with this name: wait %s, or use a login link",
+			return false, fault.New(fault.Exhausted, "there were too many wrong logins with this name: wait %s, or use a login link",
 				plural.Count(int((left+time.Minute-1)/time.Minute), "minute"))
 		}
 	}
@@ -66,7 +67,7 @@ func (g *guard) attempt(name string, exists bool, now time.Time) error {
 	if known || exists || len(g.failures) < maxUnknownNames {
 		g.failures[name] = failures{f.count + 1, now}
 	}
-	return nil
+	return f.count+1 == freeFailures, nil
 }
 
 func (g *guard) forget(name string) {

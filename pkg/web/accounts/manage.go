@@ -128,7 +128,7 @@ func (s *Store) prepareOwnChange(ctx context.Context, a model.Action) (t backend
 			return t, err
 		}
 	}
-	account, err := s.LogIn(ctx, a.Name, a.Login)
+	account, err := s.verify(ctx, a.Name, a.Login)
 	switch a.Verb {
 	case model.ChangePassword:
 		return s.passwordTask(a), err

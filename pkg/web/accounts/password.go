@@ -3,10 +3,15 @@ package accounts
 import (
 	"crypto/rand"
 	"crypto/subtle"
+	"encoding/json"
+	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/ccojocar/zxcvbn-go/data"
+	passwordvalidator "github.com/wagslane/go-password-validator"
 	"golang.org/x/crypto/argon2"
 	"golang.org/x/text/unicode/norm"
 
@@ -40,10 +45,32 @@ func CheckPassword(name string, password model.Secret) error {
 			maxPasswordBytes)
 	case !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl):
 		return fault.New(fault.Invalid, "the password has characters that cannot be typed into a browser")
-	case strings.EqualFold(text, name):
-		return fault.New(fault.Invalid, "the password must differ from the account's name")
+	case isGuessable(name, text):
+		return fault.New(fault.Invalid, "the password is too easy to guess: use several unrelated words, and avoid sequences, repetitions, "+
+			"common passwords and the account's name")
 	}
 	return nil
+}
+
+// minEntropy is in bits. Ten lower-case letters reach it.
+const minEntropy = 45
+
+// isGuessable rates what is left of a password without its repetitions, the account's name and the common passwords. Each of these counts
+// as three letters, which is about the size of the list.
+func isGuessable(name, password string) bool {
+	if at := strings.Index((password + password)[1:], password) + 1; at < len(password) {
+		password = password[:at]
+	}
+	var common struct{ List []string }
+	_ = json.Unmarshal(data.MustAsset("data/Passwords.json"), &common) // the library has embedded it
+	known := append(common.List, name, "holdfast")
+	slices.SortStableFunc(known, func(a, b string) int { return len(b) - len(a) })
+	for _, word := range known {
+		if len(word) > 3 && strings.Contains(strings.ToLower(password), word) {
+			password = regexp.MustCompile("(?i)"+regexp.QuoteMeta(word)).ReplaceAllLiteralString(password, word[:3])
+		}
+	}
+	return passwordvalidator.GetEntropy(password) < minEntropy
 }
 
 func newHash() passwordHash {

@@ -120,6 +120,8 @@ type Store struct {
 	Machine string // names the page in authenticator apps
 	Now     func() time.Time
 	Log     *slog.Logger
+	// Record adds an event to the page's history.
+	Record func(ctx context.Context, user, text string)
 
 	changing sync.Mutex // orders the reads and changes of Entries
 	known    atomic.Pointer[entries]

@@ -25,7 +25,6 @@ import (
 const (
 	totpPeriod    = 30 // seconds; with six digits and SHA-1, this is what all authenticator apps support
 	totpDigits    = 6
-	enrolmentLife = 15 * time.Minute
 	recoveryCodes = 10
 	qrPixels      = 240
 )
@@ -59,6 +58,8 @@ func normalize(code model.Secret) string {
 	return strings.ToUpper(strings.Join(strings.Fields(strings.ReplaceAll(code.Reveal(), "-", " ")), ""))
 }
 
+func isRecoveryCode(typed model.Secret) bool { return len(normalize(typed)) != totpDigits }
+
 // stepOf returns the time step of a code, or 0. It tolerates a clock that is one step off.
 func stepOf(secret, code string, now time.Time) int64 {
 	for step := now.Unix()/totpPeriod + 1; step >= now.Unix()/totpPeriod-1; step-- {
@@ -85,7 +86,7 @@ func newRecoveryCodes() (codes []model.Secret, hashes []string) {
 // redeem accepts each code once. Without the monitors, it accepts no recovery code, whose use it could not record.
 func (s *Store) redeem(ctx context.Context, name string, r record, typed model.Secret, hasMonitors bool) error {
 	code := normalize(typed)
-	if len(code) != totpDigits {
+	if isRecoveryCode(typed) {
 		hash := hashOfCode(code)
 		switch {
 		case !slices.Contains(r.Recovery, hash):
@@ -95,7 +96,7 @@ func (s *Store) redeem(ctx context.Context, name string, r record, typed model.S
 		}
 		return s.write(ctx, func(all entries) (map[string]string, error) {
 			if all[usedEntry(name, hash)] != "" {
-				return nil, errWrongLogin()
+				return nil, errUsedCode()
 			}
 			return map[string]string{usedEntry(name, hash): "used"}, nil
 		})
@@ -106,8 +107,10 @@ func (s *Store) redeem(ctx context.Context, name string, r record, typed model.S
 		last = max(last, s.authenticators.steps[r.TOTP])
 		s.authenticators.steps[r.TOTP] = max(step, s.authenticators.steps[r.TOTP])
 	})
-	if step <= last {
+	if step == 0 {
 		return errWrongLogin()
+	} else if step <= last {
+		return errUsedCode()
 	}
 	if hasMonitors {
 		err := s.write(ctx, func(entries) (map[string]string, error) {
@@ -146,7 +149,7 @@ func (s *Store) enableTOTP(ctx context.Context, name string, code model.Secret) 
 	step := stepOf(e.secret, normalize(code), s.Now())
 	result.Account, err = s.edit(ctx, name, func(r *record) error {
 		switch {
-		case e.stamp != r.Stamp || s.Now().Sub(e.started).Abs() > enrolmentLife:
+		case e.stamp != r.Stamp || s.Now().Sub(e.started).Abs() > model.EnrolmentLife:
 			return fault.New(fault.NotFound, "the setup has expired: start it again, and scan the new code")
 		case step == 0:
 			return fault.New(fault.Denied, "the code is wrong: enter the current one, and check the clocks of the phone and the machine")

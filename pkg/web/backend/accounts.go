@@ -14,8 +14,9 @@ type Accounts interface {
 	Refresh(ctx context.Context) error
 	// Known returns the result of the last successful Refresh or change, also one before a restart.
 	Known() []model.Account
-	// LogIn returns fault.Denied for a wrong login, and fault.Exhausted after too many.
-	LogIn(ctx context.Context, name string, login model.Login) (model.Account, error)
+	// LogIn returns fault.Denied for a wrong login, fault.Exists for a used code, and fault.Exhausted after too many. The result has the
+	// Account, and an Enrolment after a recovery code.
+	LogIn(ctx context.Context, name string, login model.Login) (model.Result, error)
 	// Prepare checks an action on an account, and changes nothing.
 	Prepare(ctx context.Context, a model.Action) (Task, error)
 }
@@ -38,8 +39,7 @@ func (b *Backend) logIn(ctx context.Context, a model.Action) (model.Result, erro
 	if b.config.Accounts == nil {
 		return model.Result{}, errNoAccounts()
 	}
-	account, err := b.config.Accounts.LogIn(ctx, a.Name, a.Login)
-	return model.Result{Account: &account}, err
+	return b.config.Accounts.LogIn(ctx, a.Name, a.Login)
 }
 
 func (b *Backend) prepareAccountTask(ctx context.Context, a model.Action) (Task, error) {

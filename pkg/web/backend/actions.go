@@ -65,8 +65,8 @@ func (b *Backend) Act(ctx context.Context, a model.Action) (result model.Result,
 	default:
 		result, err = b.delegate(ctx, a)
 	}
-	if text := describe(&before, a); err == nil && text != "" {
-		b.recordAction(ctx, a.User, text)
+	if text := describe(&before, a, result); err == nil && text != "" {
+		b.Record(ctx, a.User, text)
 	}
 	b.invalidate()
 	if err == nil && result.Plan != "" {
@@ -115,9 +115,9 @@ func (b *Backend) awaitProposal(ctx context.Context, id plan.ID) error {
 }
 
 // describe returns the text of an action's event. The coordinators record the actions on their plans themselves.
-func describe(o *model.Overview, a model.Action) string {
+func describe(o *model.Overview, a model.Action, result model.Result) string {
 	volume := a.Volume
-	if i := slices.IndexFunc(o.Storage.Volumes, func(v model.Volume) bool { return v.ID == a.Volume }); i >= 0 {
+	if i := slices.IndexFunc(o.Storage.Volumes, func(v model.Volume) bool { return v.HasID(a.Volume) }); i >= 0 {
 		volume = o.Storage.Volumes[i].Name
 	}
 	switch a.Verb {
@@ -126,15 +126,13 @@ func describe(o *model.Overview, a model.Action) string {
 	case model.GrowVolume:
 		return fmt.Sprintf("expanded volume %s to %s", volume, a.Size)
 	case model.SnapshotVolume:
-		return fmt.Sprintf("created snapshot %s of volume %s", a.Name, volume)
+		return fmt.Sprintf("created snapshot %s of volume %s", cmp.Or(cmp.Or(result.Args...), a.Name), volume)
 	case model.Locate:
 		return fmt.Sprintf("located disk %s", cmp.Or(a.Disks...))
 	case model.PlanStack, model.PlanAdd, model.PlanReplace, model.PlanOSD, model.PlanNewDisk, model.PlanFormat:
 		return fmt.Sprintf("proposed a plan for the disks %s", a.Disks)
 	case model.TestTarget:
 		return "sent a test message to " + a.Name
-	case model.EndSessions:
-		return "logged out all users"
 	}
 	if p, found := o.Plan(a.Plan); found && p.Local {
 		return fmt.Sprintf("%s: %s", p.ID, a.Verb)

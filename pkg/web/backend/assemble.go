@@ -80,7 +80,23 @@ func addNodes(o *model.Overview, nodes []agentapi.Node, status statusapi.Status)
 	}
 	slices.SortFunc(o.Nodes, func(a, b agentapi.Node) int { return cmp.Compare(a.Name, b.Name) })
 	o.Health, o.Verdict, o.Checks, o.Machines = status.Health, status.Verdict, status.Checks, status.Machines
-	o.Protected, o.Mirrors, o.MirrorPeers = status.Protected, status.Mirrors, status.MirrorPeers
+	o.Protected, o.Mirrors, o.MirrorPeers = withoutReplaced(status.Protected, o.Storage.Volumes), status.Mirrors, status.MirrorPeers
+}
+
+// withoutReplaced omits the rows of deleted volumes whose names are in use again.
+func withoutReplaced(rows []statusapi.Protected, volumes []model.Volume) []statusapi.Protected {
+	type key struct {
+		name   string
+		shared bool
+	}
+	lineages := map[key]string{}
+	for _, v := range volumes {
+		lineages[key{v.Name, v.Shared}] = v.Lineage
+	}
+	return slices.DeleteFunc(slices.Clone(rows), func(p statusapi.Protected) bool {
+		present := lineages[key{p.Volume, p.Type == "cephfs"}]
+		return p.Lineage != "" && present != "" && present != p.Volume+"."+p.Lineage
+	})
 }
 
 // restrictApprovals prevents the web page from approving an OSD's deletion if the plan has no disk whose serial number the user would

@@ -57,7 +57,7 @@ type Config struct {
 	// Accounts is nil on Kubernetes.
 	Accounts Accounts
 	// Measure calls the function of that name. If it is nil, the graphs stay empty.
-	Measure func(context.Context) (model.Point, error)
+	Measure func(context.Context) (Reading, error)
 	// OrderLocal applies a verb to a Local plan. It may be nil if all agents have coordinators.
 	OrderLocal func(ctx context.Context, p agentapi.PlanReport, verb model.Verb, token string) error
 	// Events are added to the history, unless it already has them.

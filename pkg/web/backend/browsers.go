@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
 	"github.com/holdfast-storage/holdfast/pkg/web/model"
 )
 
@@ -64,7 +65,7 @@ func (s *stored) changeBrowser(a model.Action, now time.Time) error {
 	s.Browsers = list[:min(len(list), maxBrowsers)]
 	if verb := map[model.Verb]string{model.RememberBrowser: "remembered", model.ForgetBrowser: "revoked"}[a.Verb]; verb != "" {
 		text := verb + " the login of " + browser.User + " in a browser (" + browser.Agent + ")"
-		s.Events = append(s.Events, model.Event{At: now, Kind: model.EventUser, Who: a.User, Text: text})
+		s.Events = append(s.Events, model.Event{At: now, Kind: model.EventUser, Who: a.User, Text: text, Public: true})
 	}
 	return nil
 }
@@ -77,4 +78,21 @@ func (s *stored) recordLogout(logout model.Logout) {
 	}
 	list = append(list, logout)
 	s.Logouts.List = list
+}
+
+// endSessions names those who cannot log in again by themselves, as far as they are known.
+func (b *Backend) endSessions(ctx context.Context, a model.Action) Task {
+	warnings := []string{"all logins end, also yours. Those without an account then need a link from `" + b.config.Identity.Command + " ui`"}
+	var names []string
+	for _, browser := range b.overview(ctx).Browsers {
+		if !browser.Revoked {
+			names = append(names, browser.User+" ("+browser.Agent+")")
+		}
+	}
+	if len(names) > 0 {
+		warnings = append(warnings, "these remembered browsers are logged out: "+plural.List(names, 10))
+	}
+	return Task{Title: "logged out all users", Warnings: warnings, Run: func(ctx context.Context, _ func(string)) (model.Result, error) {
+		return b.config.Act(ctx, a)
+	}}
 }

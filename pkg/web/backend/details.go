@@ -91,11 +91,11 @@ func (b *Backend) Download(ctx context.Context, q model.Query, start func(model.
 	what := ""
 	err = b.config.Reader.Download(ctx, q, func(a model.Attachment) io.Writer {
 		what = cmp.Or(a.Origin, a.Name)
-		b.recordAction(ctx, q.User, "started to download "+what)
+		b.recordAction(ctx, q.User, "started to download "+what, false)
 		return start(a)
 	})
 	if err != nil && what != "" && ctx.Err() == nil { // a browser also disconnects as soon as it has the last byte
-		b.recordAction(ctx, q.User, "failed: download of "+what+": "+err.Error())
+		b.recordAction(ctx, q.User, "failed: download of "+what+": "+err.Error(), false)
 	}
 	return err
 }

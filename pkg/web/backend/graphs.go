@@ -26,28 +26,63 @@ func emptyGraphs() []model.Graph {
 	}
 }
 
-// Measure reads the current load of a cluster. It queries only the manager: each command to a monitor commits an entry of the audit log,
-// which writes about 40 kB.
-func Measure(ctx context.Context, c commands.Conn) (p model.Point, _ error) {
+// Reading is the state of a cluster's counters.
+type Reading struct {
+	Traffic map[int64]commands.Traffic // by pool
+	Used    int64
+	Latency time.Duration
+}
+
+// Measure queries only the manager: each command to a monitor commits an entry of the audit log, which writes about 40 kB.
+func Measure(ctx context.Context, c commands.Conn) (r Reading, _ error) {
 	load, err := commands.GetLoad(ctx, c)
-	if err != nil || load.Total == 0 {
-		return p, cmp.Or(err, fault.New(fault.Unavailable, "no OSD has reported to the manager"))
+	isPartial := load.Total == 0
+	for _, state := range load.States {
+		isPartial = isPartial || state.Name.Unknown()
 	}
-	p = model.Point{Read: load.ReadRate, Written: load.WriteRate, Used: load.Used}
+	if err != nil || isPartial {
+		return r, cmp.Or(err, fault.New(fault.Unavailable, "not all OSDs have reported to the manager"))
+	}
+	if r.Traffic, err = commands.PoolTraffic(ctx, c); err != nil {
+		return r, err
+	}
 	latencies, err := commands.OSDCommitLatencies(ctx, c)
 	for _, latency := range latencies {
-		p.Latency = max(p.Latency, int64(latency))
+		r.Latency = max(r.Latency, latency)
 	}
-	return p, err
+	r.Used = load.Used
+	return r, err
+}
+
+// meter turns readings into rates, so that it misses no traffic between them.
+type meter struct {
+	at   time.Time
+	last map[int64]commands.Traffic
+}
+
+// next returns false for the first reading, and for the first after a gap.
+func (m *meter) next(r Reading, now time.Time) (p model.Point, ok bool) {
+	elapsed := now.Sub(m.at)
+	for id, is := range r.Traffic {
+		p.Read, p.Written = p.Read+max(0, is.Read-m.last[id].Read), p.Written+max(0, is.Written-m.last[id].Written)
+	}
+	rate := func(kib int64) int64 { return int64(float64(kib) * 1024 / elapsed.Seconds()) }
+	m.at, m.last = now, r.Traffic
+	return model.Point{Read: rate(p.Read), Written: rate(p.Written), Used: r.Used, Latency: int64(r.Latency)},
+		elapsed > 0 && elapsed < 3*measureInterval
 }
 
 // measure records the load until ctx is done. A failed measurement leaves a gap.
 func (b *Backend) measure(ctx context.Context) {
-	saved := time.Now()
+	saved, rates := time.Now(), meter{}
 	_ = wait.Until(ctx, measureInterval, func() (bool, error) {
 		limited, cancel := context.WithTimeout(ctx, measureInterval/2)
 		defer cancel()
-		if point, err := b.config.Measure(limited); err == nil {
+		reading, err := b.config.Measure(limited)
+		if err != nil {
+			return false, nil //nolint:nilerr // the next measurement may succeed
+		}
+		if point, ok := rates.next(reading, time.Now()); ok {
 			_ = b.history.update(ctx, func(s *stored) (isDue bool) { // update logs its errors
 				s.addPoint(point, time.Now())
 				if isDue = time.Since(saved) >= graphSaveInterval; isDue {

@@ -50,7 +50,7 @@ func (b *Backend) startJob(ctx context.Context, t Task, a model.Action) error {
 		return err
 	}
 	b.storeJobs(ctx)
-	b.recordAction(ctx, a.User, "started: "+t.Title)
+	b.recordAction(ctx, a.User, "started: "+t.Title, !a.Verb.NamesFiles())
 	done := make(chan error, 1)
 	b.start(func(context.Context) {
 		defer cancel(nil)
@@ -92,11 +92,11 @@ func (b *Backend) runJob(ctx context.Context, t Task, j *job) error {
 		j.Finished, j.Progress, j.Cancelled, j.Interrupted, j.Error = time.Now(), "", cancelled, interrupted, failure
 		j.Summary, j.Outcome, j.Warnings = result.Summary, shortenAll(result.Args), result.Warnings
 		if err != nil {
-			j.Class = model.ClassOf(err)
+			j.Class, j.Steps = model.ClassOf(err), fault.StepsOf(err)
 		}
 	})
 	b.storeJobs(context.WithoutCancel(ctx))
-	b.recordAction(ctx, j.User, outcome)
+	b.recordAction(ctx, j.User, outcome, err == nil && !j.Verb.NamesFiles())
 	return err
 }
 
@@ -159,7 +159,7 @@ func (b *Backend) cancelJob(ctx context.Context, a model.Action) error {
 	})
 	if err == nil {
 		b.storeJobs(ctx)
-		b.recordAction(ctx, a.User, text)
+		b.recordAction(ctx, a.User, text, false)
 	}
 	return err
 }

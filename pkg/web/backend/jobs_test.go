@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/web/model"
 )
 
@@ -98,4 +99,28 @@ func TestAnEditWithoutItsSettingsIsRefused(t *testing.T) {
 		b := (&machine{node: agentapi.Node{Name: "n", Disks: []agentapi.Disk{{ID: "a"}}}}).start(t)
 		act(t, b, model.Action{Verb: model.Label, Node: "n", Disks: []storage.DiskID{"a"}}, fault.Invalid)
 	})
+}
+
+func TestLoggingOutAllUsersNeedsAConfirmation(t *testing.T) {
+	done := 0
+	b := new(machine).start(t, func(c *Config) {
+		c.Act = func(context.Context, model.Action) (model.Result, error) { done++; return model.Result{}, nil }
+	})
+	act(t, b, model.Action{Verb: model.RememberBrowser, Browser: model.Browser{ID: "1", User: "hall", Agent: "Firefox"}}, nil)
+	question, err := b.Act(t.Context(), model.Action{Verb: model.EndSessions})
+	if err != nil || done > 0 || !strings.Contains(fmt.Sprint(question.Warnings), "hall (Firefox)") {
+		t.Fatalf("%+v, %v; done %d times", question, err, done)
+	}
+	act(t, b, model.Action{Verb: model.EndSessions, Confirmation: question.Unconfirmed}, nil)
+	if done != 1 {
+		t.Error("the confirmed action was not done")
+	}
+}
+
+func TestNewVolumeLacksTheBackupsOfItsNamesake(t *testing.T) {
+	rows := []statusapi.Protected{{Volume: "a", Type: "rbd", Lineage: "1"}, {Volume: "b", Type: "rbd", Lineage: "1"}}
+	got := withoutReplaced(rows, []model.Volume{{Name: "a", Lineage: "a.2"}, {Name: "b", Lineage: "b.1"}})
+	if len(got) != 1 || got[0].Volume != "b" {
+		t.Errorf("got %+v", got)
+	}
 }

@@ -42,6 +42,8 @@ func (b *Backend) prepare(ctx context.Context, a model.Action) (Task, error) {
 	switch {
 	case a.Verb.ManagesAccounts() || a.Verb.ChangesOwnLogin():
 		return b.prepareAccountTask(ctx, a)
+	case a.Verb == model.EndSessions:
+		return b.endSessions(ctx, a), nil
 	case b.config.Prepare == nil:
 		return Task{}, ErrNoTask
 	}
@@ -69,15 +71,21 @@ func (b *Backend) runTask(ctx context.Context, t Task, a model.Action) (model.Re
 	if err != nil { // it may have had an effect nevertheless
 		t.Title = "not completed (" + t.Title + "): " + err.Error()
 	}
-	b.recordAction(ctx, a.User, t.Title)
+	b.recordAction(ctx, a.User, t.Title, err == nil)
 	return result, err
 }
 
+// Record adds an event that names no file.
+func (b *Backend) Record(ctx context.Context, user, text string) {
+	b.recordAction(ctx, user, text, true)
+}
+
 // recordAction also logs the action, because many actions can push an event out of the history.
-func (b *Backend) recordAction(ctx context.Context, user, text string) {
+func (b *Backend) recordAction(ctx context.Context, user, text string, isPublic bool) {
 	b.config.Log.Info("action on the web page", logging.KeyName, user, "action", text)
-	b.history.record(context.WithoutCancel(ctx),
-		model.Event{At: time.Now(), Kind: model.EventUser, Who: shorten(user, maxEventText), Text: shorten(text, maxEventText)})
+	b.history.record(context.WithoutCancel(ctx), model.Event{
+		At: time.Now(), Kind: model.EventUser, Who: shorten(user, maxEventText), Text: shorten(text, maxEventText), Public: isPublic,
+	})
 }
 
 // shorten limits a text to a number of bytes.

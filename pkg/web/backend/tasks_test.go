@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/control/support"
 	"github.com/holdfast-storage/holdfast/pkg/web/model"
 )
@@ -59,11 +60,14 @@ func TestTheGraphsHaveAFixedSizeAndWriteLessThan20MBADay(t *testing.T) {
 		outage := time.Now().Add(day - 10*time.Minute)
 		b := m.start(t, func(c *Config) {
 			c.Save = func(_ context.Context, data []byte) error { m.history, written = data, written+len(data); return nil }
-			c.Measure = func(context.Context) (model.Point, error) {
+			var traffic commands.Traffic
+			c.Measure = func(context.Context) (Reading, error) {
 				if !time.Now().Before(outage) {
-					return model.Point{}, errors.New("no manager")
+					return Reading{}, errors.New("no manager")
 				}
-				return point, nil
+				kib := point.Read * int64(measureInterval/time.Second) / 1024
+				traffic.Read, traffic.Written = traffic.Read+kib, traffic.Written+kib
+				return Reading{map[int64]commands.Traffic{1: traffic}, point.Used, time.Duration(point.Latency)}, nil
 			}
 		})
 		time.Sleep(day - time.Second)
@@ -92,6 +96,23 @@ func TestALogHasNoSecretsAndNoOtherFileCanBeRead(t *testing.T) {
 		d, err := readLog(t.Context(), support.Logs{Dir: dir}, model.Query{Name: q[0], Search: q[1]})
 		if got := fmt.Sprint(d.Log.Lines); got != want || err != nil {
 			t.Errorf("%q: got %s, %v", q, got, err)
+		}
+	}
+}
+
+func TestMeterCountsTrafficBetweenReadings(t *testing.T) {
+	var m meter
+	for i, c := range []struct {
+		traffic map[int64]commands.Traffic
+		want    int64 // KiB a second, or -1 for no point
+	}{
+		{map[int64]commands.Traffic{1: {Written: 9000}, 2: {Written: 900}}, -1},
+		{map[int64]commands.Traffic{1: {Written: 9300}, 2: {Written: 900}}, 10},
+		{map[int64]commands.Traffic{2: {Written: 930}, 3: {Written: 30}}, 2}, // a pool was deleted, and another one created
+	} {
+		p, ok := m.next(Reading{Traffic: c.traffic}, time.Unix(int64(30*i), 0))
+		if ok != (c.want >= 0) || ok && p.Written != 1024*c.want {
+			t.Errorf("reading %d: %+v, %v", i, p, ok)
 		}
 	}
 }

@@ -73,5 +73,8 @@ type Enrolment struct {
 	QRCode Secret `json:"qr_code"` // a PNG file in base64
 }
 
+// EnrolmentLife is how long an Enrolment can be confirmed.
+const EnrolmentLife = 15 * time.Minute
+
 // MinPasswordLength is in characters.
 const MinPasswordLength = 12

@@ -63,7 +63,7 @@ type Action struct {
 	Old       string                 `json:"old,omitempty"`
 	Name      string                 `json:"name,omitempty"`
 	Tolerance int                    `json:"tolerance,omitempty"`
-	Volume    string                 `json:"volume,omitempty"` // the volume's ID
+	Volume    string                 `json:"volume,omitempty"` // see Volume.LinkID
 	Size      storage.Bytes          `json:"size_bytes,omitempty"`
 	Shared    bool                   `json:"shared,omitempty"`
 	Browser   Browser                `json:"browser,omitzero"`
@@ -121,5 +121,5 @@ type Result struct {
 
 // HasSecret reports whether a result has something that is shown only once.
 func (r Result) HasSecret() bool {
-	return r.Password != "" || r.Enrolment != nil || len(r.RecoveryCodes) > 0 || r.Key != nil
+	return r.Password != "" || len(r.RecoveryCodes) > 0 || r.Key != nil
 }

@@ -29,7 +29,8 @@ const (
 	TopicBuckets    Topic = "buckets"
 	TopicLoss       Topic = "loss" // Action
 	TopicShareUsers Topic = "share-users"
-	TopicLog        Topic = "log" // Name, Search
+	TopicTarget     Topic = "target" // Name of a target for notifications
+	TopicLog        Topic = "log"    // Name, Search
 	TopicGraphs     Topic = "graphs"
 	TopicSupport    Topic = "support" // only a download
 )
@@ -61,7 +62,8 @@ type Details struct {
 	Graphs      []Graph          `json:"graphs,omitempty"`
 	Versions    *Versions        `json:"versions,omitempty"`
 	USBDisks    []USBDisk        `json:"usb_disks,omitempty"`
-	Store       *ObjectStore     `json:"store,omitempty"` // nil if there is no gateway
+	Store       *ObjectStore     `json:"store,omitempty"`  // nil if there is no gateway
+	Target      *Server          `json:"target,omitempty"` // without its secrets
 }
 
 // Versions lists one path in some of a volume's snapshots, the newest first.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/share"
 	"github.com/holdfast-storage/holdfast/pkg/share/shareapi"
 )
@@ -38,12 +40,14 @@ const (
 	RemoveShare      Verb = "remove-share"       // Name, Share.Protocol, Force
 	AddShareUser     Verb = "add-share-user"     // Name, Password
 	SetSharePassword Verb = "set-share-password" // Name, Password
-	RemoveShareUser  Verb = "remove-share-user"  // Name, Force
-	SetShareGroup    Verb = "set-share-group"    // Name, Share.SMB.Write as the members, Force, Seen
-	RemoveShareGroup Verb = "remove-share-group" // Name, Force
+	RemoveShareUser  Verb = "remove-share-user"  // Name
+	AddShareGroup    Verb = "add-share-group"    // Name, Share.SMB.Write as the members
+	SetShareGroup    Verb = "set-share-group"    // Name, Share.SMB.Write as the members, Seen
+	RemoveShareGroup Verb = "remove-share-group" // Name, Seen
 	PrepareShare     Verb = "prepare-share"      // Name, Stop
 
 	AddTarget    Verb = "add-target"    // Name, Server
+	ChangeTarget Verb = "change-target" // Name, Server without the secrets that stay, Seen
 	RemoveTarget Verb = "remove-target" // Name
 
 	CancelInvitation Verb = "cancel-invitation" // Name
@@ -155,6 +159,8 @@ type BackupTarget struct {
 	// USB is set for a disk that Holdfast mounts, and Mounted while it must not be unplugged.
 	USB     bool `json:"usb,omitempty"`
 	Mounted bool `json:"mounted,omitempty"`
+	// Free is the free space of a disk when it was last used.
+	Free *storage.Bytes `json:"free_bytes,omitempty"`
 }
 
 // Job is an action that continues in the background.
@@ -172,7 +178,8 @@ type Job struct {
 	Cancelled   bool `json:"cancelled,omitempty"`
 	Interrupted bool `json:"interrupted,omitempty"`
 	// Class is the class of the Error; see ClassOf.
-	Class string `json:"class,omitempty"`
+	Class string       `json:"class,omitempty"`
+	Steps []fault.Step `json:"steps,omitempty"`
 
 	Title    string    `json:"title"`
 	User     string    `json:"user"`

@@ -181,7 +181,7 @@ type Volume struct {
 	Used   storage.Bytes `json:"used_bytes,omitempty"`
 	// IsMeasured is set if Used is known.
 	IsMeasured bool `json:"measured,omitempty"`
-	// Lineage identifies the volume in links, because a rollback changes its ID. It is "" on Kubernetes.
+	// Lineage identifies the volume in links and forms, because a rollback changes its ID. It is "" on Kubernetes.
 	Lineage string   `json:"lineage,omitempty"`
 	Mounts  []string `json:"mounts,omitempty"` // mount points or nodes
 	Fault   string   `json:"fault,omitempty"`
@@ -194,6 +194,9 @@ type Volume struct {
 // LinkID returns the ID for a link to the volume.
 func (v Volume) LinkID() string { return cmp.Or(v.Lineage, v.ID) }
 
+// HasID reports whether a text is the volume's ID or its LinkID.
+func (v Volume) HasID(id string) bool { return v.ID == id || v.LinkID() == id }
+
 // CanMount reports whether the volume is not mounted on this machine, or its mount below MountRoot needs a repair.
 func (v Volume) CanMount() bool {
 	return !slices.ContainsFunc(v.Mounts, path.IsAbs) || v.PageMount != "" && v.Fault != ""
@@ -204,12 +207,14 @@ func (v Volume) FitsAt(size, free storage.Bytes) bool { return size-v.Used <= fr
 
 // Snapshot is a snapshot of a volume.
 type Snapshot struct {
-	ID      string        `json:"id,omitempty"` // "" on Kubernetes
-	Shared  bool          `json:"shared,omitempty"`
-	Name    string        `json:"name"`
-	Volume  string        `json:"volume"` // the name or claim of the source volume
-	Size    storage.Bytes `json:"size_bytes"`
-	Created time.Time     `json:"created"`
+	ID     string `json:"id,omitempty"` // "" on Kubernetes
+	Shared bool   `json:"shared,omitempty"`
+	Name   string `json:"name"`
+	Volume string `json:"volume"` // the name or claim of the source volume
+	// FormerVolume is the name that a deleted volume had, if it is known.
+	FormerVolume string        `json:"former_volume,omitempty"`
+	Size         storage.Bytes `json:"size_bytes"`
+	Created      time.Time     `json:"created"`
 	// ForBackups is set if the snapshot exists only so that the next backup can skip unchanged files.
 	ForBackups bool `json:"for_backups,omitempty"`
 }
@@ -240,6 +245,8 @@ type Event struct {
 	Who  string    `json:"who,omitempty"`
 	Code string    `json:"code,omitempty"` // the health code
 	Text string    `json:"text"`
+	// Public is set for a user's action whose text names no file.
+	Public bool `json:"public,omitempty"`
 }
 
 // Target is a recipient of notifications.
@@ -249,6 +256,14 @@ type Target struct {
 	To        string    `json:"to"` // addresses or a host, never a secret URL
 	Delivered time.Time `json:"delivered,omitzero"`
 	Error     string    `json:"error,omitempty"`
+}
+
+// IsHeartbeat reports whether the target gets no messages.
+func (t Target) IsHeartbeat() bool { return t.Kind == "heartbeat" }
+
+// NotifiesSomeone reports whether any target gets messages.
+func (o *Overview) NotifiesSomeone() bool {
+	return slices.ContainsFunc(o.Targets, func(t Target) bool { return !t.IsHeartbeat() })
 }
 
 // RememberFor is how long a remembered browser stays logged in without being used.

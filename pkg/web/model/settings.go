@@ -72,6 +72,11 @@ func (a Account) Settings() Settings { return Settings{"role": string(a.Role)} }
 // Settings describes a user's keys, so that a rotation revokes no key that its form did not show.
 func (u BucketUser) Settings() Settings { return Settings{"keys": sortedList(u.Keys)} }
 
+// Settings describes a target for notifications that has no secrets.
+func (s Server) Settings() Settings {
+	return Settings{"server": s.Address.Reveal(), "sender": s.From, "recipients": strings.Join(s.To, ", "), "login": s.Login}
+}
+
 func sortedList(items []string) string {
 	return strings.Join(slices.Sorted(slices.Values(items)), ", ")
 }

@@ -1,9 +1,6 @@
 package model
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
@@ -29,17 +26,7 @@ func (o *Overview) MainPool() (main Pool, exists bool) {
 }
 
 // Internal reports whether a pool has only metadata of Ceph or Holdfast.
-func (p Pool) Internal() bool {
-	switch {
-	case strings.HasPrefix(p.Name, ".") || placement.OfManager(p.Name):
-		return true
-	case slices.Contains(p.Uses, "rgw"):
-		return !strings.HasSuffix(p.Name, ".data")
-	case slices.Contains(p.Uses, "cephfs"):
-		return strings.HasSuffix(p.Name, "meta") || strings.HasSuffix(p.Name, "metadata")
-	}
-	return false
-}
+func (p Pool) Internal() bool { return placement.HasOnlyMetadata(p.Name, p.Uses...) }
 
 // Space divides the raw capacity into its parts. Without a pool, all free space counts as available.
 func (o *Overview) Space() (s Space) {

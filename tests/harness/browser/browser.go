@@ -72,6 +72,19 @@ func (b *Browser) do(what string, step func(context.Context) error) {
 func (b *Browser) Open(url string) {
 	b.t.Helper()
 	run(b, "open a page", chromedp.Navigate(url))
+	b.awaitDetails()
+}
+
+// awaitDetails waits while a page reloads itself for its data.
+func (b *Browser) awaitDetails() {
+	b.t.Helper()
+	const loaded = `document.readyState === "complete" && !document.querySelector("#pending:not(:has(a))")`
+	b.do("wait for the page's data", func(ctx context.Context) error {
+		return wait.Until(ctx, 200*time.Millisecond, func() (bool, error) {
+			done, _ := chromedp.Run(ctx, chromedp.Evaluate[bool](loaded)) // fails while a page loads
+			return done, nil
+		})
+	})
 }
 
 // DisableScript turns JavaScript off for the pages that are loaded from now on.
@@ -165,6 +178,7 @@ func (b *Browser) PressIn(selector, text string) {
 		_, err := chromedp.RunResponse(ctx, chromedp.KeyEvent("\r"))
 		return err
 	})
+	b.awaitDetails()
 }
 
 // Type replaces the text of a field by the keyboard. In a menu, it selects the entry that starts with the text.

@@ -9,6 +9,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/cookiejar"
+	"net/http/httptest"
+	"net/http/httputil"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -18,6 +20,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	chromium "github.com/holdfast-storage/holdfast/tests/harness/browser"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
@@ -76,6 +79,28 @@ func (b bed) logIn(t *testing.T) browser {
 		t.Fatalf("log in: %v: %s", err, text)
 	}
 	return page
+}
+
+// useChromium lends the login to a real browser, which cannot enter kubectl's network itself.
+func (p browser) useChromium(t *testing.T) {
+	target, err := url.Parse(p.url)
+	must(t, err)
+	proxy := httptest.NewServer(&httputil.ReverseProxy{Transport: p.Transport, Rewrite: func(r *httputil.ProxyRequest) {
+		r.SetURL(target)
+		for _, cookie := range p.Jar.Cookies(target) {
+			r.Out.AddCookie(cookie)
+		}
+	}})
+	t.Cleanup(proxy.Close)
+	b := chromium.Start(t)
+	b.Open(proxy.URL)
+	for _, page := range [][2]string{{"Disks", "osd.3"}, {"Cluster", "OSDs by host"}, {"Storage", "StorageClasses"}, {"Settings", "Logins"}} {
+		b.PressIn("nav a", page[0])
+		b.Await(page[1])
+	}
+	b.Press("Log out all users")
+	b.Await("kubectl holdfast")
+	b.Await("Nothing was changed yet")
 }
 
 // request posts the form, or gets the page if the form is nil.
@@ -138,6 +163,7 @@ func testWebPage(t *testing.T, b bed) {
 func testWebPageAfterGrowth(t *testing.T, b bed) {
 	page := b.logIn(t)
 	b.awaitDisks(t, page, 4)
+	page.useChromium(t)
 	_, err := b.pluginOutput(t, "", "ui", "logout", "--all")
 	must(t, err)
 	page.await(t, "disks", `id="login"`) // from a new pod, through the same local port

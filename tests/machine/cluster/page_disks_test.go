@@ -13,6 +13,7 @@ import (
 	"github.com/pquerna/otp/totp"
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
 	"github.com/holdfast-storage/holdfast/tests/harness/browser"
 )
@@ -56,7 +57,7 @@ func TestWebPageReplacesDisksAndBacksUpToUSB(t *testing.T) {
 	nas.holdfast("down")
 	nas.up("--agent=false")
 	usb := device("1GiB")
-	k.spares = []string{device("6GiB"), device("6GiB")}
+	k.spares = []string{device("6GiB"), device("6GiB"), device("6GiB")}
 	program, err := os.Executable()
 	l.must(err)
 	nas.must("env", roleVariable+"=usb", program, filepath.Base(usb))
@@ -70,7 +71,8 @@ func TestWebPageReplacesDisksAndBacksUpToUSB(t *testing.T) {
 	k.owner = newVisitor(nas, nil)
 	k.usb = usb
 	for i, step := range []func(){
-		k.logIn, k.addSecondFactor, k.backUpToUSB, k.findVersions, k.useBuckets, k.replaceDeadDisk, k.replaceDiskThatIsOut, k.manageAccounts,
+		k.logIn, k.addSecondFactor, k.backUpToUSB, k.findVersions, k.useBuckets, k.replaceDeadDisk, k.replaceDiskThatIsOut,
+		k.addDisk, k.manageAccounts,
 	} {
 		started := time.Now()
 		step()
@@ -102,7 +104,7 @@ func (k *diskOwner) addSecondFactor() {
 	recovery := k.textOf("#recovery-codes li")
 	k.visit("settings", "Log out")
 	k.submit("#password", "Log in", "is wrong", "name", "olga", "password", accountPassword)
-	k.submit("#password", "Log in", "Space in Ceph", "password", accountPassword, "code", recovery)
+	k.submit("#password", "Log in", "The new app replaces the old one", "password", accountPassword, "code", recovery)
 	k.nas.prints("TOTP, 9 recovery codes", "ui", "account", "list")
 }
 
@@ -156,9 +158,8 @@ func (k *diskOwner) backUpToUSB() {
 	k.nas.holdfast("volume", "protect", "docs", "--snapshots", "weekly=2")
 	k.choose("[name=preset][value=light]")
 	k.submit("#presets", "Save schedule", "2 weekly")
-	k.submit("#presets", "Save schedule", "Nothing was saved yet") // it drops a weekly snapshot
-	k.choose("#presets [name=confirmation]")
-	k.submit("#presets", "Save schedule", "The schedule was saved")
+	k.submit("#presets", "Save schedule", "Nothing was changed yet") // it drops a weekly snapshot
+	k.submit("#question", "Confirm", "The schedule was saved")
 	k.visit("")
 	k.Await("1 volume is backed up on schedule")
 	k.visit("backups")
@@ -265,6 +266,8 @@ func (k *diskOwner) replace(osd int, wantPlan string) {
 func (k *diskOwner) replaceDeadDisk() {
 	k.kill(1, "0")
 	k.replace(1, "replace the disk of osd.1")
+	k.visit("disks")
+	k.Await("Can be pulled")
 }
 
 // replaceDiskThatIsOut is the usual case, because few users are faster than Ceph's ten minutes.
@@ -274,7 +277,36 @@ func (k *diskOwner) replaceDiskThatIsOut() {
 	k.replace(2, "replace osd.2 by a new OSD")
 }
 
+// addDisk plans the same OSD twice, and expects the promised space after one approval.
+func (k *diskOwner) addDisk() {
+	figure := func(pattern string) storage.Bytes {
+		size, _ := storage.ParseBytes(regexp.MustCompile(pattern).ReplaceAllString(k.textOf("main"), "$1")) // 0 if the page lacks it
+		return size
+	}
+	const free = `(?s).*\n([\d.]+ \w+) can still be stored.*`
+	k.visit("")
+	before := figure(free)
+	for range 2 {
+		k.visit("disks")
+		k.PressIn("a.use-free", "Free")
+		k.Press("Plan the OSD")
+	}
+	shown, promised := figure(`(?s).*Free space before: ([\d.]+ \w+).*`), figure(`(?s).*Free space after: ([\d.]+ \w+).*`)
+	if shown < before-before/20 || shown > before+before/20 || promised < before+before/5 {
+		k.t.Fatalf("the start page has %s free, and the plan shows:\n%s", before, k.textOf("main"))
+	}
+	k.approve()
+	k.nas.lab.eventually(10*time.Minute, "the space has arrived, and no plan waits", func() (bool, string) {
+		k.visit("")
+		text := k.textOf("main")
+		return figure(free) > promised-promised/20 && !strings.Contains(text, "Review the plan"), fmt.Sprint("promised: ", promised, "\n", text)
+	})
+	k.t.Logf("free: %s before, %s promised, %s afterwards", before, promised, figure(free))
+}
+
 func (k *diskOwner) manageAccounts() {
+	k.visit("events")
+	k.shows("root added account olga") // before the page's first start
 	k.visit("settings", "Accounts")
 	k.submit("#add", "Add account", "The account was added", "name", "hall", "password", accountPassword, "repeated", accountPassword)
 	k.nas.prints(`hall +viewer`, "ui", "account", "list")

@@ -58,15 +58,21 @@ func (o *owner) shareVolume() {
 
 	o.visit("shares")
 	o.Toggle("summary", "Add group")
-	o.Toggle(`#group- [name="user:ann"]`, "")
-	o.submit("#group-", "Save group", "The group was saved", "name", "family")
+	o.Toggle(`#add-share-group [name="user:ann"]`, "")
+	o.submit("#add-share-group", "Add group", "The group was added", "name", "family")
+	o.Toggle("summary", "Add group")
+	o.submit("#add-share-group", "Add group", "already exists", "name", "family")
 	o.visit("shares", "photos")
 	o.Toggle("summary", "SMB")
-	o.submit("#SMB", "Save access", "The share was changed", "user:ann", "No", "user:@family", "Read and")
+	o.submit("#SMB", "Save access", "The share was changed", "user:ann", "Read only", "user:@family", "Read and")
+	o.Await("ann\tRead and write\t@family")
+	o.Toggle("summary", "SMB")
+	o.submit("#SMB", "Save access", "The share was changed", "user:ann", "No")
 	o.ann().put("docs/letter.txt", "dear-reader")
 	o.visit("shares")
 	o.Toggle("summary", "@family")
 	o.submit("#remove-group-family", "Remove group", "loses its last SMB user")
+	o.shows("no longer lets ann write to photos")
 }
 
 func (o *owner) mountVolumes() {
@@ -220,8 +226,7 @@ func (o *owner) shortenSchedule() {
 	o.visit("storage", "photos", "tab:Schedule")
 	o.submit("#schedule", "Save these numbers", "deletes 1 snapshot that the present one would keep", "snapshots-daily", "2")
 	o.nas.prints("daily=7 ", "volume", "protect", "photos")
-	o.choose("#schedule [name=confirmation]")
-	o.submit("#schedule", "Save these numbers", "The schedule was saved")
+	o.submit("#question", "Confirm", "The schedule was saved")
 	o.nas.prints("daily=2 ", "volume", "protect", "photos")
 }
 
@@ -270,12 +275,14 @@ func (o *owner) getNotified() {
 	if !received.Load() {
 		o.t.Error("the webhook was not called")
 	}
-	o.submit("", "Remove", "No one is notified")
+	o.submit("", "Remove", "gets nothing more")
+	o.submit("#question", "Confirm", "No one is notified")
 	o.Toggle("summary", "By mail")
 	o.submit("#mail", "Add target", "me@example.org",
 		"name", "me", "address", "127.0.0.1:25", "from", "nas@example.org", "to", "me@example.org")
 	o.submit("", "Send a test", "connection refused")
-	o.submit("", "Remove", "No one is notified")
+	o.submit("", "Remove", "gets nothing more")
+	o.submit("#question", "Confirm", "No one is notified")
 }
 
 func (o *owner) maintainMachines() {
@@ -289,6 +296,7 @@ func (o *owner) maintainMachines() {
 	}
 	o.nas.raise()
 	o.nas.awaitSettled(3, 3, 1)
+	o.useAccountOn(o.nas.lab.m(2))
 	o.visit("cluster")
 	o.Toggle("[name=stop]", "")
 	o.submit("", "Start maintenance", "The task has started", "node", "m3", "name", "new fan")
@@ -298,4 +306,20 @@ func (o *owner) maintainMachines() {
 	}
 	o.visit("cluster", "End maintenance")
 	o.nas.await("m3 is back", func(s statusapi.Status) bool { return s.Machines.Find("m3").State == statusapi.MachineUp })
+}
+
+// useAccountOn adds an account on this machine's page, and uses it on another machine's.
+func (o *owner) useAccountOn(other *machine) {
+	o.visit("settings", "Accounts")
+	o.submit("#add", "Add account", "too easy to guess", "name", "hall", "password", "123456789012", "repeated", "123456789012")
+	o.submit("#add", "Add account", "The account was added", "password", accountPassword, "repeated", accountPassword)
+	other.holdfast("ui", "--listen", pageAddress)
+	hall := newVisitor(other, nil)
+	hall.visit("")
+	hall.AwaitReloading("Lost your password?")
+	hall.submit("#password", "Log in", "Space in Ceph", "name", "hall", "password", accountPassword)
+	o.nas.holdfast("ui", "account", "remove", "hall")
+	hall.Await("Or paste the link here")
+	o.visit("events")
+	o.shows("root deleted account hall")
 }

@@ -75,6 +75,8 @@ type Status struct {
 	// Forecast is the remaining time in seconds at the measured rate. Without a measurement it is the plan's own estimate.
 	Forecast int64  `json:"forecast_seconds"`
 	Error    string `json:"error,omitempty"`
+	// Note says what an approved plan waits for, or what a cancelled one has left in effect.
+	Note string `json:"note,omitempty"`
 	// Ahead holds the forecast based on the durations of finished steps. It is nil until such a forecast is available.
 	Ahead *Forecast `json:"ahead,omitempty"`
 }
@@ -147,6 +149,9 @@ func (s *Status) remainingSeconds(p plan.Plan, rate storage.Bytes) int64 {
 
 // String formats the status as one line: "step 2/3 reshape ... 41 % 143 MiB/s, about 1h10m left".
 func (s Status) String() string {
+	if s.Note != "" {
+		return fmt.Sprintf("%s: %s", s.Phase, s.Note)
+	}
 	switch s.Phase {
 	case Running:
 	case Failed:

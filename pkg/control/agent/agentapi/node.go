@@ -43,6 +43,8 @@ type Disk struct {
 	Missing bool `json:"missing,omitempty"`
 	// Dead means that an OSD's disk is connected, but has lost its size or cannot be read.
 	Dead bool `json:"dead,omitempty"`
+	// Retired means that the disk has failed, and its OSD was removed or got another disk.
+	Retired bool `json:"retired,omitempty"`
 
 	Health      smart.State `json:"health"`
 	Concerns    []string    `json:"concerns,omitempty"`
@@ -58,7 +60,7 @@ type Disk struct {
 }
 
 // Free reports whether a plan may use the disk.
-func (d Disk) Free() bool { return len(d.Reasons) == 0 && !d.Missing && !d.Dead }
+func (d Disk) Free() bool { return len(d.Reasons) == 0 && !d.Missing && !d.Dead && !d.Retired }
 
 // Disk returns the disk that has the given name in a plan or a layout.
 func (n Node) Disk(name string) (Disk, bool) {

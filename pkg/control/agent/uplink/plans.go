@@ -194,9 +194,10 @@ func (u *Uplink) newestProposals() map[string]plan.ID {
 }
 
 // withdraw cancels outdated proposals that were passed to the coordinators.
-func (u *Uplink) withdraw(ctx context.Context) error {
-	for _, id := range u.Agent.Outdated() {
-		if m := u.plans[id]; m.GetPhase() != proposed || m.GetProposedBy() != "agent/"+u.Node {
+func (u *Uplink) withdraw(ctx context.Context, local []agentapi.Plan) error {
+	outdated := u.Agent.Outdated()
+	for id, m := range u.plans {
+		if m.GetPhase() != proposed || m.GetProposedBy() != "agent/"+u.Node || !slices.Contains(outdated, id) && !u.hasLostDisk(ctx, m, local) {
 			continue
 		}
 		_, err := call(ctx, u, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
@@ -209,6 +210,16 @@ func (u *Uplink) withdraw(ctx context.Context) error {
 		u.Log.Info("outdated proposal was withdrawn", logging.KeyPlan, id)
 	}
 	return nil
+}
+
+// hasLostDisk reports whether another plan has started to use a disk since a proposal has found it free.
+func (u *Uplink) hasLostDisk(ctx context.Context, proposal *v1.Plan, local []agentapi.Plan) bool {
+	p, err := u.body(ctx, plan.ID(proposal.GetId()))
+	return err == nil && slices.ContainsFunc(local, func(other agentapi.Plan) bool {
+		isTaken := func(id plan.DiskID) bool { return slices.Contains(other.Plan.Of(plan.Take), id) }
+		return other.Plan.ID != p.ID && other.Status.Step > 0 && other.Status.Moved.After(proposal.GetProposed().AsTime()) &&
+			other.Status.Phase != executor.GivenUp && slices.ContainsFunc(p.Of(plan.Take), isTaken)
+	})
 }
 
 // body returns the full plan, which is cached because it never changes.

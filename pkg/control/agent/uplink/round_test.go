@@ -364,3 +364,16 @@ func TestWhatTheAgentRefusesStopsThePlan(t *testing.T) {
 		t.Errorf("%v, %v", c.reported, err)
 	}
 }
+
+func TestProposalIsWithdrawnWhenAnotherPlanTakesItsDisk(t *testing.T) {
+	waiting := func(id string) *v1.Plan { return &v1.Plan{Id: id, Phase: proposed, ProposedBy: "agent/n1"} }
+	takes := func(id plan.DiskID) []plan.Disk { return []plan.Disk{{ID: id, Use: plan.Take}} }
+	done := local("done", executor.Succeeded)
+	done.Plan.Disks, done.Status.Step, done.Status.Moved = takes("d1"), 1, time.Now()
+	c := &coordinators{plans: map[plan.ID]*v1.Plan{"twin": waiting("twin"), "other": waiting("other")}}
+	u := joined(t, c, &machine{plans: []agentapi.Plan{done}})
+	u.bodies = map[plan.ID]plan.Plan{"twin": {Subject: "a", Disks: takes("d1")}, "other": {Subject: "b", Disks: takes("d2")}}
+	if err := u.reconcile(t.Context()); err != nil || c.count("ChangePlan twin") != 1 || c.count("ChangePlan other") != 0 {
+		t.Errorf("the calls are %v: %v", c.calls, err)
+	}
+}

@@ -160,7 +160,7 @@ func (u *Uplink) reconcile(ctx context.Context) error {
 	}
 	errs := []error{u.forwardProposals(ctx, local), u.listPlans(ctx)}
 	if errs[1] == nil {
-		errs = append(errs, u.reportSubjects(ctx), u.withdraw(ctx), u.applyDecisions(ctx, local), u.leaseNext(ctx, local))
+		errs = append(errs, u.reportSubjects(ctx), u.withdraw(ctx, local), u.applyDecisions(ctx, local), u.leaseNext(ctx, local))
 	}
 	return errors.Join(append(errs, u.report(ctx))...)
 }

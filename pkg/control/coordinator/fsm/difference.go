@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
 )
 
 // maxDifferences is the maximum number of differences that are listed.
@@ -80,8 +82,13 @@ func item(list []any, i int) any {
 
 // formatValue formats a value in at most 60 characters.
 func formatValue(v any) string {
-	if _, none := v.(absent); none {
+	switch v := v.(type) {
+	case absent:
 		return "none"
+	case []any:
+		return plural.Count(len(v), "item")
+	case map[string]any:
+		return "an item"
 	}
 	data, err := json.Marshal(v)
 	if err != nil {

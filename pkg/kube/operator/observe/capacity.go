@@ -16,7 +16,6 @@ import (
 func capacity(
 	f *placement.Footprint, pools []ceph.PoolInfo, usage map[int]survey.Usage, nodes map[int]string,
 ) (usable, used storage.Bytes) {
-	survey.SetAvailable(pools, f, usage)
 	var data []ceph.PoolInfo
 	most := 0
 	for _, p := range pools {

@@ -43,6 +43,7 @@ func TestUsableSpaceIsWhatThePlacementHolds(t *testing.T) {
 		"no pool, two disks":   {nil, map[int]string{0: "a", 1: "b"}, "95 GiB"},
 		"no pool, one disk":    {[]ceph.PoolInfo{{ID: 9, Name: ".mgr", PGs: 1}}, map[int]string{0: "a"}, "285 GiB"},
 	} {
+		survey.Correct(test.pools, f, usage)
 		if usable, _ := capacity(f, test.pools, usage, test.nodes); usable.String() != test.want {
 			t.Errorf("%s: %s, want %s", name, usable, test.want)
 		}

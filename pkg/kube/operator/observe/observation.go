@@ -143,7 +143,7 @@ func Take(ctx context.Context, c ceph.Cluster, snapshots *admin.Observer) (o Obs
 		}
 	}
 	if o.Copies.Footprint != nil {
-		o.Usable, o.Used = capacity(o.Copies.Footprint, slices.Clone(o.Pools), o.Usage, o.CrushHosts())
+		o.Usable, o.Used = capacity(o.Copies.Footprint, o.Pools, o.Usage, o.CrushHosts())
 	}
 	return o, nil
 }

@@ -112,10 +112,10 @@ func (s *uiSources) connectCeph(ctx context.Context, cluster *uiCluster) (ceph.C
 	return c, nil
 }
 
-func (s *uiSources) measure(ctx context.Context) (model.Point, error) {
+func (s *uiSources) measure(ctx context.Context) (backend.Reading, error) {
 	c, err := s.connectCeph(ctx, s.current())
 	if err != nil {
-		return model.Point{}, err
+		return backend.Reading{}, err
 	}
 	return backend.Measure(ctx, c)
 }

@@ -135,7 +135,7 @@ func BackupTargets(all []backupapi.Target, machine string) (list []model.BackupT
 		list = append(list, model.BackupTarget{
 			Name: t.Name, Location: t.Location, Elsewhere: t.Machine, Incomplete: t.Repository == "", AppendOnly: t.AppendOnly,
 			Local: t.Local || t.OnSystemDisk, HadBackups: t.HadBackups,
-			USB: usb.UUIDOf(t.Location) != "", Mounted: usb.IsMounted(t.Location),
+			USB: usb.UUIDOf(t.Location) != "", Mounted: usb.IsMounted(t.Location), Free: t.Free,
 		})
 	}
 	return list

@@ -31,10 +31,7 @@ import (
 
 // mountPoint returns a volume's place below a root directory in which only root can create links.
 func (m Machine) mountPoint(root, volume string) (string, error) {
-	point := filepath.Join(root, volume)
-	if filepath.Dir(point) != root || filepath.Base(point) != volume {
-		return "", fault.New(fault.Invalid, "%q cannot be the name of a directory: mount the volume with `%s volume mount`", volume, m.command())
-	}
+	point := filepath.Join(root, directoryName(volume))
 	var stat unix.Stat_t
 	onVolume, err := datadir.IsOnVolume(m.Dir, root)
 	if err == nil && !onVolume {
@@ -54,8 +51,19 @@ func (m Machine) mountPoint(root, volume string) (string, error) {
 	return point, nil
 }
 
+// directoryName escapes a name that would be a path.
+func directoryName(volume string) string {
+	if strings.Trim(volume, ".") == "" {
+		return "_" + volume
+	}
+	return strings.ReplaceAll(volume, "/", "%2F")
+}
+
 // PageMount returns the mount point of a volume that the page may unmount, or "".
 func PageMount(v csiclient.Volume) string {
+	if v.Unmounting {
+		return filepath.Join(model.MountRoot, directoryName(v.Name))
+	}
 	for _, point := range slices.Concat(v.Mounts, v.Missing) {
 		if filepath.Dir(point) == model.MountRoot {
 			return point

@@ -22,10 +22,12 @@ func TestMountPointsStayInTheirDirectory(t *testing.T) {
 	os.Symlink(root, root+"-link")
 	open := t.TempDir()
 	os.Chmod(open, 0o777)
-	for _, c := range [][2]string{
-		{root, ""}, {root, "."}, {root, ".."}, {root, "../x"}, {root, "a/b"}, {root, "a/../b"}, {root, "link"},
-		{root + "-link", "a"}, {open, "a"},
-	} {
+	for _, name := range []string{"", ".", "..", "../x", "a/b", "a/../b"} {
+		if point, err := m.mountPoint(root, name); err != nil || filepath.Dir(point) != root {
+			t.Errorf("%q is mounted at %q: %v", name, point, err)
+		}
+	}
+	for _, c := range [][2]string{{root, "link"}, {root + "-link", "a"}, {open, "a"}} {
 		if point, err := m.mountPoint(c[0], c[1]); err == nil {
 			t.Errorf("%q was accepted as %s", c, point)
 		}

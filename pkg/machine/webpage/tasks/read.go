@@ -32,6 +32,9 @@ func (m Machine) Read(ctx context.Context, q model.Query) (d model.Details, err 
 			d.ShareGroups, err = shareapi.ListGroups.Call(ctx, m.supervisor(), jsonrpc.None{})
 		}
 		return d, err
+	case model.TopicTarget:
+		t, err := m.notifications().Target(ctx, q.Name)
+		return model.Details{Target: new(serverOf(t))}, err
 	case model.TopicBackups:
 		return m.listBackups(ctx, q)
 	case model.TopicFiles:

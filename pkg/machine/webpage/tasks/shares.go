@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"strings"
+	"slices"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/machine/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/share"
@@ -95,6 +96,10 @@ func (m Machine) putShare(ctx context.Context, a action) (task, error) {
 	return withVolumes(m, func(o volumeops.Volumes) (_ task, err error) {
 		if request.Size > 0 {
 			err = o.Client.CheckNameFree(ctx, "volume", "", request.Volume)
+		} else if a.Verb == model.AddShare {
+			var v csiclient.Volume
+			v, err = FindVolume(ctx, o.Client, request.Volume)
+			request.Volume = v.ID
 		}
 		if err == nil && request.NFS != nil && !request.NFS.ReadOnly {
 			err = m.checkNFSWrites(ctx, o, request.Volume)
@@ -125,20 +130,16 @@ func (m Machine) setSharePassword(_ context.Context, a action) (task, error) {
 	return shareTask(m, title+a.Name, shareapi.SetPassword, request, ""), err
 }
 
-// requireForce refuses a change whose dry run has warnings, until the user confirms them.
-func requireForce[Request any](
-	ctx context.Context, m Machine, a action, method jsonrpc.Method[Request, shareapi.Overview], dryRun Request,
-) error {
-	o, err := method.Call(ctx, m.supervisor(), dryRun)
-	if err == nil && len(o.Warnings) > 0 && !a.Force {
-		err = fault.New(fault.Precondition, "nothing was changed yet: %s", strings.Join(o.Warnings, "; "))
-	}
-	return err
+func (m Machine) removeShareUser(ctx context.Context, a action) (task, error) {
+	t := shareTask(m, "removed share user "+a.Name, shareapi.RemoveUser, shareapi.UserRequest{Name: a.Name}, "")
+	o, err := shareapi.RemoveUser.Call(ctx, m.supervisor(), shareapi.UserRequest{Name: a.Name, DryRun: true})
+	t.Warnings = o.Warnings
+	return t, err
 }
 
-func (m Machine) removeShareUser(ctx context.Context, a action) (task, error) {
-	err := requireForce(ctx, m, a, shareapi.RemoveUser, shareapi.UserRequest{Name: a.Name, DryRun: true})
-	return shareTask(m, "removed share user "+a.Name, shareapi.RemoveUser, shareapi.UserRequest{Name: a.Name}, ""), err
+func (m Machine) addShareGroup(_ context.Context, a action) (task, error) {
+	request := shareapi.GroupRequest{Name: a.Name, Users: a.Share.SMB.Write, IsNew: true}
+	return shareTask(m, fmt.Sprintf("added share group %s with the members %q", a.Name, request.Users), shareapi.ChangeGroup, request, ""), nil
 }
 
 func (m Machine) changeShareGroup(ctx context.Context, a action) (task, error) {
@@ -149,12 +150,28 @@ func (m Machine) changeShareGroup(ctx context.Context, a action) (task, error) {
 	}
 	t := shareTask(m, title, shareapi.ChangeGroup, request, "")
 	groups, err := shareapi.ListGroups.Call(ctx, m.supervisor(), jsonrpc.None{})
-	t.Current = model.GroupSettings(groups, a.Name)
-	if err != nil || !maps.Equal(t.Current, a.Seen) {
-		return t, err
+	i := slices.IndexFunc(groups, func(g shareapi.Group) bool { return g.Name == a.Name })
+	if i < 0 {
+		return t, cmp.Or(err, fault.New(fault.NotFound, "group %s no longer exists", a.Name))
 	}
-	request.DryRun = true
-	return t, requireForce(ctx, m, a, shareapi.ChangeGroup, request)
+	t.Current, request.DryRun = model.GroupSettings(groups, a.Name), true
+	o, err := shareapi.ChangeGroup.Call(ctx, m.supervisor(), request)
+	t.Warnings = append(lostRights(groups[i], request.Users), o.Warnings...)
+	return t, err
+}
+
+// lostRights names the members who leave a group, and the group's shares.
+func lostRights(g shareapi.Group, staying []string) (warnings []string) {
+	leaving := slices.DeleteFunc(slices.Clone(g.Members), func(name string) bool { return slices.Contains(staying, name) })
+	add := func(right string, shares []string) {
+		if len(leaving) > 0 && len(shares) > 0 {
+			warnings = append(warnings, fmt.Sprintf("group %s no longer lets %s %s %s", g.Name, plural.List(leaving, 20), right,
+				plural.List(shares, 20)))
+		}
+	}
+	add("write to", g.Write)
+	add("read", g.Read)
+	return warnings
 }
 
 // prepareShare refuses a volume that a command has mounted: its private files may be root's, such as the keys of a service.

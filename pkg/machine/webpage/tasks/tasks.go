@@ -58,7 +58,7 @@ func (m Machine) Prepare(ctx context.Context, a model.Action) (backend.Task, err
 	}[a.Verb]
 	if ofVolume != nil {
 		return withVolumes(m, func(o volumeops.Volumes) (task, error) {
-			v, err := o.Client.Find(ctx, a.Volume, "")
+			v, err := FindVolume(ctx, o.Client, a.Volume)
 			if err != nil {
 				return task{}, err
 			}
@@ -73,6 +73,7 @@ func (m Machine) Prepare(ctx context.Context, a model.Action) (backend.Task, err
 		model.PromoteMirror: m.promoteMirror, model.ForceMirror: m.promoteMirror,
 		model.AddShare: m.putShare, model.ChangeShare: m.putShare, model.RemoveShare: m.removeShare,
 		model.AddShareUser: m.setSharePassword, model.SetSharePassword: m.setSharePassword, model.RemoveShareUser: m.removeShareUser,
+		model.AddShareGroup: m.addShareGroup, model.ChangeTarget: m.changeNotifyTarget,
 		model.SetShareGroup: m.changeShareGroup, model.RemoveShareGroup: m.changeShareGroup, model.PrepareShare: m.prepareShare,
 		model.PlanFormat: m.checkFormat, model.CreateBucket: m.createBucket, model.DeleteBucket: m.deleteBucket,
 		model.AddBucketUser: m.addBucketUser, model.RotateBucketKey: m.rotateBucketKey, model.RevokeBucketKey: m.revokeBucketKey,

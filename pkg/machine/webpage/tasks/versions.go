@@ -75,7 +75,7 @@ func Snapshots(records []volumeapi.Record) (list []model.Snapshot) {
 		if r.Kind == "snapshot" && r.State == "ready" && r.Origin != nil && !backups.IsScratchName(r.Name) {
 			list = append(list, model.Snapshot{
 				ID: r.ID, Shared: r.Driver == storage.CephFS, Name: r.Name, Volume: r.Origin.Name, Size: r.Bytes, Created: r.Created,
-				ForBackups: backups.IsKeptName(r.Name),
+				ForBackups: backups.IsKeptName(r.Name), FormerVolume: r.Origin.FormerName,
 			})
 		}
 	}
