@@ -253,7 +253,7 @@ func changeOSD(cmd *cobra.Command, client *agentapi.Client, r agentapi.OSDReques
 	if err := emit(cmd, created.Plan, nil, text); err != nil {
 		return err
 	}
-	raises := r.Do == "prepare" && previewNewDisk(cmd, created.Plan.After)
+	raises := r.Do == "prepare" && previewNewDisk(cmd, osd.NewDiskSize(created.Plan))
 	if r.DryRun {
 		if !agreesToPreview(cmd) {
 			fmt.Fprintln(cmd.ErrOrStderr(), "\nnothing was done; next:", repeatWithYes(cmd))

@@ -78,6 +78,9 @@ func splitList(text string) []string {
 
 // splitRecipients leaves a malformed list in one piece, so that the backend names it in its refusal.
 func splitRecipients(text string) (list []string) {
+	if !strings.Contains(text, "<") { // without names, spaces separate too
+		return splitList(text)
+	}
 	addresses, err := mail.ParseAddressList(text)
 	if err != nil {
 		return []string{text}

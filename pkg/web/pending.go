@@ -12,7 +12,7 @@ import (
 const (
 	detailsWait = 5 * time.Second // how long a page waits for its details
 	// abandonAfter ends a read, or discards its result, when no page has asked for it for this long.
-	abandonAfter = 30 * time.Second
+	abandonAfter = 2 * detailsWait
 )
 
 // pendingReads has the reads that have outlasted their request, so that a reload continues to wait for the same one.
@@ -38,9 +38,11 @@ func (p *pendingReads) await(ctx context.Context, from model.Reader, session str
 	r := p.start(ctx, from, key, q)
 	select {
 	case <-r.done:
+		if p.end(func(_ readKey, other *pendingRead) bool { return other == r }) || r.err == nil { // or else it was cancelled
+			return r
+		}
+	case <-ctx.Done(): // the user has left the page
 		p.end(func(_ readKey, other *pendingRead) bool { return other == r })
-		return r
-	case <-ctx.Done():
 	case <-time.After(detailsWait):
 	}
 	return nil
@@ -72,7 +74,7 @@ func (p *pendingReads) forget(session string) {
 	p.end(func(key readKey, _ *pendingRead) bool { return key.session == session })
 }
 
-func (p *pendingReads) end(matches func(readKey, *pendingRead) bool) {
+func (p *pendingReads) end(matches func(readKey, *pendingRead) bool) (found bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for key, r := range p.reads {
@@ -80,6 +82,8 @@ func (p *pendingReads) end(matches func(readKey, *pendingRead) bool) {
 			r.cancel()
 			r.abandon.Stop()
 			delete(p.reads, key)
+			found = true
 		}
 	}
+	return found
 }

@@ -23,15 +23,18 @@ func (p Plan) Text() string {
 	for _, note := range p.Notes {
 		fmt.Fprintf(&b, "! %s\n", note)
 	}
-	if len(p.Disks) == 0 && p.Before == 0 && p.After == 0 && p.Redundancy < 0 { // a plan for pools has no capacity
+	var figures []string
+	if len(p.Disks) > 0 || p.Before != 0 || p.After != 0 { // a plan for pools has no capacity
+		figures = append(figures, fmt.Sprintf("capacity %s -> %s", p.Before, p.After))
+	}
+	if p.Redundancy >= 0 {
+		figures = append(figures, fmt.Sprintf("%s over %s, about %s; survives the loss of %s meanwhile",
+			plural.Count(p.Passes, "pass"), p.Sync, Duration(p.Forecast), plural.Count(p.Redundancy, "disk")))
+	}
+	if len(figures) == 0 {
 		return b.String()
 	}
-	fmt.Fprintf(&b, "capacity %s -> %s", p.Before, p.After)
-	if p.Redundancy >= 0 {
-		fmt.Fprintf(&b, "; %s over %s, about %s; survives the loss of %s meanwhile",
-			plural.Count(p.Passes, "pass"), p.Sync, Duration(p.Forecast), plural.Count(p.Redundancy, "disk"))
-	}
-	b.WriteString("\n")
+	b.WriteString(strings.Join(figures, "; ") + "\n")
 	fmt.Fprintf(&b, "%d to take, %d to keep, %d to release\n", len(p.Of(Take)), len(p.Of(Keep)), len(p.Of(Release)))
 	return b.String()
 }

@@ -19,7 +19,7 @@ const balancingNote = "afterwards, the coordinators balance the data over all OS
 func IncludesBalancing(p plan.Plan) bool { return slices.Contains(p.Notes, balancingNote) }
 
 // includeBalancing predicts the cluster's capacity with a further OSD. It leaves the plan unchanged if the manager does not respond, on
-// Kubernetes, where the operator places the data, and for a host's first OSD, which may change the number of copies.
+// Kubernetes, where the operator places the data, and where the OSD may allow more copies, because raising them comes first.
 func (d *draft) includeBalancing(ctx context.Context, r Request, size storage.Bytes) {
 	host, err := d.node.crushHost()
 	if err != nil || d.node.Host != "" {
@@ -28,8 +28,11 @@ func (d *draft) includeBalancing(ctx context.Context, r Request, size storage.By
 	ctx, cancel := context.WithTimeout(ctx, forecastTimeout)
 	defer cancel()
 	now, err := survey.ReadMaps(ctx, d.node.Cluster)
-	if err != nil || now.Crush.BucketNamed(host) == nil || now.Crush.BucketNamed(host).Weight == 0 ||
-		survey.ReadPGs(ctx, d.node.Cluster, &now) != nil {
+	if err != nil || now.Crush.BucketNamed(host) == nil || now.Crush.BucketNamed(host).Weight == 0 {
+		return
+	}
+	const mostCopies = 3
+	if survey.ReadPGs(ctx, d.node.Cluster, &now) != nil || len(now.Disks) < mostCopies {
 		return
 	}
 	editor := now.Edit(r.Class)
@@ -43,6 +46,16 @@ func (d *draft) includeBalancing(ctx context.Context, r Request, size storage.By
 	if change, err := placement.PlanChange(now, after, placement.PreferBytes); err == nil && change.CapacityAfter > 0 {
 		d.Before, d.After, d.Notes = change.CapacityBefore, change.CapacityAfter, append(d.Notes, balancingNote)
 	}
+}
+
+// NewDiskSize returns the size of the disk that a plan makes an OSD of.
+func NewDiskSize(p plan.Plan) (size storage.Bytes) {
+	for _, r := range Prepared(p) {
+		if i := slices.IndexFunc(p.Disks, func(d plan.Disk) bool { return string(d.ID) == string(r.Disk) }); i >= 0 {
+			size = p.Disks[i].Size
+		}
+	}
+	return size
 }
 
 // DescribeCancelled says what is in effect after the first steps of a plan, and what the user can do.

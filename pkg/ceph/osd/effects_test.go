@@ -1,6 +1,7 @@
 package osd
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
@@ -14,4 +15,22 @@ func TestDescribeCancelledSaysWhatIsInEffect(t *testing.T) {
 			t.Errorf("after %d steps: %s", done, got)
 		}
 	}
+}
+
+func TestNewDiskSizeIsNotTheClustersCapacity(t *testing.T) {
+	p := plan.Plan{
+		After: 9000, Disks: []plan.Disk{{ID: "db", Size: 10}, {ID: "data", Size: 1000}},
+		Steps: []plan.Step{{Args: encode(t, Args{Prepare: &Request{Disk: "data"}})}},
+	}
+	if got := NewDiskSize(p); got != 1000 {
+		t.Errorf("got %d", got)
+	}
+}
+
+func encode(t *testing.T, a Args) json.RawMessage {
+	data, err := json.Marshal(a)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
 }

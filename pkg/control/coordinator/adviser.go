@@ -92,13 +92,15 @@ func (a *Adviser) advise(ctx context.Context) error {
 		p.Steps = nil
 	}
 	if err == nil {
-		err = a.propose(ctx, p, state, hasNewOSD)
+		err = a.propose(ctx, p, state, hasNewOSD && !slices.ContainsFunc(p.Steps, changesWeights))
 	}
 	return errors.Join(first, err)
 }
 
+func changesWeights(s plan.Step) bool { return s.Kind == rebalance.KindReshape }
+
 // consentLife limits how long after a new OSD data may start to move without a question.
-const consentLife = 24 * time.Hour
+const consentLife = time.Hour
 
 // owesBalancing reports whether a plan that includes balancing has completed, and no plan for the placement has been approved since.
 func owesBalancing(s *fsm.State) bool {

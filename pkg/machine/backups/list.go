@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
@@ -128,11 +129,19 @@ func (x *session) deleteFrom(ctx context.Context, t target, repo restic.Reposito
 func (x *session) forgetBackup(ctx context.Context, t target, doomed backup.Backup, others []backup.Backup) (undo func() error, err error) {
 	v, err := load[volumeState](ctx, x.store, volumeKey(doomed.Volume.Type, doomed.Volume.Name))
 	before := v.History[t.Name]
-	if err != nil || !x.wrote(doomed, v) || !before.Last.Equal(doomed.Time) {
-		return func() error { return nil }, err
-	}
 	set := func(next history) error {
 		return x.editVolume(ctx, v, func(v *volumeState) { v.record(t.Name, func(h *history) { *h = next }) })
+	}
+	if err == nil && before.Last.IsZero() && before.Earlier.Equal(doomed.Time) {
+		after := before
+		after.Earlier = time.Time{}
+		for _, b := range (backup.Selector{Name: v.Name, Type: v.Type}).Newest(others, x.Now()) {
+			after.Earlier = b.Time
+		}
+		return func() error { return set(before) }, set(after)
+	}
+	if err != nil || !x.wrote(doomed, v) || !before.Last.Equal(doomed.Time) {
+		return func() error { return nil }, err
 	}
 	after := history{Error: before.Error, Failed: before.Failed, Formatted: before.Formatted}
 	after.Kept.Released = "the last backup was deleted" // its snapshot is freed with the target's lease

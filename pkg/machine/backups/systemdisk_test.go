@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
@@ -32,7 +31,7 @@ func TestTargetDiskNotMounted(t *testing.T) {
 	} {
 		err := s.checkMounted(c.request, []string{mnt, "/proc"})
 		if errors.Is(err, fault.Precondition) != c.refused ||
-			strings.Contains(errorText(err), "--system-disk") != (c.refused && !c.request.Untrusted) {
+			(len(fault.StepsOf(err)) == 1) != c.refused {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -154,13 +154,15 @@ func TestRecoveryCodeIsEnoughForANewPhone(t *testing.T) {
 	m, first := newCluster(t)
 	enable := func(e *model.Enrolment) []model.Secret {
 		code, _ := totp.GenerateCode(e.Secret.Reveal(), m.now)
-		return first.do(model.Action{Verb: model.EnableTOTP, Login: model.Login{Code: model.Secret(code)}}, nil).RecoveryCodes
+		return first.do(model.Action{Verb: model.EnableTOTP, Login: model.Login{Password: password, Code: model.Secret(code)}}, nil).RecoveryCodes
 	}
 	old := enable(first.do(model.Action{Verb: model.StartTOTP, Login: model.Login{Password: password}}, nil).Enrolment)
 	result, err := first.LogIn(t.Context(), "ann", model.Login{Password: password, Code: old[0]})
 	if err != nil || result.Enrolment == nil || m.events != "ann used a recovery code, and has 9 left\n" {
 		t.Fatalf("%v, %v, with the events %q", result.Enrolment, err, m.events)
 	}
+	code, _ := totp.GenerateCode(result.Enrolment.Secret.Reveal(), m.now)
+	first.do(model.Action{Verb: model.EnableTOTP, Login: model.Login{Code: model.Secret(code)}}, fault.Denied)
 	fresh := enable(result.Enrolment)
 	first.logIn("ann", password, old[1], fault.Denied)
 	first.logIn("ann", password, fresh[0], nil)

@@ -20,7 +20,7 @@ func errUsedCode() error {
 
 // LogIn implements backend.Accounts.
 func (s *Store) LogIn(ctx context.Context, name string, login model.Login) (result model.Result, _ error) {
-	account, err := s.verify(ctx, name, login)
+	account, err := s.verify(ctx, name, login, true)
 	if err == nil && account.TOTP && isRecoveryCode(login.Code) { // the phone is probably lost
 		result.Enrolment, err = s.startTOTP(account)
 	}
@@ -29,7 +29,7 @@ func (s *Store) LogIn(ctx context.Context, name string, login model.Login) (resu
 }
 
 // verify uses this machine's copy while the monitors do not respond.
-func (s *Store) verify(ctx context.Context, name string, login model.Login) (model.Account, error) {
+func (s *Store) verify(ctx context.Context, name string, login model.Login, needsCode bool) (model.Account, error) {
 	if !validName.MatchString(name) {
 		return model.Account{}, errWrongLogin()
 	}
@@ -50,7 +50,7 @@ func (s *Store) verify(ctx context.Context, name string, login model.Login) (mod
 	switch {
 	case !r.Password.matches(login.Password):
 		err = errWrongLogin()
-	case r.TOTP != "":
+	case r.TOTP != "" && needsCode:
 		err = s.redeem(ctx, name, r, login.Code, unread == nil)
 	}
 	if err != nil {
@@ -64,7 +64,7 @@ func (s *Store) verify(ctx context.Context, name string, login model.Login) (mod
 	}
 	s.guard.forget(name)
 	account := s.last().describe(name, r)
-	if account.TOTP && isRecoveryCode(login.Code) {
+	if account.TOTP && needsCode && isRecoveryCode(login.Code) {
 		s.Record(ctx, name, fmt.Sprintf("used a recovery code, and has %d left", account.RecoveryCodes))
 	}
 	return account, nil

@@ -121,14 +121,17 @@ func (s *Store) prepareOwnChange(ctx context.Context, a model.Action) (t backend
 		t.Run = func(ctx context.Context, _ func(string)) (model.Result, error) {
 			return s.enableTOTP(ctx, a.Name, a.Login.Code)
 		}
-		return t, nil
+		if r, _ := s.last().find(a.Name); r.TOTP != "" { // a login has started this setup, and may have been left open since
+			_, err = s.verify(ctx, a.Name, a.Login, false)
+		}
+		return t, err
 	}
 	if a.Verb == model.ChangePassword { // before a code is used up
 		if err := CheckPassword(a.Name, a.Password); err != nil {
 			return t, err
 		}
 	}
-	account, err := s.verify(ctx, a.Name, a.Login)
+	account, err := s.verify(ctx, a.Name, a.Login, true)
 	switch a.Verb {
 	case model.ChangePassword:
 		return s.passwordTask(a), err

@@ -26,7 +26,7 @@ const (
 
 	ChangePassword Verb = "change-password" // Name, Login, Password
 	StartTOTP      Verb = "start-totp"      // Name, Login
-	EnableTOTP     Verb = "enable-totp"     // Name, Login.Code
+	EnableTOTP     Verb = "enable-totp"     // Name, Login.Code, and Login.Password to replace a second factor
 	DisableTOTP    Verb = "disable-totp"    // Name, Login
 )
 
