@@ -69,7 +69,7 @@ func (m mirror) approval() string {
 func (x *session) recordMounts(ctx context.Context, m mirror) (mirror, error) {
 	return x.edit(ctx, m.key(), func(m *mirror) error {
 		others := slices.DeleteFunc(m.Mounts, func(one mirrorapi.Mount) bool { return one.Machine == x.Machine })
-		m.Mounts = append(others, x.Site.Mounts(m.asVolume())...)
+		m.Mounts = slices.Concat(others, x.Site.Mounts(m.asVolume()))
 		slices.SortFunc(m.Mounts, func(a, b mirrorapi.Mount) int {
 			return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.Machine, b.Machine))
 		})
@@ -128,7 +128,7 @@ func (j *job) addSettings(ctx context.Context, o *offer) {
 }
 
 // passwordsPrefix is followed by a mirror's key. The hashes are in the monitors, because the CSI controller can read the state.
-const passwordsPrefix = "holdfast-mirror/passwords/" //nolint:gosec // a name
+const passwordsPrefix = "holdfast-mirror/passwords/"
 
 func (j *job) storeSettings(ctx context.Context, o offer) error {
 	if o.Settings == nil || j.Site == nil {

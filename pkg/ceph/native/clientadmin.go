@@ -45,7 +45,7 @@ func (c *cluster) ImageNamespaces(ctx context.Context, pool string) ([]string, e
 // SetGroupNamespace sets the layout of the group's directory, which new directories and files inherit.
 func (c *cluster) SetGroupNamespace(ctx context.Context, filesystem, group, namespace string) error {
 	return do(ctx, c, "set the RADOS namespace of subvolume group "+group, func() error {
-		fs, err := (&subvolumes{cluster: c, filesystem: filesystem, group: group}).mountAt(subvolumedir.Root, comparingCache)
+		fs, err := (&subvolumes{cluster: c, filesystem: filesystem, group: group}).mountAt(subvolumedir.Root)
 		if err != nil {
 			return err
 		}

@@ -69,7 +69,7 @@ func (s *subvolumes) ChangedFiles(ctx context.Context, since, snapshot string, p
 	inGroup := func(dir string) string { return path.Join("/", strings.TrimPrefix(dir, s.directory())) }
 	since, snapshot = inGroup(since), inGroup(snapshot)
 	return call(ctx, s.cluster, "compare two snapshots", func() (result ceph.FileChanges, err error) {
-		fs, err := s.mountAt(s.directory(), comparingCache)
+		fs, err := s.mountAt(s.directory())
 		if err != nil {
 			return result, err
 		}

@@ -40,9 +40,9 @@ func (s *subvolumes) WithFiles(ctx context.Context, dir string, work func(filetr
 				return err
 			}
 		}
-		snapshots := snapshotMounts{func() (*cephfs.MountInfo, error) { return s.mountAt(dir, comparingCache) }, map[string]*cephfs.MountInfo{}}
+		snapshots := snapshotMounts{func() (*cephfs.MountInfo, error) { return s.mountAt(dir) }, map[string]*cephfs.MountInfo{}}
 		defer snapshots.close()
-		fs, err := s.mountAt(dir, comparingCache)
+		fs, err := s.mountAt(dir)
 		if err != nil {
 			return err
 		}

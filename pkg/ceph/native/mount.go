@@ -9,7 +9,7 @@ import (
 )
 
 // mountAt mounts a directory as the root user.
-func (s *subvolumes) mountAt(dir string, cache int) (*cephfs.MountInfo, error) {
+func (s *subvolumes) mountAt(dir string) (*cephfs.MountInfo, error) {
 	fs, err := cephfs.CreateFromRados(s.cluster.conn)
 	if err != nil {
 		return nil, err
@@ -17,7 +17,7 @@ func (s *subvolumes) mountAt(dir string, cache int) (*cephfs.MountInfo, error) {
 	root := cephfs.NewUserPerm(0, 0, nil)
 	defer root.Destroy()
 	for _, step := range []func() error{
-		func() error { return fs.SetConfigOption("client_cache_size", strconv.Itoa(cache)) },
+		func() error { return fs.SetConfigOption("client_cache_size", strconv.Itoa(comparingCache)) },
 		func() error { return fs.SelectFilesystem(s.filesystem) },
 		fs.Init,
 		func() error { return fs.SetMountPerms(root) },

@@ -111,10 +111,10 @@ func (s Site) Unmount(ctx context.Context, v csiclient.Volume, isForced bool) er
 			return err
 		}
 		node, err := client.NodeID(ctx)
-		if err != nil || !slices.Contains(v.Nodes, string(node)) {
+		if err != nil || !slices.Contains(v.Nodes, node) {
 			return err
 		}
-		return errors.Join(unsynced, unpublish(ctx, client, v, string(node)))
+		return errors.Join(unsynced, unpublish(ctx, client, v, node))
 	})
 }
 

@@ -63,7 +63,7 @@ func isGuessable(name, password string) bool {
 	}
 	var common struct{ List []string }
 	_ = json.Unmarshal(data.MustAsset("data/Passwords.json"), &common) // the library has embedded it
-	known := append(common.List, name, "holdfast")
+	known := append([]string{name, "holdfast"}, common.List...)
 	slices.SortStableFunc(known, func(a, b string) int { return len(b) - len(a) })
 	for _, word := range known {
 		if len(word) > 3 && strings.Contains(strings.ToLower(password), word) {

@@ -11,7 +11,7 @@ import (
 
 const (
 	cephCSIGroup   = ".csi.ceph.io"
-	cephCSISecrets = "rook-csi-" //nolint:gosec // the prefix of their names
+	cephCSISecrets = "rook-csi-"
 	// cephCSIFinalizer waits for ceph-csi's operator, which may have been uninstalled.
 	cephCSIFinalizer = "csi.ceph.com/cleanup"
 )
